@@ -37,14 +37,45 @@ std::uint32_t extend_portable(std::uint32_t crc, const char* data, std::size_t s
   return crc;
 }
 
+// The instruction takes three cycles, and one can begin in each: three lanes go side by side.
+constexpr std::size_t kLaneBytes = 512;
+
+// What a lane of zeros makes of each byte of a checksum; it is linear in their bits.
+constexpr auto kPastLane = [] {
+  std::array<std::array<std::uint32_t, 256>, 4> past{};
+  for (unsigned bit = 0; bit < 32; ++bit) {
+    std::uint32_t crc = 1u << bit;
+    for (std::size_t i = 0; i < kLaneBytes; ++i) crc = (crc >> 8) ^ kTable[crc & 0xFF];
+    for (unsigned byte = 0; byte < 256; ++byte)
+      if ((byte >> bit % 8 & 1) != 0) past[bit / 8][byte] ^= crc;
+  }
+  return past;
+}();
+
+std::uint64_t past_lane(std::uint64_t crc) {
+  return kPastLane[0][crc & 0xFF] ^ kPastLane[1][crc >> 8 & 0xFF] ^ kPastLane[2][crc >> 16 & 0xFF] ^
+         kPastLane[3][crc >> 24];
+}
+
+std::uint64_t word_at(const char* data) {
+  std::uint64_t word;
+  std::memcpy(&word, data, sizeof word);
+  return word;
+}
+
 __attribute__((target("sse4.2"))) std::uint32_t extend_sse42(std::uint32_t crc, const char* data,
                                                              std::size_t size) {
   std::uint64_t wide = crc;
-  for (; size >= 8; size -= 8, data += 8) {
-    std::uint64_t word;
-    std::memcpy(&word, data, sizeof word);
-    wide = _mm_crc32_u64(wide, word);
+  for (; size >= 3 * kLaneBytes; size -= 3 * kLaneBytes, data += 3 * kLaneBytes) {
+    std::uint64_t second = 0, third = 0;
+    for (std::size_t at = 0; at < kLaneBytes; at += 8) {
+      wide = _mm_crc32_u64(wide, word_at(data + at));
+      second = _mm_crc32_u64(second, word_at(data + kLaneBytes + at));
+      third = _mm_crc32_u64(third, word_at(data + 2 * kLaneBytes + at));
+    }
+    wide = past_lane(past_lane(wide) ^ second) ^ third;
   }
+  for (; size >= 8; size -= 8, data += 8) wide = _mm_crc32_u64(wide, word_at(data));
   crc = static_cast<std::uint32_t>(wide);
   for (; size > 0; --size, ++data) crc = _mm_crc32_u8(crc, static_cast<std::uint8_t>(*data));
   return crc;

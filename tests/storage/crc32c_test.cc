@@ -37,6 +37,16 @@ TEST_CASE("our own calls of CRC32C do not pass for RocksDB's") {
   CHECK(crc32c_status().calls == before);
 }
 
+TEST_CASE("CRC32C of every length is that of its definition, bit by bit") {
+  const std::string bytes = payload_at(1, 0, 5'000);
+  std::uint32_t expected = ~0x12345678u;
+  for (std::size_t size = 1; size < bytes.size(); ++size) {
+    expected ^= static_cast<std::uint8_t>(bytes[size]);
+    for (int bit = 0; bit < 8; ++bit) expected = (expected >> 1) ^ (expected & 1) * 0x82F63B78u;
+    REQUIRE(files::extend_crc32c(0x12345678, bytes.data() + 1, size) == ~expected);
+  }
+}
+
 TEST_CASE("hardware CRC32C is reported exactly where RocksDB computes with it") {
   const TempDir directory;
   auto shard = open_or_fail({.directory = directory.path()});
