@@ -146,12 +146,16 @@ rocksdb::IOStatus Segments::NewWritableFile(const std::string& path,
                                             const rocksdb::FileOptions& options,
                                             std::unique_ptr<rocksdb::FSWritableFile>* file,
                                             rocksdb::IODebugContext* debug) {
-  auto status = target()->NewWritableFile(path, options, file, debug);
   const FileNumber number = wal_number(path);
-  if (!status.ok() || number == 0) return status;
+  if (number == 0) return target()->NewWritableFile(path, options, file, debug);
+  auto status = syncer_.wait();
+  if (status.ok()) status = target()->NewWritableFile(path, options, file, debug);
+  if (!status.ok()) return status;
   // This is the file system that RocksDB writes through: it outlives its files.
-  *file = std::make_unique<WalFile>(
+  auto wal = std::make_unique<WalFile>(
       std::move(*file), [this, number](std::uint64_t bytes) { appended(number, bytes); });
+  syncer_.follow(*wal);
+  *file = std::move(wal);
   const std::lock_guard lock(mutex_);
   files_[number] = {};
   return status;

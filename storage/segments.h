@@ -20,6 +20,7 @@
 #include "protocol/base/error.h"
 #include "protocol/base/shared_bytes.h"
 #include "storage/keys.h"
+#include "storage/wal_syncer.h"
 
 namespace andyx::storage {
 
@@ -39,6 +40,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
     bool operator==(const Tail&) const = default;
   };
   Tail tail() const;
+  WalSyncer& syncer() { return syncer_; }  // of that file
 
   // The batch at `place`. kCorrupt: the file is missing or too short. kIo.
   Result<SharedBytes> read(const Place& place);
@@ -105,6 +107,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   const std::string database_, kept_;
   const std::function<void()> on_kept_;
   std::atomic<FileNumber> open_from_{0};
+  WalSyncer syncer_;
   mutable std::mutex mutex_;
   std::map<FileNumber, File> files_;
   std::size_t readers_ = 0;

@@ -211,6 +211,7 @@ void ShardCore::start_threads() {
     core.scrubber_->run();
   });
   start_thread("andyx-writer", [](ShardCore& core) { core.writer_->run(); });
+  start_thread("andyx-wal-sync", [](ShardCore& core) { core.writer_->run_syncs(); });
   if (const std::string why = std::exchange(failed_early_, {}); !why.empty())
     health_.fence("RocksDB stopped: " + why);
 }

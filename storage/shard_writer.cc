@@ -4,6 +4,7 @@
 #include <sched.h>
 
 #include <algorithm>
+#include <cassert>
 #include <chrono>
 #include <future>
 #include <utility>
@@ -20,12 +21,13 @@ constexpr std::size_t kRoundBytes = 4 << 20;      // of one WriteBatch, unless o
 constexpr std::size_t kRoundOverheadBytes = 192;  // the round's row in a memtable
 constexpr std::size_t kBusyPollBytes = 8 << 10;   // after a larger round, throughput counts
 constexpr std::size_t kEarlyCutBytes = 1 << 20;
+// Less is written in a moment: it is better synced together with what comes until then.
+constexpr std::size_t kOverlapBytes = 512 << 10;
 constexpr int kPlaceAttempts = 3;
 constexpr std::chrono::milliseconds kRetryPause{20};
 constexpr std::chrono::milliseconds kAbandonedCheck{50};
 
-std::uint64_t us_since(const std::atomic<std::int64_t>& started_us) {
-  const std::int64_t since = started_us.load(std::memory_order_acquire);
+std::uint64_t us_since(std::int64_t since) {
   return since == 0 ? 0
                     : static_cast<std::uint64_t>(std::max<std::int64_t>(1, steady_us() - since));
 }
@@ -35,6 +37,7 @@ std::uint64_t us_since(const std::atomic<std::int64_t>& started_us) {
 ShardWriter::ShardWriter(Database& database, LogTable& table, Watermark& watermark,
                          ShardHealth& health, const WriterOptions& options, const Round& round)
     : database_(database),
+      syncer_(database.segments().syncer()),
       table_(table),
       watermark_(watermark),
       health_(health),
@@ -51,12 +54,13 @@ Status ShardWriter::submit(QueuedGroup queued) {
                 "the storage queue holds " + std::to_string(queued_bytes_) + " bytes");
   }
   if (Status reserved = table_.reserve(queued); !reserved) return reserved;
+  const bool was_little = queued_bytes_ < kOverlapBytes;
   queued_bytes_ += queued.charged_bytes;
   queue_.push_back(std::move(queued));
-  const bool first = queue_.size() == 1;
+  const bool wakes = queue_.size() == 1 || (was_little && queued_bytes_ >= kOverlapBytes);
   work_came_ = true;
   lock.unlock();  // else the writer wakes up only to wait for it
-  if (first) wake_.notify_all();
+  if (wakes) wake_.notify_all();
   return {};
 }
 
@@ -105,15 +109,28 @@ std::size_t ShardWriter::queued_bytes() const {
   return queued_bytes_;
 }
 
-std::uint64_t ShardWriter::running_us() const { return us_since(running_since_us_); }
+std::uint64_t ShardWriter::running_us() const {
+  return std::max(us_since(running_since_us_), us_since(syncer_.since_us()));
+}
 
 std::uint64_t ShardWriter::waiting_us() const { return us_since(waiting_since_us_); }
 
 void ShardWriter::run() {
   drain();
-  if (!health_.fenced()) finish();
+  if (wait_for_sync()) finish();
+  syncer_.stop();
   stopped_.store(true, std::memory_order_release);
 }
+
+void ShardWriter::run_syncs() {
+  syncer_.run([this] {
+    const std::lock_guard lock(queue_mutex_);
+    if (!queue_.empty()) wake_.notify_all();
+  });
+}
+
+// False: the shard is fenced.
+bool ShardWriter::wait_for_sync() { return syncer_.wait().ok() && !health_.fenced(); }
 
 void ShardWriter::drain() {
   std::vector<QueuedGroup> groups;
@@ -126,12 +143,9 @@ void ShardWriter::drain() {
       }
     }
     if (generation_full() && !health_.fenced()) wait_for_room();
-    if (health_.fenced()) {
-      answer(false, groups);
-    } else if (!groups.empty() || table_.has_changes()) {
-      write_round(groups);
-    }
+    if (!groups.empty() || table_.has_changes()) write_round(groups);
     groups.clear();
+    if (!tasks.empty()) wait_for_sync();
     for (const auto& task : tasks) (*task)();
     tasks.clear();
     if (generation_full() && !health_.fenced()) try_cut();
@@ -154,8 +168,10 @@ bool ShardWriter::take(std::vector<QueuedGroup>& groups,
   poll_for_work();
   std::unique_lock lock(queue_mutex_);
   work_came_ = false;
-  wake_.wait(lock,
-             [this] { return stopping_ || !queue_.empty() || !tasks_.empty() || changes_noted_; });
+  wake_.wait(lock, [this] {
+    const bool enough = syncer_.busy() ? queued_bytes_ >= kOverlapBytes : !queue_.empty();
+    return stopping_ || enough || !tasks_.empty() || changes_noted_;
+  });
   if (queue_.empty() && tasks_.empty() && !changes_noted_) return false;
   changes_noted_ = false;
   std::size_t bytes = 0;
@@ -170,10 +186,31 @@ bool ShardWriter::take(std::vector<QueuedGroup>& groups,
 }
 
 void ShardWriter::write_round(std::vector<QueuedGroup>& groups) {
+  const bool overlaps = may_overlap(groups);
+  if (!overlaps && !wait_for_sync()) return answer(false, groups);
   table_.skip_dropped(groups);
   batch_.clear();
+  const std::uint64_t bytes = put_groups(groups);
+  if (overlaps) return commit_overlapping(std::exchange(groups, {}), bytes);
+  put_changes();
+  conclude(commit(batch_, options_.fsync), groups, bytes);
+}
+
+// Only batches may: other rows can be read as soon as they are written.
+bool ShardWriter::may_overlap(const std::vector<QueuedGroup>& groups) const {
+  std::size_t bytes = 0;
+  for (const QueuedGroup& queued : groups) {
+    if (!queued.group.puts.empty()) return false;
+    bytes += queued.charged_bytes;
+  }
+  return options_.fsync && bytes >= kOverlapBytes && !table_.has_changes() && !health_.fenced() &&
+         database_.segments().tail().file == synced_file_;
+}
+
+// The bytes of their batches.
+std::uint64_t ShardWriter::put_groups(const std::vector<QueuedGroup>& groups) {
   RowWriter rows(database_, batch_);
-  std::size_t charged = kRoundOverheadBytes;
+  open_bytes_ += kRoundOverheadBytes;
   std::uint64_t written = 0;
   for (const QueuedGroup& queued : groups) {
     for (std::size_t i = 0; i < queued.infos.size(); ++i) {
@@ -187,52 +224,79 @@ void ShardWriter::write_round(std::vector<QueuedGroup>& groups) {
       ++round_.total_batches;
     }
     for (const StatePut& put : queued.group.puts) rows.put_state(put);
-    charged += queued.charged_bytes;
-  }
-  for (const HeadChange& change : table_.take_changes()) {
-    rows.put_change(change, round_.generation);
-    if (change.dropped) ends_.forget(change.log);
-    charged += kRoundOverheadBytes;
-  }
-  for (const auto& [log, lost] : table_.take_lost_changes()) {
-    rows.put_lost(log, lost);
-    charged += kRoundOverheadBytes;
+    open_bytes_ += queued.charged_bytes;
   }
   small_round_ = written != 0 && written <= kBusyPollBytes;
   round_.generation_bytes += written;
   round_.total_bytes += written;
-  open_bytes_ += charged;
-
-  const bool ok = commit(batch_, options_.fsync).has_value();
-  if (ok) {
-    counters_.written_bytes += written;
-    table_.publish_appends(groups);
-  }
-  answer(ok, groups);
+  return written;
 }
 
-// Every write goes through here: it counts the round, and moves the watermark once the WAL is
-// synced.
+void ShardWriter::put_changes() {
+  RowWriter rows(database_, batch_);
+  for (const HeadChange& change : table_.take_changes()) {
+    rows.put_change(change, round_.generation);
+    if (change.dropped) ends_.forget(change.log);
+    open_bytes_ += kRoundOverheadBytes;
+  }
+  for (const auto& [log, lost] : table_.take_lost_changes()) {
+    rows.put_lost(log, lost);
+    open_bytes_ += kRoundOverheadBytes;
+  }
+}
+
+void ShardWriter::commit_overlapping(std::vector<QueuedGroup> groups, std::uint64_t bytes) {
+  running_since_us_.store(steady_us(), std::memory_order_release);
+  syncer_.begin_record();
+  const auto written = write(batch_, false);
+  running_since_us_.store(0, std::memory_order_release);
+  if (!written.ok()) {
+    health_.fence("a write failed: " + written.ToString());
+    wait_for_sync();  // answers keep their order
+    return answer(false, groups);
+  }
+  syncer_.sync([this, groups = std::move(groups), bytes, round = round_,
+                ends = ends_](const rocksdb::IOStatus& synced) {
+    conclude(mark(synced, round, ends, syncer_.since_us()), groups, bytes);
+  });
+}
+
+// Every other write, while no round is being synced.
 Status ShardWriter::commit(RoundBatch& batch, bool sync) {
-  ++round_.number;
-  RowWriter(database_, batch).put_round(round_);
+  assert(!syncer_.busy());
   const std::int64_t started = steady_us();
   running_since_us_.store(started, std::memory_order_release);
   const auto written = write(batch, sync);
-  Status marked;
-  if (written.ok()) marked = watermark_.publish({.round = round_, .fsync = options_.fsync}, ends_);
+  Status marked = mark(written, round_, ends_, started);
   running_since_us_.store(0, std::memory_order_release);
+  if (sync) synced_file_ = database_.segments().tail().file;
+  return marked;
+}
+
+// Moves the watermark once the WAL is synced.
+Status ShardWriter::mark(const rocksdb::Status& written, const Round& round, const RecentEnds& ends,
+                         std::int64_t started_us) {
   if (!written.ok()) {
     health_.fence("a write failed: " + written.ToString());
     return health_.check();
   }
-  if (!marked) {
+  if (Status marked = watermark_.publish({.round = round, .fsync = options_.fsync}, ends);
+      !marked) {
     health_.fence(marked.error().message);
     return health_.check();
   }
   ++counters_.syncs;
-  counters_.last_sync_us = static_cast<std::uint64_t>(steady_us() - started);
+  counters_.last_sync_us = static_cast<std::uint64_t>(steady_us() - started_us);
   return health_.check();  // fenced meanwhile, as hung: nothing that it wrote counts
+}
+
+void ShardWriter::conclude(const Status& committed, const std::vector<QueuedGroup>& groups,
+                           std::uint64_t bytes) {
+  if (committed) {
+    counters_.written_bytes += bytes;
+    table_.publish_appends(groups);
+  }
+  answer(committed.has_value(), groups);
 }
 
 // The rows of batches say where in the WAL they lie, in the very record that holds them: nobody
@@ -240,6 +304,8 @@ Status ShardWriter::commit(RoundBatch& batch, bool sync) {
 // file with this write, it is all written once more; the rows of the second time replace those of
 // the first.
 rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
+  ++round_.number;
+  RowWriter(database_, batch).put_round(round_);
   rocksdb::WriteOptions options;
   options.sync = sync;
   if (batch.placed.empty()) return database_.db().Write(options, &batch.rows);
@@ -254,6 +320,9 @@ rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
     last_file_ = tail.file;
     last_file_bytes_ = expected.bytes;
     if (!written.ok() || segments.tail() == expected) return written;
+    if (options_.fsync && !sync) {  // as every record, before the next one is whole
+      if (auto synced = database_.db().SyncWAL(); !synced.ok()) return synced;
+    }
   }
   return rocksdb::Status::Aborted("RocksDB begins WAL files of its own accord");
 }
@@ -265,13 +334,11 @@ Status ShardWriter::commit_task(RoundBatch& batch, Delta delta) {
   return commit(batch, true);
 }
 
-void ShardWriter::answer(bool written, std::vector<QueuedGroup>& groups) {
+void ShardWriter::answer(bool written, const std::vector<QueuedGroup>& groups) {
   const ErrorCode code = written ? ErrorCode::kOk : ErrorCode::kStorageFailed;
-  {
-    const std::lock_guard lock(in_flight_mutex_);
-    if (abandoned_) return;
-    in_flight_.clear();
-  }
+  const std::lock_guard lock(in_flight_mutex_);  // to the end: abandon() must not overtake
+  if (abandoned_) return;
+  in_flight_.erase(in_flight_.begin(), in_flight_.begin() + std::ssize(groups));
   ResultsByObserver results;
   for (const QueuedGroup& queued : groups) {
     results.add(queued.observer, {.token = queued.group.token, .error = code});
@@ -317,6 +384,7 @@ void ShardWriter::wait_for_room() {
 // Seals the open generation: its rows, then a flush of all families exactly there. Should RocksDB
 // put the flush off, the generation stays open, and its rows are written again at the next try.
 bool ShardWriter::try_cut() {
+  if (!wait_for_sync()) return false;
   if (database_.unflushed_memtables() + 1 >= limits::kMaxUnflushedGenerations) return false;
   RoundBatch batch;
   RowWriter(database_, batch).put_cut(table_.cut_logs(), round_.generation, sealed());

@@ -3,8 +3,12 @@
 // the observers: group commit comes by itself. It cuts generations and holds writes back while too
 // many of them are unflushed.
 //
-// run() is the thread. submit, call, wake, flush_ended, running_us, abandon and stop come from any
-// thread; the rest (marked) from tasks, which run on the writer thread between two rounds.
+// A large round of batches *overlaps* with the next: the WalSyncer's thread does its sync and what
+// follows. Everything else waits until that has ended.
+//
+// run() and run_syncs() are the threads. submit, call, wake, flush_ended, running_us, abandon and
+// stop come from any thread; the rest (marked) from tasks, which run on the writer thread between
+// two rounds.
 #pragma once
 
 #include <atomic>
@@ -20,6 +24,7 @@
 #include "storage/log_table.h"
 #include "storage/rows.h"
 #include "storage/shard_health.h"
+#include "storage/wal_syncer.h"
 #include "storage/watermark.h"
 
 namespace andyx::storage {
@@ -43,7 +48,8 @@ class ShardWriter {
   ShardWriter(Database& database, LogTable& table, Watermark& watermark, ShardHealth& health,
               const WriterOptions& options, const Round& round);
 
-  void run();  // until stop(), or abandoned
+  void run();        // until stop(), or abandoned
+  void run_syncs();  // until run() has ended
 
   Status submit(QueuedGroup queued);
 
@@ -89,17 +95,27 @@ class ShardWriter {
             std::vector<std::shared_ptr<std::function<void()>>>& tasks);
   void poll_for_work();
   void write_round(std::vector<QueuedGroup>& groups);
+  bool may_overlap(const std::vector<QueuedGroup>& groups) const;
+  std::uint64_t put_groups(const std::vector<QueuedGroup>& groups);
+  void put_changes();
+  void commit_overlapping(std::vector<QueuedGroup> groups, std::uint64_t bytes);
+  bool wait_for_sync();
   Status commit(RoundBatch& batch, bool sync);
   rocksdb::Status write(RoundBatch& batch, bool sync);
+  Status mark(const rocksdb::Status& written, const Round& round, const RecentEnds& ends,
+              std::int64_t started_us);
+  void conclude(const Status& committed, const std::vector<QueuedGroup>& groups,
+                std::uint64_t bytes);
   Sealed sealed() const;
   void next_generation();
-  void answer(bool written, std::vector<QueuedGroup>& groups);
+  void answer(bool written, const std::vector<QueuedGroup>& groups);
   bool generation_full() const { return open_bytes_ >= options_.generation_bytes; }
   void wait_for_room();
   bool try_cut();
   void finish();
 
   Database& database_;
+  WalSyncer& syncer_;
   LogTable& table_;
   Watermark& watermark_;
   ShardHealth& health_;
@@ -132,6 +148,7 @@ class ShardWriter {
   // That hold the open generation, and how long the last one is at least; 0: it is empty.
   FileNumber first_file_ = 0, last_file_ = 0;
   std::uint64_t last_file_bytes_ = 0;
+  FileNumber synced_file_ = 0;  // by RocksDB, with its name in the directory
   RoundBatch batch_;
 };
 

@@ -3,7 +3,7 @@
 // conformance test.
 //
 // Threads: every call may come from any thread; the groups of one log must come from one thread at
-// a time, in order. WriteObserver is called on the shard's writer thread. Nothing here waits for
+// a time, in order. WriteObserver is called on threads of the shard. Nothing here waits for
 // the disk except reads, sync_now and close.
 //
 // Logs are named by a 32-bit LogId that the caller chooses; a log exists from its first append
@@ -61,8 +61,8 @@ struct WriteResult {
 class WriteObserver {
  public:
   virtual ~WriteObserver() = default;
-  // In the order of submission for each observer; on the writer thread (on a watching one where the
-  // writer hangs in the kernel: the shard is fenced then); must not block.
+  // In the order of submission for each observer; on one of the shard's threads at a time; must not
+  // block.
   virtual void on_written(std::vector<WriteResult> results) = 0;
 };
 

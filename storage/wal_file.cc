@@ -30,7 +30,10 @@ WalFile::WalFile(std::unique_ptr<rocksdb::FSWritableFile> file, OnAppended on_ap
     : FSWritableFileOwnerWrapper(std::move(file)), on_appended_(std::move(on_appended)) {}
 
 IOStatus WalFile::Append(const Slice& data, const IOOptions& options, IODebugContext* debug) {
-  IOStatus status = target()->PositionedAppend(data, end_, options, debug);
+  const std::size_t held = std::clamp(held_to_, end_, end_ + data.size()) - end_;
+  held_.append(data.data(), held);
+  const Slice rest(data.data() + held, data.size() - held);
+  IOStatus status = target()->PositionedAppend(rest, end_ + held, options, debug);
   if (!status.ok()) return status;
   end_ += data.size();
   on_appended_(data.size());
@@ -68,12 +71,32 @@ void WalFile::write_zeros(const IOOptions& options, IODebugContext* debug) {
   }
 }
 
-IOStatus WalFile::Sync(const IOOptions& options, IODebugContext* debug) {
+// More than the rest of a page: that may be only the padding of a block.
+void WalFile::hold_back_begin() {
+  held_from_ = end_;
+  held_to_ = end_ - end_ % kPageBytes + 2 * kPageBytes;
+}
+
+IOStatus WalFile::complete_record() {
   if (!begun_.ok()) return begun_;  // the disk's own sync need not tell of it
+  held_to_ = 0;
+  if (!held_.empty()) {
+    IOStatus status = target()->PositionedAppend(std::exchange(held_, {}), held_from_, {}, nullptr);
+    // RocksDB's file takes the end of the last write for its length, and is cut there when closed.
+    if (status.ok()) status = target()->PositionedAppend({}, end_, {}, nullptr);
+    if (!status.ok()) return status;
+  }
   small_syncs_ = end_ - synced_end_ <= kSmallBytes ? small_syncs_ + 1 : 0;
   synced_end_ = end_;
   begun_end_ = end_ - end_ % kPageBytes;
-  return target()->Sync(options, debug);
+  return {};
+}
+
+IOStatus WalFile::sync_completed() { return target()->Sync({}, nullptr); }
+
+IOStatus WalFile::Sync(const IOOptions& options, IODebugContext* debug) {
+  const IOStatus completed = complete_record();
+  return completed.ok() ? target()->Sync(options, debug) : completed;
 }
 
 IOStatus WalFile::Close(const IOOptions& options, IODebugContext* debug) {

@@ -4,7 +4,7 @@
 // too, which costs as much again (docs/internals/storage.md). RocksDB takes zeros for the end of
 // the file.
 //
-// One thread at a time, as RocksDB does.
+// One thread at a time, as RocksDB does; but for sync_completed().
 #pragma once
 
 #include <rocksdb/file_system.h>
@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 
 namespace andyx::storage {
 
@@ -34,11 +35,19 @@ class WalFile final : public rocksdb::FSWritableFileOwnerWrapper {
     return end_;
   }
 
+  // A sync in steps (wal_syncer.h). The first pages of what is appended after hold_back_begin()
+  // reach the file only with complete_record(). sync_completed() may run beside later appends.
+  void hold_back_begin();
+  rocksdb::IOStatus complete_record();
+  rocksdb::IOStatus sync_completed();
+
  private:
   void write_zeros(const rocksdb::IOOptions& options, rocksdb::IODebugContext* debug);
   void begin_writing(const rocksdb::IOOptions& options, rocksdb::IODebugContext* debug);
 
   const OnAppended on_appended_;
+  std::string held_;  // what there is of [held_from_, held_to_)
+  std::uint64_t held_from_ = 0, held_to_ = 0;
   std::uint64_t end_ = 0;          // of what was appended
   std::uint64_t zeros_end_ = 0;    // of the file, where there are zeros; else below end_
   std::uint64_t synced_end_ = 0;   // where the last sync found the end

@@ -213,7 +213,7 @@ bool Mender::leave_out(std::size_t from, std::size_t to, std::uint64_t sequence)
 }
 
 bool Mender::mend(std::size_t from, std::size_t to, std::optional<std::uint64_t> next_sequence) {
-  // A record is synced before the next one is written.
+  // A record is synced before the next one is whole.
   const bool was_synced = next_sequence || !last_;
   const std::uint64_t acknowledged = was_synced ? kAll : acknowledged_;
   if (out_.last.round >= acknowledged) return false;  // never synced, or never answered

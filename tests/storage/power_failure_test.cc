@@ -4,6 +4,9 @@
 
 #include <atomic>
 #include <map>
+#include <random>
+#include <utility>
+#include <vector>
 
 #include "tests/storage/support/fault_fs.h"
 #include "tests/storage/support/open.h"
@@ -146,5 +149,66 @@ TEST_CASE("power failure at any write loses nothing that was acknowledged") {
   for (std::uint64_t at = seed % step; at < operations; at += step) {
     CAPTURE(at);
     run_and_lose_power(at, seed + at);
+  }
+}
+
+TEST_CASE("power failure while a large round is synced and the next one is written") {
+  constexpr std::size_t kLargePayload = 300'000;
+  constexpr std::uint64_t kGroups = 40, kUnderWay = 5;
+  const std::uint64_t seed = test_seed();
+  MESSAGE("ANDYX_TEST_SEED=", seed);
+  std::mt19937_64 random(seed);
+  const auto payload_of = [](LogId log) { return log == 3 ? kPowerPayload : kLargePayload; };
+  const auto log_of = [](std::uint64_t group) -> LogId {
+    return group % 9 == 8 ? 3 : 1 + group % 2;
+  };
+  std::vector<SharedBytes> batches;  // made before, so that they come faster than they are synced
+  for (std::map<LogId, Offset> ends; batches.size() < kGroups;) {
+    const LogId log = log_of(batches.size());
+    batches.push_back(make_batch(log, ends[log]++, {.payload_bytes = payload_of(log)}));
+  }
+  std::uint64_t operations = 1;  // of the first trial, which keeps its power
+  for (int trial = 0; trial < (long_tests() ? 1'000 : 25); ++trial) {
+    CAPTURE(trial);
+    const TempDir directory(TempDir::kMemory);
+    const auto disk = std::make_shared<FaultFileSystem>(directory.path() + "/grave", random());
+    const ShardOptions options{.directory = directory.path() + "/data",
+                               .generation_bytes = 5'000'000};
+    disk->delay_syncs(FileKind::kWal, 1);
+    if (trial > 0) disk->lose_power_at(random() % operations);
+    std::map<LogId, Offset> ends, acknowledged;
+    Recorder recorder;
+    if (auto shard = open_rocksdb_shard(options, disk)) {
+      std::vector<std::pair<LogId, Offset>> submitted;
+      while (submitted.size() < kGroups) {
+        const LogId log = log_of(submitted.size());
+        WriteGroup group{.token = submitted.size()};
+        group.appends.push_back({log, batches[submitted.size()]});
+        if (!(*shard)->submit(std::move(group), recorder)) break;
+        submitted.emplace_back(log, ++ends[log]);
+        if (submitted.size() > kUnderWay) recorder.wait(submitted.size() - kUnderWay);
+      }
+      for (std::uint64_t token = 0; const WriteResult& result : recorder.wait(submitted.size())) {
+        CHECK(result.token == token++);
+        const auto [log, end] = submitted[result.token];
+        if (result.error == ErrorCode::kOk) acknowledged[log] = end;
+      }
+      if (trial == 0) operations = disk->operations();
+      shard->reset();
+    }
+    if (trial == 0) CHECK(acknowledged == ends);
+    disk->lose_power();
+    RecoveryReport report;
+    const auto shard = open_or_fail(options, disk, &report);
+    CHECK(report.data_loss == "");
+    for (const auto& [log, end] : acknowledged) {
+      CAPTURE(log);
+      const auto found = shard->log_state(log);
+      REQUIRE(found);
+      CHECK(found->end_offset >= end);
+      CHECK(read_all(*shard, log, 0, payload_of(log)) == found->end_offset);
+      CHECK(append(*shard, log, found->end_offset, {.payload_bytes = payload_of(log)}) ==
+            ErrorCode::kOk);
+    }
   }
 }

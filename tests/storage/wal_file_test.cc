@@ -79,6 +79,18 @@ TEST_CASE_FIXTURE(WalFixture, "a large append goes over what is left of the zero
   CHECK(contents() == written);
 }
 
+TEST_CASE_FIXTURE(WalFixture, "what was held back is written last, and the file keeps its end") {
+  file->SetPreallocationBlockSize(1 << 20);  // as RocksDB does: it cuts such a file when closing
+  file->PrepareWrite(0, 1, {}, nullptr);
+  append(5'000);
+  file->hold_back_begin();
+  for (const std::size_t bytes : {7, 3'000, 100'000, 20}) append(bytes);
+  CHECK(contents() == std::string(written).replace(5'000, 7'288, 7'288, '\0'));
+  REQUIRE(file->complete_record().ok());
+  REQUIRE(file->Close({}, nullptr).ok());
+  CHECK(contents() == written);
+}
+
 TEST_CASE_FIXTURE(WalFixture, "where there is no room for zeros it goes on without") {
   for (int i = 0; i < 4; ++i) append_and_sync(100);
   disk->fail_writes_after(FileKind::kWal, 1);

@@ -70,8 +70,9 @@ class FaultWritableFile final : public rocksdb::FSWritableFileOwnerWrapper {
   IOStatus sync(Call&& call) {
     if (IOStatus status = owner_.before_sync(kind_); !status.ok()) return status;
     if (owner_.next_operation() != FaultFileSystem::Fate::kGo) return no_power();
+    const auto begun = owner_.note_sync_begins(path_);
     IOStatus status = call();
-    if (status.ok()) owner_.note_sync(path_);
+    if (status.ok()) owner_.note_sync(path_, begun);
     return status;
   }
 
@@ -103,8 +104,9 @@ class FaultRandomRWFile final : public rocksdb::FSRandomRWFileOwnerWrapper {
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
     if (IOStatus status = owner_.before_sync(kind_); !status.ok()) return status;
     if (owner_.next_operation() != FaultFileSystem::Fate::kGo) return no_power();
+    const auto begun = owner_.note_sync_begins(path_);
     IOStatus status = target_->Sync(options, debug);
-    if (status.ok()) owner_.note_sync(path_);
+    if (status.ok()) owner_.note_sync(path_, begun);
     return status;
   }
 

@@ -176,15 +176,24 @@ void FaultFileSystem::note_truncate(const std::string& path, std::uint64_t size)
   state.synced = std::min(state.synced, size);
 }
 
-void FaultFileSystem::note_sync(const std::string& path) {
+FaultFileSystem::SyncBegun FaultFileSystem::note_sync_begins(const std::string& path) {
+  const std::lock_guard lock(mutex_);
+  const FileState& state = files_[path];
+  return {state.size, state.over_zeros.size(), state.pending.size()};
+}
+
+void FaultFileSystem::note_sync(const std::string& path, const SyncBegun& begun) {
   const std::lock_guard lock(mutex_);
   FileState& state = files_[path];
-  state.synced = state.size;
-  state.over_zeros.clear();
-  for (const PageWrite& write : state.pending) {
-    write_at(state.durable, write.offset, write.bytes);
-  }
-  state.pending.clear();
+  state.synced = std::clamp(begun.size, state.synced, state.size);
+  const auto settled = std::min(begun.over_zeros, state.over_zeros.size());
+  state.over_zeros.erase(state.over_zeros.begin(),
+                         state.over_zeros.begin() + static_cast<std::ptrdiff_t>(settled));
+  const auto written = std::min(begun.pending, state.pending.size());
+  const auto end = state.pending.begin() + static_cast<std::ptrdiff_t>(written);
+  for (auto at = state.pending.begin(); at != end; ++at)
+    write_at(state.durable, at->offset, at->bytes);
+  state.pending.erase(state.pending.begin(), end);
 }
 
 void FaultFileSystem::note_page_write(const std::string& path, std::uint64_t offset,
@@ -361,7 +370,8 @@ void FaultFileSystem::lose_unsynced_bytes(const std::string& path, const FileSta
     return;
   }
   const std::uint64_t unsynced = state.size - state.synced;
-  const std::uint64_t kept = unsynced == 0 ? 0 : random_() % (unsynced + 1);
+  const bool all = random_() % 2 == 0;  // in length
+  const std::uint64_t kept = all ? unsynced : random_() % (unsynced + 1);
   const bool zeros =
       random_() % 3 == 0;  // the size reached the disk, whole sectors of data did not
   std::uint64_t end = state.synced + kept;
@@ -371,13 +381,13 @@ void FaultFileSystem::lose_unsynced_bytes(const std::string& path, const FileSta
   lose_pages_over_zeros(path, state);
 }
 
-// Each page has reached the disk or not, in any order: all of them, none, or some.
+// Each page has reached the disk or not, in any order: of each write all of them, none, or some.
 void FaultFileSystem::lose_pages_over_zeros(const std::string& path, const FileState& state) {
   if (state.over_zeros.empty()) return;
   const std::uint64_t size = fs::file_size(path);
-  const std::uint64_t lost_of_2 = random_() % 3;
   std::fstream file(path, std::ios::binary | std::ios::in | std::ios::out);
   for (auto [at, to] : state.over_zeros) {
+    const std::uint64_t lost_of_2 = random_() % 4 % 3;  // most often none
     for (to = std::min(to, size); at < to;) {
       const std::uint64_t end = std::min(to, at + kPageBytes - at % kPageBytes);
       if (random_() % 2 < lost_of_2) {

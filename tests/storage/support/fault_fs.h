@@ -84,7 +84,13 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   // Where there were zeros, or nothing.
   void note_write_over_zeros(const std::string& path, std::uint64_t offset, std::size_t bytes);
   void note_truncate(const std::string& path, std::uint64_t size);
-  void note_sync(const std::string& path);
+  // What was written before the sync began is on the disk; what came during it need not be.
+  struct SyncBegun {
+    std::uint64_t size = 0;
+    std::size_t over_zeros = 0, pending = 0;
+  };
+  SyncBegun note_sync_begins(const std::string& path);
+  void note_sync(const std::string& path, const SyncBegun& begun);
   void note_page_write(const std::string& path, std::uint64_t offset, const std::string& bytes);
   void note_directory_sync(const std::string& path);
 
