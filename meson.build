@@ -22,6 +22,7 @@ add_project_arguments('-std=c++23', '-fno-strict-aliasing',
   '-fmacro-prefix-map=@0@/../='.format(meson.global_build_root()),
   language: 'cpp')
 add_project_arguments(cpp.get_supported_arguments(
+  '-fno-semantic-interposition',  # else g++ inlines no function of a library that has a name outside
   '-Wshadow', '-Wnon-virtual-dtor', '-Woverloaded-virtual', '-Wimplicit-fallthrough',
   '-Wno-missing-field-initializers',  # designated initializers name what they set
   '-Wno-restrict',  # g++ 12 sees overlaps in std::string's operator+ that are not there (GCC bug 105651)
@@ -73,6 +74,7 @@ cjose = dependency('cjose', include_type: 'system')
 curl = dependency('libcurl', include_type: 'system')
 hiredis = dependency('hiredis', include_type: 'system')
 odbc = dependency('odbc', include_type: 'system')
+uring = dependency('liburing', include_type: 'system')
 yaml = dependency('yaml-cpp', include_type: 'system')
 
 # Where no speed is at stake, that of the compiler counts.

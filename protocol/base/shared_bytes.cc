@@ -77,29 +77,46 @@ class SlabPool {
   void* take(std::size_t capacity_bytes) {
     const std::lock_guard lock(mutex_);
     Free*& first = free_[index_of(capacity_bytes)];
-    if (first == nullptr) return nullptr;
-    bytes_ -= capacity_bytes;
-    return std::exchange(first, first->next);
+    return first == nullptr ? nullptr : pop(first);
   }
 
-  // False: there are enough.
+  // False: there are enough. Other capacities make room, in turn: nobody may need them any more.
   bool put(void* memory, std::size_t capacity_bytes) {
-    const std::lock_guard lock(mutex_);
-    if (bytes_ + capacity_bytes > limits::kSlabPoolBytes) return false;
-    bytes_ += capacity_bytes;
-    Free*& first = free_[index_of(capacity_bytes)];
-    first = new (memory) Free{first};
-    return true;
+    std::unique_lock lock(mutex_);
+    if (bytes_ + capacity_bytes <= limits::kSlabPoolBytes) {
+      bytes_ += capacity_bytes;
+      Free*& first = free_[index_of(capacity_bytes)];
+      first = new (memory) Free{first, capacity_bytes};
+      return true;
+    }
+    void* const other = take_other(index_of(capacity_bytes));
+    lock.unlock();
+    std::free(other);
+    return false;
   }
 
  private:
   struct Free {
     Free* next;
+    std::size_t capacity_bytes;
   };
+
+  void* take_other(std::size_t index) {
+    for (std::size_t i = 0; i < free_.size(); ++i) {
+      turn_ = (turn_ + 1) % free_.size();
+      if (turn_ != index && free_[turn_] != nullptr) return pop(free_[turn_]);
+    }
+    return nullptr;
+  }
+
+  void* pop(Free*& first) {
+    bytes_ -= first->capacity_bytes;
+    return std::exchange(first, first->next);
+  }
 
   std::mutex mutex_;
   std::array<Free*, index_of(kMostPooledBytes) + 1> free_{};
-  std::size_t bytes_ = 0;
+  std::size_t bytes_ = 0, turn_ = 0;
 };
 
 }  // namespace

@@ -24,14 +24,6 @@ std::uint8_t* put_bytes(std::uint8_t* out, std::string_view bytes) {
 
 BatchBuilder::BatchBuilder(Compression compression) : compression_(compression) {}
 
-std::uint32_t BatchBuilder::count() const { return static_cast<std::uint32_t>(positions_.size()); }
-
-std::size_t BatchBuilder::size_bytes() const {
-  return kHeaderBytes + (positions_.size() + key_hashes_.size()) * kKeylessEntryBytes +
-         deliver_at_.size() * kDeliverAtEntryBytes + message_ids_.size() * kMessageIdEntryBytes +
-         body_used_;
-}
-
 Status BatchBuilder::check_limits(const RecordInput& record, std::size_t message_bytes) const {
   if (record.headers.size() > limits::kMaxHeadersPerMessage) {
     return fail(ErrorCode::kBadArgument, "a message has " + std::to_string(record.headers.size()) +
@@ -113,6 +105,7 @@ Status BatchBuilder::add(const RecordInput& record) {
   if (keyed || !key_hashes_.empty()) key_hashes_.push_back(keyed ? table_key_hash(*record.key) : 0);
   positions_.push_back(static_cast<std::uint32_t>(body_used_));
   body_used_ += static_cast<std::size_t>(out - begin);
+  head_bytes_ = fixed_bytes;
   first_time_us_ = first_time_us;
   last_time_us_ = first ? record.time_us : std::max(last_time_us_, record.time_us);
   return {};
@@ -173,6 +166,7 @@ SharedBytes BatchBuilder::build(const ProducerStamp& stamp) {
 
 void BatchBuilder::restart() {
   body_used_ = 0;
+  head_bytes_ = kHeaderBytes;
   positions_.clear();
   key_hashes_.clear();
   deliver_at_.clear();

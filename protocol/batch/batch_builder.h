@@ -39,9 +39,10 @@ class BatchBuilder {
   // again).
   Status add(const RecordInput& record);
 
-  std::uint32_t count() const;
+  std::uint32_t count() const { return static_cast<std::uint32_t>(positions_.size()); }
   bool empty() const { return count() == 0; }
-  std::size_t size_bytes() const;  // of the batch, were it built now without compression
+  // Of the batch, were it built now without compression.
+  std::size_t size_bytes() const { return head_bytes_ + body_used_; }
 
   // The finished batch; the builder is empty again and keeps its capacity. The body is left
   // uncompressed when compression does not make it smaller. Asserts !empty().
@@ -57,6 +58,7 @@ class BatchBuilder {
   std::vector<std::uint8_t>
       body_;  // only the first body_used_ bytes count: growing it zeroes, once
   std::size_t body_used_ = 0;
+  std::size_t head_bytes_ = kHeaderBytes;  // header and table
   std::vector<std::uint32_t> positions_;
   std::vector<std::uint32_t> key_hashes_;   // empty until one record has a key
   std::vector<TimeUs> deliver_at_;          // empty until one record has a time

@@ -175,24 +175,15 @@ void BatchReader::pack() {
   std::vector<std::uint8_t>().swap(decompressed_);  // `= {}` would keep the memory
 }
 
+std::unexpected<Error> bad_record(std::uint32_t index, const char* what) {
+  return bad_batch("record " + std::to_string(index) + ": " + what);
+}
+
 Status BatchReader::read(std::uint32_t index, Record& record) const {
   assert(index < count());
-  const auto bad_record = [&](const char* what) {
-    return bad_batch("record " + std::to_string(index) + ": " + what);
-  };
-  const std::size_t begin = table_entry(batch_, index).position;
-  const std::size_t end =
-      index + 1 < header_.count ? table_entry(batch_, index + 1).position : body_.size();
-  if (begin >= end || end > body_.size()) return bad_record("its position is outside of the body");
-
-  record.headers.clear();
   RecordParts parts;
-  const char* const fault =
-      decode_record(body_.data() + begin, body_.data() + end, header_.first_time_us, parts,
-                    [&](std::string_view name, std::string_view value) {
-                      record.headers.push_back({name, value});
-                    });
-  if (fault != nullptr) return bad_record(fault);
+  if (const char* fault = decode_record(*this, index, parts, record.headers))
+    return bad_record(index, fault);
   record.offset = header_.base_offset + index;
   record.time_us = parts.time_us;
   record.append_time_us = header_.append_time_us;

@@ -97,6 +97,8 @@ class BatchReader {
   BatchReader& operator=(BatchReader&&) = default;
 
   const Header& header() const { return header_; }
+  ByteSpan bytes() const { return batch_; }
+  ByteSpan body() const { return body_; }  // not compressed; empty while it is packed
   std::uint32_t count() const { return header_.lost() ? 0 : header_.count; }
   // Record `index` < count(), in O(1). Overwrites `record`, reusing its vector.
   Status read(std::uint32_t index, Record& record) const;

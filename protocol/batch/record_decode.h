@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "protocol/base/ids.h"
 #include "protocol/base/limits.h"
 #include "protocol/batch/batch_reader.h"
+#include "protocol/batch/byte_order.h"
 #include "protocol/batch/varint.h"
 
 namespace andyx::batch {
@@ -36,8 +38,10 @@ inline bool take(const std::uint8_t*& at, const std::uint8_t* end, std::uint64_t
 // Decodes [at, end). Calls `on_header(name, value)` for each header. Gives nullptr, or what is
 // wrong.
 template <typename OnHeader>
-inline const char* decode_record(const std::uint8_t* at, const std::uint8_t* end,
-                                 TimeUs first_time_us, RecordParts& parts, OnHeader&& on_header) {
+[[gnu::always_inline]] inline const char* decode_record(const std::uint8_t* at,
+                                                        const std::uint8_t* end,
+                                                        TimeUs first_time_us, RecordParts& parts,
+                                                        OnHeader&& on_header) {
   std::uint64_t number = 0;
   if ((at = get_varint(at, end, number)) == nullptr) return "its time is cut off";
   parts.time_us = static_cast<TimeUs>(static_cast<std::uint64_t>(first_time_us) +
@@ -66,5 +70,26 @@ inline const char* decode_record(const std::uint8_t* at, const std::uint8_t* end
   parts.payload = {reinterpret_cast<const char*>(at), static_cast<std::size_t>(end - at)};
   return nullptr;
 }
+
+// The same for record `index` < reader.count(). Overwrites `headers`.
+[[gnu::always_inline]] inline const char* decode_record(const BatchReader& reader,
+                                                        std::uint32_t index, RecordParts& parts,
+                                                        std::vector<RecordHeader>& headers) {
+  const Header& header = reader.header();
+  const ByteSpan body = reader.body();
+  const std::size_t each = entry_bytes(header.flags);
+  const std::uint8_t* const entry = reader.bytes().data() + kHeaderBytes + index * each;
+  const std::size_t begin = load<std::uint32_t>(entry);
+  const std::size_t end =
+      index + 1 < header.count ? load<std::uint32_t>(entry + each) : body.size();
+  if (begin >= end || end > body.size()) return "its position is outside of the body";
+  headers.clear();
+  return decode_record(
+      body.data() + begin, body.data() + end, header.first_time_us, parts,
+      [&](std::string_view name, std::string_view value) { headers.push_back({name, value}); });
+}
+
+// kBadBatch, for what decode_record() gave.
+std::unexpected<Error> bad_record(std::uint32_t index, const char* what);
 
 }  // namespace andyx::batch

@@ -27,7 +27,7 @@ inline std::uint8_t* put_varint(std::uint8_t* out, std::uint64_t value) {
   return out;
 }
 
-// Of two bytes or more.
+// Of any length.
 [[gnu::noinline]] inline const std::uint8_t* get_long_varint(const std::uint8_t* at,
                                                              const std::uint8_t* end,
                                                              std::uint64_t& value) {
@@ -46,7 +46,7 @@ inline std::uint8_t* put_varint(std::uint8_t* out, std::uint64_t value) {
 }
 
 // Reads one number from [at, end): the new position, or nullptr when it is cut off or does not fit
-// into 64 bits. Most have one byte, and are read without a call.
+// into 64 bits. Most have one byte, times two: these are read without a call.
 [[gnu::always_inline]] inline const std::uint8_t* get_varint(const std::uint8_t* at,
                                                              const std::uint8_t* end,
                                                              std::uint64_t& value) {
@@ -54,7 +54,14 @@ inline std::uint8_t* put_varint(std::uint8_t* out, std::uint64_t value) {
     value = *at;
     return at + 1;
   }
-  return get_long_varint(at, end, value);
+  if (end - at >= 2 && at[1] < 0x80) {
+    value = (at[0] & 0x7fu) | std::uint64_t{at[1]} << 7;
+    return at + 2;
+  }
+  std::uint64_t longer = 0;  // apart, so that `value` may stay in a register
+  at = get_long_varint(at, end, longer);
+  value = longer;
+  return at;
 }
 
 }  // namespace andyx::batch

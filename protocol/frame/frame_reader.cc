@@ -51,7 +51,10 @@ std::span<std::uint8_t> FrameReader::receive_buffer() {
   const std::size_t room = slab_.size() - end_;
   const bool worth_receiving = frame > kPrefixBytes || room >= slab_.size() / 4;
   if (room == 0 || begin_ + wanted > slab_.size() || !worth_receiving) make_room(wanted);
-  return {slab_.mutable_data() + end_, slab_.size() - end_};
+  // Of a frame that may not fit any more only the begin is taken: all of it would have to move.
+  const std::size_t fitting = slab_.size() - std::min(slab_.size(), large_frame_bytes_);
+  const std::size_t needed = begin_ + std::max(frame, buffered) + kSmallSlabBytes;
+  return {slab_.mutable_data() + end_, std::min(slab_.size(), std::max(fitting, needed)) - end_};
 }
 
 // The bytes at begin_ move to the front of a slab that holds at least `wanted`.
@@ -104,6 +107,7 @@ Result<std::optional<SharedBytes>> FrameReader::next() {
 
   auto frame = slab_.slice(begin_, size);
   begin_ += size;
+  large_frame_bytes_ = std::max(size, large_frame_bytes_ - std::min(large_frame_bytes_, size));
   // Where large frames are usual, two of them fit a slab, and few are copied while they arrive.
   next_slab_bytes_ = std::max(next_slab_bytes_, std::min(2 * size, kLargeSlabs * slab_bytes_));
   // Frames of the stock builder are multiples of 8 long; others cost a copy of their own.

@@ -41,8 +41,9 @@ class FrameReader {
   void make_room(std::size_t wanted_bytes);
 
   std::size_t max_frame_bytes_, slab_bytes_;
-  std::size_t next_slab_bytes_;  // size of the next slab: small while little arrives
-  unsigned small_receives_ = 0;  // in a row
+  std::size_t next_slab_bytes_;        // size of the next slab: small while little arrives
+  unsigned small_receives_ = 0;        // in a row
+  std::size_t large_frame_bytes_ = 0;  // of a late one; fades by the smaller ones since
   SharedBytes slab_;
   std::size_t begin_ = 0, end_ = 0;
 };

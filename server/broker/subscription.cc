@@ -98,7 +98,9 @@ void Subscription::open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
   const Error taken_over{ErrorCode::kStaleAttach,
                          "another consumer has attached to " + record_->name};
   for (StreamId ended : attached->ended) end_stream(ended, taken_over);
-  streams_.emplace(id, Stream{.key = key, .to = std::move(to)});
+  const bool hurries =
+      options.ack_timeout_us > 0 || record_->type == protocol::SubscriptionType::failover;
+  streams_.emplace(id, Stream{.key = key, .to = std::move(to), .hurries = hurries});
   stream_ids_[key] = id;
   streams_changed();
   note_changes();
@@ -237,9 +239,9 @@ void Subscription::say_expired(std::uint64_t messages) {
 
 namespace {
 
-constexpr std::size_t kPumpBytes = 1 * limits::kMiB;     // in one turn of the loop
-constexpr std::size_t kTakeBytes = 4 * limits::kKiB;     // what a batch counts for at least
-constexpr std::size_t kFrameBytes = 256 * limits::kKiB;  // a Deliver frame is sent at this size
+constexpr std::size_t kPumpBytes = 1 * limits::kMiB;  // in one turn of the loop
+constexpr std::size_t kTakeBytes = 4 * limits::kKiB;  // what a batch counts for at least
+constexpr std::size_t kSmallFrameBytes = 256 * limits::kKiB;
 constexpr std::size_t kReadAheadBytes = 1 * limits::kMiB;
 
 }  // namespace
@@ -323,7 +325,7 @@ std::size_t Subscription::deliver(const SubscriptionCore::Want& want, const Shar
   for (const auto& taken : taken_) {
     Stream& stream = streams_.at(taken.stream);
     if (stream.out.messages == 0) {
-      if (!stream.out.takes(taken.first)) flush(taken.stream, stream);
+      if (!stream.out.takes(taken.first, batch.size())) flush(taken.stream, stream);
       filled_.push_back(taken.stream);
     }
     stream.out.add(taken);
@@ -340,7 +342,8 @@ std::size_t Subscription::deliver(const SubscriptionCore::Want& want, const Shar
       continue;
     }
     bytes += stream.out.bytes - before;
-    if (stream.out.bytes >= kFrameBytes) flush(id, stream);
+    const bool small_frames = stream.hurries || stream.to->gate.counted;
+    if (small_frames && stream.out.bytes >= kSmallFrameBytes) flush(id, stream);
   }
   return bytes;
 }

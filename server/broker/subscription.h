@@ -76,6 +76,7 @@ class Subscription {
   struct Stream {
     StreamKey key;
     std::shared_ptr<SessionEvents> to;
+    bool hurries = false;  // has only so long for a frame: an ack timeout, or a drain
     Outgoing out;
     bool paused = false;
   };

@@ -2,6 +2,7 @@ clients_tests = executable('clients_tests',
   files(
     'admin_cluster_test.cc',
     'answer_queue_test.cc',
+    'batch_accumulator_test.cc',
     'connection_test.cc',
     'consumer_partitions_test.cc',
     'consumer_test.cc',

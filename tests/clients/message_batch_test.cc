@@ -7,6 +7,7 @@
 #include <string>
 
 #include "protocol/batch/batch_builder.h"
+#include "protocol/batch/lost_batch.h"
 
 namespace andyx::client {
 namespace {
@@ -52,6 +53,14 @@ TEST_CASE("only the messages of the ranges are handed out, over the ends of batc
   CHECK(offsets_of(*batch) == std::vector<Offset>{12, 14, 15, 16, 41});
   batch->rewind();
   CHECK(offsets_of(*batch).size() == 5);
+}
+
+TEST_CASE("a message that is announced in a lost batch is an error") {
+  auto batch = MessageBatch::open(0, joined(batch::make_lost_batches(10, 15, 1, 77)), {{12, 12}});
+  REQUIRE(batch.has_value());
+  Message message;
+  CHECK_FALSE(batch->next(message));
+  CHECK(batch->status().error().code == ErrorCode::kBadBatch);
 }
 
 TEST_CASE("a redelivered message before newer ones, from a batch that comes twice") {

@@ -75,6 +75,18 @@ TEST_CASE("a server nearby is kept busy, and no message waits long") {
   }
 }
 
+TEST_CASE("a burst has its window after a few round trips; a trickle gets none") {
+  SendWindow burst(2 * kBatch), trickle(2 * kBatch);
+  for (std::int64_t now = 1; now < 5'000; now += 1'000) {
+    while (burst.has_room()) burst.sealed(kBatch, now);
+    while (burst.under_way_bytes() > 0) burst.answered(kBatch, now, now + 1'000);
+    trickle.sealed(kBatch, now);
+    trickle.answered(kBatch, now, now + 1'000);
+  }
+  CHECK(burst.bytes() == 64 * kBatch);
+  CHECK(trickle.bytes() == 2 * kBatch);
+}
+
 TEST_CASE("a server far away gets as much as the way holds") {
   SendWindow window(2 * kBatch);
   const Seen seen = keep_busy(window, {.bytes_per_us = 100, .sync_us = 20, .far_us = 50'000}, 8);

@@ -216,5 +216,23 @@ TEST_CASE("a stream of frames that lie askew costs a copy of each, not of all th
   CHECK(frames[1].charged_bytes() == askew.size());
 }
 
+TEST_CASE("of a large frame that its slab has no room for, little is received and has to move") {
+  FrameReader reader;
+  const Bytes frame = frame_of(100 * kKiB - 4, 7);
+  Bytes stream;
+  for (int i = 0; i < 50; ++i) stream.insert(stream.end(), frame.begin(), frame.end());
+  std::size_t moved = 0;
+  const std::uint8_t* end = nullptr;
+  for (ByteSpan rest(stream); !rest.empty();) {
+    const std::uint8_t* const begin = reader.receive_buffer().data();
+    if (begin != end) moved += reader.buffered_bytes();
+    const std::size_t fed = feed(reader, rest);
+    end = begin + fed;
+    rest = rest.subspan(fed);
+    for (const SharedBytes& whole : drain(reader)) check_equal(whole, frame);
+  }
+  CHECK(moved < stream.size() / 20);
+}
+
 }  // namespace
 }  // namespace andyx

@@ -34,6 +34,7 @@ std::string make_payload(std::uint64_t size_bytes) {
 
 ProducerWorker::ProducerWorker(const Options& options, const Work& work)
     : work_(work), payload_(make_payload(options.size_bytes)) {
+  message_.payload = payload_;
   if (work_.run)
     std::memcpy(payload_.data() + offsetof(Stamp, run), &*work_.run, sizeof *work_.run);
 }
@@ -126,15 +127,13 @@ Status ProducerWorker::send_all() {
   return {};
 }
 
-client::OutMessage ProducerWorker::message_of(std::uint64_t sent_ns) {
+const client::OutMessage& ProducerWorker::message_of(std::uint64_t sent_ns) {
   if (work_.run) {
     std::memcpy(payload_.data() + offsetof(Stamp, sent_ns), &sent_ns, sizeof sent_ns);
   }
-  client::OutMessage message;
-  message.payload = payload_;
-  message.time_us = static_cast<std::int64_t>(sent_ns / 1000) + wall_minus_monotonic_us_;
+  message_.time_us = static_cast<std::int64_t>(sent_ns / 1000) + wall_minus_monotonic_us_;
   ++sent_;
-  return message;
+  return message_;
 }
 
 Status ProducerWorker::send(std::uint64_t sent_ns) { return producer_->send(message_of(sent_ns)); }

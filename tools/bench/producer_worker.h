@@ -59,11 +59,12 @@ class ProducerWorker {
   Status send_one_at_a_time();
   Status send(std::uint64_t sent_ns);
   Status send_next();
-  client::OutMessage message_of(std::uint64_t sent_ns);
+  const client::OutMessage& message_of(std::uint64_t sent_ns);
   bool time_is_over(std::uint64_t now_ns) const;
 
   Work work_;
   std::string payload_;
+  client::OutMessage message_;  // of that payload
   std::atomic<bool> stopped_ = false;
   std::atomic<bool> held_ = false;
   std::uint64_t sent_ = 0;

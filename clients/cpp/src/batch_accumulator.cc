@@ -32,7 +32,8 @@ BatchAccumulator::BatchAccumulator(const ProducerOptions& options, std::string t
 
 // ---- Callers ----
 
-Status BatchAccumulator::add(const OutMessage& message, SendCallback callback, WhenFull when_full) {
+Status BatchAccumulator::add(const OutMessage& message, SendCallback&& callback,
+                             WhenFull when_full) {
   const batch::RecordInput record{
       .key = message.key,
       .payload = message.payload,
@@ -42,7 +43,9 @@ Status BatchAccumulator::add(const OutMessage& message, SendCallback callback, W
       .message_id_hash = message.message_id ? batch::hash_message_id(*message.message_id) : 0,
   };
   std::unique_lock lock(mutex_);
-  if (auto admitted = admit(lock, when_full); !admitted) return admitted;
+  if (closed_ || failed_ || is_full() || is_ahead()) [[unlikely]] {
+    if (auto admitted = admit(lock, when_full); !admitted) return admitted;
+  }
   if (max_message_bytes_ > 0) {
     if (auto fits = check_size(record, max_message_bytes_); !fits) return fits;
   }
@@ -71,13 +74,11 @@ Status BatchAccumulator::add(const OutMessage& message, SendCallback callback, W
   ++stats_.messages_sent;
   if (callback) slot.callbacks.emplace_back(slot.builder.count() - 1, std::move(callback));
   if (!message.partition && !message.key) turns_.advance();
-  if (now_bytes >= options_.batch_bytes) {
-    if (options_.linger_ms == 0 || now_bytes >= kMostLarger * options_.batch_bytes) {
-      seal(*partition);
-    } else {
-      ripen(*partition);
-      seal_ripe();
-    }
+  if (now_bytes >= (options_.linger_ms == 0 ? 1 : kMostLarger) * options_.batch_bytes) {
+    seal(*partition);
+  } else if (now_bytes >= options_.batch_bytes && can_send(slot)) {
+    ripen(*partition);
+    seal_ripe();
   } else if (!std::exchange(lingers_, true)) {
     owner_.linger_begins();
   }
@@ -85,8 +86,7 @@ Status BatchAccumulator::add(const OutMessage& message, SendCallback callback, W
 }
 
 Status BatchAccumulator::admit(std::unique_lock<std::mutex>& lock, WhenFull when_full) {
-  const auto full = [this] { return stats_.buffered_bytes >= options_.buffer_bytes; };
-  if (!closed_ && !failed_ && full()) [[unlikely]] {
+  if (!closed_ && !failed_ && is_full()) {
     if (when_full == WhenFull::kRefuse || !owner_.may_wait()) {
       return fail(ErrorCode::kOverloaded,
                   "the producer's buffer is full: " + std::to_string(stats_.buffered_bytes) +
@@ -95,7 +95,7 @@ Status BatchAccumulator::admit(std::unique_lock<std::mutex>& lock, WhenFull when
     if (open_bytes_ == stats_.buffered_bytes) seal_unsealed();  // else no answer would come
     ++waiters_;
     // Every batch is answered, or fails after its delivery timeout.
-    changed_.wait(lock, [&] { return closed_ || failed_ || !full(); });
+    changed_.wait(lock, [&] { return closed_ || failed_ || !is_full(); });
     --waiters_;
   }
   while (when_full == WhenFull::kWait && !closed_ && !failed_ && is_ahead() && owner_.may_wait()) {
@@ -115,7 +115,7 @@ Status BatchAccumulator::admit(std::unique_lock<std::mutex>& lock, WhenFull when
 }
 
 // The server has enough to do, and batches have filled meanwhile.
-bool BatchAccumulator::is_ahead() const {
+inline bool BatchAccumulator::is_ahead() const {
   const std::size_t filling = std::max(
       open_batches_ * kWorthwhileBytes,
       std::min(open_batches_ * kMostLarger / 2 * options_.batch_bytes, window_.bytes() / 2));
@@ -159,6 +159,7 @@ void BatchAccumulator::seal(std::uint32_t partition) {
   const bool counts = now_us - slot.waits_since_us < window_.patience_us();
   if (counts) window_.sealed(slot.charged_bytes, now_us);
   --open_batches_;
+  slot.overdue = false;
   open_bytes_ -= slot.charged_bytes;
   ready_.push_back({.partition = partition,
                     .bytes = slot.builder.build(slot.stamp),
@@ -204,12 +205,19 @@ void BatchAccumulator::seal_ripe() {
     slots_[ripe_.front()].ripe = false;
     seal(ripe_.front());
   }
-  if (!ripe_.empty() && !std::exchange(looks_, true)) owner_.look_soon();
+  if (!ripe_.empty()) look_soon();
+}
+
+void BatchAccumulator::look_soon() {
+  if (!std::exchange(looks_, true)) owner_.look_soon();
 }
 
 void BatchAccumulator::look() {
   std::lock_guard lock(mutex_);
   looks_ = false;
+  for (const std::uint32_t partition : unsealed_) {
+    if (slots_[partition].overdue) let_go(partition);  // no answer may come: its time has to run
+  }
   window_.pass(steady_us());
   seal_ripe();
 }
@@ -274,9 +282,20 @@ void BatchAccumulator::set_max_message_bytes(std::uint64_t bytes) {
 void BatchAccumulator::linger_is_over() {
   std::lock_guard lock(mutex_);
   lingers_ = false;
-  if (options_.linger_ms == 0) return seal_unsealed();
-  ripen_unsealed();
+  std::erase_if(unsealed_, [this](std::uint32_t partition) {
+    Slot& slot = slots_[partition];
+    slot.unsealed = slot.overdue = !slot.builder.empty() && !can_send(slot);
+    if (!slot.overdue) let_go(partition);
+    return !slot.overdue;
+  });
+  if (!unsealed_.empty()) look_soon();
   seal_ripe();
+}
+
+// Its batch has lingered.
+void BatchAccumulator::let_go(std::uint32_t partition) {
+  if (options_.linger_ms == 0) return seal(partition);
+  if (!slots_[partition].builder.empty()) ripen(partition);
 }
 
 std::vector<SealedBatch> BatchAccumulator::take_ready() {
@@ -336,6 +355,7 @@ void BatchAccumulator::batch_answered(const BatchOutcome& outcome, std::size_t c
   slot.answered += in_order;
   slot.waits_since_us = steady_us();
   if (sealed_us != 0) window_.answered(charged_bytes, sealed_us, slot.waits_since_us);
+  if (slot.overdue && can_send(slot)) let_go(outcome.partition);
   seal_ripe();
   if (waiters_ > 0) changed_.notify_all();
 }

@@ -37,7 +37,7 @@ class BatchAccumulator {
 
   // ---- Callers ----
   enum class WhenFull { kWait, kRefuse };
-  Status add(const OutMessage& message, SendCallback callback, WhenFull when_full);
+  Status add(const OutMessage& message, SendCallback&& callback, WhenFull when_full);
   void seal_all();
   // Seals everything and waits until it is answered. The first error since the last flush().
   Status flush();
@@ -77,16 +77,23 @@ class BatchAccumulator {
     std::uint64_t sealed = 0, answered = 0;  // batches; answered without a gap
     bool unsealed = false;                   // it is in unsealed_
     bool ripe = false;                       // it is in ripe_
+    bool overdue = false;                    // it has lingered, and fills until it can be sent
     std::int64_t waits_since_us = 0;         // for an answer, since the last one
   };
 
   // With the mutex.
   Status admit(std::unique_lock<std::mutex>& lock, WhenFull when_full);
+  bool is_full() const { return stats_.buffered_bytes >= options_.buffer_bytes; }
   bool is_ahead() const;
+  bool can_send(const Slot& slot) const {
+    return slot.sealed - slot.answered < options_.max_in_flight_batches;
+  }
   Result<std::uint32_t> partition_for(const OutMessage& message);
   std::uint32_t next_in_turn();
   void seal(std::uint32_t partition);
   void seal_unsealed();
+  void let_go(std::uint32_t partition);
+  void look_soon();
   void ripen(std::uint32_t partition);
   void ripen_unsealed();
   void seal_ripe();

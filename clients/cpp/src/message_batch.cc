@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "clients/cpp/src/batch_progress.h"
+#include "protocol/batch/record_decode.h"
 
 namespace andyx::client {
 
@@ -60,7 +61,7 @@ std::vector<OffsetRange> MessageBatch::answerable() const {
   return progress_ == nullptr ? ranges_ : progress_->not_gone(ranges_);
 }
 
-void MessageBatch::step() {
+inline void MessageBatch::step() {
   ++index_;
   if (next_offset_++ == pieces_[piece_].last && ++piece_ < pieces_.size())
     next_offset_ = pieces_[piece_].first;
@@ -80,28 +81,33 @@ bool MessageBatch::next(Message& message) {
     if (status_ = readers_[unpacked_].unpack(); !status_) return false;
   }
   const auto& reader = readers_[piece.reader];
-  const auto index = static_cast<std::uint32_t>(next_offset_ - reader.header().base_offset);
-  if (auto read = reader.read(index, record_); !read) {
-    status_ = std::move(read);
+  const batch::Header& header = reader.header();
+  const auto index = static_cast<std::uint32_t>(next_offset_ - header.base_offset);
+  batch::RecordParts parts;
+  const char* const fault =
+      header.lost() ? "it is lost" : batch::decode_record(reader, index, parts, headers_);
+  if (fault != nullptr) [[unlikely]] {
+    status_ = batch::bad_record(index, fault);
     return false;
   }
+  const bool timed = (header.flags & batch::kFlagDeliverAt) != 0;
   message.partition = partition_;
   message.offset = next_offset_;
-  message.time_us = record_.time_us;
-  message.append_time_us = record_.append_time_us;
-  message.deliver_at_us = record_.deliver_at_us;
-  message.key = record_.key;
-  message.payload = record_.payload;
-  message.headers = record_.headers;
-  tell_history(message);
+  message.time_us = parts.time_us;
+  message.append_time_us = header.append_time_us;
+  message.key.reset();
+  if (parts.has_key) message.key = parts.key;
+  message.payload = parts.payload;
+  message.headers = headers_;
+  message.deliver_at_us = timed ? batch::deliver_at_us(reader.bytes(), index) : 0;
+  message.delivery_count = 1;
+  message.first_delivered_us = 0;
+  if (!redeliveries_.empty()) tell_history(message);
   step();
   return true;
 }
 
 void MessageBatch::tell_history(Message& message) const {
-  message.delivery_count = 1;
-  message.first_delivered_us = 0;
-  if (redeliveries_.empty()) return;
   const auto found =
       std::ranges::lower_bound(redeliveries_, message.offset, {}, &Redelivery::offset);
   if (found == redeliveries_.end() || found->offset != message.offset) return;

@@ -33,7 +33,7 @@ class ProducerImpl final : public Part,
   static Result<std::shared_ptr<ProducerImpl>> open(const std::shared_ptr<ClientImpl>& client,
                                                     ProducerOptions options);
 
-  Status send(const OutMessage& message, SendCallback callback, WhenFull when_full) {
+  Status send(const OutMessage& message, SendCallback&& callback, WhenFull when_full) {
     return accumulator_.add(message, std::move(callback), when_full);
   }
   void seal_all() { accumulator_.seal_all(); }

@@ -21,6 +21,7 @@ void SendWindow::sealed(std::size_t bytes, std::int64_t now_us) {
   pass(now_us);
   under_way_since(newest_) += bytes;
   under_way_bytes_ += bytes;
+  most_under_way_bytes_ = std::max(most_under_way_bytes_, under_way_bytes_);
 }
 
 void SendWindow::pass(std::int64_t now_us) {
@@ -41,6 +42,9 @@ void SendWindow::answered(std::size_t bytes, std::int64_t sealed_us, std::int64_
   }
   single_us_ = std::min(single_us_, took_us);
   probe(sealed_us, took_us, now_us);
+  // Slow start: a burst would be over before its rate is known.
+  if (to_probe_ == 0 && 2 * took_us < aim_us())
+    bytes_ = std::max(bytes_, std::min(bytes_ + bytes, 2 * most_under_way_bytes_));
   pass(now_us);
   if (sealed_us / kSlotUs >= oldest_) {
     under_way_since(sealed_us / kSlotUs) -= bytes;
@@ -56,7 +60,7 @@ void SendWindow::measure(std::int64_t now_us) {
   rates_[next_rate_] = static_cast<double>(measured_bytes_) / static_cast<double>(elapsed_us);
   next_rate_ = (next_rate_ + 1) % rates_.size();
   measured_from_us_ = now_us;
-  measured_bytes_ = 0;
+  measured_bytes_ = most_under_way_bytes_ = 0;
   resize();
 }
 

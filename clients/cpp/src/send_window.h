@@ -1,6 +1,7 @@
 // How much a producer has under way: enough to keep the server busy, and not more, since messages
 // only wait for it. That is what is answered within a short time at the highest rate of late. Where
 // even a single batch takes long (other nodes far away, a slow disk), the time is a few times that.
+// While answers take less than half of it, the window doubles with each round trip.
 //
 // How long a single batch takes can only be seen while little is under way: for a moment every few
 // seconds the window is small. What takes much longer than it should does not count as under way:
@@ -51,7 +52,7 @@ class SendWindow {
   std::size_t under_way_bytes_ = 0;
 
   std::int64_t measured_from_us_ = 0;
-  std::size_t measured_bytes_ = 0;
+  std::size_t measured_bytes_ = 0, most_under_way_bytes_ = 0;  // since then
   std::array<double, 8> rates_{};  // bytes for each microsecond, of the last measurements
   std::size_t next_rate_ = 0;
 

@@ -12,6 +12,9 @@
 namespace andyx::server {
 
 struct Outgoing {
+  // Unless one batch has more. With its head the frame fits a client's largest slab.
+  static constexpr std::size_t kMostBytes = 1'000 * limits::kKiB;
+
   std::vector<SharedBytes> batches;
   std::vector<protocol::OffsetRange> ranges;
   std::vector<protocol::Redelivery> redeliveries;
@@ -23,8 +26,8 @@ struct Outgoing {
 
   bool empty() const { return batches.empty() && messages == 0; }
   // Ranges of a frame rise; a frame with many is sent.
-  bool takes(Offset first) const {
-    return (ranges.empty() || ranges.back().last() < first) &&
+  bool takes(Offset first, std::size_t batch_bytes) const {
+    return bytes + batch_bytes <= kMostBytes && (ranges.empty() || ranges.back().last() < first) &&
            ranges.size() < limits::kMaxRangesPerAnswer &&
            redeliveries.size() < limits::kMaxRangesPerAnswer;
   }

@@ -83,7 +83,7 @@ class MessageBatch {
   std::uint64_t index_ = 0;                  // of the next message
   std::size_t piece_ = 0;
   Offset next_offset_ = 0;
-  batch::Record record_;
+  std::vector<Header> headers_;  // of the last message
 };
 
 }  // namespace andyx::client

@@ -1,0 +1,50 @@
+#include "clients/cpp/src/batch_accumulator.h"
+
+#include <doctest/doctest.h>
+
+namespace andyx::client {
+namespace {
+
+struct QuietOwner final : BatchAccumulator::Owner {
+  void batches_ready() override {}
+  void linger_begins() override {}
+  void look_soon() override { looks = true; }
+  bool may_wait() const override { return false; }
+
+  bool looks = false;
+};
+
+TEST_CASE("messages that cannot be sent yet gather in one batch, and hold no other partition up") {
+  for (const std::uint32_t linger_ms : {0, 2}) {
+    for (const std::string_view by : {"answer", "time", "flush"}) {
+      CAPTURE(linger_ms);
+      CAPTURE(by);
+      const ProducerOptions options{
+          .topic = "t", .linger_ms = linger_ms, .max_in_flight_batches = 1};
+      QuietOwner owner;
+      BatchAccumulator batches(options, "t", owner);
+      batches.grow(2, {}, 0);
+      const auto send = [&](std::uint32_t partition) {
+        REQUIRE(batches.add({.payload = "m", .partition = partition}, nullptr,
+                            BatchAccumulator::WhenFull::kRefuse));
+        batches.linger_is_over();
+        return batches.take_ready();
+      };
+      const auto first = send(0);
+      REQUIRE(first.size() == 1);
+      for (int i = 0; i < 3; ++i) CHECK(send(0).empty());
+      CHECK(send(1).size() == 1);
+      CHECK(owner.looks);
+      if (by == "answer")
+        batches.batch_answered({.count = 1}, first[0].charged_bytes, first[0].sealed_us, 1, 0);
+      if (by == "time") batches.look();
+      if (by == "flush") batches.seal_all();
+      const auto gathered = batches.take_ready();
+      REQUIRE(gathered.size() == 1);
+      CHECK(gathered[0].count == 3);
+    }
+  }
+}
+
+}  // namespace
+}  // namespace andyx::client
