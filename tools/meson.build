@@ -90,7 +90,7 @@ bench_lib = static_library('andyx_bench',
   ),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [tools_common_dep, cli11, json, yaml, threads])
+  dependencies: [tools_common_dep, cli11, json, uring, yaml, threads])
 bench_dep = declare_dependency(
   link_with: bench_lib,
   dependencies: [tools_common_dep, threads])

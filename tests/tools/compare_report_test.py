@@ -39,6 +39,14 @@ class CompareReport(unittest.TestCase):
         self.assertEqual((share["limit_share"], share["limit_of_writes_share"]), (0.5, 0.8))
         self.assertEqual(report.shares(report.summarize(self.runs), {}), [])
 
+    def test_what_was_written_is_held_against_the_fastest_ways_of_the_disk(self):
+        ways = report.disk_ways([{"disk_way": "text", "disk_one_sync_bytes_per_s": 4e5, "bytes_per_s": 1},
+                                 {"disk_one_sync_bytes_per_s": 6e5, "disk_io_uring_bytes_per_s": 8e5}])
+        self.assertEqual(ways, {"one_sync": 5e5, "io_uring": 8e5})
+        limits = {"publish-100": {"bare": 4000.0, "write_factor": 2.0, "message_bytes": 100, "disk_ways": ways}}
+        summary = report.summarize(self.runs)
+        self.assertIn("| 0.50 io_uring, 0.80 one_sync |", report.table(summary, report.shares(summary, limits), {}))
+
     def test_the_table_names_what_was_not_run(self):
         text = report.table(report.summarize(self.runs), [], {"Iggy": "no crate"})
         self.assertIn("| publish-100 | Peer <1> | 300 | 100 … 500 | 6.67 × |", text)
@@ -69,6 +77,10 @@ class CompareIggy(unittest.TestCase):
             self.assertEqual(found, each)
             self.assertLessEqual(4 * found * count, max(messages, 4))
             self.assertGreater(4 * found * (count + 1), messages)
+
+    def test_at_a_fixed_rate_a_batch_has_the_messages_of_four_milliseconds(self):
+        self.assertEqual(iggy.batches(1_500_000, 100, 4, 500_000), (500, 750))
+        self.assertEqual(iggy.batches(300, 100, 4, 100), (1, 75))
 
     def test_its_report_counts_over_all_producers_until_the_last_one_ends(self):
         def actor(seconds, messages):

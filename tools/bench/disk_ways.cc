@@ -1,6 +1,7 @@
 #include "tools/bench/disk_ways.h"
 
 #include <fcntl.h>
+#include <liburing.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -18,10 +19,11 @@
 namespace andyx::bench {
 namespace {
 
-constexpr std::size_t kWriteBytes = 1 << 20;  // about what a busy server writes for a sync
+constexpr std::size_t kWriteBytes = 4 << 20;  // the most that a server writes for a sync
+constexpr unsigned kQueuedWrites = 4;         // that they are made of, by io_uring
 constexpr std::size_t kMostFileBytes = 512 << 20;
 constexpr std::size_t kOverwrittenBytes = 64 << 20;
-constexpr std::size_t kAheadBytes = 4 * kWriteBytes;  // written, and not synced
+constexpr std::size_t kAheadBytes = 2 * kWriteBytes;  // written, and not synced
 constexpr std::size_t kAlignment = 4096;
 constexpr int kTurns = 2;
 
@@ -42,10 +44,44 @@ Buffer noise() {
   return buffer;
 }
 
-// One file, removed from its directory as soon as it is open. Any number of threads.
+// Writes in several parts that are under way together.
+class WriteRing {
+ public:
+  WriteRing() : made_(::io_uring_queue_init(kQueuedWrites, &ring_, 0)) {}
+  WriteRing(const WriteRing&) = delete;
+  WriteRing& operator=(const WriteRing&) = delete;
+  ~WriteRing() {
+    if (made_ == 0) ::io_uring_queue_exit(&ring_);
+  }
+
+  // The bytes that were written: fewer where the kernel refuses.
+  ssize_t write(int fd, const Buffer& bytes, std::size_t at) {
+    if (made_ != 0) return 0;
+    constexpr unsigned kPartBytes = kWriteBytes / kQueuedWrites;
+    for (std::size_t from = 0; from < kWriteBytes; from += kPartBytes)
+      ::io_uring_prep_write(::io_uring_get_sqe(&ring_), fd, bytes.get() + from, kPartBytes,
+                            at + from);
+    ssize_t written = 0;
+    for (int left = ::io_uring_submit(&ring_); left > 0; --left) {
+      io_uring_cqe* done = nullptr;
+      if (::io_uring_wait_cqe(&ring_, &done) != 0) break;
+      written += std::max(done->res, 0);
+      ::io_uring_cqe_seen(&ring_, done);
+    }
+    return written;
+  }
+
+ private:
+  io_uring ring_{};
+  const int made_;
+};
+
+// One file, removed from its directory as soon as it is open. Any number of threads; one where it
+// queues.
 class Target {
  public:
-  static Result<std::unique_ptr<Target>> create(const std::string& directory, const DiskWay& way) {
+  static Result<std::unique_ptr<Target>> create(const std::string& directory, const DiskWay& way,
+                                                const Buffer& bytes) {
     std::string path = directory + "/andyx-bench-limit-XXXXXX";
     auto target = std::make_unique<Target>();
     target->file_ =
@@ -54,8 +90,10 @@ class Target {
     ::unlink(path.c_str());  // also where it was made, and cannot be had in this way
     errno = error;
     if (target->file_.get() < 0) return failed("create a file in '" + directory + "'");
+    if (way.allocates && ::fallocate(target->file_.get(), 0, 0, kMostFileBytes) != 0)
+      return failed("allocate");
+    if (way.queues) target->ring_ = std::make_unique<WriteRing>();
     if (!way.overwrites) return target;
-    const Buffer bytes = noise();
     while (target->end_ < kOverwrittenBytes) {
       if (auto written = target->write(bytes); !written) return std::unexpected(written.error());
     }
@@ -70,7 +108,9 @@ class Target {
     if (most_bytes_ == kOverwrittenBytes) at %= most_bytes_;
     if (at + kWriteBytes > most_bytes_) return false;
     errno = ENOSPC;  // for a write that is cut short
-    const ssize_t written = ::pwrite(file_.get(), bytes.get(), kWriteBytes, static_cast<off_t>(at));
+    const ssize_t written =
+        ring_ ? ring_->write(file_.get(), bytes, at)
+              : ::pwrite(file_.get(), bytes.get(), kWriteBytes, static_cast<off_t>(at));
     if (written != static_cast<ssize_t>(kWriteBytes)) return failed("write");
     return true;
   }
@@ -87,6 +127,7 @@ class Target {
   }
 
   FileDescriptor file_;
+  std::unique_ptr<WriteRing> ring_;
   std::atomic<std::size_t> end_{0};
   std::size_t most_bytes_ = kMostFileBytes;
 };
@@ -98,7 +139,7 @@ class Run {
   Result<double> bytes_per_s(const std::string& directory) {
     std::vector<std::unique_ptr<Target>> targets;
     for (std::size_t i = 0; i < (way_.own_files ? way_.writers : 1); ++i) {
-      auto target = Target::create(directory, way_);
+      auto target = Target::create(directory, way_, bytes_);
       if (!target) return std::unexpected(target.error());
       targets.push_back(std::move(*target));
     }
@@ -127,23 +168,21 @@ class Run {
     if (!status && status_) status_ = status;
     return status.has_value();
   }
-  bool write_one(Target& target, const Buffer& bytes) {
-    const Result<bool> written = target.write(bytes);
+  bool write_one(Target& target) {
+    const Result<bool> written = target.write(bytes_);
     return went_well(written ? Status() : std::unexpected(written.error())) && *written;
   }
 
   void write(Target& target) {
-    const Buffer bytes = noise();
     do {
-      if (!write_one(target, bytes) || !went_well(target.sync())) return;
+      if (!write_one(target) || !went_well(target.sync())) return;
       synced_bytes_ += kWriteBytes;
     } while (goes_on());
   }
 
   void write_on(Target& target) {
-    const Buffer bytes = noise();
     do {
-      if (!write_one(target, bytes)) break;
+      if (!write_one(target)) break;
       std::unique_lock lock(mutex_);
       written_bytes_ += kWriteBytes;
       changed_.notify_all();
@@ -171,6 +210,7 @@ class Run {
   }
 
   const DiskWay& way_;
+  const Buffer bytes_ = noise();
   const std::chrono::duration<double> seconds_;
   WayClock::time_point end_;
   std::mutex mutex_;
@@ -193,12 +233,19 @@ Result<std::vector<DiskWay>> compare_disk_ways(const std::string& directory, dou
        .text = "past the page cache, two writes at once",
        .writers = 2,
        .direct = true},
+      {.name = "allocated", .text = "into blocks that were allocated before", .allocates = true},
+      {.name = "io_uring",
+       .text = "by io_uring, past the page cache into allocated blocks",
+       .direct = true,
+       .overlaps = true,
+       .allocates = true,
+       .queues = true},
   };
   std::vector<int> turns(ways.size());
   for (int turn = 0; turn < kTurns; ++turn) {
     for (std::size_t i = 0; i < ways.size(); ++i) {
       const auto found = Run(ways[i], seconds_each).bytes_per_s(directory);
-      if (!found && !ways[i].direct) return std::unexpected(found.error());
+      if (!found && !ways[i].direct && !ways[i].allocates) return std::unexpected(found.error());
       if (!found) continue;
       ++turns[i];
       ways[i].bytes_per_s += (*found - ways[i].bytes_per_s) / turns[i];

@@ -18,11 +18,13 @@ struct DiskWay {
   bool direct = false;      // past the page cache
   bool overwrites = false;  // blocks that the file has already
   bool overlaps = false;    // what comes next is written during a sync
+  bool allocates = false;   // the file's blocks, beforehand
+  bool queues = false;      // all writes of a sync at once, by io_uring
   double bytes_per_s = 0;   // as found
 };
 
-// The fastest one first. Files of up to 512 MB, which are removed. Ways that the file system does
-// not offer are left out. kIo, kDiskFull.
+// The fastest one first. Files of up to 512 MB, which are removed. Ways that the kernel or the file
+// system do not offer are left out. kIo, kDiskFull.
 Result<std::vector<DiskWay>> compare_disk_ways(const std::string& directory, double seconds_each);
 
 }  // namespace andyx::bench

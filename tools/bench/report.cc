@@ -84,7 +84,7 @@ std::string to_text(const Report& report) {
   append_latency(out, report.latency_of, report.latency);
   append_latency(out, kLimitLatencyOf, report.limit_latency);
   if (!report.disk_way.empty())
-    append_line(out, "  the disk is fastest with %s", report.disk_way.c_str());
+    append_line(out, "  the fastest way to write to the disk: %s", report.disk_way.c_str());
   for (const auto& [name, value] : report.details) {
     append_line(out, "  %s %llu", name.c_str(), static_cast<unsigned long long>(value));
   }

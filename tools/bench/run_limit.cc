@@ -12,7 +12,7 @@ constexpr std::uint64_t kBatchesInFlight = 10;  // of each partition: as the pro
 constexpr std::uint64_t kLimitPartitions = 4;   // of the run it is compared with
 constexpr double kSecondsBesideARun = 3;
 
-// Ten looks, which take as long together as the run.
+// Two looks at each way, which take a little longer together than the run.
 void add_disk_ways(const LimitOptions& limit, Report& report) {
   const auto ways = compare_disk_ways(limit.directory, std::clamp(limit.seconds / 10, 0.05, 0.5));
   if (!ways || ways->empty()) return;  // the run has its result all the same

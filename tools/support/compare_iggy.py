@@ -3,14 +3,18 @@
 Each of its producers has a connection, a stream of one partition and one batch without acknowledgement. It
 knows no end by time."""
 
+import math
 import typing
 
 BATCH_BYTES = 64 * 1024
+PACED_BATCHES_PER_S = 250  # of a producer at a fixed rate; it waits for each
 
 
-def batches(messages: int, size_bytes: int, producers: int) -> tuple[int, int]:
+def batches(messages: int, size_bytes: int, producers: int, rate: int = 0) -> tuple[int, int]:
     """Messages in a batch, and batches of each producer: `messages` in all, or a little fewer."""
     each = max(min(BATCH_BYTES // size_bytes, messages // producers), 1)
+    if rate:
+        each = min(each, math.ceil(rate / producers / PACED_BATCHES_PER_S))
     return each, max(messages // producers // each, 1)
 
 

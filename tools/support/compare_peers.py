@@ -405,6 +405,7 @@ class Iggy(System):
         return run([self.program("iggy-server"), "--version"]).split()[-1]
 
     def start(self, contestant: Contestant, directory: pathlib.Path) -> Server:
+        self.in_streams: list[int] = []  # messages
         port = free_port()
         settings = {"TCP_ADDRESS": f"{HOST}:{port}", "HTTP_ENABLED": "false", "QUIC_ENABLED": "false",
                     "WEBSOCKET_ENABLED": "false", "SYSTEM_PATH": str(directory / "data"),
@@ -429,16 +430,19 @@ class Iggy(System):
 
     def publish(self, server: Server, contestant: Contestant, name: str, work: typing.Any) -> dict[str, typing.Any]:
         producers = 1 if work.one_at_a_time else self.connections
-        each, count = compare_iggy.batches(work.messages, work.size, producers)
-        if work.one_at_a_time or work.rate:
+        each, count = compare_iggy.batches(work.messages, work.size, producers, work.rate)
+        if work.one_at_a_time:
             each, count = 1, work.messages // producers
         pace = ["--rate-limit", f"{work.rate * work.size}B"] if work.rate else []
         result = self.bench(server, ["--message-size", str(work.size), "--messages-per-batch", str(each),
                                      "--message-batches", str(count), *pace],
                             ["pinned-producer", "--producers", str(producers)])
+        # It has made one stream anew for each producer; the server counts the others, too.
+        self.in_streams[:producers] = [each * count] * producers
+        result["stored"] -= sum(self.in_streams[producers:])
         reached = result["messages"] / result["elapsed_s"]
         if reached < 0.95 * work.rate:  # its latencies leave out how late a message was sent
-            raise LeftOut(f"iggy-bench, with one message under way for each of {producers} producers, "
+            raise LeftOut(f"iggy-bench, with one batch under way for each of {producers} producers, "
                           f"reached {reached:.0f} messages/s")
         return self.counted(result, work, producers * each * count, result["messages"])
 

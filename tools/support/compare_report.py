@@ -1,6 +1,8 @@
 """What tools/compare found: medians and ratios, one table, one plot. Pure; standard library only."""
 
+import re
 import statistics
+import typing
 import xml.sax.saxutils
 
 COLORS = {"andyx": "#0072b2", "nats": "#d55e00", "redis": "#009e73", "kafka": "#cc79a7",
@@ -36,6 +38,20 @@ def summarize(runs):
     return summary
 
 
+def disk_ways(limit_reports: list[dict[str, typing.Any]]) -> dict[str, float]:
+    """Bytes a second of each way to write to the disk, medians."""
+    ways = {found[1]: key for each in limit_reports for key in each
+            if (found := re.fullmatch(r"disk_(\w+)_bytes_per_s", key))}
+    return {way: median(each.get(key) for each in limit_reports) for way, key in ways.items()}
+
+
+def disk_shares(messages_per_s: float, limit: dict[str, typing.Any]) -> dict[str, float]:
+    """What Andy X wrote, of what each way can; the fastest way first."""
+    ways = sorted(limit.get("disk_ways", {}).items(), key=lambda way: -way[1])
+    return {way: messages_per_s * limit["message_bytes"] * max(limit["write_factor"], 1) / bytes_per_s
+            for way, bytes_per_s in ways}
+
+
 def shares(summary, limits):
     """Andy X beside the bare machine: shares of `limit`, and of one that writes as much as it does."""
     found = []
@@ -46,6 +62,7 @@ def shares(summary, limits):
         writing = limit.get("writing")
         found.append({"workload": row["workload"], "limit_share": row["messages_per_s"] / limit["bare"],
                       "write_factor": limit.get("write_factor"),
+                      "disk_shares": disk_shares(row["messages_per_s"], limit),
                       "limit_of_writes_share": row["messages_per_s"] / writing if writing else None})
     return found
 
@@ -73,11 +90,14 @@ def table(summary, share_rows, not_run):
                      f"{'-' if cpu is None else f'{cpu:.3g}'} | {'-' if factor is None else f'{factor:.2f}'} | "
                      f"{'-' if synced is None else f'{synced / 1000:.0f}'} |")
     if share_rows:
-        lines += ["", "| workload | Andy X of `limit` | of `limit` that writes as much | written / payload |", "|---|---|---|---|"]
+        lines += ["", "| workload | Andy X of `limit` | of `limit` that writes as much | written / payload | "
+                  "of the disk alone, in its two fastest ways |", "|---|---|---|---|---|"]
         for row in share_rows:
             writing = row["limit_of_writes_share"]
+            ways = ", ".join(f"{share:.2f} {way}" for way, share in list(row["disk_shares"].items())[:2])
             lines.append(f"| {row['workload']} | {row['limit_share']:.2f} | "
-                         f"{'-' if writing is None else f'{writing:.2f}'} | {row['write_factor'] or 0:.2f} |")
+                         f"{'-' if writing is None else f'{writing:.2f}'} | {row['write_factor'] or 0:.2f} | "
+                         f"{ways or '-'} |")
     for name, why in not_run.items():
         lines.append(f"\nnot run: {name}: {why}")
     return "\n".join(lines) + "\n"
