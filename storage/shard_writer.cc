@@ -56,6 +56,7 @@ Status ShardWriter::submit(QueuedGroup queued) {
   if (Status reserved = table_.reserve(queued); !reserved) return reserved;
   const bool was_little = queued_bytes_ < kOverlapBytes;
   queued_bytes_ += queued.charged_bytes;
+  unanswered_.emplace_back(queued.observer, queued.group.token);
   queue_.push_back(std::move(queued));
   const bool wakes = queue_.size() == 1 || (was_little && queued_bytes_ >= kOverlapBytes);
   work_came_ = true;
@@ -80,7 +81,6 @@ Status ShardWriter::call(Task task) {
     wake_.notify_all();
   }
   while (done.wait_for(kAbandonedCheck) != std::future_status::ready) {
-    const std::lock_guard lock(in_flight_mutex_);
     if (abandoned_) return health_.check();
   }
   return done.get();
@@ -136,12 +136,6 @@ void ShardWriter::drain() {
   std::vector<QueuedGroup> groups;
   std::vector<std::shared_ptr<std::function<void()>>> tasks;
   while (take(groups, tasks)) {
-    {
-      const std::lock_guard lock(in_flight_mutex_);
-      for (const QueuedGroup& queued : groups) {
-        in_flight_.emplace_back(queued.observer, queued.group.token);
-      }
-    }
     if (generation_full() && !health_.fenced()) wait_for_room();
     if (!groups.empty() || table_.has_changes()) write_round(groups);
     groups.clear();
@@ -149,7 +143,6 @@ void ShardWriter::drain() {
     for (const auto& task : tasks) (*task)();
     tasks.clear();
     if (generation_full() && !health_.fenced()) try_cut();
-    const std::lock_guard lock(in_flight_mutex_);
     if (abandoned_) return;
   }
 }
@@ -204,7 +197,7 @@ bool ShardWriter::may_overlap(const std::vector<QueuedGroup>& groups) const {
     bytes += queued.charged_bytes;
   }
   return options_.fsync && bytes >= kOverlapBytes && !table_.has_changes() && !health_.fenced() &&
-         database_.segments().tail().file == synced_file_;
+         syncer_.file_is_durable();
 }
 
 // The bytes of their batches.
@@ -269,7 +262,7 @@ Status ShardWriter::commit(RoundBatch& batch, bool sync) {
   const auto written = write(batch, sync);
   Status marked = mark(written, round_, ends_, started);
   running_since_us_.store(0, std::memory_order_release);
-  if (sync) synced_file_ = database_.segments().tail().file;
+  if (sync) syncer_.file_became_durable();
   return marked;
 }
 
@@ -336,9 +329,12 @@ Status ShardWriter::commit_task(RoundBatch& batch, Delta delta) {
 
 void ShardWriter::answer(bool written, const std::vector<QueuedGroup>& groups) {
   const ErrorCode code = written ? ErrorCode::kOk : ErrorCode::kStorageFailed;
-  const std::lock_guard lock(in_flight_mutex_);  // to the end: abandon() must not overtake
+  const std::lock_guard answering(answer_mutex_);
   if (abandoned_) return;
-  in_flight_.erase(in_flight_.begin(), in_flight_.begin() + std::ssize(groups));
+  {
+    const std::lock_guard lock(queue_mutex_);
+    unanswered_.erase(unanswered_.begin(), unanswered_.begin() + std::ssize(groups));
+  }
   ResultsByObserver results;
   for (const QueuedGroup& queued : groups) {
     results.add(queued.observer, {.token = queued.group.token, .error = code});
@@ -347,21 +343,13 @@ void ShardWriter::answer(bool written, const std::vector<QueuedGroup>& groups) {
 }
 
 void ShardWriter::abandon() {
+  const std::lock_guard answering(answer_mutex_);
+  abandoned_ = true;
   ResultsByObserver results;
   {
-    const std::lock_guard lock(in_flight_mutex_);
-    if (abandoned_) return;
-    abandoned_ = true;
-    for (const auto& [observer, token] : in_flight_) {
-      results.add(observer, {.token = token, .error = ErrorCode::kStorageFailed});
-    }
-    in_flight_.clear();
-  }
-  {
     const std::lock_guard lock(queue_mutex_);
-    for (const QueuedGroup& queued : queue_) {
-      results.add(queued.observer,
-                  {.token = queued.group.token, .error = ErrorCode::kStorageFailed});
+    for (const auto& [observer, token] : std::exchange(unanswered_, {})) {
+      results.add(observer, {.token = token, .error = ErrorCode::kStorageFailed});
     }
     queue_.clear();
     queued_bytes_ = 0;

@@ -88,8 +88,6 @@ class ShardWriter {
   void count_copied(std::uint64_t bytes) { counters_.copied_bytes += bytes; }
 
  private:
-  using Waiting = std::vector<std::pair<WriteObserver*, std::uint64_t>>;
-
   void drain();
   bool take(std::vector<QueuedGroup>& groups,
             std::vector<std::shared_ptr<std::function<void()>>>& tasks);
@@ -125,6 +123,7 @@ class ShardWriter {
   mutable std::mutex queue_mutex_;
   std::condition_variable wake_;
   std::deque<QueuedGroup> queue_;
+  std::deque<std::pair<WriteObserver*, std::uint64_t>> unanswered_;  // tokens; queued or in flight
   std::vector<std::shared_ptr<std::function<void()>>> tasks_;
   std::size_t queued_bytes_ = 0;
   bool stopping_ = false;
@@ -132,9 +131,8 @@ class ShardWriter {
   std::uint64_t flushes_ended_ = 0;
   std::atomic<bool> work_came_{false};  // since take(); written under the mutex
 
-  std::mutex in_flight_mutex_;  // guards the two below: who answers
-  Waiting in_flight_;
-  bool abandoned_ = false;
+  std::mutex answer_mutex_;  // keeps answers in order; taken before the queue's
+  std::atomic<bool> abandoned_{false};
 
   std::atomic<std::int64_t> running_since_us_{0};
   std::atomic<std::int64_t> waiting_since_us_{0};
@@ -148,7 +146,6 @@ class ShardWriter {
   // That hold the open generation, and how long the last one is at least; 0: it is empty.
   FileNumber first_file_ = 0, last_file_ = 0;
   std::uint64_t last_file_bytes_ = 0;
-  FileNumber synced_file_ = 0;  // by RocksDB, with its name in the directory
   RoundBatch batch_;
 };
 

@@ -29,7 +29,13 @@ class WalSyncer {
   void stop();
 
   // Records go to `file` from now on, which lives until the next one comes. While it is not busy.
-  void follow(WalFile& file) { file_ = &file; }
+  void follow(WalFile& file) {
+    file_ = &file;
+    file_is_durable_ = false;
+  }
+  // Its name is, after the first sync by RocksDB itself: until then sync() is not enough.
+  void file_became_durable() { file_is_durable_ = true; }
+  bool file_is_durable() const { return file_is_durable_; }
   // Before and after a record is written. sync() returns when the next one may be.
   void begin_record();
   void sync(Synced synced);
@@ -41,6 +47,7 @@ class WalSyncer {
 
  private:
   WalFile* file_ = nullptr;
+  bool file_is_durable_ = false;
   std::atomic<std::int64_t> since_us_{0};
 
   std::mutex mutex_;

@@ -107,7 +107,8 @@ Result<std::optional<SharedBytes>> FrameReader::next() {
 
   auto frame = slab_.slice(begin_, size);
   begin_ += size;
-  large_frame_bytes_ = std::max(size, large_frame_bytes_ - std::min(large_frame_bytes_, size));
+  large_frame_bytes_ = std::max(std::min(size, kLargeSlabs * slab_bytes_),
+                                large_frame_bytes_ - std::min(large_frame_bytes_, size));
   // Where large frames are usual, two of them fit a slab, and few are copied while they arrive.
   next_slab_bytes_ = std::max(next_slab_bytes_, std::min(2 * size, kLargeSlabs * slab_bytes_));
   // Frames of the stock builder are multiples of 8 long; others cost a copy of their own.

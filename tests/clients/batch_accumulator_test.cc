@@ -46,5 +46,22 @@ TEST_CASE("messages that cannot be sent yet gather in one batch, and hold no oth
   }
 }
 
+TEST_CASE("partitions that do not answer gather no more than their share of messages") {
+  const ProducerOptions options{.topic = "t", .linger_ms = 0};
+  QuietOwner owner;
+  BatchAccumulator batches(options, "t", owner);
+  batches.grow(48, {}, 0);
+  for (int i = 0; i < 3'000; ++i) {
+    REQUIRE(batches.add({.payload = "m"}, nullptr, BatchAccumulator::WhenFull::kRefuse));
+    batches.linger_is_over();
+    for (const SealedBatch& batch : batches.take_ready()) {
+      if (batch.partition % 3 == 0) continue;
+      batches.batch_answered({.partition = batch.partition, .count = batch.count},
+                             batch.charged_bytes, batch.sealed_us, 1, 0);
+    }
+  }
+  CHECK(batches.stats().messages_acked >= 1'950);
+}
+
 }  // namespace
 }  // namespace andyx::client

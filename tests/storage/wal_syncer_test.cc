@@ -4,6 +4,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <thread>
 
 #include "tests/integration/support/wait_until.h"
 #include "tests/storage/support/fault_fs.h"
@@ -125,13 +126,28 @@ TEST_CASE_FIXTURE(Overlap,
   CHECK(shard->get(Table::kMeta, "key").value() == "value");
 }
 
-TEST_CASE("the hung sync of an overlapping round fences the shard") {
+TEST_CASE("the hung sync of an overlapping round fences the shard, and all are answered") {
   Overlap hung(1'000);
-  hung.check_answers(1, ErrorCode::kStorageFailed);
+  std::size_t count = 1;  // too little for a round, until the fence wakes the writer
+  while (count < 500 && hung.shard->submit({.token = count + 1}, hung.recorder)) ++count;
+  hung.check_answers(count, ErrorCode::kStorageFailed);
   hung.disk->release();
   CHECK(hung.shard->close().error().code == ErrorCode::kStorageFailed);
-  CHECK(hung.recorder.results().size() == 1);
+  CHECK(hung.recorder.results().size() == count);
   CHECK(hung.shard->log_state(1)->end_offset == 1);
+}
+
+TEST_CASE("a round that could be overlapping is watched while a reader hangs in opening a file") {
+  Overlap hung(1'000);
+  hung.disk->release();
+  hung.recorder.wait(1);
+  hung.disk->hang_opens(FileKind::kWal);
+  const std::jthread reader([&] { (void)hung.shard->read(1, 0, 1); });
+  hung.disk->wait_until_hanging();
+  hung.submit(2);
+  CHECK(andyx::test::wait_until([&] { return hung.recorder.results().size() == 2; }));
+  hung.disk->release();
+  CHECK(hung.recorder.wait(2).back().error == ErrorCode::kStorageFailed);
 }
 
 }  // namespace

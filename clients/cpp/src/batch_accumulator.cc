@@ -285,7 +285,11 @@ void BatchAccumulator::linger_is_over() {
   std::erase_if(unsealed_, [this](std::uint32_t partition) {
     Slot& slot = slots_[partition];
     slot.unsealed = slot.overdue = !slot.builder.empty() && !can_send(slot);
-    if (!slot.overdue) let_go(partition);
+    if (slot.overdue) {
+      turns_.release(partition);
+    } else {
+      let_go(partition);
+    }
     return !slot.overdue;
   });
   if (!unsealed_.empty()) look_soon();

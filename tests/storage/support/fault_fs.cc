@@ -94,6 +94,19 @@ void FaultFileSystem::hang_syncs(FileKind kind) {
   hanging_syncs_[index(kind)] = true;
 }
 
+void FaultFileSystem::hang_opens(FileKind kind) {
+  const std::lock_guard lock(mutex_);
+  hanging_opens_[index(kind)] = true;
+}
+
+void FaultFileSystem::hang_while(const bool& hangs) {
+  std::unique_lock lock(mutex_);
+  ++hanging_;
+  changed_.notify_all();
+  changed_.wait(lock, [&] { return !hangs; });
+  --hanging_;
+}
+
 void FaultFileSystem::delay_syncs(FileKind kind, std::uint64_t ms) {
   const std::lock_guard lock(mutex_);
   delay_ms_[index(kind)] = ms;
@@ -106,7 +119,7 @@ void FaultFileSystem::wait_until_hanging() {
 
 void FaultFileSystem::release() {
   const std::lock_guard lock(mutex_);
-  hanging_syncs_ = {};
+  hanging_syncs_ = hanging_opens_ = {};
   changed_.notify_all();
 }
 
@@ -133,14 +146,9 @@ IOStatus FaultFileSystem::before_write(FileKind kind) {
 
 IOStatus FaultFileSystem::before_sync(FileKind kind) {
   std::uint64_t delay_ms = 0;
+  hang_while(hanging_syncs_[index(kind)]);
   {
-    std::unique_lock lock(mutex_);
-    if (hanging_syncs_[index(kind)]) {
-      ++hanging_;
-      changed_.notify_all();
-      changed_.wait(lock, [&] { return !hanging_syncs_[index(kind)]; });
-      --hanging_;
-    }
+    const std::lock_guard lock(mutex_);
     delay_ms = delay_ms_[index(kind)];
     if (failing_syncs_[index(kind)]) return IOStatus::IOError("Input/output error (injected)");
   }
@@ -256,6 +264,14 @@ IOStatus FaultFileSystem::ReopenWritableFile(const std::string& path,
   }
   *file = with_faults(std::move(inner), *this, path);
   return status;
+}
+
+IOStatus FaultFileSystem::NewRandomAccessFile(const std::string& path,
+                                              const rocksdb::FileOptions& options,
+                                              std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                                              IODebugContext* debug) {
+  hang_while(hanging_opens_[index(kind_of(path))]);
+  return target()->NewRandomAccessFile(path, options, file, debug);
 }
 
 IOStatus FaultFileSystem::NewRandomRWFile(const std::string& path,

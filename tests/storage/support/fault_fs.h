@@ -48,6 +48,7 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   void fail_writes(FileKind kind, std::optional<rocksdb::IOStatus> with);
   void fail_writes_after(FileKind kind, std::uint64_t writes);  // "no space left"
   void hang_syncs(FileKind kind);
+  void hang_opens(FileKind kind);  // for reading
   void delay_syncs(FileKind kind, std::uint64_t ms);
   void wait_until_hanging();
   void release();  // the hanging ones go on
@@ -60,6 +61,10 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus ReopenWritableFile(const std::string& path, const rocksdb::FileOptions& options,
                                        std::unique_ptr<rocksdb::FSWritableFile>* file,
                                        rocksdb::IODebugContext* debug) override;
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& path,
+                                        const rocksdb::FileOptions& options,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                                        rocksdb::IODebugContext* debug) override;
   rocksdb::IOStatus NewRandomRWFile(const std::string& path, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSRandomRWFile>* file,
                                     rocksdb::IODebugContext* debug) override;
@@ -114,6 +119,7 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   };
 
   static std::size_t index(FileKind kind) { return static_cast<std::size_t>(kind); }
+  void hang_while(const bool& hangs);
   std::optional<FileState> take_state(const std::string& path);
   void put_state(const std::string& path, std::optional<FileState> state);
   std::string bury(const std::string& path);  // moves a file to the graveyard
@@ -133,7 +139,7 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   std::array<bool, kFileKinds> failing_syncs_{};
   std::array<std::optional<rocksdb::IOStatus>, kFileKinds> failing_writes_{};
   std::array<std::uint64_t, kFileKinds> writes_left_{};  // before they fail
-  std::array<bool, kFileKinds> hanging_syncs_{};
+  std::array<bool, kFileKinds> hanging_syncs_{}, hanging_opens_{};
   std::array<std::uint64_t, kFileKinds> delay_ms_{};
   std::size_t hanging_ = 0;
   std::optional<std::uint64_t> free_bytes_;
