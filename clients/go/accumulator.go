@@ -13,7 +13,7 @@ const (
 	mostPassedOver  = 32      // partitions, by one message without a key
 	leastShareBytes = 4 << 10 // of the buffer, for one partition
 	mostSpares      = 12      // buffers of batches that were answered, to be filled again
-	// While as many batches are in flight as may be, the next one is filled further than it has to be, up to
+	// While a batch would only wait behind those in flight, it is filled further than it has to be, up to
 	// so many times: so there is more in each, the slower the disks are that it has to wait for.
 	mostOverfilled = 8
 )
@@ -32,22 +32,26 @@ type sealedBatch struct {
 	charged     int // of the producer's buffer
 	firstTimeUs int64
 	promises    []promise
+	flight      *flight
 }
 
 // accumulator is the callers' side of a producer: routes each message to a partition and fills a batch for
 // each of them. Sealed batches wait here until the client's loop takes them. Counts what is not answered,
 // and makes callers wait while that is too much. Safe for concurrent use.
 type accumulator struct {
-	options  *ProducerOptions
-	topic    string // the full path
-	ready    func() // the first batch since takeReady(); called with the mutex held
-	lingerOn func() // lingerIsOver() is to follow after Linger; likewise
+	options    *ProducerOptions
+	topic      string               // the full path
+	ready      func()               // the first batch since takeReady(); called with the mutex held
+	lingerOn   func()               // lingerIsOver() is to follow after Linger; likewise
+	inCallback func() bool          // whether the caller is in one of the producer
+	now        func() time.Duration // of a steady clock
 
 	mutex    sync.Mutex
 	slots    []accumulatorSlot // by partition; their number only grows
 	sealed   []sealedBatch     // not yet taken
 	turns    partitionTurns    // of messages without a key
 	unsealed []uint32          // partitions that may have an open batch
+	window   sendWindow
 	lingers  bool
 	closed   *Error
 	failed   *Error // for good: fenced, or its place can't be had again
@@ -87,6 +91,10 @@ type accumulatorSlot struct {
 func (a *accumulator) add(ctx context.Context, m *OutMessage, done func(Delivered, error), own, wait bool) *Error {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
+	// Who waits for the answer anyway (`own`) gains nothing by waiting before.
+	if wait && !own && !a.window.hasRoom() && !a.inCallback() {
+		a.awaitWindow(ctx)
+	}
 	if a.closed != nil || a.failed != nil || a.full() {
 		if err := a.admit(ctx, wait); err != nil {
 			return err
@@ -145,13 +153,18 @@ func (a *accumulator) add(ctx context.Context, m *OutMessage, done func(Delivere
 	if m.Partition.number == 0 && m.Key == nil {
 		a.turns.advance()
 	}
-	if now >= a.options.BatchBytes && (slot.outstanding < a.options.MaxInFlightBatches || now >= mostOverfilled*a.options.BatchBytes) {
+	if now >= a.options.BatchBytes && (!a.wouldWait(slot) || now >= mostOverfilled*a.options.BatchBytes) {
 		a.seal(partition)
 	} else if !a.lingers && !slot.due {
 		a.lingers = true
 		a.lingerOn()
 	}
 	return nil
+}
+
+// Behind others of its partition, whose next answer seals it. Larger batches cost the server less.
+func (a *accumulator) wouldWait(slot *accumulatorSlot) bool {
+	return slot.outstanding >= a.options.MaxInFlightBatches || (slot.outstanding > 1 && a.window.halfFull())
 }
 
 func (a *accumulator) recordOf(m *OutMessage, timeUs int64) *batch.Record {
@@ -187,6 +200,15 @@ func (a *accumulator) admit(ctx context.Context, wait bool) *Error {
 		return a.closed
 	}
 	return a.failed
+}
+
+// The window delays a message and never refuses it: when the context ends, the buffer decides.
+func (a *accumulator) awaitWindow(ctx context.Context) {
+	for a.closed == nil && a.failed == nil && ctx.Err() == nil && !a.window.hasRoom() {
+		_ = a.await(ctx, shortestAim)
+		a.window.pass(a.now())
+	}
+	a.clock.stale()
 }
 
 // Until something has changed. With the mutex, which is free meanwhile.
@@ -264,7 +286,7 @@ func (a *accumulator) seal(partition uint32) {
 	}
 	a.sealed = append(a.sealed, sealedBatch{
 		partition: partition, bytes: slot.builder.Build(slot.stamp, into), count: uint32(count), charged: slot.charged,
-		firstTimeUs: slot.firstTimeUs, promises: slot.promises,
+		firstTimeUs: slot.firstTimeUs, promises: slot.promises, flight: a.window.sealed(partition, slot.charged, a.now()),
 	})
 	slot.charged, slot.promises = 0, nil
 	slot.outstanding++
@@ -413,13 +435,14 @@ func (a *accumulator) failForGood(reason *Error) {
 }
 
 // Its room in the buffer is free.
-func (a *accumulator) answered(batch *sealedBatch, untold bool) {
+func (a *accumulator) answered(batch *sealedBatch, stored, untold bool) {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
 	a.stats.BufferedBytes -= batch.charged
 	slot := &a.slots[batch.partition]
 	slot.buffered -= batch.charged
 	slot.outstanding--
+	a.window.answered(batch.flight, stored, a.now())
 	if slot.due || slot.builder.SizeBytes() >= a.options.BatchBytes {
 		a.seal(batch.partition)
 	}

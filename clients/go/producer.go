@@ -56,7 +56,7 @@ type ProducerOptions struct {
 	Compression Compression
 	// How long a batch waits for more messages. Default: 2 ms; negative: not at all.
 	Linger time.Duration
-	// A batch of this size is sent at once. Default: 64 KiB.
+	// A batch of this size is sent at once, unless it would wait behind others. Default: 64 KiB.
 	BatchBytes int
 	// For each partition, 1 to 10. Default: 10.
 	MaxInFlightBatches int
@@ -180,7 +180,11 @@ func (c *Client) Producer(ctx context.Context, options ProducerOptions) (*Produc
 		return nil, err
 	}
 	p := &producerImpl{core: c.core, options: options, topic: topic}
-	p.accumulator = accumulator{options: &p.options, topic: topic, ready: p.batchesReady, lingerOn: p.lingerBegins}
+	opened := time.Now()
+	p.accumulator = accumulator{
+		options: &p.options, topic: topic, ready: p.batchesReady, lingerOn: p.lingerBegins, inCallback: p.inCallback,
+		now: func() time.Duration { return time.Since(opened) }, window: newSendWindow(options.BatchBytes),
+	}
 	p.links.user = p
 	_, failed := await(ctx, c.core, func(done func(struct{}, *Error)) {
 		p.begin(func(err *Error) { done(struct{}{}, err) })
@@ -203,6 +207,9 @@ func (p *Producer) Partitions() uint32 {
 // answered, or the context ends; with one that has ended it fails. An error means that the message was not accepted, and that `done` is not
 // called: ErrMessageTooLarge, ErrBadArgument, ErrUnknownPartition, ErrShuttingDown, or ErrProducerFenced,
 // which is for good.
+//
+// Outside callbacks it also waits while the server has enough to do, so that messages don't queue. A context
+// that ends cuts this wait short, and the message is accepted if the buffer has room.
 //
 // `done` may be nil. Callbacks of a partition are called in the order of its messages, on a goroutine of
 // the producer: they hold each other up. What would wait for them (SendAndWait, Flush, Close) fails in a
@@ -528,7 +535,7 @@ func (p *producerImpl) complete(c completion) {
 
 func (p *producerImpl) batchAnswered(b *sealedBatch, c completion) {
 	c.untold = len(c.promises) > 0 || p.options.OnBatch != nil
-	p.accumulator.answered(b, c.untold)
+	p.accumulator.answered(b, c.outcome.Err == nil, c.untold)
 	p.complete(c)
 }
 
@@ -583,9 +590,14 @@ func (p *producerImpl) beginCallback() {
 	}
 }
 
+func (p *producerImpl) inCallback() bool {
+	teller := p.teller.Load()
+	return teller != 0 && teller == goroutineNumber()
+}
+
 // What waits for callbacks would wait for itself in one.
 func (p *producerImpl) mayWait(call string) *Error {
-	if teller := p.teller.Load(); teller == 0 || teller != goroutineNumber() {
+	if !p.inCallback() {
 		return nil
 	}
 	err := fail(ErrBadArgument, "%s was called in a callback of the producer, and would wait for that to return", call)

@@ -3,6 +3,7 @@ package andyx
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/andyx/andyx/clients/go/internal/batch"
 	"github.com/andyx/andyx/clients/go/internal/wire"
@@ -16,13 +17,15 @@ func BenchmarkSend(b *testing.B) {
 	}
 	p := Producer{&producerImpl{options: options}}
 	a := &p.impl.accumulator
-	*a = accumulator{options: &p.impl.options, lingerOn: func() {}}
+	*a = accumulator{options: &p.impl.options, lingerOn: func() {}, window: newSendWindow(options.BatchBytes)}
+	a.now = func() time.Duration { return 0 }
 	a.ready = func() { // everything is answered at once
 		for i := range a.sealed {
 			one := &a.sealed[i]
 			a.stats.BufferedBytes -= one.charged
 			a.slots[one.partition].buffered -= one.charged
 			a.slots[one.partition].outstanding--
+			a.window.answered(one.flight, true, 0)
 			a.spares = append(a.spares, one.bytes)
 		}
 		a.sealed = a.sealed[:0]

@@ -1,5 +1,5 @@
 // Command benchmark publishes messages to a server and consumes them with acknowledgements, and says how
-// many that were in a second.
+// many that were in a second, and how long they took from Send to their callback.
 //
 //	go run ./internal/benchmark -server 127.0.0.1:6540 -messages 5000000
 package main
@@ -10,43 +10,58 @@ import (
 	"fmt"
 	"os"
 	"runtime/pprof"
+	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
 	andyx "github.com/andyx/andyx/clients/go"
 )
 
+// One of so many messages is timed: a prime, so that it is anywhere in its batch.
+const timedEvery = 101
+
+type options struct {
+	server, profile                      string
+	messages, size, batchBytes           int
+	partitions                           uint
+	keyed, callbacks, whole, publishOnly bool
+}
+
 func main() {
-	server := flag.String("server", "127.0.0.1:6540", "HOST:PORT")
-	messages := flag.Int("messages", 2_000_000, "how many")
-	size := flag.Int("size", 100, "bytes of each")
-	partitions := flag.Uint("partitions", 1, "of the topic, which is made anew")
-	batch := flag.Int("batch", 0, "bytes of a batch; 0: the client's default")
-	callbacks := flag.Bool("callbacks", false, "have one for each message")
-	whole := flag.Bool("whole", false, "acknowledge batches, not messages")
-	profile := flag.String("profile", "", "file for a profile of the CPU")
+	var o options
+	flag.StringVar(&o.server, "server", "127.0.0.1:6540", "HOST:PORT")
+	flag.IntVar(&o.messages, "messages", 2_000_000, "how many")
+	flag.IntVar(&o.size, "size", 100, "bytes of each")
+	flag.UintVar(&o.partitions, "partitions", 1, "of the topic, which is made anew")
+	flag.IntVar(&o.batchBytes, "batch", 0, "bytes of a batch; 0: the client's default")
+	flag.BoolVar(&o.keyed, "keyed", false, "give each message a key of its own")
+	flag.BoolVar(&o.callbacks, "callbacks", false, "have one for each message")
+	flag.BoolVar(&o.whole, "whole", false, "acknowledge batches, not messages")
+	flag.BoolVar(&o.publishOnly, "publish-only", false, "consume nothing")
+	flag.StringVar(&o.profile, "profile", "", "file for a profile of the CPU")
 	flag.Parse()
-	if err := run(*server, *messages, *size, uint32(*partitions), *batch, *callbacks, *whole, *profile); err != nil {
+	if err := run(o); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func run(server string, messages, size int, partitions uint32, batchBytes int, callbacks, whole bool, profile string) error {
+func run(o options) error {
 	ctx := context.Background()
-	client, err := andyx.Connect(ctx, andyx.ClientOptions{Servers: []string{server}})
+	client, err := andyx.Connect(ctx, andyx.ClientOptions{Servers: []string{o.server}})
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	topic := fmt.Sprintf("benchmark-%d", time.Now().UnixNano())
 	admin := client.Admin()
-	if _, err := admin.CreateTopic(ctx, topic, andyx.TopicSpec{Partitions: partitions}); err != nil {
+	if _, err := admin.CreateTopic(ctx, topic, andyx.TopicSpec{Partitions: uint32(o.partitions)}); err != nil {
 		return err
 	}
 	defer func() { _ = admin.DeleteTopic(ctx, topic) }()
-	if profile != "" {
-		file, err := os.Create(profile)
+	if o.profile != "" {
+		file, err := os.Create(o.profile)
 		if err != nil {
 			return err
 		}
@@ -55,10 +70,10 @@ func run(server string, messages, size int, partitions uint32, batchBytes int, c
 		}
 		defer pprof.StopCPUProfile()
 	}
-	if err := publish(ctx, client, topic, messages, size, batchBytes, callbacks); err != nil {
+	if err := publish(ctx, client, topic, o); err != nil || o.publishOnly {
 		return err
 	}
-	return consume(ctx, client, topic, messages, whole)
+	return consume(ctx, client, topic, o.messages, o.whole)
 }
 
 type stopwatch struct {
@@ -83,32 +98,45 @@ func (s stopwatch) tell(what string, messages int) {
 		float64(messages)/took.Seconds(), float64(cpu.Nanoseconds())/float64(messages), messages, took.Round(time.Millisecond))
 }
 
-func publish(ctx context.Context, client *andyx.Client, topic string, messages, size, batchBytes int, callbacks bool) error {
-	producer, err := client.Producer(ctx, andyx.ProducerOptions{Topic: topic, BatchBytes: batchBytes})
+func publish(ctx context.Context, client *andyx.Client, topic string, o options) error {
+	producer, err := client.Producer(ctx, andyx.ProducerOptions{Topic: topic, BatchBytes: o.batchBytes})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = producer.Close(ctx) }()
-	payload := make([]byte, size)
+	message := andyx.OutMessage{Payload: make([]byte, o.size)}
 	failed := 0
 	var done func(andyx.Delivered, error)
-	if callbacks {
+	if o.callbacks {
 		done = func(_ andyx.Delivered, err error) {
 			if err != nil {
 				failed++
 			}
 		}
 	}
+	var latencies []time.Duration
 	watch := start()
-	for i := 0; i < messages; i++ {
-		if err := producer.Send(ctx, andyx.OutMessage{Payload: payload}, done); err != nil {
+	for i := 0; i < o.messages; i++ {
+		if o.keyed {
+			message.Key = strconv.AppendInt(message.Key[:0], int64(i), 10)
+		}
+		done := done
+		if i%timedEvery == 0 {
+			sent := time.Now()
+			done = func(andyx.Delivered, error) { latencies = append(latencies, time.Since(sent)) }
+		}
+		if err := producer.Send(ctx, message, done); err != nil {
 			return err
 		}
 	}
 	if err := producer.Flush(ctx); err != nil {
 		return err
 	}
-	watch.tell("published", messages)
+	watch.tell("published", o.messages)
+	if count := len(latencies); count > 0 {
+		slices.Sort(latencies)
+		fmt.Printf("stored after p50 %.1f ms, p99 %.1f ms\n", latencies[count/2].Seconds()*1e3, latencies[count*99/100].Seconds()*1e3)
+	}
 	return nil
 }
 

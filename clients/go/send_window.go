@@ -1,0 +1,157 @@
+package andyx
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	shortestAim     = 12 * time.Millisecond // of waiting that is no harm
+	aimInSingles    = 3                     // times as long as a single batch takes
+	patienceInAims  = 8
+	longestPatience = 2 * time.Second
+	measureEvery    = 50 * time.Millisecond // several syncs of the server
+	probeEvery      = 10 * time.Second
+	probedBatches   = 4
+	// More for each partition that waits for answers: over many, batches would be too small for their cost.
+	worthwhileBytes = 32 << 10
+)
+
+// sendWindow says how much a producer has under way: enough to keep the server busy, and not more, since
+// messages only wait for it. That is what is stored within a short time, the aim, at the highest rate of late.
+// Where even a single batch takes long (nodes far away, a slow disk), the aim is a few times that.
+//
+// How long a single batch takes can only be seen while little is under way: for a moment every few seconds
+// the window is small. What takes much longer than it should does not count as under way: the main of one
+// partition may be away, and the others go on. Pure; times are those of a steady clock.
+type sendWindow struct {
+	leastBytes, grownBytes int // of its size
+
+	flights       []*flight // that may still count, the oldest first
+	underWayBytes int
+	waiting       map[uint32]waitingPartition
+
+	measuredFrom                     time.Duration
+	measuredBytes, mostUnderWayBytes int        // since then
+	rates                            [8]float64 // bytes/s of the last measurements
+
+	single  time.Duration // the least that a batch has taken; 0: none is stored yet
+	probeAt time.Duration // when the next one begins, or this one has begun
+	toProbe int           // batches that are still to be seen
+	probed  time.Duration // the least that these have taken
+}
+
+// Of a batch, from when it is sealed until it is answered.
+type flight struct {
+	partition uint32
+	bytes     int
+	sealedAt  time.Duration
+	counts    bool
+}
+
+type waitingPartition struct {
+	batches int
+	since   time.Duration // without an answer
+}
+
+func newSendWindow(batchBytes int) sendWindow {
+	return sendWindow{leastBytes: 2 * batchBytes, waiting: map[uint32]waitingPartition{}}
+}
+
+func (w *sendWindow) hasRoom() bool  { return w.underWayBytes <= w.sizeBytes() }
+func (w *sendWindow) halfFull() bool { return 2*w.underWayBytes > w.sizeBytes() }
+
+func (w *sendWindow) sizeBytes() int {
+	if w.toProbe > 0 {
+		return w.grownBytes
+	}
+	return w.leastBytes + w.grownBytes + len(w.waiting)*worthwhileBytes
+}
+
+func (w *sendWindow) sealed(partition uint32, bytes int, now time.Duration) *flight {
+	waits := w.waiting[partition]
+	if waits.batches++; waits.batches == 1 {
+		waits.since = now
+	}
+	w.waiting[partition] = waits
+	f := &flight{partition: partition, bytes: bytes, sealedAt: now, counts: now-waits.since < w.patience()}
+	if f.counts {
+		w.flights = append(w.flights, f)
+		w.underWayBytes += bytes
+		w.mostUnderWayBytes = max(w.mostUnderWayBytes, w.underWayBytes)
+	}
+	return f
+}
+
+// A batch that is not `stored` says nothing about the speed of the server.
+func (w *sendWindow) answered(f *flight, stored bool, now time.Duration) {
+	if left := w.waiting[f.partition].batches - 1; left > 0 {
+		w.waiting[f.partition] = waitingPartition{left, now}
+	} else {
+		delete(w.waiting, f.partition)
+	}
+	if stored {
+		w.learn(f, now)
+	}
+	w.forget(f)
+	w.pass(now)
+}
+
+// From time to time, while it has no room.
+func (w *sendWindow) pass(now time.Duration) {
+	for len(w.flights) > 0 && (!w.flights[0].counts || now-w.flights[0].sealedAt >= w.patience()) {
+		w.forget(w.flights[0])
+		w.flights = w.flights[1:]
+	}
+}
+
+func (w *sendWindow) forget(f *flight) {
+	if f.counts {
+		f.counts = false
+		w.underWayBytes -= f.bytes
+	}
+}
+
+func (w *sendWindow) aim() time.Duration      { return max(shortestAim, aimInSingles*w.single) }
+func (w *sendWindow) patience() time.Duration { return min(patienceInAims*w.aim(), longestPatience) }
+
+func (w *sendWindow) learn(f *flight, now time.Duration) {
+	took := max(now-f.sealedAt, 1)
+	if w.single == 0 {
+		w.single, w.measuredFrom, w.probeAt = took, f.sealedAt, now+probeEvery
+	}
+	w.single = min(w.single, took)
+	w.probe(f.sealedAt, took, now)
+	if w.toProbe == 0 && 2*took < w.aim() { // slow start: a burst would be over before its rate is known
+		w.grownBytes = max(w.grownBytes, min(w.grownBytes+f.bytes, 2*w.mostUnderWayBytes))
+	}
+	w.measuredBytes += f.bytes
+	if elapsed := now - w.measuredFrom; elapsed >= measureEvery {
+		copy(w.rates[1:], w.rates[:])
+		w.rates[0] = float64(w.measuredBytes) / elapsed.Seconds()
+		w.measuredFrom, w.measuredBytes, w.mostUnderWayBytes = now, 0, w.underWayBytes
+		w.resize()
+	}
+}
+
+// What is sealed from its begin on has little before it.
+func (w *sendWindow) probe(sealedAt, took, now time.Duration) {
+	if w.toProbe == 0 && now >= w.probeAt {
+		w.probeAt, w.toProbe, w.probed = now, probedBatches, took
+		w.resize()
+	} else if w.toProbe > 0 && sealedAt > w.probeAt {
+		w.probed = min(w.probed, took)
+		if w.toProbe--; w.toProbe == 0 {
+			w.single, w.probeAt = w.probed, now+probeEvery
+			w.resize()
+		}
+	}
+}
+
+func (w *sendWindow) resize() {
+	within := w.aim()
+	if w.toProbe > 0 {
+		within = shortestAim / 4
+	}
+	w.grownBytes = int(slices.Max(w.rates[:]) * within.Seconds())
+}
