@@ -2,6 +2,7 @@
 """Messages/s of this client, and of aiokafka beside it.
 
     clients/python/benchmark.py [--server HOST:PORT] [--kafka HOST:PORT] [--messages N] [--bytes N]
+    clients/python/benchmark.py --latency [--partitions N] [--keyed] [--messages N] [--bytes N]
 
 Each line is the best of three rounds; CPU is that of this program alone. Publishing ends when
 every message is stored, consuming when every answer is confirmed (or every offset committed).
@@ -25,6 +26,7 @@ Work = Callable[[], Awaitable[int]]
 
 ROUNDS = 3
 WINDOW = 1_000  # messages between two looks at the event loop
+TIMED_EVERY = 13  # messages: a prime, so that those that are timed are anywhere in their batches
 
 
 class Clock:
@@ -115,6 +117,33 @@ async def andy_x(server: str, messages: int, payload: bytes) -> None:
         await client.admin.delete_topic(topic)
 
 
+async def latency(server: str, messages: int, payload: bytes, partitions: int, keyed: bool) -> None:
+    """One round at full speed: how long messages take from send_nowait to their callback."""
+    topic = name_of("benchmark")
+    took: list[float] = []
+
+    def timed(began: float) -> Callable[[object], None]:
+        return lambda _: took.append(time.perf_counter() - began)
+
+    async with andyx.connect(server) as client:
+        await client.admin.create_topic(topic, partitions=partitions)
+        async with client.producer(topic) as producer:
+            CLOCK.start()
+            for i in range(messages):
+                if i % WINDOW == 0:
+                    await asyncio.sleep(0)
+                await producer.drain()
+                sent = producer.send_nowait(payload, b"%d" % i if keyed else None)
+                if i % TIMED_EVERY == 0:
+                    sent.add_done_callback(timed(time.perf_counter()))
+        rate, cpu_rate = CLOCK.rates(messages)
+        await client.admin.delete_topic(topic)
+    took.sort()
+    p50, p99 = (1000 * took[len(took) * percent // 100] for percent in (50, 99))
+    print(f"published {rate:,.0f}/s, {cpu_rate:,.0f} for each CPU second")
+    print(f"stored after p50 {p50:.1f} ms, p99 {p99:.1f} ms")
+
+
 async def kafka(server: str, messages: int, payload: bytes) -> None:
     """What users of Kafka take."""
     import aiokafka  # type: ignore[import-not-found, import-untyped, unused-ignore]
@@ -179,8 +208,15 @@ def main() -> None:
     parser.add_argument("--kafka", help="a broker of Kafka, for the same with aiokafka")
     parser.add_argument("--messages", type=int, default=300_000)
     parser.add_argument("--bytes", type=int, default=100)
+    parser.add_argument("--latency", action="store_true", help="only that of publishing, one round")
+    parser.add_argument("--partitions", type=int, default=1, help="with --latency")
+    parser.add_argument("--keyed", action="store_true", help="with --latency")
     arguments = parser.parse_args()
     payload = b"x" * arguments.bytes
+    if arguments.latency:
+        spread = arguments.partitions, arguments.keyed
+        asyncio.run(latency(arguments.server, arguments.messages, payload, *spread))
+        return
     asyncio.run(andy_x(arguments.server, arguments.messages, payload))
     if arguments.kafka:
         asyncio.run(kafka(arguments.kafka, arguments.messages, payload))

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .batch import Extras
 from .errors import Error, send_error
+from .send_window import Flight
 from .tasks import call_back
 from .values import Delivered, quickly_made
 
@@ -53,6 +54,7 @@ class OutBatch:
         "data",
         "error",
         "extras",
+        "flight",
         "maybe_stored",
         "opened_us",
         "partition",
@@ -76,6 +78,7 @@ class OutBatch:
         self.count = 0  # of those that are still in it
         self.data = bytearray()
 
+        self.flight: Flight | None = None  # in the producer's window
         self.state = QUEUED
         self.sequence = -1  # none yet
         self.sent_before = False

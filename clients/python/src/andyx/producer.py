@@ -19,6 +19,7 @@ from .errors import Closed, Error, NotStored, closed, error, send_error
 from .frames import Reply
 from .out_batch import BatchOutcome, OutBatch, Outcomes, Sent
 from .routes import PartitionTurns
+from .send_window import SHORTEST_AIM_SECONDS, SMALLEST_COUNTED_BYTES, SendWindow
 from .sender import MOST_IN_FLIGHT, Identity, PartitionSender
 from .tasks import Tasks, call_back, check_loop
 from .topics import topic_path
@@ -104,6 +105,7 @@ class Producer:
     """
 
     def __init__(self, cluster: Cluster, options: ProducerOptions) -> None:
+        # At most 29 attributes: with more, CPython reads each of them more slowly.
         options.check()
         self.topic = topic_path(options.topic)
         """The whole path of the topic."""
@@ -124,12 +126,12 @@ class Producer:
         self._most_message_bytes = 8 * 1024 * 1024 + _MESSAGE_BYTES
         self._buffered_bytes = 0
         self._buffer_bytes = options.buffer_bytes
-        self._batch_bytes = options.batch_bytes
         self._partition_bytes: list[int] = []  # of them, without those that are being filled
         self._room_waiters: deque[asyncio.Future[None]] = deque()
         self._linger_timer: asyncio.TimerHandle | None = None
         self._urgent: set[int] = set()
         self._unanswered: dict[int, OutBatch] = {}
+        self._window = SendWindow(options.batch_bytes)
         self._failures: deque[OutBatch] = deque(maxlen=1_000)  # until flush() looks at them
 
         self._refreshing = False
@@ -158,7 +160,7 @@ class Producer:
         """
         check_loop(self._loop)
         if self._buffered_bytes >= self._options.buffer_bytes:
-            await self.drain()
+            await self._wait_for_buffer()
         sent = self.send_nowait(
             payload,
             key,
@@ -229,7 +231,7 @@ class Producer:
             size += _EXTRAS_BYTES
         self._buffered_bytes += size
         batch.charged_bytes = size = batch.charged_bytes + size
-        if size >= self._batch_bytes:
+        if size >= self._options.batch_bytes:
             self._seal(number)
         sent: Sent = _make_sent((batch, index))
         return sent
@@ -249,7 +251,7 @@ class Producer:
         while at < len(items):
             try:
                 await asyncio.sleep(0)  # others have their turn, and answers come
-                await self.drain()
+                await self._wait_for_buffer()
             except Error as reason:  # nothing is accepted any more
                 refused = send_error(reason, "not_stored")
                 outcomes.refused.update(dict.fromkeys(range(at, len(items)), refused))
@@ -283,7 +285,18 @@ class Producer:
         return len(messages)
 
     async def drain(self) -> None:
-        """Waits until there is room in the buffer."""
+        """Waits until the server needs more to keep busy, and there is room in the buffer."""
+        check_loop(self._loop)
+        while not self._window.has_room and self._refusal is None:
+            waiter: asyncio.Future[None] = self._loop.create_future()
+            self._room_waiters.append(waiter)
+            await asyncio.wait([waiter], timeout=SHORTEST_AIM_SECONDS)  # no answer may come
+            self._window.tick(self._loop.time())
+        if self._buffered_bytes >= self._buffer_bytes or self._refusal is not None:
+            await self._wait_for_buffer()
+
+    async def _wait_for_buffer(self) -> None:
+        """Enough for whoever waits for the answers anyway: the window would only move the wait."""
         check_loop(self._loop)
         while self._buffered_bytes >= self._options.buffer_bytes and self._refusal is None:
             waiter: asyncio.Future[None] = self._loop.create_future()
@@ -494,9 +507,12 @@ class Producer:
         self._stats.messages_sent += batch.total
         self._partition_bytes[number] += batch.charged_bytes
         self._unanswered[id(batch)] = batch
+        now = self._loop.time()
+        if batch.charged_bytes >= SMALLEST_COUNTED_BYTES:
+            batch.flight = self._window.sealed(number, batch.charged_bytes, now)
         self._senders[number].add(batch)
         # Partitions may have been added: a look about once a second, while there is traffic.
-        if self._loop.time() - self._refreshed_at > _REFRESH_SECONDS:
+        if now - self._refreshed_at > _REFRESH_SECONDS:
             self.refresh(None)
 
     # ---- Answers, for the senders ----
@@ -504,6 +520,8 @@ class Producer:
     def answered(self, batch: OutBatch) -> None:
         """Of `sender.Owner`."""
         del self._unanswered[id(batch)]
+        if batch.flight is not None:
+            self._window.answered(batch.flight, batch.error is None, self._loop.time())
         self._buffered_bytes -= batch.charged_bytes
         self._partition_bytes[batch.partition] -= batch.charged_bytes
         stats = self._stats

@@ -1,0 +1,134 @@
+"""How much a producer has under way: enough to keep the server busy, and not more.
+
+That is what is stored within a short time, the aim, at the highest rate of late. Where even a
+single batch takes long (nodes far away, a slow disk), the aim is a few times that.
+
+How long a single batch takes can only be seen while little is under way: for a moment every few
+seconds the window is small. What takes much longer than it should does not count as under way: the
+main of one partition may be away, and the others go on. Pure; times are seconds of a steady clock.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections import deque
+
+SHORTEST_AIM_SECONDS = 0.012  # of waiting that is no harm
+SMALLEST_COUNTED_BYTES = 4 * 1024  # with smaller batches it is the client that is behind
+_AIM_IN_SINGLES = 3  # times as long as a single batch takes
+_PATIENCE_IN_AIMS = 8
+_LONGEST_PATIENCE_SECONDS = 2.0
+_MEASURE_SECONDS = 0.05  # several syncs of the server
+_PROBE_EVERY_SECONDS = 10.0
+_PROBED_BATCHES = 4
+# More for each partition that waits for answers: over many, batches would be too small.
+_WORTHWHILE_BYTES = 32 * 1024
+
+
+@dataclasses.dataclass
+class Flight:
+    """Of a batch, from when it is sealed until it is answered."""
+
+    partition: int
+    size: int
+    sealed_at: float
+    counts: bool
+
+
+class SendWindow:
+    """Of one producer."""
+
+    def __init__(self, batch_bytes: int) -> None:
+        self.has_room = True  # no property: it is read for each message
+        self._least_bytes = 2 * batch_bytes
+        self._grown_bytes = 0
+        self._flights: deque[Flight] = deque()  # that may still count, the oldest first
+        self._under_way_bytes = 0
+        # By partition: its batches, and since when none was answered.
+        self._waiting: dict[int, tuple[int, float]] = {}
+
+        self._measured_from = 0.0
+        self._measured_bytes = self._most_under_way_bytes = 0  # since then
+        self._rates = deque([0.0], maxlen=8)  # bytes/s of the last measurements
+
+        self._probe_at = 0.0  # when the next one begins, or this one has begun; 0: none stored yet
+        self._to_probe = 0  # batches that are still to be seen
+        self._probed = 0.0  # the least that these have taken
+        self._set_single(0.0)
+
+    def sealed(self, partition: int, size: int, now: float) -> Flight:
+        """A batch of so many bytes is under way."""
+        batches, since = self._waiting.get(partition, (0, now))
+        self._waiting[partition] = batches + 1, since
+        flight = Flight(partition, size, now, now - since < self._patience)
+        if flight.counts:
+            self._flights.append(flight)
+            self._under_way_bytes += size
+            self._most_under_way_bytes = max(self._most_under_way_bytes, self._under_way_bytes)
+        self.tick(now)
+        return flight
+
+    def answered(self, flight: Flight, stored: bool, now: float) -> None:
+        """A batch that is not stored says nothing about the speed of the server."""
+        batches, _ = self._waiting.pop(flight.partition)
+        if batches > 1:
+            self._waiting[flight.partition] = batches - 1, now
+        if stored:
+            self._learn(flight, now)
+        self._forget(flight)
+        self.tick(now)
+
+    def tick(self, now: float) -> None:
+        """From time to time, while it has no room."""
+        flights = self._flights
+        while flights and (not flights[0].counts or now - flights[0].sealed_at >= self._patience):
+            self._forget(flights.popleft())
+        size = self._grown_bytes
+        if not self._to_probe:
+            size += self._least_bytes + len(self._waiting) * _WORTHWHILE_BYTES
+        self.has_room = self._under_way_bytes <= size
+
+    def _forget(self, flight: Flight) -> None:
+        if flight.counts:
+            flight.counts = False
+            self._under_way_bytes -= flight.size
+
+    def _set_single(self, seconds: float) -> None:
+        self._single = seconds  # the least that a batch has taken
+        self._aim = max(SHORTEST_AIM_SECONDS, _AIM_IN_SINGLES * seconds)
+        self._patience = min(_PATIENCE_IN_AIMS * self._aim, _LONGEST_PATIENCE_SECONDS)
+
+    def _learn(self, flight: Flight, now: float) -> None:
+        took = now - flight.sealed_at
+        if not self._probe_at:
+            self._measured_from, self._probe_at = flight.sealed_at, now + _PROBE_EVERY_SECONDS
+            self._set_single(took)
+        elif took < self._single:
+            self._set_single(took)
+        if now >= self._probe_at:
+            self._probe(flight.sealed_at, took, now)
+        elif 2 * took < self._aim:  # slow start: a burst would be over before its rate is known
+            grown = min(self._grown_bytes + flight.size, 2 * self._most_under_way_bytes)
+            self._grown_bytes = max(self._grown_bytes, grown)
+        self._measured_bytes += flight.size
+        if now - self._measured_from >= _MEASURE_SECONDS:
+            self._rates.append(self._measured_bytes / (now - self._measured_from))
+            self._measured_from, self._measured_bytes = now, 0
+            self._most_under_way_bytes = self._under_way_bytes
+            self._resize()
+
+    def _probe(self, sealed_at: float, took: float, now: float) -> None:
+        """What is sealed from its begin on has little before it."""
+        if not self._to_probe:
+            self._probe_at, self._to_probe, self._probed = now, _PROBED_BATCHES, took
+        elif sealed_at > self._probe_at:
+            self._probed = min(self._probed, took)
+            self._to_probe -= 1
+            if not self._to_probe:
+                self._set_single(self._probed)
+                self._probe_at = now + _PROBE_EVERY_SECONDS
+        self._resize()
+
+    def _resize(self) -> None:
+        within = SHORTEST_AIM_SECONDS / 4 if self._to_probe else self._aim
+        self._grown_bytes = int(max(self._rates) * within)
