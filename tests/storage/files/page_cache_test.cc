@@ -87,6 +87,20 @@ std::size_t count(const std::string& bytes, char byte) {
   return static_cast<std::size_t>(std::ranges::count(bytes, byte));
 }
 
+// What can be read of it. Where nothing was written, some kernels give zeros and some an error.
+std::string readable(const std::string& path, int flags = 0) {
+  const int fd = ::open(path.c_str(), O_RDONLY | flags);
+  REQUIRE(fd >= 0);
+  alignas(4096) char page[4096];
+  std::string found;
+  for (std::size_t at = 0; at < kSynced + kLost; at += sizeof page) {
+    const ssize_t got = ::pread(fd, page, sizeof page, static_cast<off_t>(at));
+    if (got > 0) found.append(page, static_cast<std::size_t>(got));
+  }
+  ::close(fd);
+  return found;
+}
+
 // Makes a file of which the cache has more than the disk, although its last fsync returned 0. What
 // went otherwise; nothing if all went so.
 std::string write_what_is_lost(FailingDisk& disk, const std::string& path) {
@@ -123,8 +137,15 @@ TEST_CASE("what a failed write-back left in the cache is not taken for durable")
   }
   const Status done = read_all_from_disk(disk->path());
   INFO((done ? "" : done.error().message));
-  REQUIRE(done);
-  const std::string found = read(path);
+  if (mapped && readable(path, O_DIRECT).size() < kSynced + kLost) {
+    REQUIRE_FALSE(done);  // no copy can be made: it is refused for as long as it is mapped
+    CHECK(done.error().code == ErrorCode::kIo);
+    mapped.reset();
+    REQUIRE(read_all_from_disk(disk->path()));
+  } else {
+    REQUIRE(done);
+  }
+  const std::string found = readable(path);
   CHECK(count(found, 's') == kSynced);
   CHECK(count(found, 'l') < kLost / 2);
 }
