@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ctime>
 #include <memory>
 #include <shared_mutex>
 
@@ -23,7 +24,15 @@ constexpr std::chrono::milliseconds kRest{2};
 // Many small holes make a file slow to read, and cost the file system notes of its own.
 constexpr std::uint64_t kLeastHoleBytes = 64 << 10;
 constexpr std::uint64_t kWorthPunchingBytes = 256 << 10;  // of a unit
-constexpr std::uint64_t kPausePerWork = 9;  // a pass scans all index rows: a tenth of the time
+// A pass scans all index rows: a tenth of a core. Freeing does not count, or each pause would leave
+// more to free, and make the next one longer.
+constexpr int kPausePerScan = 9;
+
+std::chrono::milliseconds thread_cpu_time() {
+  timespec used{};
+  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  return std::chrono::milliseconds(used.tv_sec * 1'000 + used.tv_nsec / 1'000'000);
+}
 
 std::uint64_t live_share(const Run& run, const LogState& log) {
   const Offset first = std::max(run.first, log.start_offset);
@@ -80,8 +89,7 @@ bool Reclaimer::wait() {
     wake_.wait_until(lock, next_cut_, woken);
   else
     wake_.wait(lock, woken);
-  const auto pause =
-      std::max(kLeastPause, std::chrono::milliseconds(kPausePerWork * last_pass_ms_));
+  const auto pause = std::max(kLeastPause, kPausePerScan * last_scan_);
   wake_.wait_for(lock, pause, [this] { return stopping_; });
   dirty_ = false;
   // A flushed memtable goes back to the allocator in pieces, which keeps them.
@@ -96,13 +104,7 @@ bool Reclaimer::wait() {
 void Reclaimer::run() {
   while (wait()) {
     if (health_.fenced()) continue;
-    const auto started = std::chrono::steady_clock::now();
     const Status done = pass();
-    const auto took_ms =
-        static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
-                                       std::chrono::steady_clock::now() - started)
-                                       .count());
-    last_pass_ms_ = took_ms - std::min(took_ms, std::exchange(rested_ms_, 0));
     // A damaged batch stops the emptying of its generation, no more: readers of it will be told.
     if (!done && done.error().code == ErrorCode::kIo) health_.fence(done.error().message);
   }
@@ -125,7 +127,9 @@ Status Reclaimer::pass() {
   if (open_generation_is_due() || full) {
     if (Status cut = cut_open_generation(); !cut) return cut;
   }
+  const auto before_scan = thread_cpu_time();
   auto units = measure();
+  last_scan_ = thread_cpu_time() - before_scan;
   if (!units) return std::unexpected(units.error());
   std::erase_if(punched_at_, [&](const auto& one) {
     return std::ranges::find(*units, one.first, &Unit::lowest) == units->end();
@@ -486,7 +490,6 @@ Status Reclaimer::delete_segment(FileNumber file) {
 bool Reclaimer::rest() {
   std::unique_lock lock(mutex_);
   wake_.wait_for(lock, kRest, [this] { return stopping_; });
-  rested_ms_ += static_cast<std::uint64_t>(kRest.count());
   return !stopping_;
 }
 

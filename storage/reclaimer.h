@@ -80,8 +80,7 @@ class Reclaimer {
   std::chrono::steady_clock::time_point next_cut_;
   // Live bytes of a unit when it was last looked at for holes, by its lowest generation.
   std::map<Generation, std::uint64_t> punched_at_;
-  std::uint64_t last_pass_ms_ = 0;  // of work
-  std::uint64_t rested_ms_ = 0;     // within the pass
+  std::chrono::milliseconds last_scan_{0};  // CPU time
 };
 
 }  // namespace andyx::storage

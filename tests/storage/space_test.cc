@@ -212,3 +212,20 @@ TEST_CASE("logs stay readable while their batches are being moved") {
   REQUIRE(cut);
   CHECK(read_all(*shard, 2, 0, 3'000) == Offset{100});
 }
+
+TEST_CASE("space that was slow to come back does not put off what dies next") {
+  const TempDir directory(TempDir::kMemory);
+  const auto disk = std::make_shared<FaultFileSystem>(directory.path() + "/grave");
+  const std::string data = directory.path() + "/data";
+  const auto shard = open_or_fail({.directory = data, .generation_bytes = 1'000'000}, disk);
+  for (Offset base = 0; base < 4; ++base)  // a generation each
+    REQUIRE(append(*shard, 1, base, {.payload_bytes = 1'000'000}) == ErrorCode::kOk);
+  REQUIRE(
+      andyx::test::wait_until([&] { return files_in(data + "/segments", ".log").size() >= 4; }));
+  disk->delay_syncs(FileKind::kWal, 2'500);
+  REQUIRE(shard->advance_start(1, 1));
+  REQUIRE(andyx::test::wait_until([&] { return bytes_on_disk(data) < 3'500'000; }));
+  disk->delay_syncs(FileKind::kWal, 0);
+  REQUIRE(shard->advance_start(1, 3));
+  CHECK(andyx::test::wait_until([&] { return bytes_on_disk(data) < 1'500'000; }));
+}
