@@ -182,6 +182,33 @@ TEST_CASE("one message at a time: each has a latency of its own") {
   Cli(shared_server()).ok({"topic", "delete", "one-at-a-time"});
 }
 
+TEST_CASE("an interrupted load writes its report, and leaves no subscription") {
+  const Bench bench(shared_server());
+  Cli cli(shared_server());
+  cli.ok({"topic", "create", "interrupted"});
+  const auto has_subscription = [&] {
+    return !cli.json({"subscription", "list", "interrupted"})["subscriptions"].empty();
+  };
+  for (const char* command : {"end-to-end", "consume"}) {
+    Process load(
+        bench.launch({command, "interrupted", "--seconds", "60", "--json", bench.file(command)}));
+    REQUIRE(wait_until(has_subscription));
+    load.send_signal(SIGTERM);
+    CHECK(load.wait() == 128 + SIGTERM);
+    CHECK(Json::parse(read_file(bench.file(command)))["command"] == command);
+    CHECK_FALSE(has_subscription());
+  }
+  cli.ok({"topic", "delete", "interrupted"});
+}
+
+TEST_CASE("limit at a rate sends what is due within a producer's linger") {
+  const Bench bench(shared_server());
+  const CommandResult result = bench.run({"limit", "--directory", bench.file(""), "--rate", "10000",
+                                          "--messages", "100", "--json", "-"});
+  REQUIRE(result.exit_code == kDone);
+  CHECK(Json::parse(result.out)["batches"] == 5);
+}
+
 TEST_CASE("reports are drawn, several in one picture") {
   const Bench bench(shared_server());
   for (const char* name : {"a.json", "b.json"}) {

@@ -224,13 +224,17 @@ TEST_CASE("a saved report of limit is read back, and nothing else is taken for o
   report.messages_acked = 100;
   report.elapsed_s = 2;
   REQUIRE(bench::write_json(report, path).has_value());
-  CHECK(bench::read_limit_messages_per_s(path) == 50.0);
+  CHECK(bench::read_limit_messages_per_s(path, 100) == 50.0);
+  report.details.emplace_back("message_bytes", 100);
+  REQUIRE(bench::write_json(report, path).has_value());
+  CHECK(bench::read_limit_messages_per_s(path, 1'000) == 5.0);
   report.command = "produce";
   REQUIRE(bench::write_json(report, path).has_value());
-  CHECK(bench::read_limit_messages_per_s(path).error().code == ErrorCode::kBadArgument);
+  CHECK(bench::read_limit_messages_per_s(path, 100).error().code == ErrorCode::kBadArgument);
   std::ofstream(path) << "not json";
-  CHECK(bench::read_limit_messages_per_s(path).error().code == ErrorCode::kBadArgument);
-  CHECK(bench::read_limit_messages_per_s(directory.path() / "none").error().code == ErrorCode::kIo);
+  CHECK(bench::read_limit_messages_per_s(path, 100).error().code == ErrorCode::kBadArgument);
+  CHECK(bench::read_limit_messages_per_s(directory.path() / "none", 100).error().code ==
+        ErrorCode::kIo);
 }
 
 TEST_CASE("subscriptions runs all its parts at the size of the issue unless told otherwise") {

@@ -81,8 +81,7 @@ RawFile::~RawFile() { remove(); }
 void RawFile::remove() {
   if (file_.get() < 0) return;
   // Waits for the one before: at most two files take space.
-  removing_ = std::jthread([path = path_, file = std::move(file_), bytes = size_bytes_] {
-    ::unlink(path.c_str());
+  removing_ = std::jthread([file = std::move(file_), bytes = size_bytes_] {
     for (std::uint64_t left = bytes; left > kFreeBytes; left -= kFreeBytes) {
       if (::ftruncate(file.get(), static_cast<off_t>(left - kFreeBytes)) != 0) return;
     }
@@ -95,8 +94,9 @@ Status RawFile::open_next() {
   file_ = FileDescriptor(::mkostemp(path_.data(), O_APPEND | O_CLOEXEC));
   size_bytes_ = 0;
   if (file_.get() < 0) {
-    return io_error("cannot create a file in '" + directory_ + "' (--directory names another)");
+    return io_error("cannot create a file in '" + directory_ + "' (name another directory)");
   }
+  ::unlink(path_.c_str());  // nothing stays, however the program ends
   return {};
 }
 

@@ -28,6 +28,10 @@ tools::ExitStatus finish(const Options& options, const Result<RunResult>& result
       return tools::kWrongUsage;
     }
   }
+  if (result->signal != 0) {
+    std::fflush(stdout);
+    std::raise(result->signal);
+  }
   if (!result->error) return tools::kDone;
   tools::print_error(kProgram, *result->error);
   return tools::exit_status_of(*result->error);

@@ -140,7 +140,7 @@ Status write_json(const Report& report, const std::string& path) {
   return write_text(to_json(report), path);
 }
 
-Result<double> read_limit_messages_per_s(const std::string& path) {
+Result<double> read_limit_messages_per_s(const std::string& path, std::uint64_t message_bytes) {
   std::ifstream file(path, std::ios::binary);
   if (!file) return fail(ErrorCode::kIo, "cannot read '" + path + "'");
   const Json json = Json::parse(file, nullptr, false);
@@ -150,7 +150,10 @@ Result<double> read_limit_messages_per_s(const std::string& path) {
     return fail(ErrorCode::kBadArgument,
                 "'" + path + "' is not what `andyx-bench limit --json` writes");
   }
-  return json["messages_per_s"].get<double>();
+  const double per_s = json["messages_per_s"].get<double>();
+  const auto size = json.find("message_bytes");
+  if (size == json.end() || !size->is_number() || message_bytes == 0) return per_s;
+  return per_s * size->get<double>() / static_cast<double>(message_bytes);  // as many bytes
 }
 
 }  // namespace andyx::bench

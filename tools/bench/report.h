@@ -51,6 +51,6 @@ Status write_text(const std::string& text, const std::string& path);
 Status write_json(const Report& report, const std::string& path);
 
 // messages_per_s of a report that `limit --json` saved. kIo, kBadArgument.
-Result<double> read_limit_messages_per_s(const std::string& path);
+Result<double> read_limit_messages_per_s(const std::string& path, std::uint64_t message_bytes);
 
 }  // namespace andyx::bench

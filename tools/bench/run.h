@@ -11,6 +11,7 @@ namespace andyx::bench {
 struct RunResult {
   Report report;
   std::optional<Error> error;  // the first one while it ran
+  int signal = 0;              // that ended it early
 };
 
 Result<RunResult> run_limit_command(const Options& options);

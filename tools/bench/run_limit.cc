@@ -35,6 +35,10 @@ Result<RunResult> run_limit_command(const Options& options) {
                            ? options.window_bytes
                            : kLimitPartitions * kBatchesInFlight * limit.batch_bytes;
   if (options.one_at_a_time) limit.batch_bytes = limit.window_bytes = options.size_bytes;
+  if (options.rate != 0) {  // a batch waits no longer for its messages than a producer's does
+    const std::uint64_t due = std::max<std::uint64_t>(options.rate * options.linger_ms / 1'000, 1);
+    limit.batch_bytes = std::min(limit.batch_bytes, due * options.size_bytes);
+  }
   limit.to_disk = !options.loopback_only;
   limit.messages = options.messages;
   limit.seconds = options.seconds_or_default();

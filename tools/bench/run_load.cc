@@ -3,6 +3,7 @@
 #include "protocol/net/loop.h"
 #include "tools/bench/run.h"
 #include "tools/bench/workers.h"
+#include "tools/common/stop_signal.h"
 
 namespace andyx::bench {
 namespace {
@@ -36,7 +37,7 @@ Result<RunResult> between_limits(const Options& options, std::uint32_t partition
   const auto before = limit_beside(options, partitions, write_factor);
   if (!before) return std::unexpected(before.error());
   Result<RunResult> result = load();
-  if (!result) return result;
+  if (!result || result->signal != 0) return result;
   const auto after = limit_beside(options, partitions, write_factor);
   if (!after) return std::unexpected(after.error());
   Report& report = result->report;
@@ -56,7 +57,7 @@ template <typename Load>
 Result<RunResult> beside_limit(const Options& options, std::uint32_t partitions, Load load) {
   if (!options.limit_directory.empty()) return between_limits(options, partitions, load);
   if (options.limit_file.empty()) return load();
-  const auto saved = read_limit_messages_per_s(options.limit_file);
+  const auto saved = read_limit_messages_per_s(options.limit_file, options.size_bytes);
   if (!saved) return std::unexpected(saved.error());
   Result<RunResult> result = load();
   if (result) set_limit(result->report, *saved);
@@ -71,15 +72,18 @@ Result<RunResult> run_produce(const Options& options, client::Client& control) {
   return beside_limit(options, *partitions, [&]() -> Result<RunResult> {
     auto producers = open_producers(options, std::nullopt);
     if (!producers) return std::unexpected(producers.error());
+    const tools::StopSignal stop;
     {
       tools::Progress progress;
       Threads threads;
       threads.start(*producers);
       threads.wait([&] {
         progress.update([&] { return count_text("acknowledged", total_acked(*producers)); });
+        if (!stop.stopped()) return;
+        for (const auto& producer : *producers) producer->stop();
       });
     }
-    RunResult result;
+    RunResult result{.signal = stop.signal()};
     result.report.command = "produce";
     add_producers(result, *producers, options);
     result.report.fsync = server_fsync(control);
@@ -90,6 +94,7 @@ Result<RunResult> run_produce(const Options& options, client::Client& control) {
 Result<RunResult> run_consume(const Options& options, client::Client& control) {
   const auto partitions = ensure_topic(options, control);
   if (!partitions) return std::unexpected(partitions.error());
+  const tools::StopSignal stop;
   const RunSubscription subscription(options, control, random_run_id());
   ConsumeGoal goal;
   const std::uint64_t started_ns = net::monotonic_ns();
@@ -113,9 +118,10 @@ Result<RunResult> run_consume(const Options& options, client::Client& control) {
       progress.update([&] { return count_text("consumed", goal.consumed); });
       const auto elapsed_ns = static_cast<double>(net::monotonic_ns() - started_ns);
       if (options.seconds && elapsed_ns >= *options.seconds * 1e9) goal.stop = true;
+      if (stop.stopped()) goal.stop = true;
     });
   }
-  RunResult result;
+  RunResult result{.signal = stop.signal()};
   result.report.command = "consume";
   add_consumers(result, *consumers, goal);
   std::uint64_t ended_ns = started_ns;
@@ -134,6 +140,7 @@ Result<RunResult> run_end_to_end(const Options& options, client::Client& control
   if (!partitions) return std::unexpected(partitions.error());
   return beside_limit(options, *partitions, [&]() -> Result<RunResult> {
     const std::uint64_t run = random_run_id();
+    const tools::StopSignal stop;
     const RunSubscription subscription(options, control, run);
     ConsumeGoal goal;
     auto consumers =
@@ -144,6 +151,7 @@ Result<RunResult> run_end_to_end(const Options& options, client::Client& control
 
     tools::Progress progress;
     const auto show = [&] {
+      if (stop.stopped()) goal.stop = true;
       progress.update([&] {
         return count_text("acknowledged", total_acked(*producers)) + ", " +
                count_text("consumed", goal.consumed);
@@ -163,7 +171,7 @@ Result<RunResult> run_end_to_end(const Options& options, client::Client& control
     consuming.wait(show);
     progress.clear();
 
-    RunResult result;
+    RunResult result{.signal = stop.signal()};
     result.report.command = "end-to-end";
     add_producers(result, *producers, options);
     add_consumers(result, *consumers, goal);
