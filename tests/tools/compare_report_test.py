@@ -71,8 +71,8 @@ class CompareReport(unittest.TestCase):
 
 
 class CompareIggy(unittest.TestCase):
-    def test_batches_have_64_kb_and_no_message_is_too_many(self):
-        for messages, size, each in ((2_000_000, 100, 655), (200_000, 1024, 64), (2000, 100, 500), (3, 100, 1)):
+    def test_batches_have_64_kb_or_1_mb_and_no_message_is_too_many(self):
+        for messages, size, each in ((2_000_000, 100, 655), (200_000, 1024, 1024), (2000, 100, 500), (3, 100, 1)):
             found, count = iggy.batches(messages, size, 4)
             self.assertEqual(found, each)
             self.assertLessEqual(4 * found * count, max(messages, 4))
