@@ -46,6 +46,22 @@ TEST_CASE("messages that cannot be sent yet gather in one batch, and hold no oth
   }
 }
 
+TEST_CASE("a batch that became full while it could not be sent does not wait for its linger") {
+  const ProducerOptions options{
+      .topic = "t", .linger_ms = 60'000, .batch_bytes = 1'000, .max_in_flight_batches = 1};
+  QuietOwner owner;
+  BatchAccumulator batches(options, "t", owner);
+  batches.grow(1, {}, 0);
+  const std::string payload(1'000, 'm');
+  for (int i = 0; i < 2; ++i)
+    REQUIRE(batches.add({.payload = payload}, nullptr, BatchAccumulator::WhenFull::kRefuse));
+  const auto first = batches.take_ready();
+  REQUIRE(first.size() == 1);
+  CHECK(owner.looks);
+  batches.batch_answered({.count = 1}, first[0].charged_bytes, first[0].sealed_us, 1, 0);
+  CHECK(batches.take_ready().size() == 1);
+}
+
 TEST_CASE("partitions that do not answer gather no more than their share of messages") {
   const ProducerOptions options{.topic = "t", .linger_ms = 0};
   QuietOwner owner;

@@ -79,6 +79,9 @@ Status BatchAccumulator::add(const OutMessage& message, SendCallback&& callback,
   } else if (now_bytes >= options_.batch_bytes && can_send(slot)) {
     ripen(*partition);
     seal_ripe();
+  } else if (now_bytes >= options_.batch_bytes) {
+    slot.overdue = true;
+    look_soon();
   } else if (!std::exchange(lingers_, true)) {
     owner_.linger_begins();
   }
@@ -296,7 +299,7 @@ void BatchAccumulator::linger_is_over() {
   seal_ripe();
 }
 
-// Its batch has lingered.
+// Its batch has lingered, or is full.
 void BatchAccumulator::let_go(std::uint32_t partition) {
   if (options_.linger_ms == 0) return seal(partition);
   if (!slots_[partition].builder.empty()) ripen(partition);

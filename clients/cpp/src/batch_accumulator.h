@@ -77,7 +77,7 @@ class BatchAccumulator {
     std::uint64_t sealed = 0, answered = 0;  // batches; answered without a gap
     bool unsealed = false;                   // it is in unsealed_
     bool ripe = false;                       // it is in ripe_
-    bool overdue = false;                    // it has lingered, and fills until it can be sent
+    bool overdue = false;                    // it would have gone; fills until it can be sent
     std::int64_t waits_since_us = 0;         // for an answer, since the last one
   };
 
