@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cerrno>
 #include <csignal>
 #include <utility>
 
@@ -43,8 +44,13 @@ Status UvLoop::open() {
   }
   opened_ = true;
   loop_.data = this;
-  const int rc = uv_async_init(&loop_, &wake_,
-                               [](uv_async_t* handle) { loop_of(handle->loop).drain_mailbox(); });
+  doorbell_ = std::make_shared<Doorbell>();
+  int rc = doorbell_->fd() < 0 ? uv_translate_sys_error(errno)
+                               : uv_poll_init(&loop_, &wake_, doorbell_->fd());
+  if (rc == 0) {
+    rc = uv_poll_start(&wake_, UV_READABLE,
+                       [](uv_poll_t* handle, int, int) { loop_of(handle->loop).drain_mailbox(); });
+  }
   if (rc != 0) {
     return fail(ErrorCode::kIo,
                 std::string("cannot make an event loop's mailbox: ") + uv_strerror(rc));
@@ -93,7 +99,7 @@ void UvLoop::run() {
 void UvLoop::stop() {
   std::lock_guard lock(mutex_);
   if (refusing_ || std::exchange(stop_wanted_, true)) return;
-  uv_async_send(&wake_);
+  doorbell_->ring();
 }
 
 bool UvLoop::try_post(Task task) { return push(std::move(task), true); }
@@ -101,16 +107,20 @@ bool UvLoop::try_post(Task task) { return push(std::move(task), true); }
 bool UvLoop::post(Task task) { return push(std::move(task), false); }
 
 bool UvLoop::push(Task task, bool bounded) {
-  std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (refusing_) return false;
   if (bounded && queued_.load(std::memory_order_relaxed) >= mailbox_messages_) return false;
   mailbox_.push_back(std::move(task));
   queued_.fetch_add(1, std::memory_order_relaxed);
-  if (mailbox_.size() == 1) uv_async_send(&wake_);
+  if (mailbox_.size() > 1) return true;
+  const auto doorbell = doorbell_;
+  lock.unlock();  // else the loop wakes up only to wait for it
+  doorbell->ring();
   return true;
 }
 
 void UvLoop::drain_mailbox() {
+  doorbell_->silence();
   for (int budget = kMailboxBudget; budget > 0; --budget) {
     if (next_ == running_.size()) {
       running_.clear();
@@ -126,7 +136,7 @@ void UvLoop::drain_mailbox() {
   bool stopping = false;
   {
     std::lock_guard lock(mutex_);
-    if (next_ < running_.size() || !mailbox_.empty()) uv_async_send(&wake_);
+    if (next_ < running_.size() || !mailbox_.empty()) doorbell_->ring();
     stopping = stop_wanted_;
   }
   if (stopping) run_last_tasks();

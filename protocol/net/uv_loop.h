@@ -5,10 +5,12 @@
 #include <uv.h>
 
 #include <atomic>
+#include <memory>
 #include <mutex>
 #include <thread>
 #include <vector>
 
+#include "protocol/net/doorbell.h"
 #include "protocol/net/loop.h"
 
 namespace andyx::net {
@@ -54,7 +56,8 @@ class UvLoop final : public Loop {
 
   const std::uint32_t mailbox_messages_;
   uv_loop_t loop_{};
-  uv_async_t wake_{};
+  std::shared_ptr<const Doorbell> doorbell_;  // who rings may outlive the loop
+  uv_poll_t wake_{};
   uv_prepare_t before_poll_{};
   uv_check_t after_poll_{};
   uv_idle_t no_block_{};  // active while end-of-turn tasks wait, or while the loop stays awake: the
@@ -63,10 +66,10 @@ class UvLoop final : public Loop {
   bool closing_ = false;
   std::atomic<std::thread::id> thread_{std::this_thread::get_id()};
 
-  std::mutex mutex_;  // guards the three below; wake_ is only signalled under it
+  std::mutex mutex_;  // guards the three below
   std::vector<Task> mailbox_;
   bool stop_wanted_ = false;
-  bool refusing_ = false;  // stopped: wake_ may be gone
+  bool refusing_ = false;  // stopped
   std::atomic<std::uint32_t> queued_{0};
 
   std::vector<Task> running_;  // taken from the mailbox, run up to next_
