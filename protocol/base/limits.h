@@ -42,6 +42,9 @@ inline constexpr std::uint32_t kMaxConnections = 20'000;  // default of max-conn
 inline constexpr std::size_t kReceiveSlabBytes = 256 * kKiB;
 // Of a process: slabs that nobody holds. As many as a consumer's default credit takes.
 inline constexpr std::size_t kSlabPoolBytes = 24 * kMiB;
+inline constexpr std::size_t kSlabArenaBytes = 256 * kMiB;  // further slabs come from malloc
+// The same two for slabs that a disk reads and writes directly.
+inline constexpr std::size_t kPagesPoolBytes = 24 * kMiB, kPagesArenaBytes = 64 * kMiB;
 inline constexpr std::size_t kMinPinShare = 4;  // a batch under 1/4 of its slab is copied out of it
 inline constexpr std::uint32_t kMaxInFlightRequestsPerConnection = 1'024;
 inline constexpr std::size_t kMaxInFlightBytesPerConnection = 16 * kMiB;

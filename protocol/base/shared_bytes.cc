@@ -1,25 +1,27 @@
 #include "protocol/base/shared_bytes.h"
 
-#include <array>
 #include <atomic>
-#include <bit>
 #include <cassert>
 #include <cstdlib>
 #include <cstring>
-#include <mutex>
 #include <new>
+#include <optional>
 #include <utility>
 
 #include "protocol/base/limits.h"
+#include "protocol/base/slab_arena.h"
 
 namespace andyx {
 
 // The bytes follow the slab's own fields; 16 keeps them aligned as malloc would.
 struct alignas(16) SharedBytes::Slab {
+  using Arena = std::optional<SlabArena::Pages>;  // none: malloc
+
   std::atomic<std::uint32_t> holders{1};
+  Arena arena;
   std::size_t capacity;
 
-  explicit Slab(std::size_t capacity_bytes) : capacity(capacity_bytes) {}
+  Slab(std::size_t capacity_bytes, Arena from) : arena(from), capacity(capacity_bytes) {}
   std::uint8_t* bytes() { return reinterpret_cast<std::uint8_t*>(this + 1); }
 
   void acquire() { holders.fetch_add(1, std::memory_order_relaxed); }
@@ -30,7 +32,7 @@ struct alignas(16) SharedBytes::Slab {
       give_back(this);
     }
   }
-  static Slab* make(std::size_t capacity_bytes);
+  static Slab* make(std::size_t capacity_bytes, Arena arena);
   static void give_back(Slab* slab);
 };
 
@@ -46,97 +48,35 @@ constexpr bool kPooled = true;
 #endif
 
 constexpr std::size_t kLeastPooledBytes = 32 * limits::kKiB, kMostPooledBytes = 2 * limits::kMiB;
-constexpr std::size_t kSteps = 8;  // capacities between one power of two and the next
 
-constexpr bool is_pooled(std::size_t capacity_bytes) {
-  return kPooled && capacity_bytes >= kLeastPooledBytes && capacity_bytes <= kMostPooledBytes;
+constexpr std::size_t whole_pages(std::size_t bytes) {
+  return (bytes + SharedBytes::kPageBytes - 1) / SharedBytes::kPageBytes * SharedBytes::kPageBytes;
 }
 
-// The next capacity that slabs are made in: at most an eighth more.
-constexpr std::size_t rounded(std::size_t size_bytes) {
-  const std::size_t step = std::bit_floor(size_bytes) / kSteps;
-  return (size_bytes + step - 1) / step * step;
+// Never destroyed: slabs may end after them.
+SlabArena& arena_of(SlabArena::Pages pages) {
+  if (pages == SlabArena::Pages::kHuge) {
+    static auto* const huge =
+        new SlabArena(limits::kPagesArenaBytes, limits::kPagesPoolBytes, pages);
+    return *huge;
+  }
+  static auto* const any = new SlabArena(limits::kSlabArenaBytes, limits::kSlabPoolBytes, pages);
+  return *any;
 }
-
-constexpr std::size_t index_of(std::size_t capacity_bytes) {
-  const std::size_t power = std::bit_floor(capacity_bytes);
-  const auto doublings =
-      static_cast<std::size_t>(std::countr_zero(power) - std::countr_zero(kLeastPooledBytes));
-  return doublings * kSteps + (capacity_bytes - power) / (power / kSteps);
-}
-
-// Large slabs that nobody holds, for those who need one next. The allocator would give their pages
-// back to the kernel at once, which then clears and maps them anew for every slab received.
-class SlabPool {
- public:
-  static SlabPool& instance() {
-    static auto* pool = new SlabPool;  // never destroyed: slabs may end after it
-    return *pool;
-  }
-
-  void* take(std::size_t capacity_bytes) {
-    const std::lock_guard lock(mutex_);
-    Free*& first = free_[index_of(capacity_bytes)];
-    return first == nullptr ? nullptr : pop(first);
-  }
-
-  // False: there are enough. Other capacities make room, in turn: nobody may need them any more.
-  bool put(void* memory, std::size_t capacity_bytes) {
-    std::unique_lock lock(mutex_);
-    if (bytes_ + capacity_bytes <= limits::kSlabPoolBytes) {
-      bytes_ += capacity_bytes;
-      Free*& first = free_[index_of(capacity_bytes)];
-      first = new (memory) Free{first, capacity_bytes};
-      return true;
-    }
-    void* const other = take_other(index_of(capacity_bytes));
-    lock.unlock();
-    std::free(other);
-    return false;
-  }
-
- private:
-  struct Free {
-    Free* next;
-    std::size_t capacity_bytes;
-  };
-
-  void* take_other(std::size_t index) {
-    for (std::size_t i = 0; i < free_.size(); ++i) {
-      turn_ = (turn_ + 1) % free_.size();
-      if (turn_ != index && free_[turn_] != nullptr) return pop(free_[turn_]);
-    }
-    return nullptr;
-  }
-
-  void* pop(Free*& first) {
-    bytes_ -= first->capacity_bytes;
-    return std::exchange(first, first->next);
-  }
-
-  std::mutex mutex_;
-  std::array<Free*, index_of(kMostPooledBytes) + 1> free_{};
-  std::size_t bytes_ = 0, turn_ = 0;
-};
 
 }  // namespace
 
-SharedBytes::Slab* SharedBytes::Slab::make(std::size_t capacity_bytes) {
-  void* memory = nullptr;
-  if (is_pooled(capacity_bytes)) {
-    capacity_bytes = rounded(capacity_bytes);
-    memory = SlabPool::instance().take(capacity_bytes);
-  }
-  if (memory == nullptr) memory = std::malloc(sizeof(Slab) + capacity_bytes);
+SharedBytes::Slab* SharedBytes::Slab::make(std::size_t capacity_bytes, Arena arena) {
+  void* memory = kPooled && arena ? arena_of(*arena).take(sizeof(Slab) + capacity_bytes) : nullptr;
+  if (memory != nullptr) return new (memory) Slab(capacity_bytes, arena);
+  memory = std::malloc(sizeof(Slab) + capacity_bytes);
   if (memory == nullptr) std::abort();
-  return new (memory) Slab(capacity_bytes);
+  return new (memory) Slab(capacity_bytes, std::nullopt);
 }
 
 void SharedBytes::Slab::give_back(Slab* slab) {
-  const std::size_t capacity_bytes = slab->capacity;
-  slab->~Slab();
-  if (is_pooled(capacity_bytes) && SlabPool::instance().put(slab, capacity_bytes)) return;
-  std::free(slab);
+  if (!slab->arena) return std::free(slab);
+  arena_of(*slab->arena).give_back(slab, sizeof(Slab) + slab->capacity);
 }
 
 SharedBytes::SharedBytes(Slab* slab, std::uint8_t* data, std::size_t size)
@@ -165,8 +105,17 @@ SharedBytes::~SharedBytes() {
 
 SharedBytes SharedBytes::allocate(std::size_t size_bytes) {
   if (size_bytes == 0) return {};
-  Slab* slab = Slab::make(size_bytes);
+  const bool large = kPooled && size_bytes >= kLeastPooledBytes && size_bytes <= kMostPooledBytes;
+  Slab* slab = large ? Slab::make(whole_pages(size_bytes), SlabArena::Pages::kAny)
+                     : Slab::make(size_bytes, std::nullopt);
   return {slab, slab->bytes(), size_bytes};
+}
+
+SharedBytes SharedBytes::allocate_pages(std::size_t least_bytes) {
+  const std::size_t size_bytes = whole_pages(least_bytes);
+  Slab* slab = Slab::make(size_bytes + kPageBytes, SlabArena::Pages::kHuge);
+  const auto address = reinterpret_cast<std::uintptr_t>(slab->bytes());
+  return {slab, slab->bytes() + (whole_pages(address) - address), size_bytes};
 }
 
 SharedBytes SharedBytes::copy_of(ByteSpan bytes) {

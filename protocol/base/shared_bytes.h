@@ -21,6 +21,10 @@ class SharedBytes {
   ~SharedBytes();
 
   static SharedBytes allocate(std::size_t size_bytes);  // uninitialised; aborts when memory is out
+  // The same for direct I/O: whole pages, aligned. They lie in huge pages where that can be, which
+  // a disk takes in one piece: virtual ones several times as fast.
+  static constexpr std::size_t kPageBytes = 4096;
+  static SharedBytes allocate_pages(std::size_t least_bytes);
   static SharedBytes copy_of(ByteSpan bytes);
 
   SharedBytes slice(std::size_t offset,
