@@ -254,10 +254,14 @@ MendedWal Mender::run() {
   };
   const files::Walked walked = files::walk_records(file_, {.fragment = {}, .record = visit});
   const std::size_t tail = wal::record_begin(whole_to);
+  const std::size_t in_last_block = (file_.size() - 1) % wal::kBlockBytes + 1;
   if (goes_on && tail < walked.nonzero_end) {
     mend(tail, walked.nonzero_end, std::nullopt);
   } else if (goes_on && file_.size() - whole_to > kLeastCutBytes) {
     out_.end = whole_to;  // room that was written ahead: it would stay with the file
+  } else if (goes_on &&
+             (file_.size() < tail + wal::kHeadBytes || in_last_block < wal::kHeadBytes)) {
+    out_.end = whole_to;  // RocksDB takes so few zeros for a head that is cut off
   }
   return std::move(out_);
 }

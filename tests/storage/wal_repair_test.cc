@@ -31,7 +31,7 @@ std::string small_wal() {
   }
   std::ifstream in(files_in(copies.path() + "/killed/db", ".log").back(), std::ios::binary);
   std::string bytes(std::istreambuf_iterator<char>(in), {});
-  bytes.resize(bytes.find_last_not_of('\0') + 1);
+  bytes.resize(files::walk_records(bytes).records_end);
   return bytes;
 }
 
@@ -77,6 +77,18 @@ TEST_CASE("a flipped bit anywhere in a WAL leaves all records, or all but one") 
     ++tried;
   }
   CHECK(all * 2 > tried);  // most bytes are of batches, not of rows
+}
+
+TEST_CASE("zeros behind the last record that are too few for a head are cut off") {
+  const std::string wal = small_wal();
+  std::size_t before = 0;
+  SUBCASE("in its block") {}
+  SUBCASE("in the next one") { before = 32'768 - wal.size() % 32'768; }
+  for (std::size_t zeros = 1; zeros < 7; ++zeros) {
+    const MendedWal mended = mend_wal(wal + std::string(before + zeros, '\0'), false, kAll);
+    CHECK(mended.end == wal.size());
+    CHECK(mended.gone.empty());
+  }
 }
 
 TEST_CASE("only the end of the last file can be one that was never synced") {
