@@ -143,6 +143,7 @@ Result<std::unique_ptr<Database>> Database::open(std::shared_ptr<rocksdb::FileSy
   auto segments = Segments::open(files, options.path, options.segments_path, events.segment_kept);
   if (!segments) return std::unexpected(segments.error());
   database->segments_ = std::move(*segments);
+  if (options.direct_io) database->segments_->allow_direct_io();
   database->env_ = rocksdb::NewCompositeEnv(database->segments_);
   const auto status =
       open_database(database->db_,
@@ -228,7 +229,7 @@ std::uint32_t Database::unflushed_memtables() {
 }
 
 Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t read_ahead_bytes,
-                           const BatchVisit& visit, Damage* damage) {
+                           const BatchVisit& visit, Damage* damage, const Fits& fits) {
   const std::string upper = encode_key({run.generation, log, run.end});
   const rocksdb::Slice upper_slice(upper);
   rocksdb::ReadOptions options = read_options(read_ahead_bytes);
@@ -255,9 +256,15 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
     const auto key = decode_batch_key(it->key().ToStringView());
     if (!key) return fail(ErrorCode::kCorrupt, "a key of the log family is damaged");
     const auto place = decode_place(it->value().ToStringView());
-    const auto bytes = source.batch(it->value().ToStringView(), place);
+    if (fits && !fits(place ? place->size : it->value().size())) return {};
+    auto bytes = source.batch(it->value().ToStringView(), place);
+    auto header = check_batch(*key, place, bytes);
+    if (bytes && !header && place) {  // the cache may have missed a direct write
+      segments_->forget_cached(place->file);
+      bytes = segments_->read(*place);
+      header = check_batch(*key, place, bytes);
+    }
     if (!bytes && bytes.error().code != ErrorCode::kCorrupt) return std::unexpected(bytes.error());
-    const auto header = check_batch(*key, place, bytes);
     if (!header) return damaged(begin_of_row(), key->last_offset + 1, header.error().message);
     if (expected ? header->base_offset != *expected : header->base_offset > from)
       return damaged(expected.value_or(from), header->base_offset, "no row says where they lie");
@@ -265,13 +272,13 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
     if (!visit(*key, *bytes)) return {};
   }
   if (files::mended(*files_, it->status())) {
-    return visit_run(log, run, expected.value_or(from), read_ahead_bytes, visit, damage);
+    return visit_run(log, run, expected.value_or(from), read_ahead_bytes, visit, damage, fits);
   }
   const Offset next = expected.value_or(from);
   if (it->status().IsCorruption()) {
     // It may have been memory; and the second copy may have been damaged for a moment only.
     if (!files_->mend(true).empty() || reads(log, run, next))
-      return visit_run(log, run, next, read_ahead_bytes, visit, damage);
+      return visit_run(log, run, next, read_ahead_bytes, visit, damage, fits);
     return damaged(next, readable_from(log, run, next), it->status().ToString());
   }
   if (!it->status().ok()) {

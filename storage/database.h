@@ -27,6 +27,7 @@ struct DatabaseOptions {
   std::string segments_path;  // see Segments
   bool create = false;
   std::size_t generation_bytes = 0;
+  bool direct_io = false;
 };
 
 struct DatabaseEvents {
@@ -63,13 +64,15 @@ class Database {
 
   // Calls `visit` with each batch of `run` from the one that holds `from` on, until it answers
   // false. Each is checked (checksum, contiguity) before. kCorrupt when one is damaged or missing:
-  // `damage` says which offsets that costs, [from, to).
+  // `damage` says which offsets that costs, [from, to). `fits`: asked with the size of a batch
+  // before it is read; false ends it as well.
+  using Fits = std::function<bool(std::size_t size_bytes)>;
   using BatchVisit = std::function<bool(const BatchKey& key, const SharedBytes& batch)>;
   struct Damage {
     Offset from = 0, to = 0;
   };
   Status visit_run(LogId log, const Run& run, Offset from, std::size_t read_ahead_bytes,
-                   const BatchVisit& visit, Damage* damage = nullptr);
+                   const BatchVisit& visit, Damage* damage = nullptr, const Fits& fits = nullptr);
   // Calls `visit` with every batch from the first of `generation` on, in the order of the keys,
   // until it says false. Nothing is checked. `place`: none where it lies in its row. `batch`: what
   // reading it gave.

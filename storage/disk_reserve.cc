@@ -29,11 +29,11 @@ constexpr std::uint64_t kLeastBytes = 2 * (32ull << 20);
 constexpr std::uint64_t kRowsPart = 2;
 
 // Again and again, for as long as there is something to give up for it. `write` starts where it
-// started before.
+// started before, and needs all its `bytes` at once: one past the page cache keeps no part.
 template <typename Write>
-IOStatus make_room_for(DiskReserve& reserve, Write&& write) {
+IOStatus make_room_for(DiskReserve& reserve, Write&& write, std::uint64_t bytes = 0) {
   IOStatus status = write();
-  while (status.IsNoSpace() && reserve.give_up()) status = write();
+  while (status.IsNoSpace() && reserve.give_up(bytes)) status = write();
   return status;
 }
 
@@ -55,7 +55,7 @@ class ReservedFile final : public rocksdb::FSWritableFileOwnerWrapper {
     const auto write = [&] { return target()->PositionedAppend(data, offset, options, debug); };
     // Compactions, and zeros ahead of a WAL's end: all goes on without them.
     const bool can_wait = options.rate_limiter_priority == rocksdb::Env::IO_LOW;
-    IOStatus status = can_wait ? write() : make_room_for(reserve_, write);
+    IOStatus status = can_wait ? write() : make_room_for(reserve_, write, data.size());
     if (status.ok()) end_ = offset + data.size();
     return status;
   }
@@ -138,12 +138,12 @@ void DiskReserve::refill(std::uint64_t free_bytes) {
   ::close(fd);
 }
 
-bool DiskReserve::give_up() {
+bool DiskReserve::give_up(std::uint64_t least_bytes) {
   const std::lock_guard lock(mutex_);
   const std::uint64_t had = bytes_;
   if (had == 0) return false;
   const int fd = ::open(path_.c_str(), O_WRONLY | O_CLOEXEC);
-  const std::uint64_t left = had - std::min(had, kPieceBytes);
+  const std::uint64_t left = had - std::min(had, std::max(least_bytes, kPieceBytes));
   // Synced: a journal gives freed blocks to others only when it has been written.
   const bool given = fd >= 0 && ::ftruncate(fd, static_cast<off_t>(left)) == 0 && ::fsync(fd) == 0;
   if (fd >= 0) ::close(fd);

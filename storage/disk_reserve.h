@@ -29,8 +29,8 @@ class DiskReserve final : public rocksdb::FileSystemWrapper {
   std::uint64_t wanted_bytes() const { return wanted_bytes_; }
   // Takes back what is missing, a piece at a time, where the disk has `free_bytes`. One thread.
   void refill(std::uint64_t free_bytes);
-  // Gives up a piece. False: there is none left.
-  bool give_up();
+  // Gives up a piece, or so much. False: there is nothing left.
+  bool give_up(std::uint64_t least_bytes = 0);
 
   // --- rocksdb::FileSystem
   const char* Name() const override { return "andyx-disk-reserve"; }

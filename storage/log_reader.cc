@@ -131,7 +131,8 @@ Result<LogLayout> LogReader::layout(LogId log, Offset from) {
 }
 
 Status LogReader::visit_whole(LogId log, std::uint64_t version, const Run& run, Offset from,
-                              std::size_t read_ahead_bytes, const Database::BatchVisit& visit) {
+                              std::size_t read_ahead_bytes, const Database::BatchVisit& visit,
+                              const Database::Fits& fits) {
   from = std::max(from, run.first);
   bool stopped = false;
   while (from < run.end && !stopped) {
@@ -150,7 +151,11 @@ Status LogReader::visit_whole(LogId log, std::uint64_t version, const Run& run, 
           stopped = !visit(key, batch);
           return !stopped;
         },
-        &damage);
+        &damage,
+        [&](std::size_t size_bytes) {
+          stopped = fits && !fits(size_bytes);
+          return !stopped;
+        });
     if (read) {
       if (!stopped) from = whole.end;
       continue;
@@ -187,14 +192,19 @@ Result<std::vector<SharedBytes>> LogReader::read_once(LogId log, Offset from, st
     if (full || from >= where->end || run.first > from) break;
     const std::size_t wanted = std::min(rest_of(run, from), max_bytes - std::min(bytes, max_bytes));
     const Status read = visit_whole(
-        log, version, run, from, wanted, [&](const BatchKey& key, const SharedBytes& batch) {
+        log, version, run, from, wanted,
+        [&](const BatchKey& key, const SharedBytes& batch) {
           const Offset base = batch::read_header(batch.span())->base_offset;
-          full = base > from || (!out.empty() && bytes + batch.size() > max_bytes);
-          if (full) return false;  // or something is lost in between
+          full = base > from;  // something is lost in between
+          if (full) return false;
           out.push_back(batch);
           bytes += batch.size();
           from = key.last_offset + 1;
           full = bytes >= max_bytes;
+          return !full;
+        },
+        [&](std::size_t size_bytes) {
+          full = !out.empty() && bytes + size_bytes > max_bytes;
           return !full;
         });
     if (!read) return std::unexpected(read.error());

@@ -26,7 +26,8 @@ class LogReader {
   // Calls `visit` with the whole batches of a run of that layout from the one that holds `from` on,
   // until it says false. kCorrupt: the batches have moved since; ask for the layout again.
   Status visit_whole(LogId log, std::uint64_t version, const Run& run, Offset from,
-                     std::size_t read_ahead_bytes, const Database::BatchVisit& visit);
+                     std::size_t read_ahead_bytes, const Database::BatchVisit& visit,
+                     const Database::Fits& fits = nullptr);
   // By all rows that there are: also those below the log's start, and those of the open generation,
   // where a truncation, or a cut whose flush was put off, has written some.
   Result<RunList> all_rows(LogId log);

@@ -2,9 +2,11 @@ subdir('files')
 
 storage_lib = static_library('andyx_storage',
   files(
+    'cache_bypass.cc',
     'data_directory.cc',
     'database.cc',
     'database_options.cc',
+    'direct_writer.cc',
     'disk_reserve.cc',
     'holes.cc',
     'keys.cc',

@@ -61,6 +61,23 @@ std::unexpected<Error> unreadable(rocksdb::FSRandomAccessFile& file, std::uint64
   return reads_others ? fail(ErrorCode::kCorrupt, error.error().message) : error;
 }
 
+// Empty where it fails: an ordinary read tells why.
+SharedBytes read_pages(const rocksdb::FSRandomAccessFile& file, std::uint64_t begin,
+                       std::size_t size) {
+  const std::size_t before = begin % SharedBytes::kPageBytes;
+  SharedBytes pages = SharedBytes::allocate_pages(before + size);
+  char* const data = reinterpret_cast<char*>(pages.mutable_data());
+  rocksdb::Slice got;
+  const bool read = file.Read(begin - before, pages.size(), {}, &got, data, nullptr).ok();
+  return read && got.data() == data && got.size() >= before + size ? pages.slice(before, size)
+                                                                   : SharedBytes();
+}
+
+SharedBytes without_heads(SharedBytes bytes, std::uint64_t begin) {
+  char* const data = reinterpret_cast<char*>(bytes.mutable_data());
+  return bytes.slice(0, wal::strip_heads(data, bytes.size(), begin));
+}
+
 }  // namespace
 
 Segments::Segments(std::shared_ptr<rocksdb::FileSystem> fs, std::string database, std::string kept,
@@ -136,6 +153,10 @@ FileNumber Segments::wal_number(const std::string& path) const {
 
 std::string Segments::kept_path(FileNumber file) const { return kept_ + "/" + name_of(file); }
 
+std::string Segments::path_of(FileNumber number, const File& file) const {
+  return file.kept ? kept_path(number) : database_ + "/" + name_of(number);
+}
+
 Segments::Tail Segments::tail() const {
   const std::lock_guard lock(mutex_);
   if (files_.empty()) return {};
@@ -149,16 +170,29 @@ rocksdb::IOStatus Segments::NewWritableFile(const std::string& path,
   const FileNumber number = wal_number(path);
   if (number == 0) return target()->NewWritableFile(path, options, file, debug);
   auto status = syncer_.wait();
-  if (status.ok()) status = target()->NewWritableFile(path, options, file, debug);
+  if (!status.ok()) return status;
+  auto direct = direct_io_ ? DirectWriter::open(*target(), path) : nullptr;
+  status = target()->NewWritableFile(path, options, file, debug);
   if (!status.ok()) return status;
   // This is the file system that RocksDB writes through: it outlives its files.
   auto wal = std::make_unique<WalFile>(
-      std::move(*file), [this, number](std::uint64_t bytes) { appended(number, bytes); });
+      std::move(*file), [this, number](std::uint64_t bytes) { appended(number, bytes); },
+      std::move(direct));
   syncer_.follow(*wal);
   *file = std::move(wal);
   const std::lock_guard lock(mutex_);
   files_[number] = {};
   return status;
+}
+
+void Segments::begin_record(const Tail& end, std::size_t batches) {
+  std::unique_lock lock(mutex_);
+  const std::uint64_t from = files_[end.file].bytes;
+  const bool direct = bypass_.takes_round(end.bytes - from, batches);
+  lock.unlock();
+  if (!syncer_.begin_record(direct ? std::optional(end.bytes) : std::nullopt)) return;
+  lock.lock();
+  bypass_.wrote(end.file, from, end.bytes);
 }
 
 void Segments::appended(FileNumber file, std::uint64_t bytes) {
@@ -199,7 +233,7 @@ Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> Segments::reader(FileNumber
       if (other.reader.use_count() == 1) close_reader(other);  // not one who reads now: remove_some
     }
   }
-  const std::string path = found->second.kept ? kept_path(file) : database_ + "/" + name_of(file);
+  const std::string path = path_of(file, found->second);
   std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
   const auto status = target()->NewRandomAccessFile(path, rocksdb::FileOptions(), &opened, nullptr);
   if (status.IsNotFound() || status.IsPathNotFound())
@@ -210,6 +244,21 @@ Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> Segments::reader(FileNumber
   return found->second.reader;
 }
 
+// For one who holds reader(), with which it is closed. Null: the batch is read by that one.
+std::shared_ptr<rocksdb::FSRandomAccessFile> Segments::direct_reader(const Place& place) {
+  const std::lock_guard lock(mutex_);
+  const auto found = files_.find(place.file);
+  if (!bypass_.takes_read(place) || found == files_.end()) return nullptr;
+  File& file = found->second;
+  if (file.direct_reader) return file.direct_reader;
+  rocksdb::FileOptions options;
+  options.use_direct_reads = true;
+  std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
+  if (target()->NewRandomAccessFile(path_of(place.file, file), options, &opened, nullptr).ok())
+    file.direct_reader = std::move(opened);
+  return file.direct_reader;
+}
+
 Result<SharedBytes> Segments::read(const Place& place) {
   if (place.size == 0) return too_short(place);
   const auto file = reader(place.file);
@@ -217,6 +266,10 @@ Result<SharedBytes> Segments::read(const Place& place) {
   const std::uint64_t begin = wal::position(place.record, place.at);
   const std::size_t size = static_cast<std::size_t>(
       wal::position(place.record, std::uint64_t{place.at} + place.size - 1) + 1 - begin);
+  if (const auto direct = direct_reader(place)) {
+    if (SharedBytes bytes = read_pages(*direct, begin, size); !bytes.empty())
+      return without_heads(std::move(bytes), begin);
+  }
   SharedBytes bytes = SharedBytes::allocate(size);
   char* const data = reinterpret_cast<char*>(bytes.mutable_data());
   rocksdb::Slice got;
@@ -228,7 +281,7 @@ Result<SharedBytes> Segments::read(const Place& place) {
   if (!status.ok()) return unreadable(**file, file_bytes(place.file), place, status);
   if (got.size() != size) return too_short(place);
   if (got.data() != data) std::memmove(data, got.data(), size);
-  return bytes.slice(0, wal::strip_heads(data, size, begin));
+  return without_heads(std::move(bytes), begin);
 }
 
 bool Segments::head_is_whole(const Place& place) {
@@ -252,6 +305,10 @@ void Segments::forget_cached(FileNumber file) {
 }
 
 void Segments::read_ahead(const Place& place, std::size_t bytes) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (bypass_.holds(place)) return;
+  }
   const auto file = reader(place.file);
   if (!file) return;  // the read will say it
   (*file)
@@ -315,6 +372,7 @@ Result<bool> Segments::remove_some(FileNumber file, std::uint64_t bytes) {
     // Cut, it would fail one who is reading it; deleted, it is there until that one has done.
     const bool being_read = segment.reader.use_count() > 1;
     close_reader(segment);
+    bypass_.forget(file);
     if (!being_read && segment.bytes > bytes) left = segment.bytes -= bytes;
     if (left == 0) files_.erase(found);
   }
@@ -331,6 +389,7 @@ Result<bool> Segments::remove_some(FileNumber file, std::uint64_t bytes) {
 }
 
 void Segments::close_reader(File& file) {
+  file.direct_reader = nullptr;
   if (std::exchange(file.reader, nullptr)) --readers_;
 }
 

@@ -19,6 +19,7 @@
 
 #include "protocol/base/error.h"
 #include "protocol/base/shared_bytes.h"
+#include "storage/cache_bypass.h"
 #include "storage/keys.h"
 #include "storage/wal_syncer.h"
 
@@ -41,6 +42,10 @@ class Segments final : public rocksdb::FileSystemWrapper {
   };
   Tail tail() const;
   WalSyncer& syncer() { return syncer_; }  // of that file
+  // Large records may go past the page cache (cache_bypass.h). Before RocksDB is opened.
+  void allow_direct_io() { direct_io_ = true; }
+  // Writer thread: a record with so many batches follows, up to `end`, and is synced at once.
+  void begin_record(const Tail& end, std::size_t batches);
 
   // The batch at `place`. kCorrupt: the file is missing or too short. kIo.
   Result<SharedBytes> read(const Place& place);
@@ -89,7 +94,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
     bool kept = false;
 
     std::uint64_t disk_bytes() const { return bytes - std::min(bytes, hole_bytes); }
-    std::shared_ptr<rocksdb::FSRandomAccessFile> reader;
+    std::shared_ptr<rocksdb::FSRandomAccessFile> reader, direct_reader;
   };
 
   Segments(std::shared_ptr<rocksdb::FileSystem> fs, std::string database, std::string kept,
@@ -103,14 +108,18 @@ class Segments final : public rocksdb::FileSystemWrapper {
   FileNumber wal_number(const std::string& path) const;  // 0: it is none
   std::string kept_path(FileNumber file) const;
   Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> reader(FileNumber file);
+  std::shared_ptr<rocksdb::FSRandomAccessFile> direct_reader(const Place& place);
+  std::string path_of(FileNumber number, const File& file) const;
 
   const std::string database_, kept_;
   const std::function<void()> on_kept_;
   std::atomic<FileNumber> open_from_{0};
   WalSyncer syncer_;
+  bool direct_io_ = false;
   mutable std::mutex mutex_;
   std::map<FileNumber, File> files_;
   std::size_t readers_ = 0;
+  CacheBypass bypass_;
 };
 
 }  // namespace andyx::storage

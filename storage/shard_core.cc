@@ -134,7 +134,8 @@ DatabaseOptions ShardCore::database_options() const {
   return {.path = directory_->database_path(),
           .segments_path = directory_->segments_path(),
           .create = !directory_->formatted(),
-          .generation_bytes = options_.generation_bytes};
+          .generation_bytes = options_.generation_bytes,
+          .direct_io = options_.direct_io};
 }
 
 Status ShardCore::open_rocksdb(std::shared_ptr<rocksdb::FileSystem> fs,

@@ -240,7 +240,6 @@ void ShardWriter::put_changes() {
 
 void ShardWriter::commit_overlapping(std::vector<QueuedGroup> groups, std::uint64_t bytes) {
   running_since_us_.store(steady_us(), std::memory_order_release);
-  syncer_.begin_record();
   const auto written = write(batch_, false);
   running_since_us_.store(0, std::memory_order_release);
   if (!written.ok()) {
@@ -301,7 +300,10 @@ rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
   RowWriter(database_, batch).put_round(round_);
   rocksdb::WriteOptions options;
   options.sync = sync;
-  if (batch.placed.empty()) return database_.db().Write(options, &batch.rows);
+  if (batch.placed.empty()) {
+    syncer_.begin_record(std::nullopt);
+    return database_.db().Write(options, &batch.rows);
+  }
   Segments& segments = database_.segments();
   for (int attempt = 0; attempt < kPlaceAttempts; ++attempt) {
     const Segments::Tail tail = segments.tail();
@@ -309,6 +311,7 @@ rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
     RowWriter(database_, batch).put_places(tail.file, record);
     const Segments::Tail expected{tail.file, wal::record_end(record, batch.rows.GetDataSize())};
     if (first_file_ == 0) segments.open_generation_begins_in(first_file_ = tail.file);
+    if (options_.fsync) segments.begin_record(expected, batch.placed.size());
     const auto written = database_.db().Write(options, &batch.rows);
     last_file_ = tail.file;
     last_file_bytes_ = expected.bytes;

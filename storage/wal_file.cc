@@ -22,25 +22,49 @@ constexpr std::array<char, 32 * 1024> kZeros{};
 
 // The disk begins with so much while the rest of a round is still copied to the page cache.
 constexpr std::uint64_t kBegunBytes = 512 * 1024;
-constexpr std::uint64_t kPageBytes = 4096;  // the last one is written to again
+constexpr std::uint64_t kPageBytes = SharedBytes::kPageBytes;  // the last one is written to again
 
 }  // namespace
 
-WalFile::WalFile(std::unique_ptr<rocksdb::FSWritableFile> file, OnAppended on_appended)
-    : FSWritableFileOwnerWrapper(std::move(file)), on_appended_(std::move(on_appended)) {}
+WalFile::WalFile(std::unique_ptr<rocksdb::FSWritableFile> file, OnAppended on_appended,
+                 std::unique_ptr<DirectWriter> direct)
+    : FSWritableFileOwnerWrapper(std::move(file)),
+      on_appended_(std::move(on_appended)),
+      direct_(std::move(direct)) {}
 
 IOStatus WalFile::Append(const Slice& data, const IOOptions& options, IODebugContext* debug) {
-  const std::size_t held = std::clamp(held_to_, end_, end_ + data.size()) - end_;
-  held_.append(data.data(), held);
-  const Slice rest(data.data() + held, data.size() - held);
-  IOStatus status = target()->PositionedAppend(rest, end_ + held, options, debug);
+  const bool direct = direct_ && direct_->gathers();
+  IOStatus status =
+      direct ? direct_->gather(data.ToStringView()) : write_cached(data, options, debug);
   if (!status.ok()) return status;
   end_ += data.size();
+  const std::size_t in_page = end_ % kPageBytes;
+  if (in_page <= data.size()) last_page_.clear();
+  last_page_ += data.ToStringView().substr(data.size() - std::min(in_page, data.size()));
   on_appended_(data.size());
+  if (direct) return status;
   const bool small = small_syncs_ >= kSmallSyncs && end_ - synced_end_ <= kSmallBytes;
   if (small && end_ >= zeros_end_) write_zeros(options, debug);
   if (end_ - begun_end_ >= kBegunBytes) begin_writing(options, debug);
   return status;
+}
+
+IOStatus WalFile::write_cached(const Slice& data, const IOOptions& options, IODebugContext* debug) {
+  if (std::exchange(last_was_direct_, false) && !last_page_.empty()) {
+    // All of the page: the kernel would read it first, or trust what a reader has left of it.
+    std::string page = last_page_;
+    page.resize(kPageBytes);
+    IOStatus status = target()->PositionedAppend(page, end_ - last_page_.size(), options, debug);
+    if (!status.ok()) return status;
+  }
+  const std::size_t held = std::clamp(held_to_, end_, end_ + data.size()) - end_;
+  held_.append(data.data(), held);
+  const Slice rest(data.data() + held, data.size() - held);
+  return target()->PositionedAppend(rest, end_ + held, options, debug);
+}
+
+bool WalFile::begin_direct(std::uint64_t end) {
+  return direct_ && direct_->begin(end_ - last_page_.size(), last_page_, end - end_);
 }
 
 void WalFile::begin_writing(const IOOptions& options, IODebugContext* debug) {
@@ -80,8 +104,15 @@ void WalFile::hold_back_begin() {
 IOStatus WalFile::complete_record() {
   if (!begun_.ok()) return begun_;  // the disk's own sync need not tell of it
   held_to_ = 0;
-  if (!held_.empty()) {
-    IOStatus status = target()->PositionedAppend(std::exchange(held_, {}), held_from_, {}, nullptr);
+  const bool direct = direct_ && direct_->gathers();
+  if (direct || !held_.empty()) {
+    IOStatus status;
+    if (direct) {
+      zeros_end_ = std::max(zeros_end_, direct_->complete());
+      last_was_direct_ = true;
+    } else {
+      status = target()->PositionedAppend(std::exchange(held_, {}), held_from_, {}, nullptr);
+    }
     // RocksDB's file takes the end of the last write for its length, and is cut there when closed.
     if (status.ok()) status = target()->PositionedAppend({}, end_, {}, nullptr);
     if (!status.ok()) return status;
@@ -92,11 +123,14 @@ IOStatus WalFile::complete_record() {
   return {};
 }
 
-IOStatus WalFile::sync_completed() { return target()->Sync({}, nullptr); }
+IOStatus WalFile::sync_completed() {
+  const IOStatus written = direct_ ? direct_->write_completed() : IOStatus();
+  return written.ok() ? target()->Sync({}, nullptr) : written;
+}
 
-IOStatus WalFile::Sync(const IOOptions& options, IODebugContext* debug) {
+IOStatus WalFile::Sync(const IOOptions&, IODebugContext*) {
   const IOStatus completed = complete_record();
-  return completed.ok() ? target()->Sync(options, debug) : completed;
+  return completed.ok() ? sync_completed() : completed;
 }
 
 IOStatus WalFile::Close(const IOOptions& options, IODebugContext* debug) {

@@ -14,13 +14,17 @@
 #include <memory>
 #include <string>
 
+#include "storage/direct_writer.h"
+
 namespace andyx::storage {
 
 class WalFile final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   using OnAppended = std::function<void(std::uint64_t bytes)>;
 
-  WalFile(std::unique_ptr<rocksdb::FSWritableFile> file, OnAppended on_appended);
+  // `direct`: to the same file, or null.
+  WalFile(std::unique_ptr<rocksdb::FSWritableFile> file, OnAppended on_appended,
+          std::unique_ptr<DirectWriter> direct = nullptr);
 
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override;
@@ -41,11 +45,22 @@ class WalFile final : public rocksdb::FSWritableFileOwnerWrapper {
   rocksdb::IOStatus complete_record();
   rocksdb::IOStatus sync_completed();
 
+  // The next record, which makes the file `end` long, reaches it only with its sync, past the page
+  // cache. False: it is written as any other.
+  bool begin_direct(std::uint64_t end);
+  // Then nothing may be written through the cache before its sync has ended.
+  bool last_was_direct() const { return last_was_direct_; }
+
  private:
+  rocksdb::IOStatus write_cached(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                                 rocksdb::IODebugContext* debug);
   void write_zeros(const rocksdb::IOOptions& options, rocksdb::IODebugContext* debug);
   void begin_writing(const rocksdb::IOOptions& options, rocksdb::IODebugContext* debug);
 
   const OnAppended on_appended_;
+  const std::unique_ptr<DirectWriter> direct_;
+  std::string last_page_;  // what there is of it
+  bool last_was_direct_ = false;
   std::string held_;  // what there is of [held_from_, held_to_)
   std::uint64_t held_from_ = 0, held_to_ = 0;
   std::uint64_t end_ = 0;          // of what was appended

@@ -36,8 +36,10 @@ void WalSyncer::stop() {
   changed_.notify_all();
 }
 
-void WalSyncer::begin_record() {
-  if (busy() || !wait().ok()) file_->hold_back_begin();
+bool WalSyncer::begin_record(std::optional<std::uint64_t> direct_end) {
+  if (direct_end && file_->begin_direct(*direct_end)) return true;
+  if ((busy() && !file_->last_was_direct()) || !wait().ok()) file_->hold_back_begin();
+  return false;
 }
 
 void WalSyncer::sync(Synced synced) {

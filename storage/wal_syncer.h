@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <functional>
 #include <mutex>
+#include <optional>
 
 namespace andyx::storage {
 
@@ -37,7 +38,8 @@ class WalSyncer {
   void file_became_durable() { file_is_durable_ = true; }
   bool file_is_durable() const { return file_is_durable_; }
   // Before and after a record is written. sync() returns when the next one may be.
-  void begin_record();
+  // `direct_end`: of the file with a record that is to go past the page cache; true: it does.
+  bool begin_record(std::optional<std::uint64_t> direct_end);
   void sync(Synced synced);
   // Until it is not busy. The first failure.
   rocksdb::IOStatus wait();

@@ -18,6 +18,7 @@
 #include "server/cluster/fallback_metadata_log.h"
 #include "server/core/metadata/metadata_peer.h"
 #include "server/native/native_door.h"
+#include "storage/direct_writer.h"
 #include "storage/disk_reserve.h"
 
 namespace andyx::server {
@@ -28,7 +29,7 @@ constexpr auto kHandOverTime = std::chrono::seconds(2);
 constexpr auto kLookTime = std::chrono::milliseconds(20);
 constexpr auto kSayAgain = std::chrono::seconds(10);
 constexpr auto kAloneAfter = std::chrono::milliseconds(limits::kControllerSilentMs);
-constexpr unsigned kReadThreads = 2;
+constexpr unsigned kReadThreads = 4;
 constexpr std::size_t kMaxQueuedReads = 100'000;
 
 // Runs `work` on a loop and waits for it.
@@ -143,7 +144,8 @@ Status Server::open_storage(const std::shared_ptr<storage::DiskReserve>& disk) {
       // The loops keep to limits::kStorageQueueBytes in all; one group may be over it.
       .queue_bytes = 2 * limits::kStorageQueueBytes,
       .min_free_bytes = config.min_free_bytes,
-      .busy_poll_us = config.busy_poll_us};
+      .busy_poll_us = config.busy_poll_us,
+      .direct_io = config.direct_io && storage::suits_direct_io(config.data_dir)};
   storage::RecoveryReport report;
   auto shard = storage::open_rocksdb_shard(options, disk, &report, disk.get());
   if (!shard) return std::unexpected(shard.error());

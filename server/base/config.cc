@@ -276,6 +276,10 @@ void add_storage_options(CLI::App& app, Config& config) {
   app.add_option("--fsync", config.fsync, "Sync to disk before acknowledging")
       ->envname("ANDYX_FSYNC")
       ->default_str("true");
+  app.add_option("--direct-io", config.direct_io,
+                 "Under heavy load, write to a fast disk past the page cache")
+      ->envname("ANDYX_DIRECT_IO")
+      ->default_str("true");
   app.add_flag("--accept-data-loss", config.accept_data_loss,
                "Start once although a database is damaged in both copies, or metadata are lost");
   app.add_option("--tail-cache-bytes", config.tail_cache_bytes, "Recent messages kept in memory")

@@ -75,6 +75,7 @@ struct Config {
   std::uint32_t cores = 0;           // event loops; 0: one for each CPU
   std::uint32_t busy_poll_us = 200;  // of a loop (WriteQueue::busy_poll), of the storage writer
   bool fsync = true;
+  bool direct_io = true;
   bool accept_data_loss = false;
   bool auto_create_topics = true;
   std::uint32_t default_partitions = 1;

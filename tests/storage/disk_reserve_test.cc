@@ -79,6 +79,17 @@ TEST_CASE("with 0 bytes free a write takes from the reserve, which comes back wi
   CHECK(full.reserve->bytes() == kWanted);
 }
 
+TEST_CASE("a write that finds no room is given all that it needs at once") {
+  FullDisk full;
+  if (!full.disk.mounted()) {
+    MESSAGE("not shown here, mount says: ", full.disk.reason());
+    return;
+  }
+  full.disk.leave_free(5 * kMiB);
+  REQUIRE(full.write("file", std::string(6 * kMiB, 'x')).ok());  // in halves
+  CHECK(full.reserve->bytes() == kWanted - 3 * kMiB);
+}
+
 TEST_CASE("what can wait does without the reserve, and the end of the reserve is a full disk") {
   FullDisk full;
   if (!full.disk.mounted()) {

@@ -167,13 +167,17 @@ TEST_CASE("power failure while a large round is synced and the next one is writt
     const LogId log = log_of(batches.size());
     batches.push_back(make_batch(log, ends[log]++, {.payload_bytes = payload_of(log)}));
   }
+  bool direct_io = false;
+  SUBCASE("through the page cache") {}
+  SUBCASE("past it, but for a round now and then") { direct_io = true; }
   std::uint64_t operations = 1;  // of the first trial, which keeps its power
   for (int trial = 0; trial < (long_tests() ? 1'000 : 25); ++trial) {
     CAPTURE(trial);
     const TempDir directory(TempDir::kMemory);
     const auto disk = std::make_shared<FaultFileSystem>(directory.path() + "/grave", random());
     const ShardOptions options{.directory = directory.path() + "/data",
-                               .generation_bytes = 5'000'000};
+                               .generation_bytes = 5'000'000,
+                               .direct_io = direct_io};
     disk->delay_syncs(FileKind::kWal, 1);
     if (trial > 0) disk->lose_power_at(random() % operations);
     std::map<LogId, Offset> ends, acknowledged;
@@ -186,6 +190,7 @@ TEST_CASE("power failure while a large round is synced and the next one is writt
         group.appends.push_back({log, batches[submitted.size()]});
         if (!(*shard)->submit(std::move(group), recorder)) break;
         submitted.emplace_back(log, ++ends[log]);
+        if (direct_io && submitted.size() % 10 == 0) (void)(*shard)->read(1, 0, 3 * kLargePayload);
         if (submitted.size() > kUnderWay) recorder.wait(submitted.size() - kUnderWay);
       }
       for (std::uint64_t token = 0; const WriteResult& result : recorder.wait(submitted.size())) {

@@ -1,5 +1,7 @@
 #include "tests/storage/support/fault_files.h"
 
+#include <fstream>
+
 namespace andyx::storage::test {
 namespace {
 
@@ -28,8 +30,10 @@ class FaultWritableFile final : public rocksdb::FSWritableFileOwnerWrapper {
   IOStatus PositionedAppend(const Slice& data, std::uint64_t offset, const IOOptions& options,
                             IODebugContext* debug) override {
     return write(data, [&](const Slice& part) {
+      const std::size_t same = written_before(part, offset);
       IOStatus status = target()->PositionedAppend(part, offset, options, debug);
-      if (status.ok()) owner_.note_write_over_zeros(path_, offset, part.size());
+      if (status.ok() && !part.empty())
+        owner_.note_write_over_zeros(path_, offset + same, part.size() - same);
       return status;
     });
   }
@@ -51,6 +55,17 @@ class FaultWritableFile final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
  private:
+  // Of a page that is written once more: what it held stays, whether that write arrives or not.
+  std::size_t written_before(const Slice& data, std::uint64_t offset) const {
+    std::string page(4096, '\0');
+    if (offset % page.size() != 0) return 0;
+    std::ifstream(path_, std::ios::binary)
+        .seekg(static_cast<std::streamoff>(offset))
+        .read(page.data(), std::ssize(page));
+    page.erase(page.find_last_not_of('\0') + 1);
+    return data.difference_offset(page);
+  }
+
   template <typename Call>
   IOStatus write(const Slice& data, Call&& call) {
     if (IOStatus status = owner_.before_write(kind_); !status.ok()) return status;

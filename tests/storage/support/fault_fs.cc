@@ -231,7 +231,10 @@ IOStatus FaultFileSystem::NewWritableFile(const std::string& path,
   if (next_operation() != Fate::kGo) return no_power();
   const bool existed = fs::exists(path);
   std::unique_ptr<rocksdb::FSWritableFile> inner;
-  IOStatus status = target()->NewWritableFile(path, options, &inner, debug);
+  rocksdb::FileOptions cached =
+      options;  // writes are torn anywhere, and not every tmpfs has O_DIRECT
+  cached.use_direct_writes = false;
+  IOStatus status = target()->NewWritableFile(path, cached, &inner, debug);
   if (!status.ok()) return status;
   {
     const std::lock_guard lock(mutex_);
