@@ -183,7 +183,8 @@ func (c *Client) Producer(ctx context.Context, options ProducerOptions) (*Produc
 	opened := time.Now()
 	p.accumulator = accumulator{
 		options: &p.options, topic: topic, ready: p.batchesReady, lingerOn: p.lingerBegins, inCallback: p.inCallback,
-		now: func() time.Duration { return time.Since(opened) }, window: newSendWindow(options.BatchBytes),
+		now:    func() time.Duration { return time.Since(opened) },
+		window: newSendWindow(options.BatchBytes, time.Duration(opened.UnixNano())),
 	}
 	p.links.user = p
 	_, failed := await(ctx, c.core, func(done func(struct{}, *Error)) {

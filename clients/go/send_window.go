@@ -9,9 +9,10 @@ const (
 	shortestAim     = 12 * time.Millisecond // of waiting that is no harm
 	aimInSingles    = 3                     // times as long as a single batch takes
 	patienceInAims  = 8
+	busyPatience    = 500 * time.Millisecond
 	longestPatience = 2 * time.Second
 	measureEvery    = 50 * time.Millisecond // several syncs of the server
-	probeEvery      = 10 * time.Second
+	probeEvery      = 8 * time.Second       // it costs two round trips
 	probedBatches   = 4
 	// More for each partition that waits for answers: over many, batches would be too small for their cost.
 	worthwhileBytes = 32 << 10
@@ -22,21 +23,30 @@ const (
 // Where even a single batch takes long (nodes far away, a slow disk), the aim is a few times that.
 //
 // How long a single batch takes can only be seen while little is under way: for a moment every few seconds
-// the window is small. What takes much longer than it should does not count as under way: the main of one
-// partition may be away, and the others go on. Pure; times are those of a steady clock.
+// the window is small. All producers take the same moments of the wall clock: else each would take the queue
+// of the others for the server's own time, and add to it.
+//
+// What is stuck does not count as under way: the main of one partition may be away, and the others go on.
+// Where later batches are not answered either, the server is more likely busy than away.
+//
+// Pure; times are those of a steady clock.
 type sendWindow struct {
+	wallAhead time.Duration // the wall clock less the steady one
+
 	leastBytes, grownBytes int // of its size
 
 	flights       []*flight // that may still count, the oldest first
 	underWayBytes int
 	waiting       map[uint32]waitingPartition
+	overtaken     time.Duration // when the newest of those was sealed that are stored
 
 	measuredFrom                     time.Duration
 	measuredBytes, mostUnderWayBytes int        // since then
+	metAim                           bool       // any batch since then
 	rates                            [8]float64 // bytes/s of the last measurements
 
 	single  time.Duration // the least that a batch has taken; 0: none is stored yet
-	probeAt time.Duration // when the next one begins, or this one has begun
+	probeAt time.Duration // when the next one begins, or from when this one counts
 	toProbe int           // batches that are still to be seen
 	probed  time.Duration // the least that these have taken
 }
@@ -54,8 +64,8 @@ type waitingPartition struct {
 	since   time.Duration // without an answer
 }
 
-func newSendWindow(batchBytes int) sendWindow {
-	return sendWindow{leastBytes: 2 * batchBytes, waiting: map[uint32]waitingPartition{}}
+func newSendWindow(batchBytes int, wallAhead time.Duration) sendWindow {
+	return sendWindow{wallAhead: wallAhead, leastBytes: 2 * batchBytes, waiting: map[uint32]waitingPartition{}}
 }
 
 func (w *sendWindow) hasRoom() bool  { return w.underWayBytes <= w.sizeBytes() }
@@ -74,7 +84,7 @@ func (w *sendWindow) sealed(partition uint32, bytes int, now time.Duration) *fli
 		waits.since = now
 	}
 	w.waiting[partition] = waits
-	f := &flight{partition: partition, bytes: bytes, sealedAt: now, counts: now-waits.since < w.patience()}
+	f := &flight{partition: partition, bytes: bytes, sealedAt: now, counts: !w.isStuck(waits.since, now)}
 	if f.counts {
 		w.flights = append(w.flights, f)
 		w.underWayBytes += bytes
@@ -99,7 +109,7 @@ func (w *sendWindow) answered(f *flight, stored bool, now time.Duration) {
 
 // From time to time, while it has no room.
 func (w *sendWindow) pass(now time.Duration) {
-	for len(w.flights) > 0 && (!w.flights[0].counts || now-w.flights[0].sealedAt >= w.patience()) {
+	for len(w.flights) > 0 && (!w.flights[0].counts || w.isStuck(w.flights[0].sealedAt, now)) {
 		w.forget(w.flights[0])
 		w.flights = w.flights[1:]
 	}
@@ -115,18 +125,31 @@ func (w *sendWindow) forget(f *flight) {
 func (w *sendWindow) aim() time.Duration      { return max(shortestAim, aimInSingles*w.single) }
 func (w *sendWindow) patience() time.Duration { return min(patienceInAims*w.aim(), longestPatience) }
 
+// Of what has had no answer since then. During a probe too little is sent for anything to overtake it.
+func (w *sendWindow) isStuck(since, now time.Duration) bool {
+	mayBeBusy := since >= w.overtaken && w.toProbe == 0
+	return now-since >= w.patience() && (!mayBeBusy || now-since >= busyPatience)
+}
+
 func (w *sendWindow) learn(f *flight, now time.Duration) {
 	took := max(now-f.sealedAt, 1)
 	if w.single == 0 {
-		w.single, w.measuredFrom, w.probeAt = took, f.sealedAt, now+probeEvery
+		w.single, w.measuredFrom = took, f.sealedAt
+		w.planProbe(now)
 	}
 	w.single = min(w.single, took)
+	w.overtaken = max(w.overtaken, f.sealedAt)
+	w.metAim = w.metAim || took <= w.aim()
 	w.probe(f.sealedAt, took, now)
 	if w.toProbe == 0 && 2*took < w.aim() { // slow start: a burst would be over before its rate is known
 		w.grownBytes = max(w.grownBytes, min(w.grownBytes+f.bytes, 2*w.mostUnderWayBytes))
 	}
 	w.measuredBytes += f.bytes
 	if elapsed := now - w.measuredFrom; elapsed >= measureEvery {
+		if !w.metAim && w.toProbe == 0 { // a higher rate was only a lucky turn among other producers
+			clear(w.rates[:])
+		}
+		w.metAim = false
 		copy(w.rates[1:], w.rates[:])
 		w.rates[0] = float64(w.measuredBytes) / elapsed.Seconds()
 		w.measuredFrom, w.measuredBytes, w.mostUnderWayBytes = now, 0, w.underWayBytes
@@ -134,18 +157,31 @@ func (w *sendWindow) learn(f *flight, now time.Duration) {
 	}
 }
 
-// What is sealed from its begin on has little before it.
+// What all producers had under way at its begin is gone after as long as a batch took then. What is sealed
+// later has little before it.
 func (w *sendWindow) probe(sealedAt, took, now time.Duration) {
-	if w.toProbe == 0 && now >= w.probeAt {
-		w.probeAt, w.toProbe, w.probed = now, probedBatches, took
-		w.resize()
-	} else if w.toProbe > 0 && sealedAt > w.probeAt {
-		w.probed = min(w.probed, took)
+	if w.toProbe == 0 {
+		if now < w.probeAt {
+			return
+		}
+		if sealedAt > w.probeAt { // it was idle, and is too late
+			w.planProbe(now)
+			return
+		}
+		w.probeAt, w.toProbe, w.probed = now+took, probedBatches, took
+	}
+	w.probed = min(w.probed, took)
+	if sealedAt > w.probeAt {
 		if w.toProbe--; w.toProbe == 0 {
-			w.single, w.probeAt = w.probed, now+probeEvery
-			w.resize()
+			w.single = w.probed
+			w.planProbe(now)
 		}
 	}
+	w.resize()
+}
+
+func (w *sendWindow) planProbe(now time.Duration) {
+	w.probeAt = now + probeEvery - (now+w.wallAhead)%probeEvery
 }
 
 func (w *sendWindow) resize() {

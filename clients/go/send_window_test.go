@@ -34,7 +34,7 @@ func keepBusy(w *sendWindow, begin, span, each, far time.Duration) (busy float64
 
 func TestWindowKeepsAChangingServerBusyAndWaitsShort(t *testing.T) {
 	const ms = time.Millisecond
-	w := newSendWindow(windowBatch)
+	w := newSendWindow(windowBatch, 0)
 	for i, c := range []struct{ span, each, far, longest time.Duration }{
 		{40 * ms, ms / 10, ms, 30 * ms}, // a burst
 		{30_000 * ms, 3 * ms, ms, 40 * ms},
@@ -47,14 +47,50 @@ func TestWindowKeepsAChangingServerBusyAndWaitsShort(t *testing.T) {
 	}
 }
 
+func TestWindowsThatShareAServerDoNotDriveEachOthersWaitingUp(t *testing.T) {
+	type queued struct {
+		window *sendWindow
+		flight *flight
+		opened time.Duration
+	}
+	var producers, queue []queued
+	var longest time.Duration
+	for now := time.Duration(0); now < time.Minute; {
+		if len(producers) <= min(int(now/(700*time.Millisecond)), 15) {
+			w := newSendWindow(windowBatch, now)
+			producers = append(producers, queued{window: &w, opened: now})
+		}
+		for _, p := range producers {
+			for p.window.hasRoom() {
+				queue = append(queue, queued{p.window, p.window.sealed(0, windowBatch, now-p.opened), p.opened})
+			}
+		}
+		synced := min(len(queue), 16)
+		now += time.Duration(200+160*synced) * time.Microsecond
+		for _, one := range queue[:synced] {
+			one.window.answered(one.flight, true, now-one.opened)
+			if now > 30*time.Second {
+				longest = max(longest, now-one.opened-one.flight.sealedAt)
+			}
+		}
+		queue = queue[synced:]
+	}
+	if longest > 40*time.Millisecond {
+		t.Fatalf("longest wait %v", longest)
+	}
+}
+
 func TestWindowIsNotTakenByAPartitionThatIsAway(t *testing.T) {
-	w := newSendWindow(windowBatch)
+	w := newSendWindow(windowBatch, 0)
 	stuck := w.sealed(0, 1<<20, 0)
 	if w.pass(50 * time.Millisecond); w.hasRoom() {
 		t.Fatal("it was forgotten too soon")
 	}
-	w.pass(100 * time.Millisecond)
-	if w.sealed(0, 1<<20, 100*time.Millisecond); !w.hasRoom() {
+	if w.pass(100 * time.Millisecond); w.hasRoom() {
+		t.Fatal("the server may be busy")
+	}
+	w.answered(w.sealed(1, 1, 100*time.Millisecond), true, 101*time.Millisecond)
+	if w.sealed(0, 1<<20, 101*time.Millisecond); !w.hasRoom() {
 		t.Fatal("the others have no room")
 	}
 	if w.answered(stuck, false, time.Second); w.underWayBytes != 0 || w.aim() != shortestAim {
@@ -63,7 +99,7 @@ func TestWindowIsNotTakenByAPartitionThatIsAway(t *testing.T) {
 }
 
 func TestWindowHasRoomForSmallBatchesOfManyPartitions(t *testing.T) {
-	w := newSendWindow(windowBatch)
+	w := newSendWindow(windowBatch, 0)
 	for partition := range uint32(1000) {
 		w.sealed(partition, 16<<10, 0)
 	}
@@ -81,7 +117,7 @@ func TestWindowHoldsBackOnlyASendThatMayWait(t *testing.T) {
 		options := ProducerOptions{BatchBytes: 1 << 10, BufferBytes: 1 << 20, MaxInFlightBatches: 1}
 		var now time.Duration // goes on with each look at it; nothing is ever answered
 		a := accumulator{
-			options: &options, ready: func() {}, lingerOn: func() {}, window: newSendWindow(options.BatchBytes),
+			options: &options, ready: func() {}, lingerOn: func() {}, window: newSendWindow(options.BatchBytes, 0),
 			inCallback: func() bool { return c.callback },
 			now: func() time.Duration {
 				if c.cancels {
@@ -110,7 +146,7 @@ func TestWindowHoldsBackOnlyASendThatMayWait(t *testing.T) {
 func TestWindowThatIsHalfFullMakesBatchesLargerUntilAnAnswer(t *testing.T) {
 	options := ProducerOptions{BatchBytes: windowBatch, BufferBytes: 1 << 20, MaxInFlightBatches: 10}
 	a := accumulator{
-		options: &options, ready: func() {}, lingerOn: func() {}, window: newSendWindow(windowBatch),
+		options: &options, ready: func() {}, lingerOn: func() {}, window: newSendWindow(windowBatch, 0),
 		now: func() time.Duration { return 0 },
 	}
 	a.grow(1, batch.Stamp{}, 0)

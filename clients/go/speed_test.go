@@ -17,7 +17,7 @@ func BenchmarkSend(b *testing.B) {
 	}
 	p := Producer{&producerImpl{options: options}}
 	a := &p.impl.accumulator
-	*a = accumulator{options: &p.impl.options, lingerOn: func() {}, window: newSendWindow(options.BatchBytes)}
+	*a = accumulator{options: &p.impl.options, lingerOn: func() {}, window: newSendWindow(options.BatchBytes, 0)}
 	a.now = func() time.Duration { return 0 }
 	a.ready = func() { // everything is answered at once
 		for i := range a.sealed {

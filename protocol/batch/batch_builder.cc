@@ -15,9 +15,24 @@
 namespace andyx::batch {
 namespace {
 
+constexpr std::size_t kMostPlainBytes = limits::kMiB;  // of a body; a record has 3 at least
+static_assert(kMostPlainBytes <= limits::kMaxMessageBytes &&
+              kHeaderBytes + kMostPlainBytes / 3 * kTableEntryBytes + kMostPlainBytes <=
+                  limits::kMaxBatchBytes);
+
 std::uint8_t* put_bytes(std::uint8_t* out, std::string_view bytes) {
   if (!bytes.empty()) std::memcpy(out, bytes.data(), bytes.size());
   return out + bytes.size();
+}
+
+// What a record begins with. Wraps around for times further apart than 2^63; the reader wraps back.
+[[gnu::always_inline]] inline std::uint8_t* put_time_and_key(
+    std::uint8_t* out, TimeUs time_us, TimeUs first_time_us,
+    const std::optional<std::string_view>& key) {
+  out =
+      put_varint(out, zigzag(static_cast<std::int64_t>(static_cast<std::uint64_t>(time_us) -
+                                                       static_cast<std::uint64_t>(first_time_us))));
+  return key ? put_bytes(put_varint(out, key->size() + 1), *key) : put_varint(out, 0);
 }
 
 }  // namespace
@@ -84,12 +99,7 @@ Status BatchBuilder::add(const RecordInput& record) {
   }
 
   std::uint8_t* const begin = reserve(most_bytes);
-  // Wraps around for times further apart than 2^63; the reader wraps back.
-  std::uint8_t* out = put_varint(
-      begin, zigzag(static_cast<std::int64_t>(static_cast<std::uint64_t>(record.time_us) -
-                                              static_cast<std::uint64_t>(first_time_us))));
-  out = put_varint(out, keyed ? key_bytes + 1 : 0);
-  if (keyed) out = put_bytes(out, *record.key);
+  std::uint8_t* out = put_time_and_key(begin, record.time_us, first_time_us, record.key);
   out = put_varint(out, record.headers.size());
   for (const auto& header : record.headers) {
     out = put_bytes(put_varint(out, header.name.size()), header.name);
@@ -108,7 +118,32 @@ Status BatchBuilder::add(const RecordInput& record) {
   head_bytes_ = fixed_bytes;
   first_time_us_ = first_time_us;
   last_time_us_ = first ? record.time_us : std::max(last_time_us_, record.time_us);
+  plain_until_ = columns > kTableEntryBytes ? 0 : std::min(body_.size(), kMostPlainBytes);
   return {};
+}
+
+std::size_t BatchBuilder::add_plain(const std::optional<std::string_view>& key,
+                                    std::string_view payload, TimeUs time_us) {
+  const std::size_t at = body_used_;
+  const bool keyed = key.has_value();
+  const std::size_t most_bytes = (keyed ? key->size() : 0) + payload.size() + 3 * kMaxVarintBytes;
+  if (at + most_bytes > plain_until_ || keyed == key_hashes_.empty() ||
+      positions_.size() == limits::kMaxBatchRecords) {
+    return 0;
+  }
+  positions_.push_back(static_cast<std::uint32_t>(at));
+  if (keyed) key_hashes_.push_back(table_key_hash(*key));
+  last_time_us_ = std::max(last_time_us_, time_us);
+  std::uint8_t* const begin = body_.data() + at;
+  __builtin_prefetch(begin + 512, 1);
+  __builtin_prefetch(begin + 576, 1);
+  std::uint8_t* const out = put_varint(put_time_and_key(begin, time_us, first_time_us_, key), 0);
+  const std::size_t record_bytes = static_cast<std::size_t>(out - begin) + payload.size();
+  const std::size_t entry = keyed ? kTableEntryBytes : kKeylessEntryBytes;
+  body_used_ = at + record_bytes;
+  head_bytes_ += entry;
+  put_bytes(out, payload);
+  return entry + record_bytes;
 }
 
 void BatchBuilder::put_entries(std::uint8_t* out) const {
@@ -165,7 +200,7 @@ SharedBytes BatchBuilder::build(const ProducerStamp& stamp) {
 }
 
 void BatchBuilder::restart() {
-  body_used_ = 0;
+  body_used_ = plain_until_ = 0;
   head_bytes_ = kHeaderBytes;
   positions_.clear();
   key_hashes_.clear();

@@ -38,6 +38,11 @@ class BatchBuilder {
   // limits, kLimitReached when it does not fit into this batch any more (then build() and add
   // again).
   Status add(const RecordInput& record);
+  // The same at a fraction of the cost, for a message of nothing but these. By how much
+  // size_bytes() has grown. 0: it is not added, and add() has to see to it: the first one, one that
+  // is unlike those before it, or one for which room has to be made.
+  std::size_t add_plain(const std::optional<std::string_view>& key, std::string_view payload,
+                        TimeUs time_us);
 
   std::uint32_t count() const { return static_cast<std::uint32_t>(positions_.size()); }
   bool empty() const { return count() == 0; }
@@ -58,6 +63,7 @@ class BatchBuilder {
   std::vector<std::uint8_t>
       body_;  // only the first body_used_ bytes count: growing it zeroes, once
   std::size_t body_used_ = 0;
+  std::size_t plain_until_ = 0;            // of body_used_: so far add_plain() cannot break a limit
   std::size_t head_bytes_ = kHeaderBytes;  // header and table
   std::vector<std::uint32_t> positions_;
   std::vector<std::uint32_t> key_hashes_;   // empty until one record has a key

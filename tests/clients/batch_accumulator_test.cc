@@ -62,6 +62,35 @@ TEST_CASE("a batch that became full while it could not be sent does not wait for
   CHECK(batches.take_ready().size() == 1);
 }
 
+TEST_CASE("a message that joins an open batch is held to the same limits as the first one") {
+  const ProducerOptions options{.topic = "t", .batch_bytes = 5'000, .buffer_bytes = 7'000};
+  QuietOwner owner;
+  BatchAccumulator batches(options, "t", owner);
+  batches.grow(1, {}, 0);
+  batches.set_max_message_bytes(3);
+  const auto add = [&](const OutMessage& message) {
+    const Status added = batches.add(message, nullptr, BatchAccumulator::WhenFull::kRefuse);
+    return added ? ErrorCode::kOk : added.error().code;
+  };
+  const OutMessage ten_bytes{.payload = "abc", .time_us = 1};
+  for (int i = 0; i < 600; ++i) REQUIRE(add(ten_bytes) == ErrorCode::kOk);
+  CHECK(batches.take_ready().at(0).bytes.size() == 5'008);
+  CHECK(add({.payload = "abcd"}) == ErrorCode::kMessageTooLarge);
+  CHECK(add({.payload = "a", .partition = 1}) == ErrorCode::kUnknownPartition);
+  SUBCASE("full") {
+    for (int i = 0; i < 200; ++i) add(ten_bytes);
+    CHECK(batches.stats().buffered_bytes == 7'006);
+  }
+  SUBCASE("closed") {
+    batches.close({ErrorCode::kShuttingDown, "closed"});
+    CHECK(add(ten_bytes) == ErrorCode::kShuttingDown);
+  }
+  SUBCASE("fenced") {
+    batches.fail_for_good({ErrorCode::kProducerFenced, "fenced"});
+    CHECK(add(ten_bytes) == ErrorCode::kProducerFenced);
+  }
+}
+
 TEST_CASE("partitions that do not answer gather no more than their share of messages") {
   const ProducerOptions options{.topic = "t", .linger_ms = 0};
   QuietOwner owner;

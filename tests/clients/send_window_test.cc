@@ -36,6 +36,7 @@ Seen keep_busy(SendWindow& window, const Server& server, std::int64_t seconds,
   std::size_t done = 0;
   std::int64_t now = begin_us;
   const std::int64_t end = begin_us + seconds * 1'000'000, half = (begin_us + end) / 2;
+  window.pass(now);  // what an earlier call has left
   while (now < end) {
     for (; window.has_room(); window.sealed(kBatch, now)) under_way.push_back({now, 0});
     if (!under_way.empty()) {
@@ -106,6 +107,38 @@ TEST_CASE("a disk that has become slow, and is fast again") {
   CHECK(seen.longest_us < 30'000);
 }
 
+TEST_CASE("producers that share a server do not drive each other's waiting up") {
+  struct Batch {
+    SendWindow* window;
+    std::int64_t sealed_us;
+  };
+  std::deque<SendWindow> windows;
+  std::deque<Batch> queue;
+  std::int64_t longest_us = 0;
+  for (std::int64_t now = 1; now < 120'000'000;) {
+    if (std::ssize(windows) <= std::min<std::int64_t>(now / 700'000, 15))
+      windows.emplace_back(2 * kBatch);
+    for (SendWindow& window : windows)
+      for (; window.has_room(); window.sealed(kBatch, now)) queue.push_back({&window, now});
+    const std::int64_t synced = std::min<std::int64_t>(std::ssize(queue), 16);
+    now += 200 + synced * std::int64_t{kBatch} / 400;
+    for (std::int64_t i = 0; i < synced; ++i, queue.pop_front()) {
+      queue.front().window->answered(kBatch, queue.front().sealed_us, now);
+      if (now > 60'000'000) longest_us = std::max(longest_us, now - queue.front().sealed_us);
+    }
+  }
+  CHECK(longest_us < 40'000);
+}
+
+TEST_CASE("a burst after a long pause does not begin with a probe") {
+  SendWindow window(2 * kBatch);
+  for (const std::int64_t now : {1, 60'500'000}) {
+    window.sealed(kBatch, now);
+    window.answered(kBatch, now, now + 1'000);
+  }
+  CHECK(window.bytes() >= 2 * kBatch);
+}
+
 TEST_CASE("what is stuck takes no room from the others") {
   SendWindow window(2 * kBatch);
   std::int64_t now = 5;
@@ -113,6 +146,12 @@ TEST_CASE("what is stuck takes no room from the others") {
   window.pass(now += 50'000);
   CHECK_FALSE(window.has_room());
   window.pass(now += 100'000);
+  CHECK_FALSE(window.has_room());  // the server may be busy
+  SUBCASE("a later batch is answered") {
+    window.sealed(1, now);
+    window.answered(1, now, now + 2'000);
+  }
+  SUBCASE("nothing is answered for long") { window.pass(now += 400'000); }
   CHECK(window.has_room());
   window.answered(kBatch, 5, now);  // after all: it was forgotten
   for (int i = 0; i < 1'000; ++i, now += 3'000) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "protocol/batch/key_hash.h"
+#include "protocol/batch/varint.h"
 #include "protocol/net/loop.h"
 
 namespace andyx::client {
@@ -14,6 +15,9 @@ constexpr std::uint32_t kMostPassedOver = 32;       // partitions, by one messag
 constexpr std::size_t kLeastShareBytes = 4 << 10;   // of the buffer, for one partition
 constexpr std::size_t kMostLarger = 4;              // times options.batch_bytes
 constexpr std::size_t kWorthwhileBytes = 32 << 10;  // of a batch, which costs the server work
+constexpr std::size_t kDecideEveryBytes = 8 << 10;  // of a batch: whether callers are to wait
+constexpr std::size_t kMostRecordOverheadBytes =
+    batch::kTableEntryBytes + 3 * batch::kMaxVarintBytes;
 
 std::int64_t steady_us() {
   using std::chrono::steady_clock;
@@ -28,35 +32,73 @@ BatchAccumulator::BatchAccumulator(const ProducerOptions& options, std::string t
     : options_(options),
       topic_(std::move(topic)),
       owner_(owner),
-      window_(2 * options.batch_bytes) {}
+      window_(2 * options.batch_bytes, net::wall_time_us() - steady_us()) {}
 
 // ---- Callers ----
 
 Status BatchAccumulator::add(const OutMessage& message, SendCallback&& callback,
                              WhenFull when_full) {
+  const TimeUs time_us = message.time_us != 0 ? message.time_us : net::wall_time_us();
+  std::unique_lock lock(mutex_);
+  if (add_plain(message, time_us, callback)) return {};
+  return add_and_decide(lock, message, time_us, callback, when_full);
+}
+
+// Most messages join a batch that is open, and nothing follows from it. False: not this one.
+[[gnu::always_inline]] inline bool BatchAccumulator::add_plain(const OutMessage& message,
+                                                               TimeUs time_us,
+                                                               SendCallback& callback) {
+  const std::size_t bytes = message.payload.size() + (message.key ? message.key->size() : 0);
+  if (!message.headers.empty() || message.deliver_at_us != 0 || message.message_id ||
+      bytes > max_message_bytes_ || failed_ || is_full()) {
+    return false;
+  }
+  const auto count = static_cast<std::uint32_t>(slots_.size());
+  const std::uint32_t partition = message.partition ? *message.partition
+                                  : message.key     ? batch::partition_of_key(*message.key, count)
+                                                    : turns_.current();
+  if (partition >= count) return false;
+  Slot& slot = slots_[partition];
+  if (slot.charged_bytes + bytes + kMostRecordOverheadBytes >= slot.decide_at_bytes) return false;
+  const std::size_t grown = slot.builder.add_plain(message.key, message.payload, time_us);
+  if (grown == 0) return false;
+  charge(slot, grown, message, callback);
+  return true;
+}
+
+[[gnu::always_inline]] inline void BatchAccumulator::charge(Slot& slot, std::size_t bytes,
+                                                            const OutMessage& message,
+                                                            SendCallback& callback) {
+  slot.charged_bytes += bytes;
+  slot.buffered_bytes += bytes;
+  stats_.buffered_bytes += bytes;
+  open_bytes_ += bytes;
+  ++stats_.messages_sent;
+  if (callback) slot.callbacks.emplace_back(slot.builder.count() - 1, std::move(callback));
+  if (!message.partition && !message.key) turns_.advance();
+}
+
+Status BatchAccumulator::add_and_decide(std::unique_lock<std::mutex>& lock,
+                                        const OutMessage& message, TimeUs time_us,
+                                        SendCallback& callback, WhenFull when_full) {
   const batch::RecordInput record{
       .key = message.key,
       .payload = message.payload,
       .headers = message.headers,
-      .time_us = message.time_us != 0 ? message.time_us : net::wall_time_us(),
+      .time_us = time_us,
       .deliver_at_us = message.deliver_at_us,
       .message_id_hash = message.message_id ? batch::hash_message_id(*message.message_id) : 0,
   };
-  std::unique_lock lock(mutex_);
   if (closed_ || failed_ || is_full() || is_ahead()) [[unlikely]] {
     if (auto admitted = admit(lock, when_full); !admitted) return admitted;
   }
-  if (max_message_bytes_ > 0) {
-    if (auto fits = check_size(record, max_message_bytes_); !fits) return fits;
-  }
+  if (auto fits = check_size(record, max_message_bytes_); !fits) return fits;
   const auto partition = partition_for(message);
   if (!partition) return std::unexpected(partition.error());
   auto& slot = slots_[*partition];
-  auto before_bytes = slot.builder.empty() ? 0 : slot.builder.size_bytes();
   auto added = slot.builder.add(record);
   if (!added && added.error().code == ErrorCode::kLimitReached && !slot.builder.empty()) {
     seal(*partition);
-    before_bytes = 0;
     added = slot.builder.add(record);
   }
   if (!added) return added;
@@ -67,23 +109,21 @@ Status BatchAccumulator::add(const OutMessage& message, SendCallback&& callback,
   }
   if (!std::exchange(slot.unsealed, true)) unsealed_.push_back(*partition);
   const auto now_bytes = slot.builder.size_bytes();
-  slot.charged_bytes += now_bytes - before_bytes;
-  slot.buffered_bytes += now_bytes - before_bytes;
-  stats_.buffered_bytes += now_bytes - before_bytes;
-  open_bytes_ += now_bytes - before_bytes;
-  ++stats_.messages_sent;
-  if (callback) slot.callbacks.emplace_back(slot.builder.count() - 1, std::move(callback));
-  if (!message.partition && !message.key) turns_.advance();
+  charge(slot, now_bytes - slot.charged_bytes, message, callback);
+  slot.decide_at_bytes =
+      now_bytes +
+      std::min(kDecideEveryBytes, options_.batch_bytes - now_bytes % options_.batch_bytes);
   if (now_bytes >= (options_.linger_ms == 0 ? 1 : kMostLarger) * options_.batch_bytes) {
     seal(*partition);
-  } else if (now_bytes >= options_.batch_bytes && can_send(slot)) {
+  } else if (now_bytes >= full_bytes() && can_send(slot)) {
     ripen(*partition);
     seal_ripe();
-  } else if (now_bytes >= options_.batch_bytes) {
-    slot.overdue = true;
-    look_soon();
-  } else if (!std::exchange(lingers_, true)) {
-    owner_.linger_begins();
+  } else {
+    if (now_bytes >= options_.batch_bytes) {
+      slot.overdue = true;
+      look_soon();
+    }
+    if (!std::exchange(lingers_, true)) owner_.linger_begins();
   }
   return {};
 }
@@ -115,6 +155,11 @@ Status BatchAccumulator::admit(std::unique_lock<std::mutex>& lock, WhenFull when
   if (closed_) return std::unexpected(*closed_);
   if (failed_) return std::unexpected(*failed_);
   return {};
+}
+
+// Of a batch. Behind many others it loses no time by filling further.
+std::size_t BatchAccumulator::full_bytes() const {
+  return std::max(options_.batch_bytes, window_.under_way_bytes() / 4);
 }
 
 // The server has enough to do, and batches have filled meanwhile.
@@ -159,7 +204,7 @@ void BatchAccumulator::seal(std::uint32_t partition) {
   const std::int64_t now_us = steady_us();
   if (slot.sealed == slot.answered) slot.waits_since_us = now_us;
   // One that gets no answers takes no room from the others.
-  const bool counts = now_us - slot.waits_since_us < window_.patience_us();
+  const bool counts = !window_.is_stuck(slot.waits_since_us, now_us);
   if (counts) window_.sealed(slot.charged_bytes, now_us);
   --open_batches_;
   slot.overdue = false;
@@ -279,7 +324,7 @@ void BatchAccumulator::grow(std::size_t partitions, const batch::ProducerStamp& 
 
 void BatchAccumulator::set_max_message_bytes(std::uint64_t bytes) {
   std::lock_guard lock(mutex_);
-  max_message_bytes_ = bytes;
+  max_message_bytes_ = bytes == 0 ? kAnySize : bytes;
 }
 
 void BatchAccumulator::linger_is_over() {

@@ -71,8 +71,9 @@ class BatchAccumulator {
     batch::BatchBuilder builder;
     batch::ProducerStamp stamp;  // of the next batch
     TimeUs first_time_us = 0;
-    std::size_t charged_bytes = 0;   // of the batch that is filled
-    std::size_t buffered_bytes = 0;  // of everything that is not answered
+    std::size_t charged_bytes = 0;    // of the batch that is filled
+    std::size_t decide_at_bytes = 0;  // until it has so many, it only fills
+    std::size_t buffered_bytes = 0;   // of everything that is not answered
     SealedBatch::Callbacks callbacks;
     std::uint64_t sealed = 0, answered = 0;  // batches; answered without a gap
     bool unsealed = false;                   // it is in unsealed_
@@ -82,9 +83,14 @@ class BatchAccumulator {
   };
 
   // With the mutex.
+  bool add_plain(const OutMessage& message, TimeUs time_us, SendCallback& callback);
+  Status add_and_decide(std::unique_lock<std::mutex>& lock, const OutMessage& message,
+                        TimeUs time_us, SendCallback& callback, WhenFull when_full);
+  void charge(Slot& slot, std::size_t bytes, const OutMessage& message, SendCallback& callback);
   Status admit(std::unique_lock<std::mutex>& lock, WhenFull when_full);
   bool is_full() const { return stats_.buffered_bytes >= options_.buffer_bytes; }
   bool is_ahead() const;
+  std::size_t full_bytes() const;
   bool can_send(const Slot& slot) const {
     return slot.sealed - slot.answered < options_.max_in_flight_batches;
   }
@@ -119,7 +125,8 @@ class BatchAccumulator {
   std::optional<Error> first_error_;  // since the last flush
   ProducerStats stats_;
   std::size_t waiters_ = 0;
-  std::uint64_t max_message_bytes_ = 0;
+  static constexpr std::uint64_t kAnySize = ~std::uint64_t{0};
+  std::uint64_t max_message_bytes_ = kAnySize;
 };
 
 }  // namespace andyx::client

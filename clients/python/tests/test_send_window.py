@@ -41,12 +41,32 @@ def test_a_changing_server_is_kept_busy_and_waits_are_short():
         assert busy > 0.95 and longest < most, begin
 
 
+def test_producers_that_share_a_server_do_not_drive_each_others_waiting_up():
+    windows, queue, now, longest = [], deque(), 0.0, 0.0
+    while now < 40:
+        if len(windows) <= min(now / 0.7, 15):
+            windows.append(SendWindow(BATCH))
+        for window in windows:
+            while window.has_room:
+                queue.append((window, window.sealed(0, BATCH, now)))
+        synced = min(len(queue), 16)
+        now += 0.0002 + 0.00016 * synced
+        for window, flight in (queue.popleft() for _ in range(synced)):
+            window.answered(flight, True, now)
+            if now > 30:
+                longest = max(longest, now - flight.sealed_at)
+    assert longest < 0.04
+
+
 def test_a_partition_that_is_away_takes_no_room_from_the_others():
     window = SendWindow(BATCH)
     stuck = window.sealed(0, 16 * BATCH, 0)
     window.tick(0.05)
     assert not window.has_room
-    window.sealed(0, 16 * BATCH, 0.1)
+    window.tick(0.1)
+    assert not window.has_room  # the server may be busy
+    window.answered(window.sealed(1, 1, 0.1), True, 0.101)
+    window.sealed(0, 16 * BATCH, 0.101)
     assert window.has_room
     window.answered(stuck, False, 1)  # which gives no room a second time, nor a rate
     window.sealed(1, 4 * BATCH, 1)

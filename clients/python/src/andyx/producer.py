@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import random
+import time
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import TracebackType
@@ -131,7 +132,7 @@ class Producer:
         self._linger_timer: asyncio.TimerHandle | None = None
         self._urgent: set[int] = set()
         self._unanswered: dict[int, OutBatch] = {}
-        self._window = SendWindow(options.batch_bytes)
+        self._window = SendWindow(options.batch_bytes, time.time() - self._loop.time())
         self._failures: deque[OutBatch] = deque(maxlen=1_000)  # until flush() looks at them
 
         self._refreshing = False
