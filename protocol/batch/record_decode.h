@@ -71,7 +71,32 @@ template <typename OnHeader>
   return nullptr;
 }
 
-// The same for record `index` < reader.count(). Overwrites `headers`.
+// The same for the usual record, without a call: no headers, a key under 127 bytes, within a second
+// of the first one. False: it is another, or damaged.
+[[gnu::always_inline]] inline bool decode_plain_record(const std::uint8_t* at,
+                                                       const std::uint8_t* end,
+                                                       TimeUs first_time_us, RecordParts& parts) {
+  if (end - at < 5) return false;
+  std::uint64_t time = *at & 0x7fU;
+  if (*at++ >= 0x80) {
+    time |= (*at & 0x7fU) << 7;
+    if (*at++ >= 0x80) {
+      time |= (*at & 0x7fU) << 14;
+      if (*at++ >= 0x80) return false;
+    }
+  }
+  parts.time_us = static_cast<TimeUs>(static_cast<std::uint64_t>(first_time_us) +
+                                      static_cast<std::uint64_t>(unzigzag(time)));
+  const std::uint8_t key = *at++;
+  parts.has_key = key != 0;
+  parts.key = {};
+  if (parts.has_key && (key >= 0x80 || !take(at, end - 1, key - 1U, parts.key))) return false;
+  if (*at++ != 0) return false;
+  parts.payload = {reinterpret_cast<const char*>(at), static_cast<std::size_t>(end - at)};
+  return true;
+}
+
+// As decode_record(), for record `index` < reader.count(). Overwrites `headers`.
 [[gnu::always_inline]] inline const char* decode_record(const BatchReader& reader,
                                                         std::uint32_t index, RecordParts& parts,
                                                         std::vector<RecordHeader>& headers) {

@@ -4,6 +4,7 @@
 #include <malloc.h>
 
 #include <algorithm>
+#include <random>
 #include <string>
 
 #include "protocol/batch/batch_builder.h"
@@ -53,6 +54,51 @@ TEST_CASE("only the messages of the ranges are handed out, over the ends of batc
   CHECK(offsets_of(*batch) == std::vector<Offset>{12, 14, 15, 16, 41});
   batch->rewind();
   CHECK(offsets_of(*batch).size() == 5);
+}
+
+TEST_CASE("plain messages among others are built and handed out as any of them") {
+  const auto seed = std::random_device()();
+  CAPTURE(seed);
+  std::mt19937 random(seed);
+  const std::string text(300, 'x');
+  const Header header{"name", "value"};
+  batch::BatchBuilder quick, general;
+  int plain = 0;
+  for (int trial = 0; trial < 100; ++trial) {
+    std::vector<batch::RecordInput> sent(1 + random() % 60);
+    for (auto& one : sent) {
+      one.payload =
+          std::string_view(text).substr(0, random() % 2 == 0 ? random() % 4 : random() % 300);
+      one.time_us = 1'000'000 + (static_cast<std::int32_t>(random()) >> random() % 32);
+      if (trial % 2 == 0 && random() % 4 != 0)
+        one.key = std::string_view(text).substr(0, random() % 140);
+      if (random() % 10 == 0) one.headers = {&header, 1};
+      if (random() % 200 == 0) one.deliver_at_us = 5;
+      const std::size_t before = general.size_bytes();
+      REQUIRE(general.add(one));
+      const bool may = one.headers.empty() && one.deliver_at_us == 0;
+      if (const std::size_t grown = may ? quick.add_plain(one.key, one.payload, one.time_us) : 0) {
+        ++plain;
+        REQUIRE(grown == general.size_bytes() - before);
+      } else {
+        REQUIRE(quick.add(one));
+      }
+    }
+    const SharedBytes bytes = quick.build({});
+    REQUIRE(std::ranges::equal(bytes.span(), general.build({}).span()));
+    const Offset first = random() % sent.size();
+    auto batch = MessageBatch::open(0, bytes, {{first, sent.size() - 1}}).value();
+    Message got;
+    for (Offset offset = first; offset < sent.size(); ++offset) {
+      const auto& one = sent[offset];
+      REQUIRE(batch.next(got));
+      REQUIRE(std::tuple(got.offset, got.time_us, got.key, got.payload, got.headers.size(),
+                         got.deliver_at_us) == std::tuple(offset, one.time_us, one.key, one.payload,
+                                                          one.headers.size(), one.deliver_at_us));
+    }
+    CHECK_FALSE(batch.next(got));
+  }
+  CHECK(plain > 1'000);
 }
 
 TEST_CASE("a message that is announced in a lost batch is an error") {

@@ -55,4 +55,39 @@ TEST_CASE(
   CHECK(consumer.buffer.stats().answers_refused == 8);
 }
 
+TEST_CASE("acknowledgements of large deliveries gather, unless something waits for them") {
+  Receiving owner;
+  ConsumerOptions options{.topic = "t",
+                          .subscription = "s",
+                          .mode = SubscriptionMode::kNonresilient,
+                          .answer_timeout_ms = 1};
+  std::size_t bytes = 600'000;
+  auto kind = AnswerKind::kAcknowledge;
+  std::string_view ended_by;
+  SUBCASE("until the time is over") { ended_by = "time"; }
+  SUBCASE("until a flush") { ended_by = "flush"; }
+  SUBCASE("small") { bytes = 1'000; }
+  SUBCASE("unacknowledged") { kind = AnswerKind::kUnacknowledge; }
+  SUBCASE("resilient") { options.mode = SubscriptionMode::kResilient; }
+  SUBCASE("keys in order") { options.key_ordered = true; }
+  SUBCASE("failover") { options.type = SubscriptionType::kFailover; }
+  SUBCASE("ack timeout") { options.ack_timeout_ms = 100; }
+  ReceiveBuffer buffer(options, owner);
+  buffer.grow(1);
+  for (const Offset offset : {0, 1}) {
+    buffer.add({.batches = SharedBytes::allocate(bytes), .ranges = {{offset, offset}}});
+    REQUIRE(buffer.take(0));
+    buffer.answer(kind, 0, {offset, offset}, 0);
+    if (!ended_by.empty()) {
+      const auto work = buffer.take_work();
+      CHECK(work.gathers);
+      CHECK_FALSE(buffer.take_answers(0));
+    }
+    if (ended_by == "time") buffer.all_answers_due();
+    if (ended_by == "flush") CHECK_FALSE(buffer.flush_answers());  // nobody confirms here
+    CHECK(buffer.take_work().answers.size() == 1);
+    CHECK(buffer.take_answers(0));
+  }
+}
+
 }  // namespace andyx::client

@@ -41,9 +41,8 @@ class BatchProgress {
     skipped_.add(range);
     skips_.store(true, std::memory_order_relaxed);
   }
-  bool skips(Offset offset) const {
-    return skips_.load(std::memory_order_relaxed) && not_skipped({offset, offset}).empty();
-  }
+  bool skips_any() const { return skips_.load(std::memory_order_relaxed); }
+  bool skips(Offset offset) const { return skips_any() && not_skipped({offset, offset}).empty(); }
   // Of the batch's ranges, what was neither skipped nor taken back.
   std::vector<OffsetRange> not_gone(const std::vector<OffsetRange>& ranges) const {
     const std::uint64_t state = state_.load();

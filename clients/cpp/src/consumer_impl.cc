@@ -85,6 +85,7 @@ void ConsumerImpl::open(const std::shared_ptr<ClientImpl>& client, ConsumerOptio
 void ConsumerImpl::begin(std::move_only_function<void(Result<bool>)> done) {
   on_attached_ = std::move(done);
   reopen_timer_ = client_->loop().timer();
+  gather_timer_ = client_->loop().timer();
   unseen_timer_ = client_->loop().timer();
   if (options_.ack_timeout_ms > 0) {
     const auto every_ms = std::max(options_.ack_timeout_ms / kLooksPerAckTimeout, 1u);
@@ -127,6 +128,13 @@ void ConsumerImpl::drop_streams() {
   reopen_timer_->stop();
 }
 
+// For good: they tell what the application has answered, and what it never got.
+void ConsumerImpl::leave_streams() {
+  buffer_.all_answers_due();
+  do_work();
+  drop_streams();
+}
+
 void ConsumerImpl::stop(const Error& reason) {
   if (std::exchange(ended_, true)) return;
   attachment_.stop();
@@ -134,6 +142,7 @@ void ConsumerImpl::stop(const Error& reason) {
   links_.clear();
   reopen_timer_.reset();
   unseen_timer_.reset();
+  gather_timer_.reset();
   buffer_.fail(reason);
   if (on_attached_) std::exchange(on_attached_, nullptr)(std::unexpected(reason));
   client_->forget(shared_from_this());
@@ -141,7 +150,7 @@ void ConsumerImpl::stop(const Error& reason) {
 
 void ConsumerImpl::end(const Error& reason) {
   if (!ended_) {
-    drop_streams();  // which tell what the application never got
+    leave_streams();
     attachment_.detach([] {});
   }
   stop(reason);
@@ -153,7 +162,7 @@ Status ConsumerImpl::close() {
   auto flushed = flush_answers();
   // Detached when this returns, so that the next consumer finds the subscription free.
   static_cast<void>(client_->wait<bool>([self = shared_from_this()](auto done) {
-    if (!self->ended_) self->drop_streams();
+    if (!self->ended_) self->leave_streams();
     self->attachment_.detach([done]() mutable { done(true); });
   }));
   abandon();
@@ -212,6 +221,8 @@ void ConsumerImpl::work_due() {
 
 void ConsumerImpl::do_work() {
   const auto work = buffer_.take_work();
+  if (work.gathers && !ended_)
+    gather_timer_->start(ReceiveBuffer::kGatherMs, 0, [this] { buffer_.all_answers_due(); });
   for (const auto partition : work.answers) {
     if (const auto found = streams_.find(partition); found != streams_.end()) {
       found->second->send_answers();

@@ -74,6 +74,7 @@ class ConsumerImpl final : public Part,
   void learn_partitions();
   void open_missing();
   void open_stream(std::uint32_t partition, std::uint64_t epoch, NodeLink& link);
+  void leave_streams();
   void drop_streams();
   void do_work();
   void extend_unseen();
@@ -122,7 +123,7 @@ class ConsumerImpl final : public Part,
   bool refreshing_ = false;
   bool ended_ = false;
   std::atomic<std::uint64_t> reconnects_{0};
-  std::unique_ptr<net::Loop::Timer> reopen_timer_, unseen_timer_;
+  std::unique_ptr<net::Loop::Timer> reopen_timer_, unseen_timer_, gather_timer_;
   std::thread handler_thread_;
 };
 

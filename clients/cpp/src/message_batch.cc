@@ -7,6 +7,27 @@
 #include "protocol/batch/record_decode.h"
 
 namespace andyx::client {
+namespace {
+
+constexpr std::size_t kAhead = 16;  // messages: they were received on another core
+
+[[gnu::always_inline]] inline void fill(Message& message, std::uint32_t partition, Offset offset,
+                                        const batch::Header& header,
+                                        const batch::RecordParts& parts) {
+  message.partition = partition;
+  message.offset = offset;
+  message.time_us = parts.time_us;
+  message.append_time_us = header.append_time_us;
+  message.deliver_at_us = 0;
+  message.key.reset();
+  if (parts.has_key) message.key = parts.key;
+  message.payload = parts.payload;
+  message.headers = {};
+  message.delivery_count = 1;
+  message.first_delivered_us = 0;
+}
+
+}  // namespace
 
 Result<MessageBatch> MessageBatch::open(std::uint32_t partition, SharedBytes batches,
                                         std::vector<OffsetRange> ranges,
@@ -50,6 +71,7 @@ Result<MessageBatch> MessageBatch::open(std::uint32_t partition, SharedBytes bat
 void MessageBatch::rewind() {
   if (unpacked_ < readers_.size()) readers_[unpacked_].pack();
   unpacked_ = ~std::size_t{0};
+  plain_ = {};
   piece_ = 0;
   index_ = 0;
   next_offset_ = pieces_.empty() ? 0 : pieces_[0].first;
@@ -68,6 +90,29 @@ inline void MessageBatch::step() {
 }
 
 bool MessageBatch::next(Message& message) {
+  if (next_offset_ >= plain_.end || readers_.empty()) return next_of_any_kind(message);
+  const batch::Header& header = plain_.reader->header();
+  const ByteSpan body = plain_.reader->body();
+  const std::uint8_t* const next_entry = plain_.entry + batch::entry_bytes(header.flags);
+  const std::size_t begin = batch::load<std::uint32_t>(plain_.entry);
+  const std::size_t end = batch::load<std::uint32_t>(next_entry);
+  batch::RecordParts parts;
+  if (begin >= end || end > body.size() ||
+      !batch::decode_plain_record(body.data() + begin, body.data() + end, header.first_time_us,
+                                  parts) ||
+      (progress_ != nullptr && (progress_->skips_any() || !progress_->reach(index_))))
+      [[unlikely]] {
+    return next_of_any_kind(message);
+  }
+  __builtin_prefetch(body.data() + std::min(begin + kAhead * (end - begin), body.size()));
+  plain_.entry = next_entry;
+  ++index_;
+  fill(message, partition_, next_offset_++, header, parts);
+  return true;
+}
+
+bool MessageBatch::next_of_any_kind(Message& message) {
+  plain_ = {};
   for (;; step()) {
     if (piece_ == pieces_.size() || !status_) return false;
     if (progress_ == nullptr) break;
@@ -91,18 +136,15 @@ bool MessageBatch::next(Message& message) {
     return false;
   }
   const bool timed = (header.flags & batch::kFlagDeliverAt) != 0;
-  message.partition = partition_;
-  message.offset = next_offset_;
-  message.time_us = parts.time_us;
-  message.append_time_us = header.append_time_us;
-  message.key.reset();
-  if (parts.has_key) message.key = parts.key;
-  message.payload = parts.payload;
+  fill(message, partition_, next_offset_, header, parts);
   message.headers = headers_;
-  message.deliver_at_us = timed ? batch::deliver_at_us(reader.bytes(), index) : 0;
-  message.delivery_count = 1;
-  message.first_delivered_us = 0;
-  if (!redeliveries_.empty()) tell_history(message);
+  if (timed) message.deliver_at_us = batch::deliver_at_us(reader.bytes(), index);
+  if (!redeliveries_.empty()) {
+    tell_history(message);
+  } else if (!timed && headers_.empty() && next_offset_ < piece.last) {
+    const std::size_t entry = batch::kHeaderBytes + (index + 1) * batch::entry_bytes(header.flags);
+    plain_ = {.end = piece.last, .reader = &reader, .entry = reader.bytes().data() + entry};
+  }
   step();
   return true;
 }

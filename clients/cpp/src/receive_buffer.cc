@@ -10,7 +10,8 @@
 namespace andyx::client {
 namespace {
 
-constexpr std::uint64_t kMinCreditBytes = 1'024;          // of a partition
+constexpr std::uint64_t kMinCreditBytes = 1'024;  // of a partition
+constexpr std::size_t kBulkBytes = 512 << 10;
 constexpr std::chrono::seconds kLongestUnacknowledge{1};  // then the server is away
 
 }  // namespace
@@ -68,7 +69,17 @@ Result<ReceiveBuffer::Received> ReceiveBuffer::take(std::uint32_t timeout_ms) {
     if (options_.type == SubscriptionType::kFailover) slot.held.add(range);
   }
   if (!can_wait_for_credit(slot)) credit_due(received.partition);
+  in_bulk_ = is_bulk(received);
   return received;
+}
+
+// It catches up, and nothing waits for its acknowledgements. Each that is sent costs the server a
+// sync, during which its disk reads less.
+bool ReceiveBuffer::is_bulk(const Received& received) const {
+  return received.batches.size() >= kBulkBytes &&
+         options_.mode == SubscriptionMode::kNonresilient &&
+         options_.type != SubscriptionType::kFailover && !options_.key_ordered &&
+         options_.ack_timeout_ms == 0;
 }
 
 // Small grants wait for more, as long as the server cannot run out of credit meanwhile.
@@ -246,9 +257,15 @@ void ReceiveBuffer::answer_ours(AnswerKind kind, std::uint32_t partition, Offset
   auto& slot = slots_[partition];
   const auto add = [&](OffsetRange ours) {
     if (kind != AnswerKind::kExtend) leave_hand(partition, ours);
+    const bool may_wait = (in_bulk_ || gathers_) && kind == AnswerKind::kAcknowledge &&
+                          (slot.gathers || slot.answers.empty());
     slot.answers.add(kind, ours, delay_ms);
     unconfirmed_ += ours.count();
-    answers_due(partition);
+    if (!may_wait) return answers_due(partition);
+    slot.gathers = true;
+    if (std::exchange(gathers_, true)) return;
+    work_.gathers = true;
+    tell_work();
   };
   if (slot.given_back.empty()) return add(range);  // the usual case, without allocation
   std::uint64_t late = range.count();
@@ -276,6 +293,7 @@ void ReceiveBuffer::leave_hand(std::uint32_t partition, OffsetRange range) {
 Status ReceiveBuffer::flush_answers() {
   std::unique_lock lock(mutex_);
   while (unconfirmed_ > 0) {
+    if (gathers_) end_gathering();
     if (failed_) return std::unexpected(*failed_);
     const auto seen = settled_;
     const bool progress =
@@ -295,6 +313,10 @@ Status ReceiveBuffer::flush_answers() {
 void ReceiveBuffer::due(std::uint32_t partition, bool Slot::* flag,
                         std::vector<std::uint32_t>& list) {
   if (!std::exchange(slots_[partition].*flag, true)) list.push_back(partition);
+  tell_work();
+}
+
+void ReceiveBuffer::tell_work() {
   if (!std::exchange(work_told_, true)) owner_.work_due();
 }
 
@@ -314,7 +336,7 @@ ReceiveBuffer::Credit ReceiveBuffer::take_credit(std::uint32_t partition) {
 std::optional<AnswerQueue::Group> ReceiveBuffer::take_answers(std::uint32_t partition) {
   std::lock_guard lock(mutex_);
   auto& slot = slots_[partition];
-  while (!slot.answers.empty()) {
+  while (!slot.gathers && !slot.answers.empty()) {
     auto group = slot.answers.take(limits::kMaxRangesPerAnswer);
     if (group.kind != AnswerKind::kGiveBack) drop_late(slot, group);
     if (!group.ranges.empty()) return group;
@@ -380,8 +402,13 @@ void ReceiveBuffer::drop_answers(std::uint32_t partition) {
 
 void ReceiveBuffer::all_answers_due() {
   std::lock_guard lock(mutex_);
+  end_gathering();
+}
+
+void ReceiveBuffer::end_gathering() {
+  gathers_ = false;
   for (std::uint32_t i = 0; i < slots_.size(); ++i) {
-    if (!slots_[i].answers.empty()) answers_due(i);
+    if (slots_[i].gathers || !slots_[i].answers.empty()) answers_due(i);
   }
 }
 

@@ -81,7 +81,9 @@ class ReceiveBuffer {
   // Partitions that have answers to send, or credit to grant.
   struct Work {
     std::vector<std::uint32_t> answers, credit;
+    bool gathers = false;  // acknowledgements: all_answers_due() is to follow after kGatherMs
   };
+  static constexpr std::uint32_t kGatherMs = 10;
   Work take_work();
   Credit take_credit(std::uint32_t partition);
   std::optional<AnswerQueue::Group> take_answers(std::uint32_t partition);
@@ -109,12 +111,19 @@ class ReceiveBuffer {
     Credit withheld;            // granted when the application takes messages again
     std::uint32_t waiting = 0;  // received, not yet taken
     bool answers_due = false, credit_due = false;  // in the lists of work_
+    bool gathers = false;                          // all of its answers may wait
   };
 
   // With the mutex.
   void due(std::uint32_t partition, bool Slot::* flag, std::vector<std::uint32_t>& list);
-  void answers_due(std::uint32_t partition) { due(partition, &Slot::answers_due, work_.answers); }
+  void answers_due(std::uint32_t partition) {
+    slots_[partition].gathers = false;
+    due(partition, &Slot::answers_due, work_.answers);
+  }
   void credit_due(std::uint32_t partition) { due(partition, &Slot::credit_due, work_.credit); }
+  void tell_work();
+  void end_gathering();
+  bool is_bulk(const Received& received) const;
   bool can_wait_for_credit(const Slot& slot) const;
   void resume();
   void answer_ours(AnswerKind kind, std::uint32_t partition, OffsetRange range,
@@ -141,6 +150,8 @@ class ReceiveBuffer {
   Credit credit_;
   Work work_;
   bool work_told_ = false;
+  bool in_bulk_ = false;  // what was taken last
+  bool gathers_ = false;
   std::optional<Error> failed_;
   std::uint64_t unconfirmed_ = 0;  // messages answered
   std::uint64_t settled_ = 0;      // messages whose answers were confirmed or refused

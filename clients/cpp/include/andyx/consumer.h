@@ -91,6 +91,7 @@ class Consumer {
   // or was answered before, is ignored by the server. `delay_ms`, for kUnacknowledge: delivered
   // again after that. Where keys are in order, an unacknowledgement waits for the server (for a
   // second at most), which takes later messages of the key back: next() passes over them.
+  // While it catches up in deliveries of 512 KiB and more, acknowledgements gather for up to 10 ms.
   void answer(AnswerKind kind, std::uint32_t partition, OffsetRange range,
               std::uint32_t delay_ms = 0);
   void acknowledge(const Message& m) {

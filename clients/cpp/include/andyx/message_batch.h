@@ -65,6 +65,13 @@ class MessageBatch {
     std::size_t reader;
     Offset first, last;
   };
+  // Messages that follow in the same piece, before its last one, and have nothing but their record.
+  struct Plain {
+    Offset end = 0;
+    const batch::BatchReader* reader = nullptr;
+    const std::uint8_t* entry = nullptr;  // of the next one, in the table
+  };
+  bool next_of_any_kind(Message& message);
   void tell_history(Message& message) const;
   void step();
   std::vector<OffsetRange> answerable() const;
@@ -83,6 +90,7 @@ class MessageBatch {
   std::uint64_t index_ = 0;                  // of the next message
   std::size_t piece_ = 0;
   Offset next_offset_ = 0;
+  Plain plain_;
   std::vector<Header> headers_;  // of the last message
 };
 
