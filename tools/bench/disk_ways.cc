@@ -14,6 +14,7 @@
 #include <mutex>
 #include <thread>
 
+#include "protocol/base/shared_bytes.h"
 #include "tools/bench/limit_socket.h"
 
 namespace andyx::bench {
@@ -24,22 +25,16 @@ constexpr unsigned kQueuedWrites = 4;         // that they are made of, by io_ur
 constexpr std::size_t kMostFileBytes = 512 << 20;
 constexpr std::size_t kOverwrittenBytes = 64 << 20;
 constexpr std::size_t kAheadBytes = 2 * kWriteBytes;  // written, and not synced
-constexpr std::size_t kAlignment = 4096;
 constexpr int kTurns = 2;
 
 using WayClock = std::chrono::steady_clock;
 
-struct Free {
-  void operator()(void* bytes) const { std::free(bytes); }
-};
-using Buffer = std::unique_ptr<unsigned char, Free>;
-
-Buffer noise() {
-  Buffer buffer(static_cast<unsigned char*>(std::aligned_alloc(kAlignment, kWriteBytes)));
+SharedBytes noise() {
+  SharedBytes buffer = SharedBytes::allocate_pages(kWriteBytes);  // as those of the server
   std::uint32_t state = 1;
   for (std::size_t i = 0; i < kWriteBytes; ++i) {
     state = state * 1'664'525 + 1'013'904'223;
-    buffer.get()[i] = static_cast<unsigned char>(state >> 24);
+    buffer.mutable_data()[i] = static_cast<unsigned char>(state >> 24);
   }
   return buffer;
 }
@@ -55,11 +50,11 @@ class WriteRing {
   }
 
   // The bytes that were written: fewer where the kernel refuses.
-  ssize_t write(int fd, const Buffer& bytes, std::size_t at) {
+  ssize_t write(int fd, const SharedBytes& bytes, std::size_t at) {
     if (made_ != 0) return 0;
     constexpr unsigned kPartBytes = kWriteBytes / kQueuedWrites;
     for (std::size_t from = 0; from < kWriteBytes; from += kPartBytes)
-      ::io_uring_prep_write(::io_uring_get_sqe(&ring_), fd, bytes.get() + from, kPartBytes,
+      ::io_uring_prep_write(::io_uring_get_sqe(&ring_), fd, bytes.data() + from, kPartBytes,
                             at + from);
     ssize_t written = 0;
     for (int left = ::io_uring_submit(&ring_); left > 0; --left) {
@@ -81,7 +76,7 @@ class WriteRing {
 class Target {
  public:
   static Result<std::unique_ptr<Target>> create(const std::string& directory, const DiskWay& way,
-                                                const Buffer& bytes) {
+                                                const SharedBytes& bytes) {
     std::string path = directory + "/andyx-bench-limit-XXXXXX";
     auto target = std::make_unique<Target>();
     target->file_ =
@@ -103,14 +98,14 @@ class Target {
   }
 
   // False: the file is as long as it may be.
-  Result<bool> write(const Buffer& bytes) {
+  Result<bool> write(const SharedBytes& bytes) {
     std::size_t at = end_.fetch_add(kWriteBytes);
     if (most_bytes_ == kOverwrittenBytes) at %= most_bytes_;
     if (at + kWriteBytes > most_bytes_) return false;
     errno = ENOSPC;  // for a write that is cut short
     const ssize_t written =
         ring_ ? ring_->write(file_.get(), bytes, at)
-              : ::pwrite(file_.get(), bytes.get(), kWriteBytes, static_cast<off_t>(at));
+              : ::pwrite(file_.get(), bytes.data(), kWriteBytes, static_cast<off_t>(at));
     if (written != static_cast<ssize_t>(kWriteBytes)) return failed("write");
     return true;
   }
@@ -210,7 +205,7 @@ class Run {
   }
 
   const DiskWay& way_;
-  const Buffer bytes_ = noise();
+  const SharedBytes bytes_ = noise();
   const std::chrono::duration<double> seconds_;
   WayClock::time_point end_;
   std::mutex mutex_;
@@ -233,6 +228,10 @@ Result<std::vector<DiskWay>> compare_disk_ways(const std::string& directory, dou
        .text = "past the page cache, two writes at once",
        .writers = 2,
        .direct = true},
+      {.name = "direct_overwriting",
+       .text = "past the page cache, over blocks that were written before",
+       .direct = true,
+       .overwrites = true},
       {.name = "allocated", .text = "into blocks that were allocated before", .allocates = true},
       {.name = "io_uring",
        .text = "by io_uring, past the page cache into allocated blocks",

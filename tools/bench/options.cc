@@ -88,6 +88,10 @@ void add_producing(CLI::App& app, Options& options) {
                             "each with a connection of its own (default 1)", 1, kMaxWorkers);
   add_rate(app, options, "messages/s of all producers together");
   add_sending(app, options);
+  add_number<std::uint64_t>(
+      app, "--burst", options.burst, "N",
+      "with --rate: so many messages of a producer are due together (default 1)", 1)
+      ->needs("--rate");
 }
 
 void add_consuming(CLI::App& app, Options& options) {

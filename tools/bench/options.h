@@ -74,6 +74,7 @@ struct Options {
   std::uint32_t connections = 10'000;  // of idle
   bool one_at_a_time = false;  // each message waits for the acknowledgement of the one before
   std::uint64_t rate = 0;      // messages/s of all producers together; 0: as fast as possible
+  std::uint64_t burst = 1;     // messages of a producer that are due together
   client::Acks acks = client::Acks::kMain;
   client::Compression compression = client::Compression::kNone;
   std::uint64_t batch_bytes = 64 * 1024;

@@ -106,8 +106,10 @@ Status ProducerWorker::send_all() {
     if (work_.rate > 0) {
       // Open loop: what is late is sent at once, with the time at which it was due.
       const std::uint64_t due_ns =
-          started_ns_ + static_cast<std::uint64_t>(static_cast<double>(sent_) / work_.rate * 1e9);
-      for (now_ns = net::monotonic_ns(); now_ns < due_ns; now_ns = net::monotonic_ns()) {
+          started_ns_ + static_cast<std::uint64_t>(
+                            static_cast<double>(sent_ - sent_ % work_.burst) / work_.rate * 1e9);
+      if (now_ns < due_ns || sent_ % kClockEvery == 0) now_ns = net::monotonic_ns();
+      for (; now_ns < due_ns; now_ns = net::monotonic_ns()) {
         rest_until_due(due_ns, now_ns);
         if (stopped_.load(std::memory_order_relaxed)) return {};
       }

@@ -29,6 +29,7 @@ class ProducerWorker {
     std::uint64_t messages = 0;  // 0: until `seconds` are over
     double seconds = 0;          // with `messages`: what is over first
     double rate = 0;             // messages/s; 0: no limit
+    std::uint64_t burst = 1;     // of them that are due together
     bool one_at_a_time = false;  // each is sent by the acknowledgement of the one before
     std::optional<std::uint64_t> run;
   };

@@ -35,6 +35,7 @@ Result<Producers> open_producers(const Options& options, std::optional<std::uint
     ProducerWorker::Work work;
     work.run = run;
     work.rate = static_cast<double>(options.rate) / options.producers;
+    work.burst = options.burst;
     work.seconds = options.seconds_or_default();
     work.one_at_a_time = options.one_at_a_time;
     if (options.messages != 0) {

@@ -160,6 +160,9 @@ class AndyX(System):
             words += ["--replication-factor", str(contestant.nodes), "--acks", "quorum"]
         if work.rate:  # no message waits for others, as with the peers
             words += ["--rate", str(work.rate), "--linger", "0"]
+        if work.kind == "bursts":
+            each, _ = compare_iggy.batches(work.messages, work.size, Iggy.connections, work.rate)
+            words += ["--burst", str(each)]
         before = self.syncs(server)
         report = self.bench(server, *words, *(["--one-at-a-time"] if work.one_at_a_time else []))
         after = self.syncs(server)
