@@ -182,6 +182,16 @@ TEST_CASE("one message at a time: each has a latency of its own") {
   Cli(shared_server()).ok({"topic", "delete", "one-at-a-time"});
 }
 
+TEST_CASE("a rate that is out of reach, and a topic that was not there to consume, are said") {
+  const Bench bench(shared_server());
+  CHECK(bench.run({"consume", "mistyped"}).err.contains("there was no topic mistyped"));
+  const CommandResult result = bench.run(
+      {"produce", "mistyped", "--messages", "10", "--size", "1KiB", "--rate", "1000000000"});
+  CHECK(result.out.contains("was not reached"));
+  CHECK(result.out.contains("message_bytes 1024"));
+  Cli(shared_server()).ok({"topic", "delete", "mistyped"});
+}
+
 TEST_CASE("an interrupted load writes its report, and leaves no subscription") {
   const Bench bench(shared_server());
   Cli cli(shared_server());

@@ -33,14 +33,31 @@ void add_amount(CLI::App& app, Options& options) {
       ->check(CLI::Range(0.01, 86'400.0));
 }
 
-void add_size(CLI::App& app, Options& options, std::uint64_t least) {
-  add_number<std::uint64_t>(app, "--size", options.size_bytes, "BYTES",
-                            "of a payload (default 100)", least, limits::kMaxMessageBytes);
+// Also with a unit, as 1KiB.
+void add_bytes(CLI::App& app, const std::string& name, std::uint64_t& target,
+               const std::string& what, std::int64_t least, std::int64_t most) {
+  const auto set = [&target, name, least, most](const CLI::results_t& words) {
+    const Result<std::int64_t> bytes = tools::parse_bytes(words.back());
+    if (!bytes) throw CLI::ValidationError(name, bytes.error().message);
+    if (*bytes < least || *bytes > most) {
+      throw CLI::ValidationError(name, "'" + words.back() + "' is not from " +
+                                           std::to_string(least) + " to " + std::to_string(most) +
+                                           " bytes");
+    }
+    target = static_cast<std::uint64_t>(*bytes);
+    return true;
+  };
+  app.add_option(name, set, what)->type_name("SIZE")->expected(1);
+}
+
+void add_size(CLI::App& app, Options& options, std::int64_t least) {
+  add_bytes(app, "--size", options.size_bytes, "of a payload (default 100)", least,
+            limits::kMaxMessageBytes);
 }
 
 void add_batch(CLI::App& app, Options& options) {
-  add_number<std::uint64_t>(app, "--batch", options.batch_bytes, "BYTES",
-                            "of a batch (default 65536)", 1, limits::kMaxBatchBytes);
+  add_bytes(app, "--batch", options.batch_bytes, "of a batch (default 65536)", 1,
+            limits::kMaxBatchBytes);
 }
 
 void add_json(CLI::App& app, Options& options) {
@@ -73,9 +90,8 @@ void add_sending(CLI::App& app, Options& options) {
   add_batch(app, options);
   add_number<std::uint32_t>(app, "--linger", options.linger_ms, "MS",
                             "how long a batch waits for more messages (default 2)", 0, 60'000);
-  add_number<std::uint64_t>(app, "--buffer", options.buffer_bytes, "BYTES",
-                            "of each producer: sent and not yet answered (default 32 MiB)", 1,
-                            1u << 30);
+  add_bytes(app, "--buffer", options.buffer_bytes,
+            "of each producer: sent and not yet answered (default 32 MiB)", 1, 1u << 30);
 }
 
 CLI::Option* add_rate(CLI::App& app, Options& options, const std::string& what) {
@@ -134,9 +150,9 @@ void add_limit(CLI::App& app, Options& options) {
   add_amount(limit, options);
   add_size(limit, options, 1);
   add_batch(limit, options);
-  add_number<std::uint64_t>(
-      limit, "--window", options.window_bytes, "BYTES",
-      "sent and not yet acknowledged (default: 10 batches for each of 4 partitions)", 1, 1u << 30);
+  add_bytes(limit, "--window", options.window_bytes,
+            "sent and not yet acknowledged (default: 10 batches for each of 4 partitions)", 1,
+            1u << 30);
   limit
       .add_option("--directory", options.directory,
                   "where the file is written; use the server's disk")
@@ -203,16 +219,8 @@ void add_suite(CLI::App& app, Options& options) {
                   "separated by commas (default all): " + part_choices().words())
       ->type_name("PART,…")
       ->expected(1);
-  const auto set_backlog = [&target](const CLI::results_t& words) {
-    const Result<std::int64_t> bytes = tools::parse_bytes(words.back());
-    if (!bytes) throw CLI::ValidationError("--backlog-bytes", bytes.error().message);
-    if (*bytes < 1) throw CLI::ValidationError("--backlog-bytes", "must be at least 1");
-    target.backlog_bytes = static_cast<std::uint64_t>(*bytes);
-    return true;
-  };
-  suite.add_option("--backlog-bytes", set_backlog, "of payloads that wait (default 1GiB)")
-      ->type_name("SIZE")
-      ->expected(1);
+  add_bytes(suite, "--backlog-bytes", target.backlog_bytes, "of payloads that wait (default 1GiB)",
+            1, limits::kMaxRetentionBytes);
   add_json(suite, options);
 }
 

@@ -68,6 +68,10 @@ std::string to_text(const Report& report) {
                 static_cast<unsigned long long>(report.messages_acked),
                 static_cast<unsigned long long>(report.messages_consumed));
   }
+  if (report.messages_per_s() < 0.95 * static_cast<double>(report.wanted_per_s)) {
+    append_line(out, "  the rate of %llu messages/s was not reached: latencies grow with the run",
+                static_cast<unsigned long long>(report.wanted_per_s));
+  }
   if (!report.acks.empty()) {
     append_line(out, "  acks %s, fsync %s", report.acks.c_str(),
                 !report.fsync ? "unknown" : (*report.fsync ? "on" : "off"));

@@ -21,6 +21,7 @@ struct Report {
   std::uint64_t bytes = 0;  // of payloads, of what messages_per_s counts
   std::uint64_t errors = 0;
   std::string first_error;            // empty: none
+  std::uint64_t wanted_per_s = 0;     // messages; 0: as many as possible
   std::string acks;                   // none, main, quorum; empty where nothing was produced
   std::optional<bool> fsync;          // of the server; unknown for none
   std::optional<double> limit_share;  // of messages_per_s in that of `limit`

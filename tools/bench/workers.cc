@@ -24,6 +24,8 @@ Result<std::uint32_t> ensure_topic(const Options& options, client::Client& contr
     topic = control.admin().create_topic(
         options.topic, client::TopicSpec{.partitions = options.partitions,
                                          .replication_factor = options.replication_factor});
+    if (topic && options.command == BenchCommand::kConsume)
+      std::fprintf(stderr, "there was no topic %s; it is created, empty\n", options.topic.c_str());
   }
   if (!topic) return std::unexpected(topic.error());
   return static_cast<std::uint32_t>(topic->partitions.size());
@@ -70,6 +72,7 @@ void add_producers(RunResult& result, const Producers& producers, const Options&
   report.latency_of = options.one_at_a_time ? "a message to its acknowledgement"
                                             : "first message of a batch to its acknowledgement";
   report.acks = tools::acks_choices().word_of(options.acks);
+  report.wanted_per_s = options.rate;
   report.bytes = report.messages_acked * options.size_bytes;
   if (last_ack_ns > started_ns) {
     report.elapsed_s = static_cast<double>(last_ack_ns - started_ns) / 1e9;

@@ -90,7 +90,8 @@ def table(summary, share_rows, not_run):
                      f"{'-' if cpu is None else f'{cpu:.3g}'} | {'-' if factor is None else f'{factor:.2f}'} | "
                      f"{'-' if synced is None else f'{synced / 1000:.0f}'} |")
     if any(row["rate"] and row["system"] == "iggy" for row in summary):
-        lines += ["", "At a fixed rate, Iggy's latencies leave out the up to 4 ms in which a batch fills."]
+        lines += ["", "Iggy's latencies leave out the up to 4 ms in which a batch fills. In fixed-bursts those of "
+                      "Andy X count from the same moment."]
     if share_rows:
         lines += ["", "| workload | Andy X of `limit` | of `limit` that writes as much | written / payload | "
                   "of the disk alone, in its two fastest ways |", "|---|---|---|---|---|"]
