@@ -52,6 +52,23 @@ def test_messages_go_and_come(server, topic):
             call()
 
 
+def test_drain_with_room_does_not_wait_for_the_clients_thread(server, topic):
+    with blocking.connect(server.address) as client, client.producer(topic) as producer:
+        release = threading.Event()
+        producer._thread.post(lambda: release.wait(30))
+        with ThreadPoolExecutor(1) as pool:
+            try:
+                producer.send_nowait(b"x")
+                pool.submit(producer.drain).result(10)
+            finally:
+                release.set()
+        for _ in range(200):  # more than may wait for that thread
+            producer.drain()
+            producer.send_nowait(bytes(100_000))
+    with pytest.raises(andyx.Closed):
+        producer.drain()
+
+
 def test_threads_may_share_a_producer(server, topic):
     with blocking.connect(server.address) as client, client.producer(topic) as producer:
         with ThreadPoolExecutor(8) as pool:

@@ -50,6 +50,7 @@ Outer = TypeVar("Outer", bound="_Face[Any]")
 _log = logging.getLogger("andyx")
 
 _MOST_WAITING_BYTES = 8 * 1024 * 1024  # of messages that the client's thread has not taken
+_DRAINED_BYTES = 128 * 1024  # of them: from here on drain() waits for it
 _MESSAGE_BYTES = 200  # what each costs beside its payload
 _END_SECONDS = 5.0  # of a program that has left something open
 
@@ -240,7 +241,17 @@ class Producer(_Face[producers.Producer]):
 
     send = _waits(producers.Producer.send)
     send_many = _waits(producers.Producer.send_many)
-    drain = _waits(producers.Producer.drain)
+
+    @property
+    def has_room(self) -> bool:
+        """Whether drain() would return at once, and well."""
+        return self._waiting_bytes < _DRAINED_BYTES and self._inner.has_room
+
+    def drain(self) -> None:
+        """Waits until the server needs more to keep busy, and there is room in the buffer."""
+        # Asking the client's thread would cost each message two wake-ups.
+        if not self.has_room or self._thread.loop.is_closed():
+            self._thread.wait_for(self._inner.drain())
 
     def flush(self) -> None:
         """Sends everything now and waits until it is answered.

@@ -327,6 +327,11 @@ class Producer:
                 raise reason
 
     @property
+    def has_room(self) -> bool:
+        """Whether drain() would return at once, and well."""
+        return self._window.has_room and not self.is_full and self._refusal is None
+
+    @property
     def is_full(self) -> bool:
         """Whether the buffer has no room."""
         return self._buffered_bytes >= self._buffer_bytes
