@@ -192,6 +192,15 @@ TEST_CASE("a rate that is out of reach, and a topic that was not there to consum
   Cli(shared_server()).ok({"topic", "delete", "mistyped"});
 }
 
+TEST_CASE("bursts end with the time of the run, and come to the rate that was asked for") {
+  const CommandResult result = Bench(shared_server())
+                                   .run({"produce", "bursts", "--rate", "1", "--burst", "1000",
+                                         "--seconds", "0.5", "--json", "-"});
+  REQUIRE(result.exit_code == kDone);
+  CHECK(Json::parse(result.out)["messages_per_s"] == 1.0);
+  Cli(shared_server()).ok({"topic", "delete", "bursts"});
+}
+
 TEST_CASE("an interrupted load writes its report, and leaves no subscription") {
   const Bench bench(shared_server());
   Cli cli(shared_server());
@@ -206,6 +215,7 @@ TEST_CASE("an interrupted load writes its report, and leaves no subscription") {
     load.send_signal(SIGTERM);
     CHECK(load.wait() == 128 + SIGTERM);
     CHECK(Json::parse(read_file(bench.file(command)))["command"] == command);
+    CHECK(Json::parse(read_file(bench.file(command)))["interrupted"] == true);
     CHECK_FALSE(has_subscription());
   }
   cli.ok({"topic", "delete", "interrupted"});

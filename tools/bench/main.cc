@@ -16,11 +16,12 @@ namespace {
 constexpr const char* kProgram = "andyx-bench";
 constexpr std::uint32_t kConnectTimeoutMs = 5'000;
 
-tools::ExitStatus finish(const Options& options, const Result<RunResult>& result) {
+tools::ExitStatus finish(const Options& options, Result<RunResult> result) {
   if (!result) {
     tools::print_error(kProgram, result.error());
     return tools::exit_status_of(result.error());
   }
+  result->report.interrupted = result->signal != 0;
   if (options.json_file != "-") std::fputs(to_text(result->report).c_str(), stdout);
   if (!options.json_file.empty()) {
     if (Status written = write_json(result->report, options.json_file); !written) {

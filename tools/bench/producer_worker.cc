@@ -111,7 +111,7 @@ Status ProducerWorker::send_all() {
       if (now_ns < due_ns || sent_ % kClockEvery == 0) now_ns = net::monotonic_ns();
       for (; now_ns < due_ns; now_ns = net::monotonic_ns()) {
         rest_until_due(due_ns, now_ns);
-        if (stopped_.load(std::memory_order_relaxed)) return {};
+        if (stopped_.load(std::memory_order_relaxed) || time_is_over(now_ns)) return {};
       }
       if (time_is_over(now_ns)) break;
       if (Status sent = send(due_ns); !sent) return sent;

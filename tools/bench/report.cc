@@ -92,6 +92,7 @@ std::string to_text(const Report& report) {
   for (const auto& [name, value] : report.details) {
     append_line(out, "  %s %llu", name.c_str(), static_cast<unsigned long long>(value));
   }
+  if (report.interrupted) out += "  interrupted\n";
   if (report.errors != 0) {
     append_line(out, "  errors %llu, the first: %s", static_cast<unsigned long long>(report.errors),
                 report.first_error.c_str());
@@ -107,6 +108,7 @@ std::string to_json(const Report& report) {
   json["elapsed_s"] = report.elapsed_s;
   json["messages_per_s"] = report.messages_per_s();
   json["bytes_per_s"] = report.bytes_per_s();
+  if (report.interrupted) json["interrupted"] = true;
   json["errors"] = report.errors;
   if (!report.first_error.empty()) json["first_error"] = report.first_error;
   json["acks"] = report.acks.empty() ? Json() : Json(report.acks);

@@ -17,8 +17,9 @@ struct Report {
   std::string command;               // limit, produce, consume, end-to-end, idle
   std::uint64_t messages_acked = 0;  // produced and acknowledged
   std::uint64_t messages_consumed = 0;
-  double elapsed_s = 0;     // first send to last acknowledgement
-  std::uint64_t bytes = 0;  // of payloads, of what messages_per_s counts
+  double elapsed_s = 0;      // first send to last acknowledgement
+  std::uint64_t bytes = 0;   // of payloads, of what messages_per_s counts
+  bool interrupted = false;  // by a signal
   std::uint64_t errors = 0;
   std::string first_error;            // empty: none
   std::uint64_t wanted_per_s = 0;     // messages; 0: as many as possible

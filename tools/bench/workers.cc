@@ -72,10 +72,14 @@ void add_producers(RunResult& result, const Producers& producers, const Options&
   report.latency_of = options.one_at_a_time ? "a message to its acknowledgement"
                                             : "first message of a batch to its acknowledgement";
   report.acks = tools::acks_choices().word_of(options.acks);
-  report.wanted_per_s = options.rate;
+  report.wanted_per_s = options.one_at_a_time ? 0 : options.rate;
   report.bytes = report.messages_acked * options.size_bytes;
   if (last_ack_ns > started_ns) {
     report.elapsed_s = static_cast<double>(last_ack_ns - started_ns) / 1e9;
+  }
+  if (options.burst > 1) {  // the last one stands for the time until the next
+    report.elapsed_s = std::max(report.elapsed_s, static_cast<double>(report.messages_acked) /
+                                                      static_cast<double>(options.rate));
   }
   report.details.insert(report.details.end(), {{"message_bytes", options.size_bytes},
                                                {"batch_bytes", options.batch_bytes},
