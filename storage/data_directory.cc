@@ -70,6 +70,11 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::open(std::shared_ptr<rocks
       return fail(ErrorCode::kIo, "nothing can be written in the data directory " + path + ": " +
                                       std::strerror(errno));
     }
+    // As on a file system that has turned read-only after an error, which access() may not tell.
+    if (locked.ToString().contains("while open")) {
+      return fail(ErrorCode::kIo, "nothing can be written in the data directory " + path + ": " +
+                                      locked.ToString());
+    }
     return fail(
         ErrorCode::kDataDirLocked,
         "the data directory " + path + " is in use by another process: " + locked.ToString());

@@ -154,6 +154,7 @@ Status Server::open_storage(const std::shared_ptr<storage::DiskReserve>& disk) {
   log::info("storage opened",
             {{"directory", config.data_dir},
              {fresh ? "new" : "clean_stop", fresh || report.clean_stop ? "yes" : "no"},
+             {"direct_io", options.direct_io && options.fsync ? "yes" : "no"},
              {"logs", report.logs},
              {"replayed_batches", report.replayed_batches},
              {"replayed_bytes", report.replayed_bytes}});

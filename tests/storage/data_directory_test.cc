@@ -40,3 +40,11 @@ TEST_CASE("the free space of a real directory is its disk's, that of another fil
   files->set_free_bytes(12'345);
   CHECK((*other)->free_bytes() == 12'345);
 }
+
+TEST_CASE("a lock file that cannot be opened is not taken for one that another server holds") {
+  const TempDir directory;
+  std::filesystem::create_directory(directory.path() + "/LOCK");
+  const auto opened = DataDirectory::open(rocksdb::FileSystem::Default(), directory.path());
+  REQUIRE_FALSE(opened);
+  CHECK(opened.error().code == ErrorCode::kIo);
+}
