@@ -434,6 +434,12 @@ func (a *accumulator) failForGood(reason *Error) {
 	a.tellWaiters()
 }
 
+func (a *accumulator) mainIsAway() {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.window.mainIsAway(a.now())
+}
+
 // Its room in the buffer is free.
 func (a *accumulator) answered(batch *sealedBatch, stored, untold bool) {
 	a.mutex.Lock()

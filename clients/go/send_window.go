@@ -9,7 +9,6 @@ const (
 	shortestAim     = 12 * time.Millisecond // of waiting that is no harm
 	aimInSingles    = 3                     // times as long as a single batch takes
 	patienceInAims  = 8
-	busyPatience    = 500 * time.Millisecond
 	longestPatience = 2 * time.Second
 	measureEvery    = 50 * time.Millisecond // several syncs of the server
 	probeEvery      = 8 * time.Second       // it costs two round trips
@@ -27,7 +26,7 @@ const (
 // of the others for the server's own time, and add to it.
 //
 // What is stuck does not count as under way: the main of one partition may be away, and the others go on.
-// Where later batches are not answered either, the server is more likely busy than away.
+// Where connections hold and later batches are not answered either, the server is more likely busy than away.
 //
 // Pure; times are those of a steady clock.
 type sendWindow struct {
@@ -38,7 +37,7 @@ type sendWindow struct {
 	flights       []*flight // that may still count, the oldest first
 	underWayBytes int
 	waiting       map[uint32]waitingPartition
-	overtaken     time.Duration // when the newest of those was sealed that are stored
+	overtaken     time.Duration // what is older and unanswered is not just in a queue
 
 	measuredFrom                     time.Duration
 	measuredBytes, mostUnderWayBytes int        // since then
@@ -115,6 +114,9 @@ func (w *sendWindow) pass(now time.Duration) {
 	}
 }
 
+// Of something that is under way.
+func (w *sendWindow) mainIsAway(now time.Duration) { w.overtaken = now + shortestAim }
+
 func (w *sendWindow) forget(f *flight) {
 	if f.counts {
 		f.counts = false
@@ -128,7 +130,7 @@ func (w *sendWindow) patience() time.Duration { return min(patienceInAims*w.aim(
 // Of what has had no answer since then. During a probe too little is sent for anything to overtake it.
 func (w *sendWindow) isStuck(since, now time.Duration) bool {
 	mayBeBusy := since >= w.overtaken && w.toProbe == 0
-	return now-since >= w.patience() && (!mayBeBusy || now-since >= busyPatience)
+	return now-since >= w.patience() && (!mayBeBusy || now-since >= longestPatience)
 }
 
 func (w *sendWindow) learn(f *flight, now time.Duration) {

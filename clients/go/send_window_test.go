@@ -98,6 +98,18 @@ func TestWindowIsNotTakenByAPartitionThatIsAway(t *testing.T) {
 	}
 }
 
+func TestWindowWaitsLongForABusyServerAndShortForALostOne(t *testing.T) {
+	w := newSendWindow(windowBatch, 0)
+	w.sealed(0, 1<<20, 0)
+	if w.pass(time.Second); w.hasRoom() {
+		t.Fatal("a busy server gets more")
+	}
+	w.mainIsAway(time.Second)
+	if w.pass(time.Second); !w.hasRoom() {
+		t.Fatal("a lost server holds the window")
+	}
+}
+
 func TestWindowHasRoomForSmallBatchesOfManyPartitions(t *testing.T) {
 	w := newSendWindow(windowBatch, 0)
 	for partition := range uint32(1000) {

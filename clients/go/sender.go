@@ -82,6 +82,9 @@ func (s *partitionSender) run() {
 			s.act(&actions[i])
 		}
 	}
+	if !s.isUp() && s.hasUnanswered() {
+		s.producer.accumulator.mainIsAway()
+	}
 	if wake := s.core.wakeAt(); wake != 0 && !s.stopped {
 		s.producer.wakeAt(wake)
 	}

@@ -151,7 +151,15 @@ TEST_CASE("what is stuck takes no room from the others") {
     window.sealed(1, now);
     window.answered(1, now, now + 2'000);
   }
-  SUBCASE("nothing is answered for long") { window.pass(now += 400'000); }
+  SUBCASE("its connection is lost") {
+    window.main_is_away(now);
+    window.pass(now);
+  }
+  SUBCASE("nothing is answered for long") {
+    window.pass(now += 1'000'000);
+    CHECK_FALSE(window.has_room());
+    window.pass(now += 1'000'000);
+  }
   CHECK(window.has_room());
   window.answered(kBatch, 5, now);  // after all: it was forgotten
   for (int i = 0; i < 1'000; ++i, now += 3'000) {

@@ -270,6 +270,11 @@ void BatchAccumulator::look() {
   seal_ripe();
 }
 
+void BatchAccumulator::main_is_away() {
+  std::lock_guard lock(mutex_);
+  window_.main_is_away(steady_us());
+}
+
 void BatchAccumulator::seal_all() {
   std::lock_guard lock(mutex_);
   seal_unsealed();

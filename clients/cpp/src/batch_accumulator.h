@@ -51,7 +51,8 @@ class BatchAccumulator {
   void set_max_message_bytes(std::uint64_t bytes);  // of the topic; 0: not known
   void linger_is_over();
   static constexpr std::uint32_t kLookMs = 10;
-  void look();  // whether batches that wait may go meanwhile
+  void look();          // whether batches that wait may go meanwhile
+  void main_is_away();  // of a partition with unanswered batches
   std::vector<SealedBatch> take_ready();
   // The batches of a partition that are here, and later ones, are stamped from `next` on.
   void restamp(std::uint32_t partition, batch::ProducerStamp next);

@@ -52,6 +52,7 @@ void PartitionSender::run() {
       std::visit([this](const auto& one) { act(one); }, action);
     }
   }
+  if (!is_up() && has_unanswered()) accumulator_.main_is_away();
   if (const auto wake_at_ms = core_.wake_at(); wake_at_ms && !stopped_) owner_.wake_at(*wake_at_ms);
 }
 

@@ -11,7 +11,7 @@ constexpr int kProbed = 4;                         // batches
 constexpr std::int64_t kProbeEveryUs = 8'000'000;  // it costs two round trips
 constexpr std::int64_t kSlotUs = 8'000;
 constexpr std::int64_t kPatience = 8;  // times as long as messages are to wait
-constexpr std::int64_t kBusyPatienceUs = 500'000;
+constexpr std::int64_t kBusyPatienceUs = 2'000'000;
 
 }  // namespace
 
@@ -23,6 +23,8 @@ bool SendWindow::is_stuck(std::int64_t since_us, std::int64_t now_us) const {
   const bool may_be_busy = since_us >= overtaken_us_ && to_probe_ == 0;
   return waited_us >= std::max(kPatience * aim_us(), may_be_busy ? kBusyPatienceUs : 0);
 }
+
+void SendWindow::main_is_away(std::int64_t now_us) { overtaken_us_ = now_us + kSlotUs; }
 
 void SendWindow::sealed(std::size_t bytes, std::int64_t now_us) {
   pass(now_us);

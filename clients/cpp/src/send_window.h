@@ -8,7 +8,8 @@
 // would take the queue of the others for the server's own time, and add to it.
 //
 // What is stuck does not count as under way: the main of one partition may be away, and the others
-// go on. Where later batches are not answered either, the server is more likely busy than away.
+// go on. Where connections hold and later batches are not answered either, the server is more
+// likely busy than away.
 //
 // Times are microseconds of a steady clock. Pure; one thread at a time.
 #pragma once
@@ -34,7 +35,8 @@ class SendWindow {
 
   void sealed(std::size_t bytes, std::int64_t now_us);
   void answered(std::size_t bytes, std::int64_t sealed_us, std::int64_t now_us);
-  void pass(std::int64_t now_us);  // while it has no room, from time to time
+  void pass(std::int64_t now_us);          // while it has no room, from time to time
+  void main_is_away(std::int64_t now_us);  // of something that is under way
   // Of what has had no answer since then.
   bool is_stuck(std::int64_t since_us, std::int64_t now_us) const;
 
@@ -56,7 +58,7 @@ class SendWindow {
   std::array<std::size_t, 256> under_way_{};
   std::int64_t oldest_ = 0, newest_ = 0;
   std::size_t under_way_bytes_ = 0;
-  std::int64_t overtaken_us_ = 0;  // when the newest of those was sealed that are answered
+  std::int64_t overtaken_us_ = 0;  // what is older and unanswered is not just in a queue
 
   std::int64_t measured_from_us_ = 0;
   std::size_t measured_bytes_ = 0, most_under_way_bytes_ = 0;  // since then

@@ -73,6 +73,16 @@ def test_a_partition_that_is_away_takes_no_room_from_the_others():
     assert not window.has_room
 
 
+def test_a_busy_server_is_waited_for_longer_than_a_lost_one():
+    window = SendWindow(BATCH)
+    window.sealed(0, 16 * BATCH, 0)
+    window.tick(1)
+    assert not window.has_room
+    window.main_is_away(1)
+    window.tick(1)
+    assert window.has_room
+
+
 def test_small_batches_of_many_partitions_have_room():
     window = SendWindow(BATCH)
     for partition in range(1_000):

@@ -517,6 +517,8 @@ class Producer:
         if batch.charged_bytes >= SMALLEST_COUNTED_BYTES:
             batch.flight = self._window.sealed(number, batch.charged_bytes, now)
         self._senders[number].add(batch)
+        if not self._senders[number].is_up:
+            self._window.main_is_away(now)
         # Partitions may have been added: a look about once a second, while there is traffic.
         if now - self._refreshed_at > _REFRESH_SECONDS:
             self.refresh(None)
@@ -773,6 +775,7 @@ class Producer:
         for sender in self._senders:
             if sender.connection is connection:
                 sender.link_down(reason)
+                self._window.main_is_away(self._loop.time())
         if self._place is not None and self._place.connection is connection:
             self._place.held = False
             self._retake_place()

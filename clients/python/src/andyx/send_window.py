@@ -8,7 +8,8 @@ seconds the window is small. All producers take the same moments of the wall clo
 take the queue of the others for the server's own time, and add to it.
 
 What is stuck does not count as under way: the main of one partition may be away, and the others go
-on. Where later batches are not answered either, the server is more likely busy than away.
+on. Where connections hold and later batches are not answered either, the server is more likely busy
+than away.
 
 Pure; times are seconds of a steady clock.
 """
@@ -22,7 +23,6 @@ SHORTEST_AIM_SECONDS = 0.012  # of waiting that is no harm
 SMALLEST_COUNTED_BYTES = 4 * 1024  # with smaller batches it is the client that is behind
 _AIM_IN_SINGLES = 3  # times as long as a single batch takes
 _PATIENCE_IN_AIMS = 8
-_BUSY_PATIENCE_SECONDS = 0.5
 _LONGEST_PATIENCE_SECONDS = 2.0
 _MEASURE_SECONDS = 0.05  # several syncs of the server
 _PROBE_EVERY_SECONDS = 8.0  # it costs two round trips
@@ -54,7 +54,7 @@ class SendWindow:
         self._under_way_bytes = 0
         # By partition: its batches, and since when none was answered.
         self._waiting: dict[int, tuple[int, float]] = {}
-        self._overtaken = 0.0  # when the newest of those was sealed that are stored
+        self._overtaken = 0.0  # what is older and unanswered is not just in a queue
 
         self._measured_from = 0.0
         self._measured_bytes = self._most_under_way_bytes = 0  # since then
@@ -88,6 +88,10 @@ class SendWindow:
         self._forget(flight)
         self.tick(now)
 
+    def main_is_away(self, now: float) -> None:
+        """Of something that is under way."""
+        self._overtaken = now + SHORTEST_AIM_SECONDS
+
     def tick(self, now: float) -> None:
         """From time to time, while it has no room."""
         flights = self._flights
@@ -103,7 +107,7 @@ class SendWindow:
         if now - since < self._patience:
             return False
         may_be_busy = since >= self._overtaken and not self._to_probe
-        return not may_be_busy or now - since >= _BUSY_PATIENCE_SECONDS
+        return not may_be_busy or now - since >= _LONGEST_PATIENCE_SECONDS
 
     def _forget(self, flight: Flight) -> None:
         if flight.counts:
