@@ -8,6 +8,7 @@ import (
 const (
 	shortestAim     = 12 * time.Millisecond // of waiting that is no harm
 	aimInSingles    = 3                     // times as long as a single batch takes
+	mostUnprobed    = 50 * time.Millisecond // of waiting beyond a single batch's time
 	patienceInAims  = 8
 	longestPatience = 2 * time.Second
 	measureEvery    = 50 * time.Millisecond // several syncs of the server
@@ -124,7 +125,15 @@ func (w *sendWindow) forget(f *flight) {
 	}
 }
 
-func (w *sendWindow) aim() time.Duration      { return max(shortestAim, aimInSingles*w.single) }
+// Until the first probe, most of a single batch's time may have been the queue of other producers.
+func (w *sendWindow) aim() time.Duration {
+	aim := max(shortestAim, aimInSingles*w.single)
+	if w.probed == 0 {
+		return min(aim, w.single+mostUnprobed)
+	}
+	return aim
+}
+
 func (w *sendWindow) patience() time.Duration { return min(patienceInAims*w.aim(), longestPatience) }
 
 // Of what has had no answer since then. During a probe too little is sent for anything to overtake it.

@@ -110,6 +110,13 @@ func TestWindowWaitsLongForABusyServerAndShortForALostOne(t *testing.T) {
 	}
 }
 
+func TestWindowThatComesToALongQueueDoesNotTripleIt(t *testing.T) {
+	w := newSendWindow(0, 0)
+	if w.answered(w.sealed(0, 1_000_000, 0), true, time.Second); w.sizeBytes() > 1_100_000 {
+		t.Fatalf("%d bytes", w.sizeBytes())
+	}
+}
+
 func TestWindowHasRoomForSmallBatchesOfManyPartitions(t *testing.T) {
 	w := newSendWindow(windowBatch, 0)
 	for partition := range uint32(1000) {

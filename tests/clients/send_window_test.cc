@@ -130,6 +130,13 @@ TEST_CASE("producers that share a server do not drive each other's waiting up") 
   CHECK(longest_us < 40'000);
 }
 
+TEST_CASE("a producer that comes to a long queue does not make it three times as long") {
+  SendWindow window(0);
+  window.sealed(1'000'000, 1);
+  window.answered(1'000'000, 1, 1'000'001);  // a byte for each microsecond
+  CHECK(window.bytes() == 1'050'000);
+}
+
 TEST_CASE("a burst after a long pause does not begin with a probe") {
   SendWindow window(2 * kBatch);
   for (const std::int64_t now : {1, 60'500'000}) {

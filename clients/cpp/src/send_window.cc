@@ -9,13 +9,18 @@ constexpr std::int64_t kMeasureUs = 50'000;        // several syncs of the serve
 constexpr std::int64_t kSingles = 3;               // times as long as a single batch takes
 constexpr int kProbed = 4;                         // batches
 constexpr std::int64_t kProbeEveryUs = 8'000'000;  // it costs two round trips
+constexpr std::int64_t kMostUnprobedUs = 50'000;   // of waiting beyond a single batch's time
 constexpr std::int64_t kSlotUs = 8'000;
 constexpr std::int64_t kPatience = 8;  // times as long as messages are to wait
 constexpr std::int64_t kBusyPatienceUs = 2'000'000;
 
 }  // namespace
 
-std::int64_t SendWindow::aim_us() const { return std::max(kShortestUs, kSingles * single_us_); }
+// Until the first probe, most of a single batch's time may have been the queue of other producers.
+std::int64_t SendWindow::aim_us() const {
+  const std::int64_t aim = std::max(kShortestUs, kSingles * single_us_);
+  return probed_us_ != 0 ? aim : std::min(aim, single_us_ + kMostUnprobedUs);
+}
 
 bool SendWindow::is_stuck(std::int64_t since_us, std::int64_t now_us) const {
   const std::int64_t waited_us = now_us - since_us;

@@ -83,6 +83,13 @@ def test_a_busy_server_is_waited_for_longer_than_a_lost_one():
     assert window.has_room
 
 
+def test_a_producer_that_comes_to_a_long_queue_does_not_triple_it():
+    window = SendWindow(0)
+    window.answered(window.sealed(0, 1_000_000, 0), True, 1)
+    window.sealed(0, 1_200_000, 1)
+    assert not window.has_room
+
+
 def test_small_batches_of_many_partitions_have_room():
     window = SendWindow(BATCH)
     for partition in range(1_000):

@@ -22,6 +22,7 @@ from collections import deque
 SHORTEST_AIM_SECONDS = 0.012  # of waiting that is no harm
 SMALLEST_COUNTED_BYTES = 4 * 1024  # with smaller batches it is the client that is behind
 _AIM_IN_SINGLES = 3  # times as long as a single batch takes
+_MOST_UNPROBED_SECONDS = 0.05  # of waiting beyond a single batch's time
 _PATIENCE_IN_AIMS = 8
 _LONGEST_PATIENCE_SECONDS = 2.0
 _MEASURE_SECONDS = 0.05  # several syncs of the server
@@ -117,6 +118,8 @@ class SendWindow:
     def _set_single(self, seconds: float) -> None:
         self._single = seconds  # the least that a batch has taken
         self._aim = max(SHORTEST_AIM_SECONDS, _AIM_IN_SINGLES * seconds)
+        if not self._probed:  # most of that time may have been the queue of other producers
+            self._aim = min(self._aim, seconds + _MOST_UNPROBED_SECONDS)
         self._patience = min(_PATIENCE_IN_AIMS * self._aim, _LONGEST_PATIENCE_SECONDS)
 
     def _learn(self, flight: Flight, now: float) -> None:
