@@ -219,8 +219,8 @@ void BatchAccumulator::seal(std::uint32_t partition) {
   if (options_.idempotent) ++slot.stamp.sequence;
   ++slot.sealed;
   turns_.release(partition);
-  // A builder keeps its capacity; over many partitions that would be more than the buffer's bound.
-  if (slots_.size() * kMostLarger * options_.batch_bytes > options_.buffer_bytes) {
+  // A builder keeps up to twice the room of its largest batch; all together stay within the bound.
+  if (slots_.size() * 2 * ready_.back().charged_bytes > options_.buffer_bytes) {
     slot.builder = batch::BatchBuilder(options_.compression);
   }
   if (ready_.size() == 1) owner_.batches_ready();
