@@ -34,6 +34,11 @@ class FaultWritableFile final : public rocksdb::FSWritableFileOwnerWrapper {
       IOStatus status = target()->PositionedAppend(part, offset, options, debug);
       if (status.ok() && !part.empty())
         owner_.note_write_over_zeros(path_, offset + same, part.size() - same);
+      // RocksDB's file takes the end of its last write for its length, and is cut there when
+      // closed: after a torn write of a page, into what was synced. Without power nothing is
+      // closed.
+      if (part.size() < data.size())
+        target()->PositionedAppend({}, offset + data.size(), options, debug).PermitUncheckedError();
       return status;
     });
   }
