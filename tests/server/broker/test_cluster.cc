@@ -32,6 +32,30 @@ const protocol::Frame& parsed(const SharedBytes& bytes) {
   return **frame;
 }
 
+// None: its node cut the log, at either end, while it was read.
+std::optional<std::vector<std::string>> payloads_of(storage::StorageShard& shard,
+                                                    storage::LogId log) {
+  std::vector<std::string> messages;
+  const auto state = shard.log_state(log).value_or(storage::LogState{});
+  for (Offset from = state.start_offset; from < state.end_offset;) {
+    const auto batches = shard.read(log, from, 1 << 20);
+    if (batches ? batches->empty() : batches.error().code == ErrorCode::kOffsetOutOfRange)
+      return std::nullopt;
+    if (!batches) FAIL("offset ", from, ": ", batches.error().message);
+    for (const SharedBytes& bytes : *batches) {
+      auto reader = batch::BatchReader::open(bytes.span());
+      REQUIRE(reader);
+      batch::Record record;
+      for (std::uint32_t i = 0; i < reader->count(); ++i) {
+        REQUIRE(reader->read(i, record));
+        messages.emplace_back(record.payload);
+      }
+      from = reader->header().end_offset();
+    }
+  }
+  return messages;
+}
+
 class TestLinks final : public NodeLinks {
  public:
   TestLinks(TestCluster& cluster, NodeId self, std::weak_ptr<void> life)
@@ -505,24 +529,12 @@ std::size_t TestCluster::due_rows(NodeId id) {
 }
 
 std::vector<std::string> TestCluster::log(NodeId id, storage::LogId log) {
-  std::vector<std::string> messages;
-  auto& shard = disks_.at(id)->shard();
-  const auto state = shard.log_state(log).value_or(storage::LogState{});
-  for (Offset from = state.start_offset; from < state.end_offset;) {
-    const auto batches = shard.read(log, from, 1 << 20);
-    REQUIRE(batches);
-    for (const SharedBytes& bytes : *batches) {
-      auto reader = batch::BatchReader::open(bytes.span());
-      REQUIRE(reader);
-      batch::Record record;
-      for (std::uint32_t i = 0; i < reader->count(); ++i) {
-        REQUIRE(reader->read(i, record));
-        messages.emplace_back(record.payload);
-      }
-      from = reader->header().end_offset();
-    }
-  }
-  return messages;
+  std::optional<std::vector<std::string>> messages;
+  REQUIRE(andyx::test::wait_until([&] {
+    messages = payloads_of(disks_.at(id)->shard(), log);
+    return messages.has_value();
+  }));
+  return *messages;
 }
 
 LocalCopy TestCluster::copy(NodeId id, bool internal) {
