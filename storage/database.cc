@@ -350,6 +350,16 @@ Status Database::visit_batches_from(Generation generation, const AnyBatchVisit& 
                          });
 }
 
+bool Database::has_run(const RunRow& row) const {
+  bool has = false;
+  (void)visit_rows(Family::kIndex, run_key(row.run.generation, row.log, row.run.first),
+                   [&](std::string_view, std::string_view now) {
+                     has = now == encode_run(row.run);
+                     return false;
+                   });
+  return has;
+}
+
 Result<std::optional<std::string>> Database::get(Table table, std::string_view key) const {
   std::string value;
   const auto status = files::get_row(*db_, family(table), *files_, key, value);

@@ -83,6 +83,9 @@ class Database {
   Status visit_places(LogId log, const Run& run,
                       const std::function<void(Offset last, const std::optional<Place>&)>& visit);
 
+  // Whether the index has that row, just so.
+  bool has_run(const RunRow& row) const;
+
   Result<std::optional<std::string>> get(Table table, std::string_view key) const;
 
   // Calls `visit` with each row of `family` whose key starts with `prefix`, in order, until it

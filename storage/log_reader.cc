@@ -17,10 +17,27 @@ std::unexpected<Error> out_of_range(LogId log, const LogLayout& layout, Offset f
                   " to " + std::to_string(layout.end) + ", asked for " + std::to_string(from));
 }
 
+std::unexpected<Error> keeps_changing(LogId log) {
+  return fail(ErrorCode::kOverloaded,
+              "the index of log " + std::to_string(log) + " keeps changing; try again");
+}
+
 }  // namespace
 
 bool LogReader::moved_since(LogId log, std::uint64_t version) const {
-  return table_.layout(log, 0).version != version;
+  return table_.version(log) != version;
+}
+
+std::optional<std::uint64_t> LogReader::version_of(const RunRow& row) const {
+  const std::uint64_t version = table_.version(row.log);  // first: a later move changes it
+  return database_.has_run(row) ? std::optional(version) : std::nullopt;
+}
+
+bool LogReader::note_lost(std::uint64_t version, const LostStretch& stretch) {
+  const std::shared_lock nothing_moves(table_.moves());
+  if (moved_since(stretch.log, version)) return false;
+  table_.note_lost(stretch);
+  return true;
 }
 
 Result<RunList> LogReader::load_runs(LogId log, const std::vector<Generation>& generations) {
@@ -90,8 +107,7 @@ Result<LogLayout> LogReader::loaded_layout(LogId log, Offset from) {
     layout = table_.layout(log, from);
   }
   if (layout.loaded) return layout;
-  return fail(ErrorCode::kOverloaded,
-              "the index of log " + std::to_string(log) + " keeps changing; try again");
+  return keeps_changing(log);
 }
 
 // Offsets that are in no run, and not known as lost.
@@ -123,10 +139,9 @@ Result<LogLayout> LogReader::layout(LogId log, Offset from) {
     auto layout = loaded_layout(log, from);
     if (!layout) return layout;
     if (from < layout->start || from > layout->end) return out_of_range(log, *layout, from);
-    const auto missing = uncovered(log, *layout, from);
-    if (!missing.empty() && attempt < kAttempts && moved_since(log, layout->version)) continue;
-    for (const LostStretch& each : missing) table_.note_lost(each);
-    return layout;
+    const auto noted = [&](const LostStretch& each) { return note_lost(layout->version, each); };
+    if (std::ranges::all_of(uncovered(log, *layout, from), noted)) return layout;
+    if (attempt >= kAttempts) return keeps_changing(log);
   }
 }
 
@@ -160,11 +175,12 @@ Status LogReader::visit_whole(LogId log, std::uint64_t version, const Run& run, 
       if (!stopped) from = whole.end;
       continue;
     }
-    if (damage.from >= damage.to || moved_since(log, version)) return read;
-    table_.note_lost({.log = log,
-                      .from = damage.from,
-                      .to = damage.to,
-                      .append_time_us = run.first_append_time_us});
+    const LostStretch stretch{.log = log,
+                              .from = damage.from,
+                              .to = damage.to,
+                              .append_time_us = run.first_append_time_us};
+    if (damage.from >= damage.to || !note_lost(version, stretch)) return read;
+    from = damage.to;  // also where the log's start has passed it, so that it is not lost
   }
   return {};
 }
@@ -188,6 +204,7 @@ Result<std::vector<SharedBytes>> LogReader::read_once(LogId log, Offset from, st
   std::size_t bytes = 0;
   const Offset first = from;
   bool full = false;
+  std::size_t of_first_run = 0;
   for (const Run& run : where->runs) {
     if (full || from >= where->end || run.first > from) break;
     const std::size_t wanted = std::min(rest_of(run, from), max_bytes - std::min(bytes, max_bytes));
@@ -208,7 +225,10 @@ Result<std::vector<SharedBytes>> LogReader::read_once(LogId log, Offset from, st
           return !full;
         });
     if (!read) return std::unexpected(read.error());
+    if (of_first_run == 0) of_first_run = out.size();
   }
+  // Each run is read as it was at one moment. Between two, the log may have been cut and gone on.
+  if (out.size() > of_first_run && moved_since(log, version)) out.resize(of_first_run);
   if (!out.empty() || from >= where->end) return out;
   if (const auto lost = table_.next_lost(log, first); lost && lost->from <= first)
     return lost_error(*lost, first);

@@ -2,6 +2,7 @@
 // noted as lost (LogTable). Any thread; blocks on the disk.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "protocol/base/error.h"
@@ -28,6 +29,12 @@ class LogReader {
   Status visit_whole(LogId log, std::uint64_t version, const Run& run, Offset from,
                      std::size_t read_ahead_bytes, const Database::BatchVisit& visit,
                      const Database::Fits& fits = nullptr);
+  // The version by which to visit a row of the index that was read earlier. None: the row has
+  // changed since, or is gone.
+  std::optional<std::uint64_t> version_of(const RunRow& row) const;
+  // Damage, as it was found by the layout of `version`. False, and nothing is noted: the batches
+  // have moved since. Waits for a move that is under way.
+  bool note_lost(std::uint64_t version, const LostStretch& stretch);
   // By all rows that there are: also those below the log's start, and those of the open generation,
   // where a truncation, or a cut whose flush was put off, has written some.
   Result<RunList> all_rows(LogId log);

@@ -325,6 +325,12 @@ LogLayout LogTable::layout(LogId log, Offset from) const {
   return out;
 }
 
+std::uint64_t LogTable::version(LogId log) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = logs_.find(log);
+  return found == logs_.end() ? 0 : found->second.version;
+}
+
 void LogTable::loaded(LogId log, std::uint64_t version, RunList sealed_runs) {
   const std::lock_guard lock(mutex_);
   const auto found = logs_.find(log);

@@ -98,6 +98,7 @@ class LogTable {
   RunList open_runs(LogId log) const;
   // A log that does not exist is empty and loaded.
   LogLayout layout(LogId log, Offset from) const;
+  std::uint64_t version(LogId log) const;  // of its layout
   void loaded(LogId log, std::uint64_t version, RunList sealed_runs);
   std::map<Generation, Sealed> generations() const;
   std::vector<std::pair<LogId, Generation>> dropped() const;

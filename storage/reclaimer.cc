@@ -356,26 +356,27 @@ Status Reclaimer::copy_run(const RunRow& row) {
 Result<bool> Reclaimer::copy_step(const RunRow& row, RunRow& rest) {
   const std::lock_guard one_plan(table_.plans());
   const auto state = table_.state(row.log);
-  if (!state || !is_live(table_, row)) return false;
+  LogReader reader(database_, table_);
+  const auto version = reader.version_of(row);
+  if (!state || !is_live(table_, row) || !version) return false;
   const auto step = std::make_shared<CopyStep>();
   step->from = row;
   const Offset from = std::max(row.run.first, state->start_offset);
   Status read =
-      LogReader(database_, table_)
-          .visit_whole(row.log, table_.layout(row.log, from).version, row.run, from, kCopyStepBytes,
-                       [&](const BatchKey&, const SharedBytes& bytes) {
-                         if (step->bytes != 0 && step->bytes + bytes.size() > kCopyStepBytes)
-                           return false;
-                         const auto header = batch::read_header(bytes.span());
-                         step->infos.push_back({.base = header->base_offset,
-                                                .end = header->end_offset(),
-                                                .epoch = header->main_epoch,
-                                                .append_time_us = header->append_time_us,
-                                                .size_bytes = header->size_bytes});
-                         step->batches.push_back(bytes);
-                         step->bytes += bytes.size();
-                         return true;
-                       });
+      reader.visit_whole(row.log, *version, row.run, from, kCopyStepBytes,
+                         [&](const BatchKey&, const SharedBytes& bytes) {
+                           if (step->bytes != 0 && step->bytes + bytes.size() > kCopyStepBytes)
+                             return false;
+                           const auto header = batch::read_header(bytes.span());
+                           step->infos.push_back({.base = header->base_offset,
+                                                  .end = header->end_offset(),
+                                                  .epoch = header->main_epoch,
+                                                  .append_time_us = header->append_time_us,
+                                                  .size_bytes = header->size_bytes});
+                           step->batches.push_back(bytes);
+                           step->bytes += bytes.size();
+                           return true;
+                         });
   if (!read) return std::unexpected(read.error());
   // What is lost stays behind, and so does a run of which nothing else is left.
   const Offset copied_to = step->infos.empty() ? row.run.end : step->infos.back().end;
@@ -389,11 +390,7 @@ Result<bool> Reclaimer::copy_step(const RunRow& row, RunRow& rest) {
       writer_.call([&database = database_, &table = table_, &writer = writer_, step]() -> Status {
         const RunRow& source = step->from;
         const std::unique_lock alone(table.moves());
-        std::string now;
-        const auto found =
-            database.db().Get(rocksdb::ReadOptions(), database.family(Family::kIndex),
-                              run_key(source.run.generation, source.log, source.run.first), &now);
-        if (!found.ok() || now != encode_run(source.run) || !table.state(source.log)) return {};
+        if (!database.has_run(source) || !table.state(source.log)) return {};
         RoundBatch batch;
         RowWriter rows(database, batch);
         for (std::size_t i = 0; i < step->infos.size(); ++i) {

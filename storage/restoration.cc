@@ -25,7 +25,7 @@ Status Restoration::restore(LogId log, std::vector<SharedBytes> batches) {
     const Status done = writer_.call(
         [&database = database_, &table = table_, &writer = writer_, shared, moved]() -> Status {
           const std::unique_lock alone(table.moves());
-          *moved = table.layout(shared->log, 0).version != shared->version;
+          *moved = table.version(shared->log) != shared->version;
           return *moved ? Status{} : write(database, table, writer, *shared);
         });
     if (!done || !*moved) return done;

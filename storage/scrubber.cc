@@ -87,26 +87,29 @@ bool Scrubber::read(Generation generation, std::uint64_t bytes_per_second) {
   for (const RunRow& row : rows) {
     const auto state = table_.state(row.log);
     if (!state || row.run.end <= state->start_offset) continue;
-    (void)read_run(row.log, row.run);  // what it finds is noted; one that has moved is read later
+    (void)read_run(row);  // what it finds is noted; one that has moved is read later
     if (!rest(row.run.bytes * 1'000 / bytes_per_second)) return false;
   }
   return true;
 }
 
-Status Scrubber::read_run(LogId log, const Run& run) {
-  const std::uint64_t version = table_.layout(log, run.first).version;
+Status Scrubber::read_run(const RunRow& row) {
+  const auto& [log, run] = row;
+  LogReader reader(database_, table_);
+  const auto version = reader.version_of(row);
+  if (!version) return {};
   const Offset start = table_.state(log).value_or(LogState{}).start_offset;
   const Status read =
-      LogReader(database_, table_)
-          .visit_whole(log, version, run, std::max(run.first, start), run.bytes,
-                       [this](const BatchKey&, const SharedBytes&) { return !health_.fenced(); });
+      reader.visit_whole(log, *version, run, std::max(run.first, start), run.bytes,
+                         [this](const BatchKey&, const SharedBytes&) { return !health_.fenced(); });
   if (!read) return read;
   // Batches of versions before 4: what their own checksum leaves out, the WAL's has.
   Offset next = run.first;
   return database_.visit_places(log, run, [&](Offset last, const std::optional<Place>& place) {
     const Offset first = std::exchange(next, last + 1);
     if (place && place->head_check == 0 && !database_.segments().head_is_whole(*place)) {
-      table_.note_lost(
+      reader.note_lost(
+          *version,
           {.log = log, .from = first, .to = last + 1, .append_time_us = run.first_append_time_us});
     }
   });

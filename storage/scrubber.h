@@ -28,7 +28,7 @@ class Scrubber {
  private:
   bool pass();
   bool read(Generation generation, std::uint64_t bytes_per_second);
-  Status read_run(LogId log, const Run& run);
+  Status read_run(const RunRow& row);
   void load_progress();
   void save_progress();
   bool rest(std::uint64_t ms);  // false: stop

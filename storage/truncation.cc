@@ -34,7 +34,7 @@ Result<CutTail> Truncation::truncate(LogId log, Offset from) {
         [&database = database_, &table = table_, &writer = writer_, shared, moved]() -> Status {
           const LogId cut_log = shared->cut.log;
           const std::unique_lock alone(table.moves());
-          *moved = table.layout(cut_log, 0).version != shared->version;
+          *moved = table.version(cut_log) != shared->version;
           if (*moved) return {};
           RoundBatch batch;
           RowWriter rows(database, batch);
@@ -160,7 +160,7 @@ Status Truncation::reset(LogId log, Offset start, std::vector<StatePut> puts) {
                                       shared, rows_beside, moved]() -> Status {
       const LogId log_id = shared->cut.log;
       const std::unique_lock alone(table.moves());
-      *moved = table.layout(log_id, 0).version != shared->version;
+      *moved = table.version(log_id) != shared->version;
       if (*moved) return {};
       RoundBatch batch;
       RowWriter rows(database, batch);
@@ -191,7 +191,7 @@ Result<Truncation::Plan> Truncation::plan_reset(LogId log, Offset start) {
   Plan plan;
   plan.cut = {.log = log, .from = before.start_offset, .to = before.end_offset};
   plan.head = {.start = start, .end = start};
-  plan.version = table_.layout(log, 0).version;
+  plan.version = table_.version(log);
   // None may stay: the log may come to hold the same offsets again.
   auto rows = LogReader(database_, table_).all_rows(log);
   if (!rows) return std::unexpected(rows.error());

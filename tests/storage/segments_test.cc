@@ -59,11 +59,13 @@ TEST_CASE("a segment is removed from its end, piece by piece") {
 
 TEST_CASE("a segment that is being read is removed whole, and read to the end") {
   OneSegment one;
-  one.files->on_read = [&] { CHECK(one.segments->remove_some(12, 40) == true); };
+  one.files->on_read = [&](const std::string&) {
+    CHECK(one.segments->remove_some(12, 40) == true);
+  };
   const auto read = one.segments->read({.file = 12, .record = 0, .at = 0, .size = 80});
   CHECK(read.has_value());
   CHECK_FALSE(std::filesystem::exists(one.path()));
-  one.files->on_read = [] {};
+  one.files->on_read = [](const std::string&) {};
   CHECK(one.segments->read({.file = 12, .record = 0, .at = 0, .size = 80}).error().code ==
         ErrorCode::kCorrupt);
 }
@@ -75,7 +77,7 @@ TEST_CASE("a segment that is being read stays open, however many others are read
     return one.segments->read({.file = file, .record = 0, .at = 0, .size = 80}).has_value();
   };
   bool others_read = false;
-  one.files->on_read = [&] {
+  one.files->on_read = [&](const std::string&) {
     if (std::exchange(others_read, true)) return;
     for (FileNumber file = 13; file <= 12 + kOthers; ++file) CHECK(read(file));
     CHECK(one.segments->remove_some(12, 40) == true);

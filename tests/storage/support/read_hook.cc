@@ -7,8 +7,8 @@ namespace {
 
 class File final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
-  File(std::unique_ptr<rocksdb::FSRandomAccessFile> file, const std::function<void()>& on_read)
-      : FSRandomAccessFileOwnerWrapper(std::move(file)), on_read_(on_read) {}
+  File(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::function<void()> on_read)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)), on_read_(std::move(on_read)) {}
   rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
@@ -17,7 +17,7 @@ class File final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   }
 
  private:
-  const std::function<void()>& on_read_;
+  const std::function<void()> on_read_;
 };
 
 }  // namespace
@@ -31,7 +31,8 @@ rocksdb::IOStatus ReadHook::NewRandomAccessFile(const std::string& path,
                                                 std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                                 rocksdb::IODebugContext* debug) {
   auto status = target()->NewRandomAccessFile(path, options, file, debug);
-  if (status.ok()) *file = std::make_unique<File>(std::move(*file), on_read);
+  if (status.ok())
+    *file = std::make_unique<File>(std::move(*file), [this, path] { on_read(path); });
   return status;
 }
 

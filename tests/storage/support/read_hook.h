@@ -18,7 +18,7 @@ class ReadHook final : public rocksdb::FileSystemWrapper {
                                         std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                         rocksdb::IODebugContext* debug) override;
 
-  std::function<void()> on_read = [] {};
+  std::function<void(const std::string& path)> on_read = [](const std::string&) {};
 };
 
 }  // namespace andyx::storage::test
