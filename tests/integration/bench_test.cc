@@ -244,6 +244,13 @@ TEST_CASE("reports are drawn, several in one picture") {
   CHECK(svg.starts_with("<svg"));
   CHECK(svg.ends_with("</svg>\n"));
   CHECK(bench.run({"plot", "-", bench.file("workload.yaml")}).exit_code == kWrongUsage);
+
+  // The picture's name is forgotten. It may be any name, though, and that of an earlier picture.
+  const std::string report = read_file(bench.file("a.json"));
+  CHECK(bench.run({"plot", bench.file("a.json"), bench.file("b.json")}).exit_code == kWrongUsage);
+  CHECK(read_file(bench.file("a.json")) == report);
+  for (const char* name : {"picture.json", "plot.svg"})
+    CHECK(bench.run({"plot", bench.file(name), bench.file("b.json")}).exit_code == kDone);
 }
 
 }  // namespace

@@ -276,11 +276,6 @@ TEST_CASE("subscriptions refuses parts, sizes and numbers that it cannot run") {
   }
 }
 
-TEST_CASE("plot does not write over a report where the picture's name is forgotten") {
-  CHECK(std::holds_alternative<tools::ExitStatus>(parse({"plot", "a.json", "b.json"})));
-  CHECK(std::holds_alternative<bench::Options>(parse({"plot", "a.svg", "b.json"})));
-}
-
 TEST_CASE("a row compares the medians with and without, and leaves out what was not measured") {
   CHECK(bench::median({}) == 0);
   CHECK(bench::median({9, 1, 4}) == 4);

@@ -311,10 +311,6 @@ void check(const Options& options) {
     throw CLI::ValidationError("--consumers",
                                "a unique subscription has one consumer; give --type shared");
   }
-  if (options.plot.out_file.ends_with(".json")) {
-    throw CLI::ValidationError(
-        "OUT", options.plot.out_file + " would be overwritten; name the SVG file first");
-  }
   if (options.one_at_a_time && options.rate != 0)
     std::fputs("--rate has no effect with --one-at-a-time\n", stderr);
   if (options.write_factor && options.command != BenchCommand::kLimit &&

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <nlohmann/json.hpp>
@@ -53,6 +54,13 @@ std::string name_of(const nlohmann::json& report) {
   return driver.empty() || workload.empty() ? driver + workload : driver + ": " + workload;
 }
 
+bool holds_report(const std::string& path) {
+  std::error_code absent;
+  if (path == "-" || !std::filesystem::is_regular_file(path, absent)) return false;
+  std::ifstream file(path, std::ios::binary);
+  return panels_of({std::string(std::istreambuf_iterator<char>(file), {})}).has_value();
+}
+
 }  // namespace
 
 Result<std::vector<Panel>> panels_of(const std::vector<std::string>& reports) {
@@ -88,6 +96,10 @@ Result<std::vector<Panel>> panels_of(const std::vector<std::string>& reports) {
 }
 
 Status run_plot(const std::string& out_file, const std::vector<std::string>& files) {
+  if (holds_report(out_file)) {
+    return fail(ErrorCode::kBadArgument,
+                "'" + out_file + "' is a report and would be overwritten; name the SVG file first");
+  }
   std::vector<std::string> reports;
   for (const std::string& path : files) {
     std::ifstream file(path, std::ios::binary);
