@@ -1,7 +1,6 @@
 #include "storage/log_reader.h"
 
 #include <algorithm>
-#include <shared_mutex>
 
 #include "protocol/batch/batch_reader.h"
 #include "storage/queued_group.h"
@@ -34,8 +33,8 @@ std::optional<std::uint64_t> LogReader::version_of(const RunRow& row) const {
 }
 
 bool LogReader::note_lost(std::uint64_t version, const LostStretch& stretch) {
-  const std::shared_lock nothing_moves(table_.moves());
-  if (moved_since(stretch.log, version)) return false;
+  const auto still = table_.hold_still();
+  if (!still || moved_since(stretch.log, version)) return false;
   table_.note_lost(stretch);
   return true;
 }
@@ -98,7 +97,8 @@ Result<LogLayout> LogReader::loaded_layout(LogId log, Offset from) {
   LogLayout layout = table_.layout(log, from);
   for (int attempt = 0; attempt < kAttempts && !layout.loaded; ++attempt) {
     // Only a cut may come in between, and only once in a generation.
-    const std::shared_lock nothing_moves(table_.moves());
+    const auto still = table_.hold_still();
+    if (!still) return std::unexpected(still.error());
     layout = table_.layout(log, from);
     if (layout.loaded) break;
     auto runs = load_runs(log, layout.generations);
@@ -187,11 +187,12 @@ Status LogReader::visit_whole(LogId log, std::uint64_t version, const Run& run, 
 
 Result<std::vector<SharedBytes>> LogReader::read(LogId log, Offset from, std::size_t max_bytes) {
   for (int attempt = 0;; ++attempt) {
-    std::uint64_t version = 0;
+    std::uint64_t version = table_.version(log);
     auto batches = read_once(log, from, max_bytes, version);
     if (batches || batches.error().code != ErrorCode::kCorrupt) return batches;
     const bool start_passed = from < table_.layout(log, from).start;
-    if (attempt >= kAttempts || (!start_passed && !moved_since(log, version))) return batches;
+    if (!start_passed && !moved_since(log, version)) return batches;
+    if (attempt >= kAttempts) return keeps_changing(log);
   }
 }
 
@@ -239,13 +240,14 @@ Result<std::vector<SharedBytes>> LogReader::read_once(LogId log, Offset from, st
 template <typename Look>
 std::invoke_result_t<Look, std::uint64_t&> LogReader::look_at(LogId log, Look&& look) {
   for (int attempt = 0;; ++attempt) {
-    std::uint64_t version = 0;
+    std::uint64_t version = table_.version(log);
     auto found = look(version);
-    if (found || attempt >= kAttempts) return found;
+    if (found) return found;
     const bool may_have_moved =
         found.error().code == ErrorCode::kCorrupt && moved_since(log, version);
     const bool start_passed = found.error().code == ErrorCode::kOffsetOutOfRange;
     if (!may_have_moved && !start_passed) return found;
+    if (attempt >= kAttempts) return keeps_changing(log);
   }
 }
 

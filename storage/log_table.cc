@@ -1,12 +1,14 @@
 #include "storage/log_table.h"
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 
 namespace andyx::storage {
 namespace {
 
 constexpr std::size_t kMaxLoadedRuns = 1 << 20;  // 48 MiB
+constexpr std::chrono::milliseconds kFenceCheck{50};
 
 std::uint64_t share_of(std::uint64_t bytes, Offset part, Offset whole) {
   if (whole == 0) return 0;
@@ -72,6 +74,11 @@ void LogTable::restore_log(LogId log, const Head& head, RunList open_runs) {
   entry.version = next_version_++;
   entry.open_runs = std::move(open_runs);
   if (!entry.open_runs.empty()) touched_.push_back(log);
+}
+
+void LogTable::restore_lost(const LostStretch& stretch) {
+  note_lost(stretch);
+  lost_changes_.insert(stretch.log);  // also where it was cut off: the log may grow over it again
 }
 
 Status LogTable::reserve(const QueuedGroup& queued) {
@@ -203,6 +210,14 @@ void LogTable::unload(Entry& entry) {
   entry.sealed_loaded = false;
 }
 
+Result<std::shared_lock<std::shared_timed_mutex>> LogTable::hold_still() {
+  std::shared_lock still(moves_, std::defer_lock);
+  while (!still.try_lock_for(kFenceCheck)) {
+    if (fenced_) return fail(ErrorCode::kStorageFailed, "storage has failed: a write hangs");
+  }
+  return still;
+}
+
 void LogTable::add_copied(LogId log, const std::vector<AppendInfo>& batches) {
   const std::lock_guard lock(mutex_);
   const auto found = logs_.find(log);
@@ -219,7 +234,9 @@ void LogTable::truncated(LogId log, const Head& head, const std::optional<Run>& 
   const auto found = logs_.find(log);
   if (found == logs_.end()) return;
   Entry& entry = found->second;
+  const Offset start = entry.state.start_offset;  // may have advanced during the write
   entry.state = state_of(head);
+  entry.state.start_offset = std::min(start, head.end);
   entry.submitted_end = head.end;
   no_longer_lost(log, head.end, kNoOffset);
   std::erase_if(entry.open_runs, [&](const Run& run) { return run.first >= head.end; });

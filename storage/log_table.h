@@ -4,6 +4,7 @@
 // never held across IO.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -61,6 +62,7 @@ class LogTable {
   void restore_generation(Generation generation, const Sealed& sealed);
   void restore_dropped(LogId log, Generation generation);
   void restore_log(LogId log, const Head& head, RunList open_runs);
+  void restore_lost(const LostStretch& stretch);  // after the logs
   // The runs of restored logs lie in these; `open`: the next generation.
   void recovered_are_sealed(const std::map<Generation, Sealed>& generations, Generation open);
 
@@ -78,7 +80,11 @@ class LogTable {
   std::vector<HeadChange> take_changes();
 
   // --- moving batches, on the writer thread; hold moves() alone from the write to the change here
-  std::shared_mutex& moves() { return moves_; }
+  std::shared_timed_mutex& moves() { return moves_; }
+  // Any other thread: nothing moves while it is held. kStorageFailed: a move hangs in a fenced
+  // shard.
+  Result<std::shared_lock<std::shared_timed_mutex>> hold_still();
+  void fence() { fenced_ = true; }
   // Held by whoever plans to move or cut batches, from the plan to its end, so that plans do not
   // cross. Not by the writer thread.
   std::mutex& plans() { return plans_; }
@@ -136,7 +142,8 @@ class LogTable {
   void touch(LogId log, Entry& entry);
 
   mutable std::mutex mutex_;
-  std::shared_mutex moves_;
+  std::shared_timed_mutex moves_;
+  std::atomic<bool> fenced_{false};
   std::mutex plans_;
   std::unordered_map<LogId, Entry> logs_;
   std::vector<LogId> touched_;  // those with open runs

@@ -286,7 +286,7 @@ void Recovery::restore() {
   for (auto& [log, state] : scanned_) {
     table_.restore_log(log, state.head, std::move(state.runs));
   }
-  for (const LostStretch& stretch : lost_) table_.note_lost(stretch);
+  for (const LostStretch& stretch : lost_) table_.restore_lost(stretch);
   report_.logs = static_cast<std::uint32_t>(scanned_.size());
 }
 

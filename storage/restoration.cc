@@ -110,8 +110,8 @@ Status Restoration::write(Database& database, LogTable& table, ShardWriter& writ
   for (const Run& run : plan.left) rows.put_run(plan.log, run);
   rows.put_lost(plan.log, plan.still_lost);
   if (Status written = writer.commit_task(batch, delta); !written) return written;
+  table.add_copied(plan.log, plan.infos);  // first: else they are neither lost nor there
   table.restored(plan.log, plan.from(), plan.to());
-  table.add_copied(plan.log, plan.infos);
   return {};
 }
 

@@ -13,6 +13,7 @@
 #include "storage/files/record_file.h"
 #include "storage/files/wal_layout.h"
 #include "storage/holes.h"
+#include "storage/live_blocks.h"
 #include "storage/rocksdb_error.h"
 #include "storage/wal_file.h"
 
@@ -71,6 +72,17 @@ SharedBytes read_pages(const rocksdb::FSRandomAccessFile& file, std::uint64_t be
   const bool read = file.Read(begin - before, pages.size(), {}, &got, data, nullptr).ok();
   return read && got.data() == data && got.size() >= before + size ? pages.slice(before, size)
                                                                    : SharedBytes();
+}
+
+// `bytes`: those of a segment from `begin` on.
+bool may_have_hole(std::string_view bytes, std::uint64_t begin) {
+  for (std::size_t at = 0; at < bytes.size();) {
+    const auto block =
+        bytes.substr(at, LiveBlocks::kBlockBytes - (begin + at) % LiveBlocks::kBlockBytes);
+    if (block.find_first_not_of('\0') == block.npos) return true;
+    at += block.size();
+  }
+  return false;
 }
 
 SharedBytes without_heads(SharedBytes bytes, std::uint64_t begin) {
@@ -293,7 +305,8 @@ bool Segments::head_is_whole(const Place& place) {
   rocksdb::Slice got;
   const auto status =
       (*file)->Read(fragment, bytes.size(), rocksdb::IOOptions(), &got, bytes.data(), nullptr);
-  return !status.ok() || files::begins_whole_fragment(got.ToStringView());
+  return !status.ok() || files::begins_whole_fragment(got.ToStringView()) ||
+         may_have_hole(got.ToStringView(), fragment);
 }
 
 void Segments::forget_cached(FileNumber file) {

@@ -50,7 +50,8 @@ class Segments final : public rocksdb::FileSystemWrapper {
   // The batch at `place`. kCorrupt: the file is missing or too short. kIo.
   Result<SharedBytes> read(const Place& place);
   // Whether the head of the batch is as it was written, by the WAL's own checksum: for batches
-  // whose rows have none. A place that cannot be read counts as whole: read() says it.
+  // whose rows have none. A place that cannot be read counts as whole: read() says it. So does one
+  // beside a hole, which that checksum may cover.
   bool head_is_whole(const Place& place);
   void forget_cached(FileNumber file);  // the next read comes from the disk
   // Tells the kernel that so much is going to be read from `place` on.

@@ -194,6 +194,7 @@ void ShardCore::start_threads() {
   set_parts_ready(true);
   table_.on_lost([this] { writer_->wake(); });
   health_.on_fence([this] {
+    table_.fence();
     writer_->wake();
     reclaimer_->stop();
     scrubber_->stop();

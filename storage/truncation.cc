@@ -124,7 +124,7 @@ Status Truncation::collect_run(const Run& run, Offset from, Plan& plan, CutFile&
     if (Status listed = list_open(run, from, plan); !listed) return listed;
   }
   plan.cut.bytes += cut_bytes;
-  if (run.first >= from || from == plan.head.start) {
+  if (run.first >= from) {
     plan.removed.push_back(run);
   } else if (run.end > from) {
     plan.new_last = run;

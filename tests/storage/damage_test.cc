@@ -64,6 +64,20 @@ void flip_byte(const std::string& path, std::uint64_t at, unsigned bit) {
   file.put(byte);
 }
 
+void damage_batch(const std::string& directory, LogId log, Offset offset) {
+  const std::string needle = payload_at(log, offset, kPayload);
+  bool found = false;
+  for (const std::string& segment : files_in(directory + "/segments", ".log")) {
+    std::ifstream in(segment, std::ios::binary);
+    const std::string bytes(std::istreambuf_iterator<char>(in), {});
+    const std::size_t at = bytes.find(needle);
+    if (at == std::string::npos) continue;
+    found = true;
+    flip_byte(segment, at + 100, 3);
+  }
+  REQUIRE(found);
+}
+
 // Of a database that nobody has open: its tables without those that a compaction has just replaced,
 // which are still there and matter to nobody.
 std::vector<std::string> live_tables(const std::string& database) {
@@ -182,18 +196,7 @@ TEST_CASE("a flipped bit in any file is found, or does no harm") {
 TEST_CASE("a damaged batch in a segment costs itself, until it is restored") {
   const Killed shard;
   const std::string work = shard.fresh();
-  const auto segments = files_in(work + "/segments", ".log");
-  const std::string needle = payload_at(1, 40, kPayload);
-  bool found = false;
-  for (const std::string& segment : segments) {
-    std::ifstream in(segment, std::ios::binary);
-    const std::string bytes(std::istreambuf_iterator<char>(in), {});
-    const std::size_t at = bytes.find(needle);
-    if (at == std::string::npos) continue;
-    found = true;
-    flip_byte(segment, at + 100, 3);
-  }
-  REQUIRE(found);
+  damage_batch(work, 1, 40);
   const ShardOptions options{.directory = work, .generation_bytes = kGeneration};
   const LostStretch lost{.log = 1, .from = 40, .to = 41, .append_time_us = 1'000};
   {
@@ -221,6 +224,28 @@ TEST_CASE("a damaged batch in a segment costs itself, until it is restored") {
   }
   for (const std::string& directory : {work, work + "-killed"})
     CHECK(outcome_of(directory) == Outcome::kWhole);
+}
+
+TEST_CASE("damage that was cut off is not taken for that of the batches that follow") {
+  const Killed shard;
+  const std::string work = shard.fresh();
+  damage_batch(work, 1, 40);
+  const ShardOptions options{.directory = work, .generation_bytes = kGeneration};
+  {
+    auto opened = open_or_fail(options);
+    REQUIRE_FALSE(opened->read(1, 40, 1));
+    REQUIRE(opened->truncate(1, 35));
+    copy_as_killed(work, work + "-killed");
+  }
+  for (const std::string& directory : {work, work + "-killed"}) {
+    auto opened = open_or_fail({.directory = directory});
+    for (Offset base = 35; base < 45; ++base)
+      REQUIRE(append(*opened, 1, base, {.payload_bytes = kPayload}) == ErrorCode::kOk);
+    REQUIRE(opened->close());
+    opened = open_or_fail({.directory = directory});
+    CHECK(opened->lost().empty());
+    CHECK(read_all(*opened, 1, 0, kPayload) == 45);
+  }
 }
 
 TEST_CASE("what is lost at a start can be restored, and outlives a kill") {

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "tests/integration/support/wait_until.h"
+#include "tests/storage/support/fault_fs.h"
 #include "tests/storage/support/open.h"
 #include "tests/storage/support/read_hook.h"
 
@@ -125,6 +126,69 @@ TEST_CASE("a tail that is cut while it is read is not taken for lost") {
   }
   CHECK(refused == 0);
   CHECK(shard->status().lost_changes == 0);
+}
+
+// Logs 1 and 2 hold offsets 0 to 9, from before a restart; the sync of a cut of log 1 at 8 hangs.
+struct HungCut {
+  TempDir directory{TempDir::kMemory};
+  std::shared_ptr<FaultFileSystem> disk =
+      std::make_shared<FaultFileSystem>(directory.path() + "/grave");
+  std::unique_ptr<StorageShard> shard;
+  std::future<bool> cut;
+
+  explicit HungCut(std::uint32_t hung_sync_ms = 60'000) {
+    ShardOptions options{.directory = directory.path() + "/data"};
+    shard = open_or_fail(options);
+    for (LogId log = 1; log <= 2; ++log) {
+      for (Offset base = 0; base < 10; ++base) REQUIRE(append(*shard, log, base) == ErrorCode::kOk);
+    }
+    shard.reset();
+    options.hung_sync_ms = hung_sync_ms;
+    shard = open_or_fail(options, disk);
+    disk->hang_syncs(FileKind::kWal);
+    cut = std::async(std::launch::async, [this] { return shard->truncate(1, 8).has_value(); });
+    disk->wait_until_hanging();
+  }
+  ~HungCut() { disk->release(); }
+};
+
+TEST_CASE_FIXTURE(HungCut, "a start that advances during a cut does not go back") {
+  REQUIRE(shard->advance_start(1, 3));
+  disk->release();
+  REQUIRE(cut.get());
+  CHECK(shard->log_state(1)->start_offset == 3);
+  CHECK(shard->log_state(1)->end_offset == 8);
+}
+
+TEST_CASE("who waits to read behind a cut that hangs is told so when the shard is fenced") {
+  HungCut hung(1'000);
+  auto read = std::async(std::launch::async, [&] { return hung.shard->read(2, 0, 1); });
+  CHECK(read.wait_for(andyx::test::kGenerous) == std::future_status::ready);
+  hung.disk->release();
+  CHECK(read.get().error().code == ErrorCode::kStorageFailed);
+}
+
+TEST_CASE("a log that is cut at its start goes on there, also after restarts") {
+  const TempDir directory{TempDir::kMemory};
+  const ShardOptions options{.directory = directory.path()};
+  auto shard = open_or_fail(options);
+  const auto restart = [&] {
+    REQUIRE(shard->close());
+    shard = open_or_fail(options);
+  };
+  for (Offset base = 0; base < 12; base += 4)
+    REQUIRE(append(*shard, 1, base, {.count = 4}) == ErrorCode::kOk);
+  Offset start = 0;
+  SUBCASE("between two batches") { start = 4; }
+  SUBCASE("inside of a batch") { start = 5; }
+  REQUIRE(shard->advance_start(1, start));
+  REQUIRE(shard->truncate(1, start));
+  restart();
+  for (Offset base = start; base < start + 15; base += 3)
+    REQUIRE(append(*shard, 1, base, {.count = 3}) == ErrorCode::kOk);
+  restart();
+  CHECK(read_all(*shard, 1, start, BatchShape{}.payload_bytes) == start + 15);
+  CHECK(shard->lost().empty());
 }
 
 }  // namespace
