@@ -69,7 +69,7 @@ TEST_CASE("plain messages among others are built and handed out as any of them")
     for (auto& one : sent) {
       one.payload =
           std::string_view(text).substr(0, random() % 2 == 0 ? random() % 4 : random() % 300);
-      one.time_us = 1'000'000 + (static_cast<std::int32_t>(random()) >> random() % 32);
+      one.time_us = TimeUs{1'000'000} + (static_cast<std::int32_t>(random()) >> random() % 32);
       if (trial % 2 == 0 && random() % 4 != 0)
         one.key = std::string_view(text).substr(0, random() % 140);
       if (random() % 10 == 0) one.headers = {&header, 1};
