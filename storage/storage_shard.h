@@ -129,8 +129,8 @@ class StorageShard {
   // Batches from the one that holds `from` on, until max_bytes (at least one where there is one),
   // durable ones only. Empty at the end of the log. They end before a lost stretch. kCorrupt:
   // `from` lies in one; Error::go_on_at is its end. A batch whose checksum or contiguity fails is
-  // never returned: it is lost from then on. kOffsetOutOfRange (before start or after end). Blocks
-  // on the disk: not on a loop.
+  // never returned: it is lost from then on. kOffsetOutOfRange (before start or after end). While
+  // batches are moved it may give fewer, or kOverloaded. Blocks on the disk: not on a loop.
   virtual Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes) = 0;
 
   // Offset of the first batch whose append time is >= time_us (its base offset; end_offset when
