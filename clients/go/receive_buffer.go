@@ -404,6 +404,20 @@ func (b *receiveBuffer) addReceived(ranges [][]wire.Range) {
 	}
 }
 
+// What the application got and has not answered; `unseen` is that of takeUnseen.
+func (b *receiveBuffer) inHand(partition uint32, unseen []wire.Range) []wire.Range {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	var seen wire.Set
+	for _, r := range b.slots[partition].inHand.Ranges() {
+		seen.Add(r)
+	}
+	for _, r := range unseen {
+		seen.Remove(r)
+	}
+	return seen.Ranges()
+}
+
 // Nothing of it is handed out any more.
 func (b *receiveBuffer) takeUnseen() [][]wire.Range {
 	b.mutex.Lock()

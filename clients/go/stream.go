@@ -100,11 +100,15 @@ func (s *stream) retireIfAnswered() {
 
 // Ends it and tells the server. `keep`: answers that are not confirmed are for the next stream.
 func (s *stream) close(keep bool, unseen []wire.Range) {
+	var inHand any // nil: not told
+	if ranges := s.consumer.buffer.inHand(s.partition, unseen); len(ranges) <= maxRangesPerAnswer {
+		inHand = wire.Ranges(ranges)
+	}
 	if s.givesBack {
 		s.answerApart(AnswerGiveBack, unseen)
 	}
 	// Streams of other consumers on this connection stay: the server can't tell whose they are.
-	s.link.tell(wire.Ask(protocol.BodyStreamClose, s.id))
+	s.link.tell(wire.Ask(protocol.BodyStreamClose, s.id, inHand))
 	s.end(keep)
 }
 

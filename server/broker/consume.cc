@@ -222,12 +222,13 @@ void open_stream(Session& session, const StreamRequest& request, Done<StreamOpen
   open_stream(session, request, false, std::move(done));
 }
 
-void close_stream(Session& session, std::uint32_t number, StatusDone done) {
+void close_stream(Session& session, std::uint32_t number,
+                  std::optional<std::vector<OffsetRange>> in_hand, StatusDone done) {
   const auto stream = session.remove_stream(number);
   if (!stream) return done({});
-  on_stream(*stream, [key = StreamKey{session.id(), number},
+  on_stream(*stream, [key = StreamKey{session.id(), number}, in_hand = std::move(in_hand),
                       done = std::move(done)](Subscription* subscription) mutable {
-    if (subscription != nullptr) subscription->close_stream(key);
+    if (subscription != nullptr) subscription->close_stream(key, in_hand);
     done({});
   });
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -56,7 +57,9 @@ struct StreamOpened {
   Offset floor = 0, committed = 0;
 };
 void open_stream(Session& session, const StreamRequest& request, Done<StreamOpened> done);
-void close_stream(Session& session, std::uint32_t stream, StatusDone done);  // idempotent
+// Idempotent. `in_hand`: what the application got, where that is known.
+void close_stream(Session& session, std::uint32_t stream,
+                  std::optional<std::vector<OffsetRange>> in_hand, StatusDone done);
 // The consumer takes so much more.
 void add_credit(Session& session, std::uint32_t stream, std::uint64_t bytes,
                 std::uint64_t messages);

@@ -113,10 +113,14 @@ StreamId Subscription::find_stream(StreamKey key) const {
   return found == stream_ids_.end() ? 0 : found->second;
 }
 
-void Subscription::close_stream(StreamKey key) {
+void Subscription::close_stream(StreamKey key,
+                                const std::optional<std::vector<OffsetRange>>& in_hand) {
   auto found = stream_ids_.find(key);
   if (found == stream_ids_.end()) return;
-  core_.detach(found->second, now());
+  if (in_hand)
+    core_.close(found->second, *in_hand, now());
+  else
+    core_.detach(found->second, now());
   streams_.erase(found->second);
   stream_ids_.erase(found);
   streams_changed();

@@ -50,7 +50,8 @@ class Subscription {
   // `to` hears what comes of it, by the number in `key`.
   void open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
                    SubscriptionCore::StreamOptions options, Done<StreamOpened> done);
-  void close_stream(StreamKey key);
+  // `in_hand`: what the application got, where that is known.
+  void close_stream(StreamKey key, const std::optional<std::vector<OffsetRange>>& in_hand = {});
   void credit(StreamKey key, std::uint64_t bytes, std::uint64_t messages);
   // `done` when it is durable.
   void answer(StreamKey key, protocol::AnswerKind kind, std::span<const OffsetRange> ranges,

@@ -28,6 +28,14 @@ void send_opened(const StreamOpened& opened, Reply reply) {
   });
 }
 
+std::vector<OffsetRange> ranges_of(
+    const flatbuffers::Vector<const protocol::OffsetRange*>& vector) {
+  std::vector<OffsetRange> ranges;
+  ranges.reserve(vector.size());
+  for (const auto* range : vector) ranges.push_back({range->first(), range->last()});
+  return ranges;
+}
+
 }  // namespace
 
 void handle(Session& session, const protocol::Subscribe& body, Reply reply) {
@@ -65,7 +73,10 @@ void handle(Session& session, const protocol::StreamOpen& body, Reply reply) {
 }
 
 void handle(Session& session, const protocol::StreamClose& body, Reply reply) {
-  close_stream(session, body.stream(), then_done(std::move(reply)));
+  std::optional<std::vector<OffsetRange>> in_hand;
+  if (body.in_hand() != nullptr && body.in_hand()->size() <= limits::kMaxRangesPerAnswer)
+    in_hand = ranges_of(*body.in_hand());
+  close_stream(session, body.stream(), std::move(in_hand), then_done(std::move(reply)));
 }
 
 void handle(Session& session, const protocol::Credit& body, Reply reply) {
@@ -74,10 +85,10 @@ void handle(Session& session, const protocol::Credit& body, Reply reply) {
 }
 
 void handle(Session& session, const protocol::Answer& body, Reply reply) {
-  ConsumerAnswer answer{
-      .stream = body.stream(), .kind = body.kind(), .ranges = {}, .delay_ms = body.delay_ms()};
-  answer.ranges.reserve(body.ranges()->size());
-  for (const auto* range : *body.ranges()) answer.ranges.push_back({range->first(), range->last()});
+  ConsumerAnswer answer{.stream = body.stream(),
+                        .kind = body.kind(),
+                        .ranges = ranges_of(*body.ranges()),
+                        .delay_ms = body.delay_ms()};
   answer_messages(session, std::move(answer), then_done(std::move(reply)));
 }
 

@@ -73,6 +73,7 @@ class Cutter:
         self._lock = threading.Lock()
         self._cuts: list[Cut] = []
         self._links: list[Link] = []
+        self._withheld: int | None = None
         self._flows = threading.Event()
         self._flows.set()
 
@@ -100,6 +101,10 @@ class Cutter:
             self._flows.clear()
         else:
             self._flows.set()
+
+    def withhold(self, body: str | None) -> None:
+        """The server's frames of this kind stay on their way for ever."""
+        self._withheld = None if body is None else self._numbers[body]
 
     def cuts_left(self) -> int:
         with self._lock:
@@ -148,9 +153,11 @@ class Cutter:
         while True:
             frame = read_frame(link.server)
             self._flows.wait()
-            if look_into(frame)[0] in link.answers_to_lose:
+            correlation, body = look_into(frame)
+            if correlation in link.answers_to_lose:
                 return
-            link.client.sendall(frame)
+            if body != self._withheld:
+                link.client.sendall(frame)
 
     def _take_cut(self, body: int) -> Cut | None:
         with self._lock:

@@ -141,6 +141,10 @@ class Run:
         assert self._servers.cutter is not None
         self._servers.cutter.hang(step["on"])
 
+    def _do_withhold(self, step: Step) -> None:
+        assert self._servers.cutter is not None
+        self._servers.cutter.withhold(step.get("at"))
+
     def _do_kill(self, step: Step) -> None:
         self._killed = self._node(step)
         self._servers.kill(self._killed)

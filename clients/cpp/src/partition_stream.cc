@@ -30,13 +30,17 @@ std::vector<OffsetRange> ranges_of(
   return ranges;
 }
 
-frame::Body answer_body(flatbuffers::FlatBufferBuilder& builder, std::uint32_t stream,
-                        AnswerKind kind, std::span<const OffsetRange> ranges,
-                        std::uint32_t delay_ms) {
+auto ranges_in(flatbuffers::FlatBufferBuilder& builder, std::span<const OffsetRange> ranges) {
   std::vector<protocol::OffsetRange> out;
   out.reserve(ranges.size());
   for (const auto& range : ranges) out.emplace_back(range.first, range.last);
-  const auto vector = builder.CreateVectorOfStructs(out);
+  return builder.CreateVectorOfStructs(out);
+}
+
+frame::Body answer_body(flatbuffers::FlatBufferBuilder& builder, std::uint32_t stream,
+                        AnswerKind kind, std::span<const OffsetRange> ranges,
+                        std::uint32_t delay_ms) {
+  const auto vector = ranges_in(builder, ranges);
   return body_of(protocol::Body::Answer,
                  protocol::CreateAnswer(builder, stream, static_cast<protocol::AnswerKind>(kind),
                                         vector, delay_ms));
@@ -117,9 +121,14 @@ void PartitionStream::retire_if_answered() {
 }
 
 void PartitionStream::close(Answers answers, std::vector<OffsetRange> unseen) {
+  const auto in_hand = buffer_.in_hand(partition_, unseen);
   if (gives_back_) answer_apart(AnswerKind::kGiveBack, std::move(unseen));
   // Streams of other consumers on this connection stay: the server cannot tell whose they are.
-  link_.tell(request(protocol::CreateStreamClose, id_));
+  link_.tell([&](flatbuffers::FlatBufferBuilder& builder) {
+    const auto told =
+        in_hand.size() <= limits::kMaxRangesPerAnswer ? ranges_in(builder, in_hand) : 0;
+    return body_of(protocol::Body::StreamClose, protocol::CreateStreamClose(builder, id_, told));
+  });
   end(answers);
 }
 

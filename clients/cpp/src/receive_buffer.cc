@@ -426,6 +426,13 @@ bool ReceiveBuffer::all_answered(std::uint32_t partition) const {
   return slots_[partition].held.empty() && slots_[partition].answers.empty();
 }
 
+ReceiveBuffer::Ranges ReceiveBuffer::in_hand(std::uint32_t partition, const Ranges& unseen) const {
+  std::lock_guard lock(mutex_);
+  HeldRanges seen = slots_[partition].in_hand;
+  for (const OffsetRange& range : unseen) seen.remove(range);
+  return seen.ranges();
+}
+
 // What was received and not taken comes again, here or elsewhere.
 void ReceiveBuffer::stream_ended(std::uint32_t partition, Unconfirmed unconfirmed, bool keep) {
   std::lock_guard lock(mutex_);

@@ -73,6 +73,8 @@ class ReceiveBuffer {
   void give_back(std::uint32_t partition, const Ranges& received);
   void give_back_received(std::uint32_t partition);
   bool all_answered(std::uint32_t partition) const;  // that was handed out of the present stream
+  // What the application got and has not answered; `unseen`: of take_unseen().
+  Ranges in_hand(std::uint32_t partition, const Ranges& unseen) const;
   void stream_opened(std::uint32_t partition);
   // `keep`: answers that are not confirmed are given again on the next stream.
   using Unconfirmed = std::unordered_map<std::uint64_t, AnswerQueue::Group>;

@@ -388,7 +388,8 @@ Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
     return std::unexpected(std::move(fits.error()));
   detach(stream, now);
   Attached attached;
-  if (options.attach_epoch > attach_epoch_) {
+  // The only consumer opens again when its connection broke, which may not be known here yet.
+  if (options.attach_epoch > attach_epoch_ || type_ != protocol::SubscriptionType::shared) {
     for (const Stream& older : streams_)
       if (!older.retired) attached.ended.push_back(older.id);
     for (const StreamId older : attached.ended) detach(older, now);
@@ -419,6 +420,16 @@ void SubscriptionCore::detach(StreamId stream, Now now) {
   able_ -= found->able();
   streams_.erase(streams_.begin() + (found - streams_.data()));
   streams_changed();
+}
+
+void SubscriptionCore::close(StreamId stream, std::span<const OffsetRange> in_hand, Now now) {
+  Stream* found = find_stream(stream);
+  if (found == nullptr) return;
+  RangeMap<Nothing> unseen;
+  unseen.insert(0, committed_);
+  for (const OffsetRange& range : in_hand) unseen.cut(range.first, range.last);
+  return_unseen(*found, ranges_of(unseen));
+  detach(stream, now);
 }
 
 Status SubscriptionCore::credit(StreamId stream, std::uint64_t bytes, std::uint64_t messages) {
@@ -716,8 +727,8 @@ void SubscriptionCore::return_unseen(Stream& stream, std::span<const OffsetRange
 
 // A partition's only consumer gets what comes again before anything new.
 void SubscriptionCore::first_before_others() {
-  if (type_ == protocol::SubscriptionType::shared) return;
-  catch_up_ = waiting_.offsets();
+  if (type_ == protocol::SubscriptionType::shared || resilient()) return;
+  catches_up_ = true;
   redelivery_from_ = 0;
 }
 
@@ -808,15 +819,20 @@ void SubscriptionCore::acquit_suspects() {
   acquitted.for_each([&](const auto& entry) { wait({entry.first, entry.last}, 0); });
 }
 
+bool SubscriptionCore::suspects_turn() const {
+  const auto* first = rare().suspects.waiting().lower(0);
+  return first != nullptr && (!catches_up_ || next_to_catch_up() == first->first);
+}
+
 // Who gets suspects now: the one that holds least. It gets nothing else until there are none.
 SubscriptionCore::Stream* SubscriptionCore::find_tester() {
   Stream* tester = tester_ == 0 ? nullptr : find_stream(tester_);
   const Offset tried = rare().suspects.last_delivered();
   const auto* held = tester == nullptr ? nullptr : held_.lower(tried);
   if (held != nullptr && held->first <= tried && held->value.stream == tester_) return tester;
-  if (tester != nullptr && tester->ready() && !rare_->suspects.waiting().empty()) return tester;
+  if (tester != nullptr && tester->ready() && suspects_turn()) return tester;
   end_test();
-  if (rare().suspects.waiting().empty()) return nullptr;
+  if (!suspects_turn()) return nullptr;
   tester = nullptr;
   for (Stream& stream : streams_)
     if (stream.able() && (tester == nullptr || stream.held < tester->held)) tester = &stream;
@@ -946,10 +962,17 @@ bool SubscriptionCore::in_order_blocked() const {
   return !held_.empty() || !rare().later.empty() || !rare().dead.empty();
 }
 
-bool SubscriptionCore::catching_up() const { return catch_up_ > 0 && !waiting_.empty(); }
+std::optional<Offset> SubscriptionCore::next_to_catch_up() const {
+  if (!catches_up_) return std::nullopt;
+  const auto* suspect = rare().suspects.waiting().lower(0);
+  const auto* other = waiting_.lower(redelivery_from_);
+  if (suspect == nullptr && other == nullptr) return std::nullopt;
+  return std::min(suspect == nullptr ? kNoOffset : suspect->first,
+                  other == nullptr ? kNoOffset : std::max(other->first, redelivery_from_));
+}
 
 bool SubscriptionCore::may_fetch_fresh() const {
-  if (catching_up()) return false;
+  if (catches_up_) return false;
   if (fresh_.pending || next_fresh() >= committed_ || in_order_blocked()) return false;
   if (window() < 2 && unanswered() > 0) return false;  // passing one needs a range
   if (keys_ && keys_->parked().offsets() >= limits::kMaxKeyLookAhead) return false;
@@ -985,7 +1008,7 @@ bool SubscriptionCore::share_is_due(Offset redelivery, bool fresh) const {
 std::optional<SubscriptionCore::Want> SubscriptionCore::next_want() {
   if (auto suspect = next_suspect()) return suspect;
   if (able_ == 0) return std::nullopt;
-  if (waiting_.empty()) catch_up_ = 0;
+  catches_up_ = next_to_catch_up().has_value();
   const bool fresh = may_fetch_fresh();
   const auto redelivery = next_redelivery();
   if (!fresh && !redelivery) return std::nullopt;
@@ -1038,11 +1061,13 @@ SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& ba
   assert(batch.base_offset <= want.from && want.from - batch.base_offset < batch.count);
   Take take{
       .batch = batch, .now = now, .id = next_ticket_++, .out = out, .first_range = out.size()};
+  if (const auto first = next_to_catch_up(); first && (!want.redelivery || want.from != *first))
+    return {};
   if (rare_ && want.redelivery && rare_->suspects.waiting().contains(want.from)) {
     take_suspect(want.from, take);
     return take.taken;
   }
-  if (able_ == 0 || in_order_blocked() || (!want.redelivery && catching_up())) return {};
+  if (able_ == 0 || in_order_blocked()) return {};
   if (want.redelivery)
     keys_ ? take_waiting_keyed(want.from, take) : take_waiting(want.from, take);
   else if (next_fresh() >= batch.base_offset)  // what was due later may lie before it
@@ -1054,7 +1079,6 @@ SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& ba
 // What a lane got while the other one had work, too. One large redelivery is paid back at most
 // once, and nothing is owed for what was redelivered while there was nothing else to do.
 void SubscriptionCore::share(bool redelivery, std::int64_t messages) {
-  if (redelivery) catch_up_ -= std::min(catch_up_, static_cast<std::uint64_t>(messages));
   if (waiting_.empty() || next_fresh() >= committed_)
     redelivery_owed_ = 0;
   else if (redelivery)
@@ -1149,15 +1173,17 @@ void SubscriptionCore::take_waiting(Offset from, Take& take) {
     messages += std::min(waiting->last + 1, take.end()) - std::max(waiting->first, from);
   std::uint64_t chunk = (messages + able_ - 1) / able_;
   if (resilient()) chunk = 1;
+  const auto* suspect = catches_up_ ? rare().suspects.waiting().lower(from) : nullptr;
+  const Offset end = std::min(take.end(), suspect == nullptr ? kNoOffset : suspect->first);
   redelivery_from_ = from;
   while (!take.full()) {
     const auto* waiting = waiting_.lower(redelivery_from_);
-    if (waiting == nullptr || waiting->first >= take.end()) break;
+    if (waiting == nullptr || waiting->first >= end) break;
     Stream* stream = next_stream(take, waiting->value.avoid);
     if (stream == nullptr) break;
     const Offset first = std::max(waiting->first, redelivery_from_);
     const std::uint64_t allowed = std::min(chunk, room(*stream, take));
-    const Offset last = std::min({waiting->last, take.end() - 1, first + allowed - 1});
+    const Offset last = std::min({waiting->last, end - 1, first + allowed - 1});
     redelivery_from_ = emit(first, last, *stream, take);
     waiting_.cut(first, redelivery_from_ - 1);
     if (resilient()) break;

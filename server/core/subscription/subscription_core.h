@@ -9,8 +9,9 @@
 // until the due index brings them; then they are `matured`, unanswered in spite of the answered
 // set, also below the floor. All are kept as ranges.
 //
-// A stream is a consumer attached to this partition. Streams of one attach epoch share the flow; an
-// attach with a newer epoch ends those of older ones.
+// A stream is a consumer attached to this partition. In a shared subscription streams of one attach
+// epoch share the flow, and an attach with a newer epoch ends those of older ones; in the other
+// types every attach ends the stream before it.
 //
 // Work is pulled:
 //   while (auto want = core.next_want()) {             // at most one pending for each lane
@@ -112,7 +113,7 @@ class SubscriptionCore {
   struct Attached {
     Offset floor = 0;
     Offset committed = 0;
-    std::vector<StreamId> ended;  // of older epochs (never `stream` itself, nor retired ones)
+    std::vector<StreamId> ended;  // by it (never `stream` itself, nor retired ones)
   };
   // kStaleAttach: a newer epoch was here, or this one is retired. kCreditOverflow. A stream that is
   // attached already starts anew.
@@ -121,6 +122,9 @@ class SubscriptionCore {
   // the second end over a message it comes alone, and each further one counts as a failed delivery.
   // Unknown streams are ignored.
   void detach(StreamId stream, Now now);
+  // As detach(), but the application got no more than `in_hand`: the rest is given back, and this
+  // end says nothing against it.
+  void close(StreamId stream, std::span<const OffsetRange> in_hand, Now now);
   // kUnknownStream; kCreditOverflow over limits::kMaxCredit…: the shell ends the stream.
   Status credit(StreamId stream, std::uint64_t bytes, std::uint64_t messages);
   // Its connection is congested: as if it had no credit.
@@ -353,6 +357,7 @@ class SubscriptionCore {
   Offset give_back_at_end(OffsetRange range, TimeUs first_delivered_us, Now now);
   void wait(const OffsetRange& range, StreamId avoid);
   void acquit_suspects();
+  bool suspects_turn() const;
   std::optional<Want> next_suspect();
   Stream* find_tester();
   void end_test();
@@ -368,7 +373,7 @@ class SubscriptionCore {
   Offset next_fresh() const;
   std::uint64_t unanswered() const;
   std::uint64_t window() const;
-  bool catching_up() const;
+  std::optional<Offset> next_to_catch_up() const;
   bool in_order_blocked() const;
   bool may_fetch_fresh() const;
   std::optional<Offset> next_redelivery() const;
@@ -418,8 +423,8 @@ class SubscriptionCore {
   Offset redelivery_from_ = 0;        // goes round, so that one message cannot starve the others
   std::int64_t redelivery_owed_ = 0;  // fresh messages that passed waiting ones, less their share
   // What a consumer of a unique or failover subscription held when it left goes before anything
-  // else, to whoever comes next: so many messages, each once.
-  std::uint64_t catch_up_ = 0;
+  // else, to whoever comes next: all that waits from redelivery_from_ on, suspects too, in order.
+  bool catches_up_ = false;
 
   std::vector<TakenBack> taken_back_;
   CursorNotes notes_;  // since the last take_change()

@@ -168,7 +168,7 @@ func messageFields(m *andyx.Message) object {
 	if m.Key != nil {
 		fields["key"] = hexBytes(m.Key)
 	}
-	if m.DeliveryCount > 1 {
+	if m.FirstDeliveredUs != 0 {
 		fields["redelivered"] = m.DeliveryCount - 1
 	}
 	return fields

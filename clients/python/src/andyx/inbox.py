@@ -265,6 +265,13 @@ class Inbox:
         self.queue.clear()
         return join(ranges)
 
+    def seen(self, unseen: list[Range]) -> list[Range]:
+        """What the application got and has not answered; ``unseen`` is that of `take_unseen`."""
+        gone = OffsetSet()
+        for first, last in unseen:
+            gone.add(first, last)
+        return [other for one in self.in_hand for other in gone.others(*one)]
+
     def _cut_taken(self) -> list[Range]:
         offsets: list[int] = []
         for batch in self.taken:

@@ -142,10 +142,12 @@ class PartitionStream:
         if unseen and self._gives_back:
             self.answer_apart(AnswerKind.GIVE_BACK, unseen)
         if not self._ended:
+            fields: dict[str, Any] = {"stream": self._number}
+            seen = self._inbox.seen(unseen or [])
+            if len(seen) <= frames.MAX_RANGES:
+                fields["in_hand"] = [frames.Struct("OffsetRange", one) for one in seen]
             connection = self.connection
-            connection.tell(
-                bytes(frames.write(connection.new_id(), "StreamClose", {"stream": self._number}))
-            )
+            connection.tell(bytes(frames.write(connection.new_id(), "StreamClose", fields)))
         self.end(keep)
 
     def end(self, keep: bool) -> None:

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <numeric>
 
 #include "tests/server/core/subscription/subscription_core_fixture.h"
 
@@ -34,6 +35,56 @@ int end_over(CoreFixture& f, Offset poison, std::uint32_t max_deliveries) {
     f.core.detach(kAlice, f.now);
   }
   return -1;
+}
+
+// What a consumer gets that acknowledges all.
+std::vector<Offset> consume_all(CoreFixture& f) {
+  std::vector<Offset> got;
+  for (Ranges some = ranges_of(f.deliver_all()); !some.empty(); some = ranges_of(f.deliver_all())) {
+    for (const OffsetRange& range : some)
+      for (Offset offset = range.first; offset <= range.last; ++offset) got.push_back(offset);
+    REQUIRE(f.answer(Kind::acknowledge, some) == ErrorCode::kOk);
+  }
+  return got;
+}
+
+std::vector<Offset> offsets_below(Offset end) {
+  std::vector<Offset> offsets(end);
+  std::iota(offsets.begin(), offsets.end(), 0);
+  return offsets;
+}
+
+TEST_CASE("a partition's only consumer gets suspects in their place, not before earlier ones") {
+  for (const Type type : {Type::unique, Type::failover}) {
+    CoreFixture f(Mode::nonresilient, 20, 0, type);
+    f.attach(kAlice, 1, 10);
+    f.deliver_all();
+    f.attach(kAlice, 2, 6);
+    f.deliver_all();
+    CHECK(f.answer(Kind::give_back, {{1, 2}}) == ErrorCode::kOk);
+    f.attach(kAlice, 3);  // two have ended with 0, 3, 4 and 5
+    CHECK(consume_all(f) == offsets_below(20));
+  }
+}
+
+TEST_CASE("suspects that are acquitted come before anything new") {
+  CoreFixture f(Mode::nonresilient, 10'100, 0, Type::unique);
+  for (const std::uint64_t epoch : {1, 2}) {
+    f.attach(kAlice, epoch, 10'050, 100'000'000);
+    f.deliver_all();
+  }
+  f.attach(kAlice, 3, 20'000, 100'000'000);
+  CHECK(consume_all(f) == offsets_below(10'100));
+}
+
+TEST_CASE("a stream that is opened again, before the loss of the old one is noticed, ends that") {
+  for (const Type type : {Type::unique, Type::failover}) {
+    CoreFixture f(Mode::nonresilient, 20, 0, type);
+    f.attach(kBob, 1, 5);
+    f.deliver_all();
+    CHECK(f.core.attach(kAlice, options(1, 1'000'000, 1'000), f.now)->ended == std::vector{kBob});
+    CHECK(consume_all(f) == offsets_below(20));
+  }
 }
 
 TEST_CASE("a message that ends its consumers becomes a dead letter, and its neighbours don't") {

@@ -141,6 +141,13 @@ void Machine::give_back_all(StreamId stream) {
     m.first_us = m.delivered_us;
     ++m.ends;
   }
+  if (streams_.contains(stream)) waiting_come_first();
+}
+
+void Machine::waiting_come_first() {
+  if (options_.type == Type::shared || options_.mode == Mode::resilient) return;
+  for (ModelMessage& m : model_.messages)
+    m.comes_first = m.state == State::kWaiting && !m.maybe_waiting;
 }
 
 void Machine::acquit() {
@@ -168,7 +175,7 @@ void Machine::attach() {
   give_back_all(stream);
   streams_.erase(stream);
   std::vector<StreamId> ended;
-  if (epoch > epoch_) {
+  if (epoch > epoch_ || options_.type != Type::shared) {
     for (const auto& [other, options] : streams_)
       if (!options.retired) ended.push_back(other);
     for (const StreamId other : ended) {
@@ -189,9 +196,31 @@ void Machine::attach() {
 void Machine::detach() {
   if (pick(4) != 0) return;
   const StreamId stream = 1 + pick(kStreams);
-  core_.detach(stream, now_);
+  if (pick(2) == 0)
+    core_.detach(stream, now_);
+  else
+    close(stream);
   give_back_all(stream);
   streams_.erase(stream);
+}
+
+// Its ranges may overlap, lie anywhere, or end before they begin.
+void Machine::close(StreamId stream) {
+  Ranges in_hand(pick(4));
+  for (OffsetRange& range : in_hand) {
+    range.first = floor() + pick(end() - floor() + 2);
+    range.last = pick(10) == 0 ? kNoOffset : range.first + pick(40) - 2;
+  }
+  core_.close(stream, in_hand, now_);
+  std::vector<Offset> unseen;
+  for (Offset o = 0; o < end(); ++o) {
+    const auto has = [&](const OffsetRange& range) { return range.first <= o && o <= range.last; };
+    if (at(o).state != State::kHeld || at(o).holder != stream || std::ranges::any_of(in_hand, has))
+      continue;
+    at(o).state = State::kWaiting;
+    unseen.push_back(o);
+  }
+  for (const Offset o : unseen) take_back_behind(o);
 }
 
 void Machine::credit() {
@@ -327,6 +356,7 @@ void Machine::answer(Kind kind, StreamId stream, const Ranges& ranges, std::uint
     }
   }
   for (const Offset o : retried) take_back_behind(o);
+  if (kind == Kind::give_back && !retried.empty()) waiting_come_first();
 }
 
 void Machine::drop_wants() {

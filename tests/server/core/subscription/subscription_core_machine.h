@@ -29,6 +29,7 @@ struct ModelMessage {
   bool passed = false;          // counted as delayed
   bool answered_early = false;  // before its time, and not delivered yet
   bool maybe_waiting = false;   // its delay began before a restart: fresh or waiting
+  bool comes_first = false;     // it waited when a consumer left or gave back; until delivered
   StreamId holder = 0;
   TimeUs delivered_us = 0, deadline_us = 0;
   std::uint32_t count = 0;
@@ -93,6 +94,7 @@ class Machine {
   void append();
   void attach();
   void detach();
+  void close(StreamId stream);
   void credit();
   void pause();
   void revoke_or_retire();
@@ -116,6 +118,7 @@ class Machine {
   void check_delivered(const SubscriptionCore::Want& want,
                        const SubscriptionCore::DeliveredRange& range, Offset offset);
   void check_key_order(const SubscriptionCore::DeliveredRange& range, Offset offset);
+  void check_in_order(Offset offset);
   void check_resilient(const SubscriptionCore::Want& want, Offset offset);
   void note_passed(const SubscriptionCore::Batch& batch);
   void check_want(const SubscriptionCore::Want& want);
@@ -151,6 +154,7 @@ class Machine {
   }
   bool suspects_wait() const;
   void give_back_all(StreamId stream);
+  void waiting_come_first();
   ErrorCode expected_error(StreamId stream, Kind kind, const Ranges& ranges);
   void drop_wants();
 

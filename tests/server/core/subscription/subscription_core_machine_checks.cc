@@ -161,7 +161,7 @@ void Machine::take(const SubscriptionCore::Want& want) {
     }
     m.state = State::kHeld;
     m.holder = range->stream;
-    m.maybe_waiting = false;
+    m.maybe_waiting = m.comes_first = false;
     m.taken_back_from = 0;
     m.delivered_us = m.first_us > 0 ? m.first_us : now_.wall_us;
     m.deadline_us = stream.ack_timeout_us == 0
@@ -203,8 +203,16 @@ void Machine::check_delivered(const SubscriptionCore::Want& want,
   if (stream.max_deliveries > 0) REQUIRE(m.count < stream.max_deliveries);
   REQUIRE(deliver_at_[offset] <= std::max(latest_wall_us_, now_.wall_us));  // never early
   if (deliver_at_[offset] != 0) REQUIRE(due_key(offset) <= core_.due_cursor());
+  check_in_order(offset);
   if (options_.key_ordered) check_key_order(range, offset);
   if (options_.mode == Mode::resilient) check_resilient(want, offset);
+}
+
+// Nothing passes what a partition's only consumer has left.
+void Machine::check_in_order(Offset offset) {
+  for (Offset o = 0; o < offset; ++o)
+    if (at(o).comes_first && at(o).state == State::kWaiting && !dead_candidate(at(o)))
+      FAIL("it passes ", o);
 }
 
 // One consumer at a time has a key; nothing of it passes one that waits. What matured has no place

@@ -142,7 +142,7 @@ void Machine::crash() {
     m.ends = 0;
     m.taken_back_from = 0;
     if (m.count == 0) m.first_us = 0;
-    m.maybe_waiting = false;
+    m.maybe_waiting = m.comes_first = false;
     m.state = m.matured ? State::kWaiting : State::kFresh;
     const TimeUs left = m.due_wall_us == 0 ? 0 : m.due_wall_us - now_.wall_us;
     if (left <= 0) continue;

@@ -31,12 +31,42 @@ class StreamClose(object):
             return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
         return 0
 
-def StreamCloseStart(builder): builder.StartObject(1)
+    # StreamClose
+    def InHand(self, j):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(6))
+        if o != 0:
+            x = self._tab.Vector(o)
+            x += flatbuffers.number_types.UOffsetTFlags.py_type(j) * 16
+            from andyx.protocol.OffsetRange import OffsetRange
+            obj = OffsetRange()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+    # StreamClose
+    def InHandLength(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(6))
+        if o != 0:
+            return self._tab.VectorLen(o)
+        return 0
+
+    # StreamClose
+    def InHandIsNone(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(6))
+        return o == 0
+
+def StreamCloseStart(builder): builder.StartObject(2)
 def Start(builder):
     return StreamCloseStart(builder)
 def StreamCloseAddStream(builder, stream): builder.PrependUint32Slot(0, stream, 0)
 def AddStream(builder, stream):
     return StreamCloseAddStream(builder, stream)
+def StreamCloseAddInHand(builder, inHand): builder.PrependUOffsetTRelativeSlot(1, flatbuffers.number_types.UOffsetTFlags.py_type(inHand), 0)
+def AddInHand(builder, inHand):
+    return StreamCloseAddInHand(builder, inHand)
+def StreamCloseStartInHandVector(builder, numElems): return builder.StartVector(16, numElems, 8)
+def StartInHandVector(builder, numElems):
+    return StreamCloseStartInHandVector(builder, numElems)
 def StreamCloseEnd(builder): return builder.EndObject()
 def End(builder):
     return StreamCloseEnd(builder)
