@@ -29,6 +29,17 @@ bool accepted(RawConnection& connection, RawConnection::Partition partition, con
   return false;
 }
 
+std::uint64_t reserve_bytes(const SmallDisk& disk) {
+  std::error_code missing;
+  const auto bytes = std::filesystem::file_size(disk.data_dir() + "/reserve", missing);
+  return missing ? 0 : bytes;
+}
+
+// A node's reserve grows for a while after its start, and would take what a test leaves free.
+void wait_for_reserve(const SmallDisk& disk) {
+  REQUIRE(wait_until([&] { return reserve_bytes(disk) == 66 * kMiB; }));  // generations of 4 MiB
+}
+
 TEST_CASE("a full disk refuses produce, serves the rest, and recovers by itself") {
   SmallDisk disk("size=400m");
   if (!disk.mounted()) {
@@ -47,6 +58,7 @@ TEST_CASE("a full disk refuses produce, serves the rest, and recovers by itself"
   Offset stored = 0;
   for (; stored < 1'000; stored += 10) REQUIRE(accepted(connection, partition, batch));
 
+  wait_for_reserve(disk);
   disk.leave_free(52 * kMiB);  // under what must stay free, and over the half kept for answers
   CHECK(wait_until([&] {
     const bool taken = accepted(connection, partition, batch);
@@ -124,6 +136,7 @@ TEST_CASE("a node with a full disk leads nothing and is waited for no more, unti
   };
   REQUIRE(wait_until([&] { return led_by_it() > 0 && whole(); }));
 
+  wait_for_reserve(disk);
   disk.leave_free(52 * kMiB);
   CHECK(wait_until([&] { return led_by_it() == 0; }));
   // It refuses what it should store, and leaves the sets that wait for that.
@@ -150,7 +163,7 @@ struct FullServer {
     cli.ok({"produce", "kept"}, lines);
     cli.ok({"consume", "kept", "--subscription", "s", "--mode", "nonresilient", "--from",
             "earliest", "--count", "10"});
-    REQUIRE(wait_until([&] { return reserve_bytes() > 32 * kMiB; }));
+    wait_for_reserve(disk);
     fill("large");
     disk.leave_free(0);
   }
@@ -162,11 +175,6 @@ struct FullServer {
                                              .index = 0};
     const Bytes batch = good_batch(10, 100'000);
     while (accepted(connection, partition, batch)) ++batches;
-  }
-  std::uint64_t reserve_bytes() const {
-    std::error_code missing;
-    const auto bytes = std::filesystem::file_size(disk.data_dir() + "/reserve", missing);
-    return missing ? 0 : bytes;
   }
   bool producing_again() const {
     return Cli(*server).run({"produce", "kept"}, "again\n").exit_code == kDone;
@@ -194,7 +202,8 @@ TEST_CASE("with 0 bytes free all goes on but producing, and a deleted topic make
     full.server->kill_now();
     full.server->start();
     cli.ok({"consume", "kept", "--subscription", "s", "--mode", "nonresilient", "--count", "10"});
-    left.push_back(full.reserve_bytes() + std::filesystem::space(full.disk.data_dir()).available);
+    left.push_back(reserve_bytes(full.disk) +
+                   std::filesystem::space(full.disk.data_dir()).available);
   }
   std::string seen;
   for (const std::uint64_t bytes : left) seen += std::to_string(bytes >> 10) + ' ';
@@ -205,7 +214,7 @@ TEST_CASE("with 0 bytes free all goes on but producing, and a deleted topic make
   cli.ok({"topic", "delete", "large"});
   CHECK(wait_until([&] { return full.producing_again(); }));
   CHECK(cli.json_lines({"read", "kept"}).size() == 1'001);
-  CHECK(wait_until([&] { return full.reserve_bytes() > 32 * kMiB; }));
+  CHECK(wait_until([&] { return reserve_bytes(full.disk) > 32 * kMiB; }));
 }
 
 TEST_CASE("with 0 bytes free a shorter retention makes room, also in the middle of segments") {
