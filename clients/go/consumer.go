@@ -213,7 +213,8 @@ func (c *Consumer) handle() {
 // ErrBadBatch, ErrBadChecksum and ErrDecompressionFailed, with the offset at which nothing can be read.
 //
 // When the application takes no message and gives no answer for AckTimeout, what it has not looked at goes
-// back to the server, for others; the batch ends there.
+// back to the server, for others; the batch ends there. Unless the subscription is shared, only of partitions
+// that have unanswered messages.
 func (c *Consumer) Poll(ctx context.Context) (*MessageBatch, error) {
 	if c.impl.options.Handler == nil || c.impl.buffer.hasFailed() {
 		return c.poll(ctx)

@@ -350,8 +350,8 @@ func (s *bufferSlot) takeBack() []wire.Range {
 // ---- Back to the server, unseen ----
 
 // What was sent ahead and the application has not got yet, by partition. Its ack timeouts are to begin anew
-// while the application works, and once more behind it; when that stands still, it is given back here, and
-// nothing is returned.
+// while the application works, and once more behind it; when that stands still, it is given back here
+// instead. A partition's only consumer keeps it unless it owes an answer: what is on its way would pass it.
 func (b *receiveBuffer) toExtend(now int64) [][]wire.Range {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
@@ -374,27 +374,33 @@ func (b *receiveBuffer) toExtend(now int64) [][]wire.Range {
 	if now-b.activeAt < b.options.AckTimeout.Milliseconds() {
 		return unseen
 	}
-	b.returnUnseen()
-	return nil
+	for i := range b.slots {
+		b.settleNewest(uint32(i))
+		if b.options.Type == SubscriptionShared || !b.slots[i].inHand.Empty() {
+			b.returnUnseen(uint32(i))
+			unseen[i] = nil
+		}
+	}
+	return unseen
 }
 
 // The application gets nothing more; what it has not seen is for others.
 func (b *receiveBuffer) returnAll() {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.returnUnseen()
+	for i := range b.slots {
+		b.returnUnseen(uint32(i))
+	}
 }
 
-func (b *receiveBuffer) returnUnseen() {
-	for i := range b.slots {
-		slot := &b.slots[i]
-		for _, r := range slot.takeBack() {
-			slot.inHand.Remove(r)
-			b.giveBack(uint32(i), r)
-		}
-		if slot.waiting > 0 {
-			b.returnReceived(uint32(i))
-		}
+func (b *receiveBuffer) returnUnseen(partition uint32) {
+	slot := &b.slots[partition]
+	for _, r := range slot.takeBack() {
+		slot.inHand.Remove(r)
+		b.giveBack(partition, r)
+	}
+	if slot.waiting > 0 {
+		b.returnReceived(partition)
 	}
 }
 

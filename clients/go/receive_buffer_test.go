@@ -112,6 +112,20 @@ func TestWhatTheServerTakesBackIsNotHandedOut(t *testing.T) {
 	}
 }
 
+// Given back, it would be passed by later messages.
+func TestAPartitionsOnlyConsumerThatPausesKeepsWhatWaits(t *testing.T) {
+	c := newTestConsumer(t, ConsumerOptions{AckTimeout: time.Second})
+	c.deliver(t, 5)
+	for _, now := range []int64{100, 5000, 10000} {
+		if extended := fmt.Sprint(c.impl.buffer.toExtend(now)); extended != "[[{0 5}]]" {
+			t.Errorf("extended at %d: %s", now, extended)
+		}
+	}
+	if group, some := c.impl.buffer.takeAnswers(0); some {
+		t.Errorf("%+v", group)
+	}
+}
+
 // An application that stands still for its ack timeout gives back what it has not looked at.
 func TestWhatNobodyLooksAtGoesBack(t *testing.T) {
 	c := newTestConsumer(t, ConsumerOptions{AckTimeout: time.Second})
@@ -125,7 +139,7 @@ func TestWhatNobodyLooksAtGoesBack(t *testing.T) {
 		t.Errorf("extended: %v", extended)
 	}
 	_ = buffer.toExtend(600)
-	if extended := buffer.toExtend(1100); extended != nil {
+	if extended := buffer.toExtend(1100); len(extended[0]) > 0 {
 		t.Errorf("still extended: %v", extended)
 	}
 	if got := rest(taken); got != nil {

@@ -44,7 +44,7 @@ TEST_CASE(
   REQUIRE(taken.progress->reach(1));  // two messages
   CHECK(consumer.buffer.to_extend(1'000) == ReceiveBuffer::RangesByPartition{{{0, 9}}});
   CHECK(consumer.buffer.to_extend(1'099) == ReceiveBuffer::RangesByPartition{{{2, 9}}});
-  CHECK(consumer.buffer.to_extend(1'100).empty());
+  CHECK(consumer.buffer.to_extend(1'100).at(0).empty());
   CHECK_FALSE(taken.progress->reach(2));
   const auto given_back = consumer.buffer.take_answers(0);
   REQUIRE(given_back.has_value());
@@ -53,6 +53,27 @@ TEST_CASE(
   consumer.buffer.answer(AnswerKind::kAcknowledge, 0, {0, 9}, 0);
   CHECK(consumer.buffer.take_answers(0)->ranges == Ranges{{0, 1}});
   CHECK(consumer.buffer.stats().answers_refused == 8);
+}
+
+TEST_CASE(
+    "a partition's only consumer that pauses keeps what waits: later messages would pass it") {
+  Receiving consumer;
+  consumer.receive({0, 9});
+  consumer.buffer.leave_to_others();
+  for (const std::uint64_t now_ms : {1'000, 2'000})
+    CHECK(consumer.buffer.to_extend(now_ms).at(0) == Ranges{{0, 9}});
+  CHECK_FALSE(consumer.buffer.take_answers(0).has_value());
+  CHECK(consumer.take().ranges == Ranges{{0, 9}});
+}
+
+TEST_CASE("the batch that is being read ends when its partition goes to another consumer") {
+  Receiving consumer;
+  consumer.receive({0, 9});
+  const auto taken = consumer.take();
+  REQUIRE(taken.progress->reach(1));
+  consumer.buffer.give_back_received(0);
+  REQUIRE_FALSE(taken.progress->reach(2));
+  CHECK(consumer.buffer.take_answers(0)->ranges == Ranges{{2, 9}});
 }
 
 TEST_CASE("acknowledgements of large deliveries gather, unless something waits for them") {

@@ -393,6 +393,19 @@ TEST_CASE("a reader that goes before it took anything: nothing is answered") {
   CHECK(cli.ok(drain("unread")) == numbers(1, 10));
 }
 
+TEST_CASE("what a reader never took, or could not be written, does not become a dead letter") {
+  const Cli cli(shared_server());
+  cli.ok({"produce", "blameless"}, numbers(1, 10));
+  cli.ok({"subscription", "create", "blameless", "s", "--from", "earliest"});
+  const std::string arguments = "consume blameless --subscription s --max-deliveries 1";
+  for (int run = 0; run < 3; ++run) {
+    // It goes when there is something to read.
+    CHECK(pipe_into("until read -r -t 0; do sleep 0.01; done", arguments).out == "status 0\n");
+    CHECK(pipe_into("cat", arguments + " > /dev/full").err.contains("No space left"));
+  }
+  CHECK(cli.ok(drain("blameless")) == numbers(1, 10));
+}
+
 TEST_CASE("a reader that takes its time gets all, and all is answered") {
   const Cli cli(shared_server());
   cli.ok({"produce", "slow-reader"}, numbers(1, 30'000));

@@ -116,9 +116,9 @@ class Consuming {
     const Outcome outcome = consume();
     // What is in the pipe may still be read.
     const Status flushed = flush();
-    if (!outcome) return outcome;
-    if (!flushed) return std::unexpected(flushed.error());
-    while (printed_.waiting() > 0 && wait_for_reader()) continue;
+    while (outcome && flushed && printed_.waiting() > 0 && wait_for_reader()) continue;
+    if (output_.closed() || !output_.is_pipe()) give_back_waiting();
+    if (outcome && !flushed) return std::unexpected(flushed.error());
     return outcome;
   }
 
@@ -210,6 +210,14 @@ class Consuming {
     extend_at_ms_ = now + command_.ack_timeout_ms / 4;
     printed_.for_each_waiting([&](std::uint32_t partition, Offset offset) {
       consumer_.answer(client::AnswerKind::kExtend, partition, {offset, offset});
+    });
+  }
+
+  // Nobody is going to read them, which is not their fault.
+  void give_back_waiting() {
+    answer_taken();
+    printed_.for_each_waiting([&](std::uint32_t partition, Offset offset) {
+      consumer_.answer(client::AnswerKind::kGiveBack, partition, {offset, offset});
     });
   }
 

@@ -58,8 +58,7 @@ Result<ReceiveBuffer::Received> ReceiveBuffer::take(std::uint32_t timeout_ms) {
   queue_.pop_front();
   stats_.buffered_bytes -= received.batches.size();
   auto& slot = slots_[received.partition];
-  received.progress =
-      slot.taken.add(received.ranges, options_.ack_timeout_ms > 0 || options_.handler);
+  received.progress = slot.taken.add(received.ranges, batches_close());
   --slot.waiting;
   slot.credit.bytes += received.credit_bytes;
   slot.credit.messages += received.credit_messages;
@@ -164,8 +163,12 @@ ReceiveBuffer::RangesByPartition ReceiveBuffer::to_extend(std::uint64_t now_ms) 
   add_received(unseen);
   if (active || std::ranges::all_of(unseen, &Ranges::empty)) active_at_ms_ = now_ms;
   if (now_ms - active_at_ms_ < options_.ack_timeout_ms) return unseen;
-  give_back_unseen();
-  return {};
+  for (std::uint32_t i = 0; i < slots_.size(); ++i) {
+    if (!shares() && slots_[i].in_hand.empty()) continue;
+    give_back_unseen(i);
+    unseen[i].clear();
+  }
+  return unseen;
 }
 
 ReceiveBuffer::RangesByPartition ReceiveBuffer::take_unseen() {
@@ -178,16 +181,14 @@ ReceiveBuffer::RangesByPartition ReceiveBuffer::take_unseen() {
   return unseen;
 }
 
-void ReceiveBuffer::give_back_unseen() {
-  for (std::uint32_t i = 0; i < slots_.size(); ++i) {
-    Slot& slot = slots_[i];
-    for (const OffsetRange& range : slot.taken.take_back()) {
-      for (const OffsetRange& only : slot.copies.others(range)) slot.in_hand.remove(only);
-      slot.held.remove(range);
-      give_back(i, range);
-    }
-    if (slot.waiting > 0) return_received(i);
+void ReceiveBuffer::give_back_unseen(std::uint32_t partition) {
+  Slot& slot = slots_[partition];
+  for (const OffsetRange& range : slot.taken.take_back()) {
+    for (const OffsetRange& only : slot.copies.others(range)) slot.in_hand.remove(only);
+    slot.held.remove(range);
+    give_back(partition, range);
   }
+  if (slot.waiting > 0) return_received(partition);
 }
 
 // Their credit is held back until the application takes messages again.
@@ -220,7 +221,10 @@ void ReceiveBuffer::give_back(std::uint32_t partition, const Ranges& received) {
 
 void ReceiveBuffer::give_back_received(std::uint32_t partition) {
   std::lock_guard lock(mutex_);
-  return_received(partition);
+  if (batches_close())
+    give_back_unseen(partition);
+  else
+    return_received(partition);
 }
 
 // ---- Answers of the application ----
@@ -478,8 +482,9 @@ std::optional<Error> ReceiveBuffer::ended() const {
 }
 
 void ReceiveBuffer::leave_to_others() {
+  if (!shares()) return;
   std::lock_guard lock(mutex_);
-  give_back_unseen();
+  for (std::uint32_t i = 0; i < slots_.size(); ++i) give_back_unseen(i);
 }
 
 ConsumerStats ReceiveBuffer::stats() const {

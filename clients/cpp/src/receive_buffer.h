@@ -57,7 +57,7 @@ class ReceiveBuffer {
   ConsumerStats stats() const;
   bool closed() const;
   std::optional<Error> ended() const;  // nothing more will come
-  // What nobody has looked at is for others, until more is taken.
+  // What nobody has looked at is for those who share the subscription, until more is taken.
   void leave_to_others();
 
   // ---- The client's thread ----
@@ -96,7 +96,8 @@ class ReceiveBuffer {
 
   // What was sent ahead and the application has not got yet. Its ack timeouts are to begin anew
   // while the application works, and once more behind it; when that stands still, it is given back
-  // here, and nothing is returned.
+  // here instead. A partition's only consumer keeps it unless it owes an answer: what is on its way
+  // would pass it.
   RangesByPartition to_extend(std::uint64_t now_ms);
   RangesByPartition take_unseen();  // nothing of it is handed out any more
 
@@ -116,6 +117,10 @@ class ReceiveBuffer {
     bool gathers = false;                          // all of its answers may wait
   };
 
+  bool shares() const { return options_.type == SubscriptionType::kShared; }
+  // The rest of one may be taken back while the application reads it.
+  bool batches_close() const { return options_.ack_timeout_ms > 0 || options_.handler; }
+
   // With the mutex.
   void due(std::uint32_t partition, bool Slot::* flag, std::vector<std::uint32_t>& list);
   void answers_due(std::uint32_t partition) {
@@ -134,7 +139,7 @@ class ReceiveBuffer {
   void leave_hand(std::uint32_t partition, OffsetRange range);
   void give_back(std::uint32_t partition, OffsetRange range);
   void return_received(std::uint32_t partition);
-  void give_back_unseen();
+  void give_back_unseen(std::uint32_t partition);
   void drop_unseen(std::uint32_t partition, const HeldRanges& gone);
   void drop_received(std::uint32_t partition);
   void drop_late(const Slot& slot, AnswerQueue::Group& group);

@@ -59,6 +59,21 @@ async def test_whole_batches_are_acknowledged_together(server, topic):
 
 
 @coroutine
+async def test_a_partitions_only_consumer_that_pauses_keeps_what_waits(server, topic):
+    """Given back, it would be passed by later messages."""
+    async with connect(server) as client:
+        await fill(client, topic, 4)
+        async with client.subscribe(topic, "s", ack_timeout_ms=60_000, **FAST) as consumer:
+            inbox = consumer._inboxes[0]
+            await condition(lambda: inbox.queue)
+            consumer._active, consumer._active_at = False, float("-inf")
+            consumer._unseen_timer.cancel()
+            consumer._look_after_unseen()
+            assert inbox.queue
+            assert not inbox.answers
+
+
+@coroutine
 async def test_each_kind_of_answer_does_what_it_says(server, topic):
     async with connect(server) as client:
         await fill(client, topic, 4)

@@ -84,7 +84,8 @@ class Consumer {
   // when the consumer cannot go on: kSubscriptionBusy, kUnknownSubscription, kUnknownTopic,
   // kStaleAttach (another one has taken over), kBadBatch…, kShuttingDown. When the application
   // takes no message and gives no answer for `ack_timeout_ms`, what it has not looked at goes back
-  // to the server, for others; the batch ends there.
+  // to the server, for others; the batch ends there. Unless the subscription is shared, only of
+  // partitions that have unanswered messages.
   Result<MessageBatch> poll(std::uint32_t timeout_ms);
 
   // Queue an answer and return; neighbours are sent together. An offset that was never delivered,

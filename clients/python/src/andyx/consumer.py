@@ -489,9 +489,12 @@ class Consumer:
                 unseen[inbox.partition] = ranges
         if active or not unseen:
             self._active_at = now
+        is_shared = self._options.type is SubscriptionType.SHARED
         stands_still = now - self._active_at >= seconds
         for partition, ranges in unseen.items():
-            if stands_still:  # it is for others
+            # A partition's only consumer keeps it unless it owes an answer: what is on its way
+            # would pass it.
+            if stands_still and (is_shared or self._inboxes[partition].in_hand):
                 self._withholds = True
                 self._inboxes[partition].give_back_unseen()
                 self.work_due(self._inboxes[partition])

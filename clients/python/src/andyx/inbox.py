@@ -29,7 +29,7 @@ class MessageBatch(Sequence[Message]):
     """Messages of one partition, as they were received together.
 
     Each is made when it is looked at. What has not been reached may still go back to the server;
-    then the batch ends earlier.
+    then the batch ends earlier. Once it is iterated, only what the iteration has passed is reached.
     """
 
     __slots__ = ("_columns", "_looked", "_reached", "partition")
