@@ -34,6 +34,11 @@ void Suspects::suspect(Offset offset, TimeUs first_delivered_us) {
   doubts_.insert(offset, offset, {kEndsOfSuspect, first_delivered_us});
 }
 
+void Suspects::trust(Offset first, Offset last) {
+  doubts_.cut(first, last);
+  if (first <= last_delivered_ && last_delivered_ <= last) last_delivered_ = kNoOffset;
+}
+
 bool Suspects::wait(const OffsetRange& range) {
   const auto* known = doubts_.lower(range.first);
   if (known == nullptr || known->first > range.first || known->value.ends < kEndsOfSuspect)
@@ -62,6 +67,7 @@ bool Suspects::tested_enough() const { return tested_ >= kMostTested; }
 
 RangeMap<Nothing> Suspects::acquit() {
   doubts_.clear();
+  last_delivered_ = kNoOffset;
   return std::exchange(waiting_, {});
 }
 

@@ -27,7 +27,7 @@ class Suspects {
   // was alone.
   bool doubt(OffsetRange& range, TimeUs first_delivered_us);
   void suspect(Offset offset, TimeUs first_delivered_us);
-  void trust(Offset first, Offset last) { doubts_.cut(first, last); }
+  void trust(Offset first, Offset last);
   // For redelivery. False: it is no suspect.
   bool wait(const OffsetRange& range);
   // The next to be delivered, with nothing of its key before it.
@@ -43,7 +43,7 @@ class Suspects {
 
   const RangeMap<Doubt>& doubts() const { return doubts_; }
   const RangeMap<Nothing>& waiting() const { return waiting_; }
-  Offset last_delivered() const { return last_delivered_; }
+  Offset last_delivered() const { return last_delivered_; }  // while it is a suspect
 
  private:
   RangeMap<Doubt> doubts_;

@@ -130,6 +130,34 @@ TEST_CASE("a suspect goes alone to one consumer, while the others go on") {
   CHECK(f.deliver_ranges() == Ranges{{1, 1}});
 }
 
+TEST_CASE("a message that is a suspect no more does not keep its consumer to itself") {
+  CoreFixture f(Mode::nonresilient, 2);
+  for (const std::uint64_t epoch : {1, 2}) {
+    f.attach(kAlice, epoch);
+    f.deliver_all();
+  }
+  f.attach(kAlice, 3);
+  f.attach(kBob, 3, 0);
+  CHECK(ranges_of(f.deliver_all()) == Ranges{{0, 0}});
+  CHECK(f.answer(Kind::unacknowledge, {{0, 0}}) == ErrorCode::kOk);
+  CHECK(f.answer(Kind::acknowledge, {{1, 1}}) == ErrorCode::kOk);
+  CHECK(ranges_of(f.deliver_all()) == Ranges{{0, 0}});
+
+  // Others end over 2, which waits for Alice to answer, and is answered meanwhile.
+  f.core.committed(3);
+  f.core.pause(kAlice, true);
+  for (int end = 0; end < 2; ++end) {
+    f.attach(kBob, 3);
+    CHECK(ranges_of(f.deliver_all()) == Ranges{{2, 2}});
+    f.core.detach(kBob, f.now);
+  }
+  f.core.pause(kAlice, false);
+  CHECK(f.deliver_all().empty());
+  CHECK(f.answer(Kind::acknowledge, {{2, 2}}) == ErrorCode::kOk);
+  f.core.committed(10);
+  CHECK(ranges_of(f.deliver_all()) == Ranges{{3, 9}});
+}
+
 TEST_CASE("what the application never got comes again uncounted, before anything new") {
   CoreFixture f(Mode::nonresilient, 30, 0, Type::unique);
   f.attach(kAlice, dead_after(1, 1));

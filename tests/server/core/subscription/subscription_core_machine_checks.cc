@@ -84,7 +84,9 @@ void Machine::check_idle() {
       if (any(blocks)) return;
   }
   if (suspects_wait()) {  // for one that has to answer, or to come, first; others go on
-    REQUIRE((any(State::kHeld) || (options_.key_ordered && any(State::kLater))));
+    const bool one_cannot = std::ranges::any_of(
+        streams_, [](const auto& stream) { return stream.second.live() && !stream.second.able(); });
+    REQUIRE((any(State::kHeld) || (options_.key_ordered && (any(State::kLater) || one_cannot))));
     if (options_.key_ordered || std::ranges::count_if(streams_, [](const auto& stream) {
                                   return stream.second.able();
                                 }) < 2)
