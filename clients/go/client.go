@@ -12,7 +12,7 @@ import (
 )
 
 // Version of this client.
-const Version = "0.1.0"
+const Version = "0.3.0"
 
 // ClientOptions says where the cluster is and how to talk to it. What is 0 or empty has the default
 // that is named here.

@@ -163,6 +163,10 @@ constexpr ErrorInfo kTable[] = {
      "Send these messages under the next free sequence; a sequence is used again only for the same "
      "bytes, or where nothing was stored.",
      kNotStored, false},
+    {ErrorCode::kAcknowledgedLost, "acknowledged_lost",
+     "a failover discarded messages that had been acknowledged to this producer",
+     "Send the lost messages again, followed by this batch. Produce with acks quorum so that acknowledged messages survive a failover.",
+     kNotStored, false},
 
     // Subscriptions.
     {ErrorCode::kUnknownStream, "unknown_stream", "the stream is not open on this connection",

@@ -61,6 +61,7 @@ enum class ErrorCode : std::uint16_t {
   kProducerConflict = 52,  // its instance type differs from the one it was created with
   kDuplicateMessage = 53,  // its message id was stored within the de-duplication window
   kSequenceReused = 54,    // another batch was stored under this sequence
+  kAcknowledgedLost = 55,  // a failover discarded messages that this producer had seen acknowledged
   // Subscriptions.
   kUnknownStream = 60,  // detached, or never attached
   kStaleAttach = 61,    // another attach has taken over
@@ -108,13 +109,17 @@ const ErrorInfo& error_info(ErrorCode code);
 
 struct Error {
   ErrorCode code = ErrorCode::kInternal;
-  std::string message;   // what happened, where, with the values; the remedy comes from error_info
+  std::string message;   // what happened, where, with the values
   NodeId node = 0;       // kNotMain, kNotController: the node to ask instead; 0: not known
   Offset go_on_at = 0;   // kCorrupt, of a log: the next offset that can be read; 0: not known
   bool in_vain = false;  // to try again now, though it helps with other errors of this code
+  std::string specific_remedy;  // fits this cause; if empty, the remedy of the code applies
 
   std::string_view name() const { return error_info(code).name; }
-  std::string_view remedy() const { return error_info(code).remedy; }
+  // The result is valid as long as this error is.
+  std::string_view remedy() const {
+    return specific_remedy.empty() ? error_info(code).remedy : specific_remedy;
+  }
   bool retriable() const { return !in_vain && error_info(code).retriable; }
 };
 
@@ -124,6 +129,12 @@ using Status = std::expected<void, Error>;
 
 inline std::unexpected<Error> fail(ErrorCode code, std::string message) {
   return std::unexpected(Error{code, std::move(message)});
+}
+
+// Returns an error whose remedy fits its cause better than the remedy of its code does.
+inline std::unexpected<Error> fail(ErrorCode code, std::string message, std::string remedy) {
+  return std::unexpected(
+      Error{.code = code, .message = std::move(message), .specific_remedy = std::move(remedy)});
 }
 
 }  // namespace andyx

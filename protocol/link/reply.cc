@@ -6,6 +6,9 @@ ReplyError error_of(const protocol::ErrorReply& reply) {
   ReplyError error(Error{static_cast<ErrorCode>(reply.code()),
                          reply.message() == nullptr ? std::string() : reply.message()->str(),
                          reply.node(), reply.go_on_at()});
+  if (const auto* remedy = reply.remedy();
+      remedy != nullptr && remedy->string_view() != error.remedy())
+    error.specific_remedy = remedy->str();
   error.in_vain = !reply.retriable();
   error.stored = reply.stored() == protocol::Storedness::not_stored ? Storedness::kNotStored
                                                                     : Storedness::kMaybeStored;

@@ -32,7 +32,10 @@ void send_metadata(const Image& image, std::uint64_t max_of_node, const WantedTo
         error = make_error(builder, one.topic.error());
       const auto limit =
           one.topic ? static_cast<std::uint32_t>(max_message_bytes(**one.topic, max_of_node)) : 0;
-      topics.push_back(protocol::CreateTopicMetadata(builder, info, requested, error, limit));
+      const std::int64_t dedup_window_ms =
+          one.topic ? std::int64_t{(*one.topic)->effective.dedup_window_ms} : -1;
+      topics.push_back(
+          protocol::CreateTopicMetadata(builder, info, requested, error, limit, dedup_window_ms));
     }
     std::vector<flatbuffers::Offset<protocol::NodeInfo>> nodes;
     // Those first that can serve a client now.

@@ -112,6 +112,13 @@ suites = {
   'power': 600,
   'retention': 300,
   'storage_faults': 120,
+  # What a user with default settings relies on.
+  'acks': 300,
+  'upgrade': 300,
+  'dead_letter': 300,
+  'delayed': 300,
+  'cli_safety': 300,
+  'remedy': 300,
 }
 suite_sources = []
 foreach suite, seconds : suites

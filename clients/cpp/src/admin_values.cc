@@ -95,7 +95,9 @@ PartitionInfo topic_partition(const protocol::PartitionInfo& in) {
           .note = text(in.note()),
           .lost = in.lost(),
           .lost_ranges = values(in.lost_ranges(), offset_range),
-          .damaged = values(in.damaged())};
+          .damaged = values(in.damaged()),
+          .discarded = in.discarded(),
+          .expired_dead_letters = in.expired_dead_letters()};
 }
 
 ConsumerInfo attached_consumer(const protocol::ConsumerInfo& in) {
@@ -189,7 +191,9 @@ ClusterStatus cluster_status_of(const protocol::ClusterStatusReply& in) {
           .by_disk = in.by_disk(),
           .uneven = values(in.uneven(), unevenness),
           .note = text(in.note()),
-          .metadata_store = text(in.metadata_store())};
+          .metadata_store = text(in.metadata_store()),
+          .feature_level = in.feature_level(),
+          .discarded = in.discarded()};
 }
 
 ScopeInfo scope_info(const protocol::ScopeInfo& in) {

@@ -13,6 +13,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/names.h"
 #include "server/core/base/settings.h"
+#include "server/core/metadata/feature_level.h"
 #include "server/core/metadata/identity.h"
 #include "server/core/metadata/node_loads.h"
 #include "server/core/metadata/partition_list.h"
@@ -174,6 +175,7 @@ struct Image {
   std::uint64_t subscription_count = 0;  // of all topics
   NodeLoads loads;                       // derived, so not part of the hash
   SharedIndex<Identity, ByIdentityName> identities;
+  FeatureLevel feature_level = FeatureLevel::kInitial;
   // The last limits::kCommandsRemembered commands.
   SharedIndex<AppliedCommand, ByCommandId> commands;
   SharedIndex<AppliedCommand, ByPosition> commands_by_position;

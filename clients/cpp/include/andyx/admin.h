@@ -36,6 +36,10 @@ struct PartitionInfo {
   std::uint64_t lost = 0;  // messages that are gone from every copy, damaged on the disk
   std::vector<OffsetRange> lost_ranges;  // where they were; of many, the lowest ones
   std::vector<NodeId> damaged;  // copies with damage that is not repaired, as far as the main knows
+  // Acknowledged messages that failovers discarded. This is an upper bound.
+  std::uint64_t discarded = 0;
+  // In a dead-letter topic: unhandled dead letters that hard or size retention deleted.
+  std::uint64_t expired_dead_letters = 0;
 };
 
 struct TopicSpec {

@@ -64,6 +64,8 @@ struct ClusterStatus {
   std::string note;  // what an operator should know; empty: nothing
   // Where the metadata are, and what that is worth; empty: not known.
   std::string metadata_store;
+  std::uint32_t feature_level = 0;  // the highest that every registered node supports
+  std::uint64_t discarded = 0;      // the sum of PartitionInfo::discarded over all topics
 };
 
 struct StopAdvice {

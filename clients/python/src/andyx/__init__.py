@@ -64,7 +64,7 @@ from .values import (
     SubscriptionType,
 )
 
-__version__ = "0.1.0"
+__version__ = "0.3.0"
 
 __all__ = [
     "Acks",

@@ -22,7 +22,7 @@ from .errors import Closed, Error, again, error
 from .frames import Reply
 from .tasks import call_back, within
 
-CLIENT_VERSION = "0.1.0"
+CLIENT_VERSION = "0.3.0"
 
 # Under the server's bounds for a connection, at which it stops reading: pings have to pass.
 _MOST_IN_FLIGHT = 1_024 - 64

@@ -1,0 +1,20 @@
+// The feature level of a cluster: which commands, settings and formats it may use. The controller
+// raises it when every registered node supports the higher level, and it never falls. Until then
+// the nodes write nothing that an older node would misread. Values; usable from any thread.
+#pragma once
+
+#include <cstdint>
+
+namespace andyx::server {
+
+enum class FeatureLevel : std::uint32_t {
+  kInitial = 0,  // versions 0.1.0 and 0.2.0
+  // Version 0.3.0: the settings min-acks and min-in-sync, reports of discarded messages, and
+  // snapshot format 6.
+  kSafeDefaults = 1,
+};
+
+// The highest level that this program supports.
+inline constexpr FeatureLevel kSupportedFeatureLevel = FeatureLevel::kSafeDefaults;
+
+}  // namespace andyx::server

@@ -1,0 +1,1 @@
+// Acknowledgement levels, their settings, and what a failover discards.

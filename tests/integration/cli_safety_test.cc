@@ -1,0 +1,1 @@
+// The command line does not destroy data by accident.

@@ -1,0 +1,1 @@
+// Dead-letter topics: retention, names and permissions.

@@ -1,0 +1,1 @@
+// Delayed messages and keys that wait for a retry.

@@ -1,0 +1,1 @@
+// Error messages and remedies fit their causes.
