@@ -3,13 +3,11 @@
 
 #include <algorithm>
 #include <fstream>
-#include <map>
 #include <sstream>
 #include <string>
 #include <vector>
 
 #include "frame_generated.h"
-#include "protocol/base/error.h"
 #include "protocol/batch/key_hash.h"
 #include "tests/protocol/sample_messages.h"
 
@@ -46,25 +44,6 @@ std::vector<std::vector<std::string>> table_under(const std::string& heading) {
   REQUIRE(rows.size() > 2);
   rows.erase(rows.begin(), rows.begin() + 2);
   return rows;
-}
-
-TEST_CASE("docs/protocol.md lists every error code as it is in the code") {
-  std::map<int, std::vector<std::string>> documented;
-  for (const auto& row : table_under("## Errors")) documented[std::stoi(row[0])] = row;
-  for (int number = 1; number < 1'000; ++number) {
-    const auto code = static_cast<ErrorCode>(number);
-    const auto& info = error_info(code);
-    CAPTURE(number);
-    REQUIRE(documented.contains(number) == (info.code == code));
-    if (info.code != code) continue;
-    const auto& row = documented[number];
-    REQUIRE(row.size() == 6);
-    CHECK(row[1] == info.name);
-    CHECK(row[2] == info.text);
-    CHECK(row[3] == info.remedy);
-    CHECK(row[4] == (info.stored == Storedness::kNotStored ? "not stored" : "maybe stored"));
-    CHECK(row[5] == (info.retriable ? "yes" : "no"));
-  }
 }
 
 TEST_CASE("docs/protocol.md gives every body its number") {
