@@ -1,6 +1,9 @@
 // The connection of a program to Andy X: one thread of its own does all I/O; producers, consumers
 // and administration share it. Thread-safe. Outlives what was made from it, or those end with
 // kShuttingDown. Lost connections come back by themselves, with back-off.
+//
+// A client and its producers and consumers belong to the process that connected. In a child of
+// fork(), their calls fail with kBadArgument, and destroying them does not affect the parent.
 #pragma once
 
 #include <cstdint>
@@ -46,6 +49,13 @@ struct Slowed {
   std::uint32_t for_ms = 0;
 };
 
+// A probable mistake that does not make a call fail.
+struct Warning {
+  std::string code;     // stable, for programs: "message_id_ignored"
+  std::string topic;    // the full name of the topic that it concerns
+  std::string message;  // what is wrong and how to correct it
+};
+
 // Here and in the other structs that callers fill in, `{}` keeps compilers from warning those who
 // name only some members, as in {.servers = {...}}.
 struct ClientOptions {
@@ -74,6 +84,9 @@ struct ClientOptions {
   Credentials credentials{};
   // On the client's thread, about twice a second while it goes on; must not block.
   std::function<void(const Slowed&)> on_slowed{};
+  // Runs on the client's thread and must not block. If it is empty, warnings are written to
+  // standard error.
+  std::function<void(const Warning&)> on_warning{};
 };
 
 class Client {

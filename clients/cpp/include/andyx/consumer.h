@@ -90,8 +90,10 @@ class Consumer {
 
   // Queue an answer and return; neighbours are sent together. An offset that was never delivered,
   // or was answered before, is ignored by the server. `delay_ms`, for kUnacknowledge: delivered
-  // again after that. Where keys are in order, an unacknowledgement waits for the server (for a
-  // second at most), which takes later messages of the key back: next() passes over them.
+  // again after that. In a key-ordered subscription, no later message of the key is handed out
+  // after kUnacknowledge or kGiveBack until the message has been redelivered. These two wait up to
+  // a second for the server. If it has not responded by then, the partition's batches end early,
+  // and poll() returns nothing from that partition until it does.
   // While it catches up in deliveries of 512 KiB and more, acknowledgements gather for up to 10 ms.
   void answer(AnswerKind kind, std::uint32_t partition, OffsetRange range,
               std::uint32_t delay_ms = 0);
@@ -107,7 +109,9 @@ class Consumer {
   void answer(AnswerKind kind, const MessageBatch& batch, std::uint32_t delay_ms = 0);
   void acknowledge(const MessageBatch& batch) { answer(AnswerKind::kAcknowledge, batch); }
 
-  // Waits until every answer given so far is durable on the server.
+  // Waits until every answer given so far is durable on the server. Fails with kNotYours if an
+  // acknowledgement or skip since the last call came too late to count: those messages may be
+  // delivered again, and the consumer remains usable.
   Status flush_answers();
   // flush_answers(), then detaches; ends the handler's thread. Idempotent.
   Status close();

@@ -56,7 +56,9 @@ struct ProducerOptions {
   // Of a producer with a name: who says the same session again takes its own place. 0: a random
   // one.
   std::uint64_t session = 0;
-  Acks acks = Acks::kMain;
+  // kQuorum survives the loss of a node. With kMain, a failover can discard acknowledged messages;
+  // the next batch for that partition then fails with kAcknowledgedLost.
+  Acks acks = Acks::kQuorum;
   Compression compression = Compression::kNone;
   std::uint32_t linger_ms = 2;  // how long a batch waits for more messages; 0: not at all
   // A batch of this size is sent at once; up to four times as large while the server is behind.
@@ -77,7 +79,8 @@ struct OutMessage {
   std::span<const Header> headers{};
   TimeUs time_us = 0;        // producer time; 0: now
   TimeUs deliver_at_us = 0;  // not delivered before; 0: at once. At most 366 days ahead
-  // The server takes one of each within its window, where the topic has one.
+  // The server stores each id once within the topic's deduplication window. If the topic has no
+  // window, the id has no effect, and the producer warns once (see ClientOptions::on_warning).
   std::optional<std::string_view> message_id{};
   std::optional<std::uint32_t> partition{};  // fixed by the caller; else by key; else in turn, over
                                              // at most 16 open batches
