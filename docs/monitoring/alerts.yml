@@ -1,5 +1,5 @@
-# Alerts for Prometheus on what Andy X says at /metrics (docs/operating.md, "Monitoring"). Each says
-# what to do. Scrape all nodes in one job named andyx.
+# Prometheus alert rules for Andy X; see docs/operate/monitoring.md. Scrape all nodes in one job
+# named andyx.
 groups:
   - name: andyx
     rules:
@@ -8,53 +8,53 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          action: "andyx-cli cluster status, from another node, says what is missing meanwhile. Start the node again; its log has the reason."
+          summary: "{{ $labels.instance }} is not responding"
+          action: "Check the node's log for the cause, and restart it. Run andyx-cli cluster status against another node to see what is affected."
       - alert: AndyXNoController
         expr: sum(andyx_controller{job="andyx"}) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "The cluster has no controller: messages go on, and no other main is elected"
-          action: "Bring back the nodes with the role metadata, or the metadata store; andyx-cli cluster status names them."
+          summary: "The cluster has no controller, so partitions cannot fail over"
+          action: "Restart the offline metadata nodes or the metadata store. andyx-cli cluster status lists them."
       - alert: AndyXStorageDown
         expr: andyx_storage_up{job="andyx"} == 0
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} stores nothing"
-          action: "andyx-cli --server NODE node status has the problem and its remedy: a full or a failed disk."
+          summary: "{{ $labels.instance }} cannot store messages"
+          action: "The disk is full or has failed. Run andyx-cli --server NODE node status for the cause and the remedy."
       - alert: AndyXDiskFillsUp
         expr: predict_linear(andyx_storage_free_bytes{job="andyx"}[1h], 4 * 3600) < 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full in less than four hours"
-          action: "Shorten retention (andyx-cli retention set PATH --size BYTES), add a node, or find the subscription that keeps old messages: andyx-cli subscription list."
+          summary: "The disk of {{ $labels.instance }} will be full in less than four hours"
+          action: "Shorten retention or add a node. Run andyx-cli subscription list to check whether a lagging subscription is holding back soft retention."
       - alert: AndyXUnderReplicated
         expr: sum by (topic) (andyx_topic_under_replicated_partitions{job="andyx"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.topic }} has fewer copies in sync than it should"
-          action: "andyx-cli cluster status says which node is missing, or too slow."
+          summary: "{{ $labels.topic }} has under-replicated partitions"
+          action: "Run andyx-cli cluster status to find the node that is offline or too slow."
       - alert: AndyXDamage
         expr: andyx_storage_damaged_stretches{job="andyx"} > 0
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has damaged data that no other copy has mended"
-          action: "andyx-cli topic describe TOPIC shows what is lost. Replace the disk."
+          summary: "{{ $labels.instance }} has corrupt data that has not been restored from another replica"
+          action: "Run andyx-cli topic describe TOPIC to see which messages are lost, and replace the disk."
       - alert: AndyXConsumersBehind
         expr: max by (topic, subscription) (andyx_subscription_lag_seconds{job="andyx"}) > 600
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.subscription }} of {{ $labels.topic }} is more than ten minutes behind"
-          action: "andyx-cli subscription describe TOPIC NAME says who consumes, and what blocks it."
+          summary: "Subscription {{ $labels.subscription }} of {{ $labels.topic }} is more than ten minutes behind"
+          action: "Run andyx-cli subscription describe TOPIC NAME to see its consumers and what is holding up delivery."
       - alert: AndyXDeadLetters
         expr: sum by (topic, subscription) (increase(andyx_subscription_dead_letters_total{job="andyx"}[10m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.subscription }} of {{ $labels.topic }} gives messages up"
-          action: "andyx-cli dead list TOPIC shows them; andyx-cli dead redrive brings them back when the consumer is mended."
+          summary: "Subscription {{ $labels.subscription }} of {{ $labels.topic }} has new dead letters"
+          action: "Inspect them with andyx-cli dead list TOPIC. After you have fixed the consumer, run andyx-cli dead redrive TOPIC."
