@@ -88,6 +88,8 @@ Result<CursorLog::Content> CursorLog::read(storage::StorageShard& shard, Partiti
       auto record = record_of(bytes);
       if (!record) return std::unexpected(record.error());
       if (record->covered != 0) content.snapshot = record->covered;
+      content.expired_dead_letters =
+          std::max(content.expired_dead_letters, record->expired_dead_letters);
       changes.insert(changes.end(), std::make_move_iterator(record->changes.begin()),
                      std::make_move_iterator(record->changes.end()));
     }
@@ -221,6 +223,12 @@ void CursorLog::due_rows_removed(DueKey to) {
   schedule();
 }
 
+void CursorLog::set_expired_dead_letters(ExpiredDeadLetters total) {
+  expired_dead_letters_ = total;
+  record_due_ = true;
+  schedule();
+}
+
 void CursorLog::prove_main(Confirmed confirmed) {
   if (closed_) return confirmed(std::unexpected(*closed_));
   waiting_.push_back(std::move(confirmed));
@@ -274,7 +282,7 @@ void CursorLog::write_round() {
   round_ = std::move(round);
   std::vector<storage::LogAppend> appends;
   std::vector<storage::StatePut> puts;
-  if (round_->changes.empty() && record_due && !with_snapshot)
+  if (round_->changes.empty() && record_due && states.empty())
     add_record({}, protocol::Acks::quorum, round_->token, appends, puts);
   append_records(round_->changes, states.empty(), appends, puts);
   if (with_snapshot) {
@@ -311,7 +319,7 @@ void CursorLog::add_record(std::span<const CursorChange> changes, protocol::Acks
                            std::vector<storage::StatePut>& puts, Offset snapshot) {
   const TimeUs now_us = net::wall_time_us();
   told_due_ = partition_.due_index().removed_to();
-  const auto payload = encode_cursor_record(changes, told_due_, snapshot);
+  const auto payload = encode_cursor_record(changes, told_due_, snapshot, expired_dead_letters_);
   batch::BatchBuilder builder;
   const auto added =
       builder.add({.payload = {reinterpret_cast<const char*>(payload.data()), payload.size()},

@@ -40,6 +40,7 @@ class CursorLog final : private ReplicatedLog::Owner {
     std::optional<Offset> snapshot;     // where the last whole one begins
     bool lost = false;                  // some records are damaged, or gone for good
     std::optional<Offset> heals_at;     // the first that another copy may have
+    ExpiredDeadLetters expired_dead_letters{};
   };
   // What it says. Any thread, blocks.
   static Result<Content> read(storage::StorageShard& shard, PartitionId id);
@@ -48,7 +49,10 @@ class CursorLog final : private ReplicatedLog::Owner {
   // it is on the disk; then Partition::cursors_loaded().
   void load();
   bool loaded() const { return content_.has_value(); }
-  Content take_content() { return *std::exchange(content_, std::nullopt); }
+  Content take_content() {
+    expired_dead_letters_ = content_->expired_dead_letters;
+    return *std::exchange(content_, std::nullopt);
+  }
 
   // What the last record below `committed` says of rows of the due index that are needed no more.
   // Any thread, blocks.
@@ -75,6 +79,9 @@ class CursorLog final : private ReplicatedLog::Owner {
   // Rows of the due index were removed here up to `to`: the other copies are told, by a record of
   // its own where none has said it yet.
   void due_rows_removed(DueKey to);
+  // Every record carries this total, so that it survives restarts and failovers.
+  ExpiredDeadLetters expired_dead_letters() const { return expired_dead_letters_; }
+  void set_expired_dead_letters(ExpiredDeadLetters total);
 
   // `confirmed` when the whole in-sync set holds a record that is written for it: so no other node
   // was main until now.
@@ -158,6 +165,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   bool record_due_ = false;  // also without a change
   bool scheduled_ = false;
   std::optional<Error> closed_;
+  ExpiredDeadLetters expired_dead_letters_;
 };
 
 }  // namespace andyx::server

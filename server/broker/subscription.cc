@@ -90,8 +90,6 @@ void Subscription::when_ready(std::move_only_function<void(Status)> ready) {
 
 void Subscription::open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
                                SubscriptionCore::StreamOptions options, Done<StreamOpened> done) {
-  if (options.max_deliveries > 0 && is_dead_letter_topic(partition_.topic_name()))
-    options.max_deliveries = 0;  // a dead-letter topic has none of its own
   StreamId id = next_stream_id_++;
   auto attached = core().attach(id, options, now());
   if (!attached) return done(std::unexpected(attached.error()));

@@ -100,7 +100,8 @@ std::size_t change_bytes(const CursorChange& change) {
 }
 
 std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> changes,
-                                               DueKey due_removed, Offset covered) {
+                                               DueKey due_removed, Offset covered,
+                                               ExpiredDeadLetters expired) {
   std::size_t bytes = kChangeOverheadBytes;
   for (const CursorChange& change : changes) bytes += change_bytes(change);
   flatbuffers::FlatBufferBuilder builder(bytes);
@@ -126,7 +127,8 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
   }
   const wire::DueKey removed(due_removed.at_us, due_removed.offset);
   builder.Finish(wire::CreateCursorRecord(builder, kVersion, covered, builder.CreateVector(tables),
-                                          due_removed == DueKey{} ? nullptr : &removed));
+                                          due_removed == DueKey{} ? nullptr : &removed,
+                                          expired.count, expired.end));
   return {builder.GetBufferPointer(), builder.GetBufferPointer() + builder.GetSize()};
 }
 
@@ -142,6 +144,8 @@ Result<CursorRecord> decode_cursor_record(ByteSpan bytes) {
   CursorRecord decoded{.covered = record->covered(), .due_removed = {}, .changes = {}};
   if (const wire::DueKey* removed = record->due_removed())
     decoded.due_removed = {removed->at_us(), removed->offset()};
+  decoded.expired_dead_letters = {record->expired_dead_letters(),
+                                  record->expired_dead_letters_end()};
   decoded.changes.reserve(record->changes()->size());
   for (const wire::CursorChange* from : *record->changes()) {
     auto change = read_change(*from);

@@ -51,18 +51,28 @@ struct CursorChange {
   bool operator==(const CursorChange&) const = default;
 };
 
+// The unhandled dead letters that retention has deleted from a partition of a dead-letter topic.
+struct ExpiredDeadLetters {
+  std::uint64_t count = 0;
+  Offset end = 0;  // Deletions below this offset are included in `count`.
+
+  auto operator<=>(const ExpiredDeadLetters&) const = default;
+};
+
 // One record may carry changes of many subscriptions of the partition, in order; change_bytes()
 // tells what each adds. A single change always fits into limits::kMaxMessageBytes. `due_removed`:
 // rows of the due index up to there are needed by nobody any more, where this and all earlier
 // records are durable. `covered`: of the last record of a snapshot, where that begins.
 std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> changes,
-                                               DueKey due_removed = {}, Offset covered = 0);
+                                               DueKey due_removed = {}, Offset covered = 0,
+                                               ExpiredDeadLetters expired = {});
 std::size_t change_bytes(const CursorChange& change);  // upper bound of its share of a record
 
 struct CursorRecord {
   Offset covered = 0;
   DueKey due_removed;
   std::vector<CursorChange> changes;
+  ExpiredDeadLetters expired_dead_letters{};
 };
 Result<CursorRecord> decode_cursor_record(ByteSpan bytes);  // kCorrupt
 
