@@ -1,6 +1,7 @@
 """A scenario: read from its file, and run with one driver."""
 
 import itertools
+import signal
 import time
 import tomllib
 from collections import defaultdict
@@ -43,7 +44,7 @@ class Scenario:
             yield " ".join([self.name, *map(str, values)]), Run(content)
 
 
-def replace(value: Any, words: dict[str, str]) -> Any:
+def replace(value: Any, words: dict[str, Any]) -> Any:
     if isinstance(value, list):
         return [replace(item, words) for item in value]
     if isinstance(value, dict):
@@ -55,7 +56,8 @@ class Run:
     def __init__(self, content: dict[str, Any]) -> None:
         self._content = content
         self._saved: dict[str, list[dict[str, Any]]] = defaultdict(list)
-        self._words: dict[str, str] = {}
+        self._words: dict[str, Any] = {}
+        self._frozen: list[int] = []
 
     def with_drivers(self, drivers: list[Driver]) -> None:
         """Steps are for the first one, or for the one whose number `by` is."""
@@ -152,6 +154,23 @@ class Run:
     def _do_start(self, step: Step) -> None:
         """What was killed last."""
         self._servers.start(self._killed)
+
+    def _do_find_main(self, step: Step) -> None:
+        """Sets `$main`, for steps at which the cluster cannot be queried."""
+        self._words["$main"] = self._node(step)
+
+    def _do_freeze(self, step: Step) -> None:
+        """Suspends one node, or with `all_but` every other node, until `thaw`."""
+        if "all_but" in step:
+            self._frozen = [node for node in (1, 2, 3) if node != step["all_but"]]
+        else:
+            self._frozen = [self._node(step)]
+        for node in self._frozen:
+            self._servers.send_signal(node, signal.SIGSTOP)
+
+    def _do_thaw(self, step: Step) -> None:
+        for node in self._frozen:
+            self._servers.send_signal(node, signal.SIGCONT)
 
     def _do_pause(self, step: Step) -> None:
         """For what is to last: a server that hangs."""

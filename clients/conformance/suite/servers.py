@@ -55,6 +55,9 @@ class OneServer:
         self._process.kill()
         self._process.wait()
 
+    def send_signal(self, node: int, number: signal.Signals) -> None:
+        self._process.send_signal(number)
+
     def start(self, node: int) -> None:
         self._start()
 
@@ -113,7 +116,10 @@ class Cluster:
         return [f"127.0.0.1:{self._base + node}" for node in range(3)]
 
     def kill(self, node: int) -> None:
-        os.kill(self._pid(node), signal.SIGKILL)
+        self.send_signal(node, signal.SIGKILL)
+
+    def send_signal(self, node: int, number: signal.Signals) -> None:
+        os.kill(self._pid(node), number)
 
     def start(self, node: int) -> None:
         self._run()

@@ -78,6 +78,7 @@ class Driver {
         {"hello", &Driver::hello},
         {"connect", &Driver::connect},
         {"close", &Driver::close},
+        {"warnings", &Driver::warnings},
         {"create_topic", &Driver::create_topic},
         {"alter_topic", &Driver::alter_topic},
         {"delete_topic", &Driver::delete_topic},
@@ -134,10 +135,19 @@ class Driver {
     take(options, "tls_certificate", to.tls.certificate_file);
     take(options, "tls_key", to.tls.key_file);
     to.tls.enabled = options.contains("tls_ca");
+    to.on_warning = [this, name = text(request, "as")](const client::Warning& warning) {
+      const std::lock_guard lock(warnings_mutex_);
+      warnings_[name].push_back(warning.code);
+    };
     auto connected = client::Client::connect(std::move(to));
     if (!connected) return std::unexpected(connected.error());
     clients_.insert_or_assign(text(request, "as"), std::move(*connected));
     return Json::object();
+  }
+
+  Answer warnings(const Json& request) {
+    const std::lock_guard lock(warnings_mutex_);
+    return Json{{"warnings", warnings_[text(request, "on")]}};
   }
 
   Answer close(const Json& request) {
@@ -375,6 +385,8 @@ class Driver {
   Answer decode(const Json& request) { return decode_batch(request); }
   Answer look_at_frame(const Json& request) { return decode_frame(request); }
 
+  std::mutex warnings_mutex_;
+  std::map<std::string, std::vector<std::string>> warnings_;  // codes, by client
   // The clients go last: what was made from one ends before it.
   std::map<std::string, client::Client> clients_;
   std::map<std::string, std::unique_ptr<Sender>> senders_;

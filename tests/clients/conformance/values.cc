@@ -133,7 +133,8 @@ Json show(const SendOutcome& outcome) {
   }
   return {{"partition", outcome->partition},
           {"offset", outcome->offset},
-          {"duplicate", outcome->duplicate}};
+          {"duplicate", outcome->duplicate},
+          {"copies", outcome->copies}};
 }
 
 }  // namespace andyx::test::conformance
