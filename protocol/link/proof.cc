@@ -7,11 +7,18 @@
 namespace andyx::link {
 
 Result<std::optional<std::string>> Proof::answered(const protocol::Frame& answer) {
-  if (const auto* refused = answer.body_as_ErrorReply())
-    return std::unexpected<Error>(error_of(*refused));
+  if (const auto* refused = answer.body_as_ErrorReply()) {
+    Error error = error_of(*refused);
+    if (error.code == ErrorCode::kUnauthorized && error.specific_remedy.empty())
+      error.specific_remedy =
+          "Check the user name and password, or the token, and that they have not expired.";
+    return std::unexpected(std::move(error));
+  }
   const auto* reply = answer.body_as_AuthenticateReply();
   if (reply == nullptr)
-    return fail(ErrorCode::kUnauthorized, "the answer to a proof of who speaks is none");
+    return fail(ErrorCode::kUnauthorized,
+                "the server's response to authentication has an unexpected type",
+                "Check that the address belongs to an Andy X server.");
   if (!bearer_.empty() && reply->done()) return std::nullopt;
   const auto* data = reply->data();
   const std::string text = data == nullptr ? "" : std::string(data->begin(), data->end());

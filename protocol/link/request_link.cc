@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <string_view>
 
 #include "protocol/base/backoff.h"
 #include "protocol/base/limits.h"
@@ -57,8 +58,13 @@ void RequestLink::say_hello() {
   state_ = State::kHello;
   proof_.reset();
   timer_->start(options_.patience_ms, 0, [this] {
-    lost({ErrorCode::kTimedOut, address_.text() + ": no answer to hello within " +
-                                    std::to_string(options_.patience_ms) + " ms"});
+    lost(
+        fail(
+            ErrorCode::kTimedOut,
+            address_.text() + ": no response to the handshake within " +
+                std::to_string(options_.patience_ms) + " ms",
+            "Check that this is the native port of an Andy X server (6540 by default), and that the server is not paused or overloaded.")
+            .error());
   });
   send(writer_.write(new_id(), [this](auto& builder) { return write_hello(builder); }));
 }
@@ -74,8 +80,11 @@ void RequestLink::take_hello(ReplyFrame frame) {
   if (!credentials) return lost(credentials.error());
   if (credentials->mechanism == kBearer && !connection_->encrypted() && !address_.is_path() &&
       !net::is_loopback(address_)) {
-    return lost({ErrorCode::kNotEncrypted,
-                 address_.text() + ": a token of an identity provider is sent with TLS only"});
+    return lost(
+        fail(ErrorCode::kNotEncrypted,
+             address_.text() + ": a token from an identity provider cannot be sent without TLS",
+             "Enable TLS in the client.")
+            .error());
   }
   proof_.emplace(*credentials);
   send(writer_.write(new_id(), [this](auto& builder) { return proof_->write_first(builder); }));
@@ -121,8 +130,8 @@ void RequestLink::send_ping() {
 // ---- Closing ----
 
 void RequestLink::lost_in_silence(std::uint64_t silent_ms) {
-  lost({ErrorCode::kConnectionLost,
-        address_.text() + ": nothing received for " + std::to_string(silent_ms) + " ms"});
+  lost({ErrorCode::kConnectionLost, address_.text() + ": the server has not responded for " +
+                                        std::to_string(silent_ms) + " ms"});
 }
 
 void RequestLink::lost(Error reason) {
@@ -243,10 +252,11 @@ void RequestLink::expire() {
     deadlines_.erase(deadlines_.begin());
     if (found->second.unsent) {
       take_unsent(found).on_reply(
-          fail(ErrorCode::kUnreachable, address_.text() + ": could not be sent in time"));
+          fail(ErrorCode::kUnreachable,
+               address_.text() + ": the request timed out before it could be sent"));
     } else {
-      std::exchange(found->second.on_reply,
-                    nullptr)(fail(ErrorCode::kTimedOut, address_.text() + ": no answer in time"));
+      std::exchange(found->second.on_reply, nullptr)(fail(
+          ErrorCode::kTimedOut, address_.text() + ": the request timed out without a response"));
     }
   }
   arm_deadline();
@@ -265,6 +275,28 @@ void RequestLink::on_frame(FrameConnection&, SharedBytes bytes) {
     return lost(error_of(*error));  // the last word of a node that closes
   }
   pushed(std::move(frame));
+}
+
+// Bytes that are not a frame in response to the handshake mean that the address is wrong.
+void RequestLink::on_stream_error(FrameConnection& connection, const Error& error) {
+  const SharedBytes unread = connection.take_unread();
+  const bool http = std::string_view(reinterpret_cast<const char*>(unread.data()), unread.size())
+                        .starts_with("HTTP");
+  if (state_ != State::kHello) {
+    lost(fail(error.code, address_.text() + ": " + error.message,
+              "Check for a proxy or a network fault that corrupts the connection.")
+             .error());
+  } else if (http) {
+    lost(
+        fail(
+            ErrorCode::kBadFrame, address_.text() + " is an HTTP port",
+            "Connect to the server's native port (6540 by default), not to its HTTP port (8540 by default).")
+            .error());
+  } else {
+    lost(fail(ErrorCode::kBadFrame, address_.text() + " does not use the Andy X protocol",
+              "Check the host and the port. The native port of Andy X is 6540 by default.")
+             .error());
+  }
 }
 
 void RequestLink::answered(ReplyFrame frame) {

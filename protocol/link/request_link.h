@@ -127,6 +127,7 @@ class RequestLink : private FrameHandler {
   void on_frame(FrameConnection&, SharedBytes bytes) override;
   void on_read_end(FrameConnection&) override {}
   void on_writable(FrameConnection&) override {}
+  void on_stream_error(FrameConnection& connection, const Error& error) override;
   void on_closed(FrameConnection&, const Error& reason) override { lost(reason); }
 
   net::Loop& loop_;

@@ -8,18 +8,32 @@
 namespace andyx::net {
 namespace {
 
-Result<Address> bad(std::string_view text, std::string_view why) {
-  return fail(ErrorCode::kBadArgument, "address '" + std::string(text) + "': " + std::string(why) +
-                                           "; write HOST:PORT or [IPv6]:PORT");
+Result<Address> bad(
+    std::string_view text, std::string_view why,
+    std::string remedy =
+        "Write the address as HOST:PORT, for example localhost:6540 or [::1]:6540.") {
+  return fail(ErrorCode::kBadArgument,
+              "'" + std::string(text) + "' is not a valid HOST:PORT address: " + std::string(why),
+              std::move(remedy));
 }
 
 }  // namespace
 
 Result<Address> Address::parse(std::string_view text) {
+  if (const auto end = text.find("://"); end != std::string_view::npos) {
+    return bad(
+        text, "it is a URL",
+        "Remove '" + std::string(text.substr(0, end + 3)) +
+            "' and any path, and write only HOST:PORT." +
+            (text.starts_with("http")
+                 ? " Clients connect to the native port (6540 by default), not to the HTTP port."
+                 : ""));
+  }
   std::string_view host, port;
   if (text.starts_with('[')) {
     const auto end = text.find("]:");
-    if (end == std::string_view::npos) return bad(text, "']:' is missing");
+    if (end == std::string_view::npos)
+      return bad(text, "an IPv6 address in brackets must be followed by a colon and a port");
     host = text.substr(1, end - 1);
     port = text.substr(end + 2);
   } else {
@@ -28,11 +42,11 @@ Result<Address> Address::parse(std::string_view text) {
     host = text.substr(0, colon);
     port = text.substr(colon + 1);
     if (host.find(':') != std::string_view::npos)
-      return bad(text, "an IPv6 address needs brackets");
+      return bad(text, "it has more than one colon, and an IPv6 address must be in brackets");
   }
   if (host.empty()) return bad(text, "the host is missing");
   if (host.find_first_of(" \t\r\n/") != std::string_view::npos || host.size() > 255) {
-    return bad(text, "that is no host");
+    return bad(text, "the host name is too long or contains a space or a slash");
   }
   Address address{.host = std::string(host)};
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), address.port);

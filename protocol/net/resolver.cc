@@ -35,7 +35,7 @@ Resolver::Found look_up(const std::string& host) {
   if (rc != 0) return fail(ErrorCode::kUnreachable, gai_strerror(rc));
   auto addresses = in_turns(to_list(found));
   freeaddrinfo(found);
-  if (addresses.empty()) return fail(ErrorCode::kUnreachable, "the name has no address");
+  if (addresses.empty()) return fail(ErrorCode::kUnreachable, "the host name has no IP address");
   return addresses;
 }
 
@@ -49,13 +49,13 @@ Resolver& Resolver::instance() {
 Result<Resolver::Ticket> Resolver::ask(const std::string& host, Done done) {
   const std::lock_guard lock(mutex_);
   if (awaited_ >= limits::kMaxLookUpsAwaited) {
-    return fail(ErrorCode::kOverloaded,
-                std::to_string(awaited_) + " connections wait for look-ups of names already");
+    return fail(ErrorCode::kOverloaded, "too many connections are waiting for DNS lookups (" +
+                                            std::to_string(awaited_) + ")");
   }
   const auto known = names_.find(host);
   const bool under_way = known != names_.end() && known->second.under_way;
   if (!under_way && threads_ < limits::kMaxLookUpThreads && !start_thread() && threads_ == 0)
-    return fail(ErrorCode::kOverloaded, "no thread can be started to look the name up");
+    return fail(ErrorCode::kOverloaded, "cannot start a thread for the DNS lookup");
   Name& name = names_[host];
   if (!std::exchange(name.under_way, true)) queue_.push_back(host);
   name.last_asked = ++last_ticket_;
@@ -94,7 +94,7 @@ void Resolver::serve_queue() {
   while (!queue_.empty()) {
     const std::string host = std::move(queue_.front());
     queue_.pop_front();
-    Found found = fail(ErrorCode::kUnreachable, "nobody waits for the name any more");
+    Found found = fail(ErrorCode::kUnreachable, "the DNS lookup was canceled");
     if (!names_[host].awaited_by.empty()) {
       lock.unlock();
       found = look_up(host);

@@ -44,12 +44,14 @@ Result<SocketAddress> resolve_to_bind(const Address& address) {
   const int rc = getaddrinfo(address.host.c_str(), nullptr, &hints, &found);
   if (rc != 0) {
     return fail(ErrorCode::kBadArgument,
-                "cannot listen on " + address.text() + ": " + gai_strerror(rc));
+                "cannot listen on " + address.text() + ": " + gai_strerror(rc), kListenRemedy);
   }
   auto list = to_list(found);
   freeaddrinfo(found);
   if (list.empty())
-    return fail(ErrorCode::kBadArgument, "cannot listen on " + address.text() + ": no address");
+    return fail(ErrorCode::kBadArgument,
+                "cannot listen on " + address.text() + ": the host name has no IP address",
+                kListenRemedy);
   set_port(list.front(), address.port);
   return list.front();
 }

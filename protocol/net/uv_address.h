@@ -12,6 +12,9 @@
 
 namespace andyx::net {
 
+inline constexpr const char* kListenRemedy =
+    "Use an address of this machine, or 0.0.0.0 to listen on all of them.";
+
 using SocketAddress = sockaddr_storage;
 
 // A numeric IPv4 or IPv6 host; nothing when it is a name.

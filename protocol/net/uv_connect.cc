@@ -51,7 +51,7 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
   void look_up() {
     if (finished_ || loop_.closing()) return;
     if (const auto numeric = numeric_address(address_)) return found(std::vector{*numeric});
-    not_found_ = "the name is still looked up";
+    not_found_ = "the DNS lookup has not finished";
     look_up_.emplace(loop_, address_.host,
                      [this](const Resolver::Found& addresses) { found(addresses); });
   }
@@ -75,7 +75,7 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
     Try& one = tries_[started_++];
     one.socket = UvConnection::make(loop_);
     if (one.socket == nullptr) return failed(one, UV_ENFILE);
-    one.outcome = "no answer";
+    one.outcome = "no response";
     next_one_->start(ahead_ms_, 0, [this] { try_next(); });
     const int rc = one.socket->connect(one.to, [this, &one](int status) {
       status == 0 ? finish(std::exchange(one.socket, nullptr)->established()) : failed(one, status);
@@ -96,7 +96,11 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
   }
 
   void fail_all(ErrorCode code, const std::string& when = {}) {
-    finish(fail(code, "cannot connect to " + address_.text() + when + ": " + outcomes()));
+    const char* const remedy =
+        tries_.empty()
+            ? "Check the spelling of the host name and the DNS configuration of this machine."
+            : "Check that the server is running, that the host and port are correct, and that no firewall blocks the connection.";
+    finish(fail(code, "cannot connect to " + address_.text() + when + ": " + outcomes(), remedy));
   }
 
   // Why there is no connection. Of a name, for each of its addresses.

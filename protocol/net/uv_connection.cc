@@ -66,9 +66,10 @@ LooseConnection::~LooseConnection() {
 
 Result<std::unique_ptr<Connection>> take_over(Loop& loop, LooseConnection loose) {
   auto core = UvConnection::make(static_cast<UvLoop&>(loop));
-  if (core == nullptr) return fail(ErrorCode::kConnectionLost, "the event loop ends");
+  if (core == nullptr) return fail(ErrorCode::kConnectionLost, "the event loop is stopping");
   if (const int rc = uv_tcp_open(core->tcp(), loose.fd_); rc != 0) {
-    Error lost{ErrorCode::kConnectionLost, std::string("taking a socket over: ") + uv_strerror(rc)};
+    Error lost{ErrorCode::kConnectionLost,
+               std::string("cannot take over a socket: ") + uv_strerror(rc)};
     core->abort(lost);
     return std::unexpected(std::move(lost));
   }
@@ -118,7 +119,7 @@ void UvConnection::set_handler(ConnectionHandler* handler) {
 void UvConnection::orphan() {
   face_ = nullptr;
   handler_ = nullptr;
-  abort(Error{ErrorCode::kConnectionLost, "dropped by its owner"});
+  abort(Error{ErrorCode::kConnectionLost, "the connection was closed locally"});
 }
 
 void UvConnection::loop_stops() {
@@ -337,7 +338,7 @@ std::optional<LooseConnection> UvConnection::let_go() {
   const int own = fcntl(fd, F_DUPFD_CLOEXEC, 0);
   if (own < 0) return std::nullopt;
   handler_ = nullptr;
-  abort(Error{ErrorCode::kConnectionLost, "went to another loop"});
+  abort(Error{ErrorCode::kConnectionLost, "the connection moved to another event loop"});
   LooseConnection loose(own);
   loose.unread = std::move(unread_);
   return loose;

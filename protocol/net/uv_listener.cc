@@ -36,7 +36,11 @@ std::unexpected<Error> cannot_listen(const Address& address, int error) {
   const auto code = error == EADDRINUSE                         ? ErrorCode::kAddressInUse
                     : error == EACCES || error == EADDRNOTAVAIL ? ErrorCode::kBadArgument
                                                                 : ErrorCode::kIo;
-  return fail(code, "cannot listen on " + address.text() + ": " + std::strerror(error));
+  return fail(code, "cannot listen on " + address.text() + ": " + std::strerror(error),
+              error == EACCES
+                  ? "Use a port above 1023, or grant the capability CAP_NET_BIND_SERVICE."
+              : error == EADDRNOTAVAIL ? kListenRemedy
+                                       : "");
 }
 
 // Binds a new socket; returns errno or 0.
@@ -180,7 +184,7 @@ void ListenerState::called(int status) {
   auto core = UvConnection::make(loop_);
   if (core == nullptr) return;
   if (uv_accept(reinterpret_cast<uv_stream_t*>(&handle_), core->stream()) != 0) {
-    core->abort(Error{ErrorCode::kConnectionLost, "gone before it was accepted"});
+    core->abort(Error{ErrorCode::kConnectionLost, "the connection closed before it was accepted"});
     return;
   }
   auto connection = core->established();

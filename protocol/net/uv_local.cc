@@ -143,7 +143,11 @@ Result<LooseConnection> open_at(const std::string& path) {
                                             return ::connect(socket.fd(), address, size);
                                           });
   if (error == 0) return LooseConnection(socket.release());
-  return fail(ErrorCode::kUnreachable, "cannot connect to " + path + ": " + std::strerror(error));
+  return fail(
+      ErrorCode::kUnreachable, "cannot connect to " + path + ": " + std::strerror(error),
+      error == EACCES
+          ? "Connect as the operating system user that runs the server."
+          : "Check that the server is running and that the path is the admin.sock in its data directory.");
 }
 
 }  // namespace
@@ -151,7 +155,7 @@ Result<LooseConnection> open_at(const std::string& path) {
 Result<std::unique_ptr<Listener>> listen_to_owner(Loop& loop, const std::string& path,
                                                   OnAccept on_accept) {
   const auto failed = [&](int error) {
-    return fail(ErrorCode::kIo, "cannot listen at " + path + ": " + std::strerror(error));
+    return fail(ErrorCode::kIo, "cannot listen on " + path + ": " + std::strerror(error));
   };
   // Nobody finds it before only its owner may use it.
   const std::string made = path + ".new";
@@ -181,7 +185,7 @@ Result<std::pair<LooseConnection, LooseConnection>> loose_pair() {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0)
     return fail(ErrorCode::kIo,
-                std::string("no connection within the process: ") + std::strerror(errno));
+                std::string("cannot create an in-process connection: ") + std::strerror(errno));
   return std::pair(LooseConnection(ends[0]), LooseConnection(ends[1]));
 }
 

@@ -40,7 +40,7 @@ Result<std::unique_ptr<Loop>> Loop::create(std::uint32_t mailbox_messages) {
 
 Status UvLoop::open() {
   if (const int rc = uv_loop_init(&loop_); rc != 0) {
-    return fail(ErrorCode::kIo, std::string("cannot make an event loop: ") + uv_strerror(rc));
+    return fail(ErrorCode::kIo, std::string("cannot create an event loop: ") + uv_strerror(rc));
   }
   opened_ = true;
   loop_.data = this;
@@ -53,7 +53,7 @@ Status UvLoop::open() {
   }
   if (rc != 0) {
     return fail(ErrorCode::kIo,
-                std::string("cannot make an event loop's mailbox: ") + uv_strerror(rc));
+                std::string("cannot create the mailbox of an event loop: ") + uv_strerror(rc));
   }
   uv_prepare_init(&loop_, &before_poll_);
   uv_prepare_start(&before_poll_,

@@ -76,7 +76,7 @@ Error start_process_anew(char** argv) {
   // All have been opened so that they close; one that was forgotten would keep a lock.
   ::syscall(SYS_close_range, 3u, ~0u, CLOSE_RANGE_CLOEXEC);
   ::execv("/proc/self/exe", argv);
-  return {ErrorCode::kIo, std::string("cannot start this program anew: ") + std::strerror(errno)};
+  return {ErrorCode::kIo, std::string("cannot restart the program: ") + std::strerror(errno)};
 }
 
 }  // namespace andyx::net

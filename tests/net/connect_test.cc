@@ -190,7 +190,7 @@ TEST_CASE("the error names every address that was tried, and why not") {
   CHECK(error.code == (deaf ? ErrorCode::kTimedOut : ErrorCode::kUnreachable));
   CHECK(error.message == "cannot connect to many.test:" + at + (deaf ? " within 300 ms" : "") +
                              ": 127.0.0.2:" + at + " (connection refused), 127.0.0.3:" + at +
-                             (deaf ? " (no answer)" : " (connection refused)"));
+                             (deaf ? " (no response)" : " (connection refused)"));
   thread.stop();
 }
 

@@ -128,7 +128,7 @@ TEST_CASE("the errors of names say what was not found, and what is looked up sti
   by_name.names.set("dead.test", "never");
   const auto dead = by_name.peer_of("dead.test", 20);
   CHECK(dead.error().code == ErrorCode::kTimedOut);
-  CHECK(dead.error().message.find("still looked up") != std::string::npos);
+  CHECK(dead.error().message.find("DNS lookup") != std::string::npos);
 }
 
 TEST_CASE("a name over the number of threads has its turn when another look-up has ended") {
