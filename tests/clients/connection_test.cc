@@ -47,6 +47,63 @@ TEST_CASE("a server that refuses hello for good ends the connecting at once, wit
   CHECK(client.error().message == "this is another cluster");
 }
 
+TEST_CASE("each reason for a failed connection has its own remedy") {
+  FakeServer server;
+  auto options = to({server.address()});
+  const auto respond_with = [&](std::string_view text) {
+    server.intercept([text](FakeServer::Session& session, const protocol::Frame&) {
+      session.connection->send(
+          {.head = SharedBytes::copy_of(
+               {reinterpret_cast<const std::uint8_t*>(text.data()), text.size()})});
+      return true;
+    });
+  };
+  auto code = ErrorCode::kBadFrame;
+  std::string hint;
+  SUBCASE("a URL") {
+    options.servers = {"http://" + server.address()};
+    code = ErrorCode::kBadArgument;
+    hint = "'http://'";
+  }
+  SUBCASE("the HTTP port") {
+    respond_with("HTTP/1.1 400 Bad Request\r\n\r\n");
+    hint = "HTTP port";
+  }
+  SUBCASE("another service") {
+    respond_with("SSH-2.0-example\r\n");
+    hint = "6540";
+  }
+  SUBCASE("a full server") {
+    server.intercept([](FakeServer::Session& session, const protocol::Frame&) {
+      session.error(0, ErrorCode::kTooManyConnections);
+      return true;
+    });
+    options.servers.push_back(nobody());
+    options.connect_timeout_ms = 1'000;
+    code = ErrorCode::kUnreachable;
+    hint = "max-connections";
+  }
+  SUBCASE("a wrong password") {
+    server.intercept([](FakeServer::Session& session, const protocol::Frame& frame) {
+      if (frame.body_type() == Body::Hello) {
+        session.reply(frame.correlation_id(), Body::HelloReply,
+                      [](auto& b) { return protocol::CreateHelloReply(b, 2); });
+      } else {
+        session.error(frame.correlation_id(), ErrorCode::kUnauthorized);
+      }
+      return true;
+    });
+    options.credentials = {.user = "alice", .password = "wrong"};
+    code = ErrorCode::kUnauthorized;
+    hint = "password";
+  }
+  const auto client = Client::connect(options);
+  REQUIRE_FALSE(client.has_value());
+  CHECK(client.error().code == code);
+  CAPTURE(client.error().specific_remedy);
+  CHECK(client.error().specific_remedy.contains(hint));
+}
+
 TEST_CASE("an answer reaches whom asked, an error with its code") {
   FakeServer server;
   auto client = Client::connect(to({server.address()})).value();

@@ -135,7 +135,9 @@ TEST_CASE("answers that come after the server took the stream away do not hold f
   setup.server.assign({{1, setup.server.on([&] { return setup.server.epochs.at(1); })}});
   setup.server.end_stream(0, ErrorCode::kStaleAttach);  // its time was up
   consumer.acknowledge(batch);
-  CHECK(consumer.flush_answers().has_value());
+  const auto flushed = consumer.flush_answers();
+  REQUIRE_FALSE(flushed.has_value());
+  CHECK(flushed.error().code == ErrorCode::kNotYours);
 }
 
 TEST_CASE("another epoch of a partition opens it again") {

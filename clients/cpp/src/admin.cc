@@ -48,15 +48,13 @@ void find_partition(ClientImpl& client, const std::string& topic, std::uint32_t 
     if (!found) return done(std::unexpected(found.error()));
     if (partition < found->partitions.size())
       return done(Target{found->topic_id, found->partitions[partition].main});
-    done(fail(ErrorCode::kUnknownPartition, *path + " has the partitions 0 to " +
-                                                std::to_string(found->partitions.size() - 1) +
-                                                ", not " + std::to_string(partition)));
+    done(no_such_partition(*path, partition, found->partitions.size()));
   });
 }
 
 Result<ReadResult> read_result(std::uint32_t partition, Offset offset, const ReplyFrame& reply) {
   const auto* body = reply.frame->body_as_ReadReply();
-  if (body == nullptr) return fail(ErrorCode::kInternal, "the answer to read is none");
+  if (body == nullptr) return unexpected_response("a read request");
   ReadResult out{.messages = {},
                  .next_offset = offset,
                  .start_offset = body->start_offset(),
@@ -99,13 +97,13 @@ void begin_read(ClientImpl& client, const std::string& topic, std::uint32_t part
 
 Result<ClusterStatus> cluster_status_in(const ReplyFrame& reply) {
   const auto* in = reply.frame->body_as_ClusterStatusReply();
-  if (in == nullptr) return fail(ErrorCode::kInternal, "the answer to cluster status is none");
+  if (in == nullptr) return unexpected_response("a cluster status request");
   return cluster_status_of(*in);
 }
 
 Result<StopAdvice> advice_of(const ReplyFrame& reply) {
   const auto* in = reply.frame->body_as_SafeToStopReply();
-  if (in == nullptr) return fail(ErrorCode::kInternal, "the answer to safe to stop is none");
+  if (in == nullptr) return unexpected_response("a safe-to-stop request");
   return StopAdvice{in->safe(), in->why() == nullptr ? std::string() : in->why()->str()};
 }
 
@@ -117,7 +115,7 @@ struct BackupPart {
 Result<BackupPart> backup_part_of(const ReplyFrame& reply) {
   const auto* in = reply.frame->body_as_MetadataSnapshotPart();
   if (in == nullptr || in->bytes() == nullptr || in->bytes()->size() == 0)
-    return fail(ErrorCode::kInternal, "the answer to metadata backup is none");
+    return unexpected_response("a metadata backup request");
   return BackupPart{in->version(), in->total_bytes(), {in->bytes()->begin(), in->bytes()->end()}};
 }
 
@@ -289,7 +287,7 @@ Result<OffsetInfo> Admin::lookup_offset(const std::string& topic, std::uint32_t 
       request(protocol::CreateLookupOffset, target->topic_id, partition, start_of(at));
   const auto convert = [](const ReplyFrame& reply) -> Result<OffsetInfo> {
     const auto* body = reply.frame->body_as_LookupOffsetReply();
-    if (body == nullptr) return fail(ErrorCode::kInternal, "the answer to lookup offset is none");
+    if (body == nullptr) return unexpected_response("a lookup request");
     return OffsetInfo{body->offset(), body->start_offset(), body->committed_offset()};
   };
   return ask<OffsetInfo>(*impl_, target->main, fill, Repeat::kYes, convert);
@@ -298,7 +296,7 @@ Result<OffsetInfo> Admin::lookup_offset(const std::string& topic, std::uint32_t 
 Result<NodeStatus> Admin::node_status() {
   const auto convert = [](const ReplyFrame& reply) -> Result<NodeStatus> {
     const auto* body = reply.frame->body_as_NodeStatusReply();
-    if (body == nullptr) return fail(ErrorCode::kInternal, "the answer to node status is none");
+    if (body == nullptr) return unexpected_response("a node status request");
     return node_status_of(*body);
   };
   return ask<NodeStatus>(*impl_, 0, request(protocol::CreateNodeStatus), Repeat::kYes, convert);

@@ -63,16 +63,27 @@ bool AnswerQueue::put_back_halves(Group& group) {
 HeldRanges AnswerQueue::settled() const {
   HeldRanges settled;
   for (const Group& group : groups_)
-    if (group.kind == AnswerKind::kAcknowledge || group.kind == AnswerKind::kSkip)
+    if (settles(group.kind))
       for (const OffsetRange& range : group.ranges) settled.add(range);
   return settled;
 }
 
 std::uint64_t AnswerQueue::clear() {
+  return remove([](AnswerKind) { return true; });
+}
+
+std::uint64_t AnswerQueue::remove(Kinds kinds) {
   std::uint64_t given = 0;
-  for (const auto& group : groups_) given += group.given;
-  groups_.clear();
+  std::erase_if(groups_, [&](const Group& group) {
+    if (!kinds(group.kind)) return false;
+    given += group.given;
+    return true;
+  });
   return given;
+}
+
+bool AnswerQueue::contains(Kinds kinds) const {
+  return std::ranges::any_of(groups_, kinds, &Group::kind);
 }
 
 }  // namespace andyx::client

@@ -11,6 +11,15 @@
 
 namespace andyx::client {
 
+// Whether the message is done with after this answer.
+inline bool settles(AnswerKind kind) {
+  return kind == AnswerKind::kAcknowledge || kind == AnswerKind::kSkip;
+}
+// Whether this answer makes the server deliver the message again.
+inline bool redelivers(AnswerKind kind) {
+  return kind == AnswerKind::kUnacknowledge || kind == AnswerKind::kGiveBack;
+}
+
 class AnswerQueue {
  public:
   struct Group {
@@ -29,6 +38,9 @@ class AnswerQueue {
   bool put_back_halves(Group& group);
   HeldRanges settled() const;  // what is acknowledged or skipped by them
   std::uint64_t clear();       // how many messages' answers were dropped, as `given` counts
+  using Kinds = bool (*)(AnswerKind);
+  std::uint64_t remove(Kinds kinds);  // like clear(), for answers of these kinds only
+  bool contains(Kinds kinds) const;
   bool empty() const { return groups_.empty(); }
 
  private:

@@ -50,7 +50,7 @@ Result<std::vector<T>> ask_pages(ClientImpl& client, FillAfter fill_after, Conve
     std::ranges::move(page->entries, std::back_inserter(all));
     if (!page->more) return all;
     if (page->entries.empty() || name_of(all.back()) == after)
-      return fail(ErrorCode::kInternal, "the answer has no entries and says that there are more");
+      return invalid_response("announces more entries but contains no new ones");
   }
 }
 // The same in one answer.
@@ -64,8 +64,7 @@ template <typename T, typename Convert>
 Result<T> ask_one(ClientImpl& client, Fill fill, Repeat repeat, Convert convert) {
   auto all = ask_all<T>(client, std::move(fill), repeat, convert);
   if (!all) return std::unexpected(all.error());
-  if (all->size() != 1)
-    return fail(ErrorCode::kInternal, "the answer does not hold exactly one entry");
+  if (all->size() != 1) return invalid_response("does not contain exactly one entry");
   return std::move(all->front());
 }
 // For `convert`. `body`: null where the answer has another type.
@@ -74,7 +73,7 @@ Result<Page<T>> page_of(const Body* body,
                         const flatbuffers::Vector<flatbuffers::Offset<Entry>>* (Body::*entries)()
                             const,
                         T (*value_of)(const Entry&)) {
-  if (body == nullptr) return fail(ErrorCode::kInternal, "the answer has another type");
+  if (body == nullptr) return unexpected_response("the request");
   Page<T> page;
   if constexpr (requires { body->more(); }) page.more = body->more();
   page.entries = values((body->*entries)(), value_of);
@@ -86,7 +85,7 @@ inline Status ask_done(ClientImpl& client, Fill fill, Repeat repeat) {
   const auto done =
       ask<bool>(client, 0, std::move(fill), repeat, [](const ReplyFrame& reply) -> Result<bool> {
         if (reply.frame->body_as_Done() != nullptr) return true;
-        return fail(ErrorCode::kInternal, "the answer has another type");
+        return unexpected_response("the request");
       });
   if (!done) return std::unexpected(done.error());
   return {};

@@ -71,7 +71,7 @@ void Attachment::subscribe() {
         if (!reply) return failed(reply.error(), reply.error().retriable);
         const auto* body = reply->frame->body_as_SubscribeReply();
         if (body == nullptr)
-          return failed({ErrorCode::kInternal, "the answer to subscribe is none"}, false);
+          return failed(unexpected_response("a subscribe request").error(), false);
         subscribed(*answered_by(*reply), *body);
       });
 }

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "clients/cpp/src/client_errors.h"
 #include "protocol/batch/key_hash.h"
 #include "protocol/batch/varint.h"
 #include "protocol/net/loop.h"
@@ -131,9 +132,11 @@ Status BatchAccumulator::add_and_decide(std::unique_lock<std::mutex>& lock,
 Status BatchAccumulator::admit(std::unique_lock<std::mutex>& lock, WhenFull when_full) {
   if (!closed_ && !failed_ && is_full()) {
     if (when_full == WhenFull::kRefuse || !owner_.may_wait()) {
-      return fail(ErrorCode::kOverloaded,
-                  "the producer's buffer is full: " + std::to_string(stats_.buffered_bytes) +
-                      " bytes are not answered");
+      return fail(
+          ErrorCode::kOverloaded,
+          "the producer's buffer is full: " + count_of(stats_.buffered_bytes, "byte") +
+              " not yet acknowledged",
+          "Try again after earlier messages have been acknowledged, or increase buffer_bytes.");
     }
     if (open_bytes_ == stats_.buffered_bytes) seal_unsealed();  // else no answer would come
     ++waiters_;
@@ -174,9 +177,7 @@ Result<std::uint32_t> BatchAccumulator::partition_for(const OutMessage& message)
   const auto count = static_cast<std::uint32_t>(slots_.size());
   if (message.partition) {
     if (*message.partition < count) return *message.partition;
-    return fail(ErrorCode::kUnknownPartition, topic_ + " has the partitions 0 to " +
-                                                  std::to_string(count - 1) + ", not " +
-                                                  std::to_string(*message.partition));
+    return no_such_partition(topic_, *message.partition, count);
   }
   return message.key ? batch::partition_of_key(*message.key, count) : next_in_turn();
 }

@@ -17,7 +17,6 @@ class BatchProgress {
   // `closes`: the rest may be taken back while the application reads, which costs it more.
   explicit BatchProgress(bool closes) : closes_(closes) {}
 
-  bool closes() const { return closes_; }
   // The application wants the message at `index`. False: it was taken back.
   bool reach(std::uint64_t index) {
     std::uint64_t state = state_.load(std::memory_order_relaxed);

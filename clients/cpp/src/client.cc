@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cstdio>
 #include <random>
 #include <ranges>
 #include <string_view>
@@ -26,16 +27,17 @@ Result<link::Credentials> token_credentials(const std::string& token) {
   }
   if (std::ranges::count(token, '.') == 2)
     return link::Credentials{.mechanism = std::string(link::kBearer), .name = {}, .secret = token};
-  return fail(ErrorCode::kBadArgument,
-              "a token is KEY:SECRET, as it was shown when it was made, or that of an identity "
-              "provider (a JWT)");
+  return fail(
+      ErrorCode::kBadArgument, "the token has an invalid format",
+      "Use the complete token as it was shown when it was created (KEY:SECRET), or a JWT from your identity provider.");
 }
 
 // As they are now: files may change.
 Result<link::Credentials> read_credentials(const Credentials& given) {
   const bool has_token = !given.token.empty() || !given.token_file.empty();
   if (has_token && !given.user.empty())
-    return fail(ErrorCode::kBadArgument, "there is a user and a token: one of them can speak");
+    return fail(ErrorCode::kBadArgument, "the credentials contain both a user and a token",
+                "Specify either a user with a password, or a token.");
   std::string secret = has_token ? given.token : given.password;
   if (const std::string& file = has_token ? given.token_file : given.password_file; !file.empty()) {
     auto read = auth::read_secret_file(file);
@@ -44,7 +46,10 @@ Result<link::Credentials> read_credentials(const Credentials& given) {
   }
   if (has_token) return token_credentials(secret);
   if (given.user.empty() || secret.empty())
-    return fail(ErrorCode::kBadArgument, "of a user both the name and the password are needed");
+    return fail(ErrorCode::kBadArgument,
+                given.user.empty() ? "the credentials contain a password but no user name"
+                                   : "the credentials contain a user name but no password",
+                "Specify both the user name and the password.");
   return link::Credentials{
       .mechanism = std::string(kScram), .name = given.user, .secret = std::move(secret)};
 }
@@ -73,10 +78,11 @@ Result<ClusterOptions> cluster_options(const ClientOptions& options) {
       out.servers.push_back(std::move(*address));
     }
   }
-  if (out.servers.empty()) return fail(ErrorCode::kBadArgument, "no server is named");
-  if (options.ping_timeout_ms == 0)
-    return fail(ErrorCode::kBadArgument, "ping_timeout_ms must be over 0");
-  if (options.doubt_ms == 0) return fail(ErrorCode::kBadArgument, "doubt_ms must be over 0");
+  if (out.servers.empty())
+    return fail(ErrorCode::kBadArgument, "the list of servers is empty",
+                "Specify at least one server as HOST:PORT.");
+  if (options.ping_timeout_ms == 0) return option_out_of_range("ping_timeout_ms", 0, "at least 1");
+  if (options.doubt_ms == 0) return option_out_of_range("doubt_ms", 0, "at least 1");
   std::uint64_t seed = options.seed;
   while (seed == 0) seed = (std::uint64_t{std::random_device{}()} << 32) | std::random_device{}();
   out.link = {.client_name = options.name,
@@ -116,7 +122,12 @@ Result<std::shared_ptr<ClientImpl>> ClientImpl::start(const ClientOptions& optio
   cluster->link.open = std::move(open);
   auto loop = net::Loop::create();
   if (!loop) return std::unexpected(loop.error());
-  std::shared_ptr<ClientImpl> impl(new ClientImpl(options, std::move(*loop)));
+  std::shared_ptr<ClientImpl> impl(new ClientImpl(options, std::move(*loop)),
+                                   [](ClientImpl* client) {
+                                     // Destroying an inherited client would remove the parent's
+                                     // sockets from their shared epoll set.
+                                     if (!client->inherited()) delete client;
+                                   });
   impl->cluster_ = std::make_unique<Cluster>(*impl->loop_, std::move(*cluster));
   // The thread is joined by close(), so it may use the object without owning it.
   impl->thread_ = std::thread([client = impl.get()] { client->loop_->run(); });
@@ -133,12 +144,18 @@ Result<std::shared_ptr<ClientImpl>> ClientImpl::start(const ClientOptions& optio
 
 ClientImpl::~ClientImpl() { close(); }
 
+void ClientImpl::warn(const Warning& warning) const {
+  if (options_.on_warning) return options_.on_warning(warning);
+  std::fprintf(stderr, "andyx: warning: %s\n", warning.message.c_str());
+}
+
 void ClientImpl::close() {
+  if (inherited()) return;
   std::lock_guard lock(closing_);
   if (!thread_.joinable()) return;
   assert(thread_.get_id() != std::this_thread::get_id() && "not from a callback");
   loop_->post([this] {
-    const Error reason{ErrorCode::kShuttingDown, "the client is closed"};
+    const Error reason = closed_error("client");
     closed_ = true;
     for (const auto& part : std::exchange(parts_, {})) part->end(reason);
     cluster_->shut_down(reason);

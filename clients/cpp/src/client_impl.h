@@ -10,7 +10,9 @@
 #include <thread>
 
 #include "andyx/client.h"
+#include "clients/cpp/src/client_errors.h"
 #include "clients/cpp/src/cluster.h"
+#include "clients/cpp/src/fork_guard.h"
 #include "protocol/net/loop.h"
 
 namespace andyx::client {
@@ -39,39 +41,45 @@ class ClientImpl {
   net::Loop& loop() { return *loop_; }
   Cluster& cluster() { return *cluster_; }
   bool on_thread() const { return thread_id_ == std::this_thread::get_id(); }
+  // In a child of fork(), nothing else may be used: even a mutex may be locked forever.
+  bool inherited() const { return fork_guard_.inherited(); }
+  void warn(const Warning& warning) const;  // on the client's thread
   std::uint32_t next_stream() { return next_stream_++; }
 
   // False when the client is closed.
   bool post(net::Task task) { return loop_->post(std::move(task)); }
 
+  // Fails if the client's thread could not serve a caller that blocks.
+  Status check_may_wait() const {
+    if (inherited()) return ForkGuard::error();
+    if (on_thread()) return blocking_call_in_callback();
+    return {};
+  }
+
   // Runs `begin(done)` on the thread and waits until `done` was called with a Result<T>, which it
   // has to be in every case.
   template <typename T, typename Begin>
   Result<T> wait(Begin begin) {
-    if (on_thread()) {
-      return fail(ErrorCode::kBadArgument,
-                  "a callback may not wait: the client's own thread would stop");
-    }
+    if (auto allowed = check_may_wait(); !allowed) return std::unexpected(allowed.error());
     auto promise = std::make_shared<std::promise<Result<T>>>();
     auto result = promise->get_future();
     const bool posted = post([this, begin = std::move(begin), promise]() mutable {
       // Nobody would end what begins now.
-      if (closed_)
-        return promise->set_value(fail(ErrorCode::kShuttingDown, "the client is closed"));
+      if (closed_) return promise->set_value(std::unexpected(closed_error("client")));
       begin([promise](Result<T> value) { promise->set_value(std::move(value)); });
     });
-    if (!posted) return fail(ErrorCode::kShuttingDown, "the client is closed");
+    if (!posted) return std::unexpected(closed_error("client"));
     return result.get();
   }
   // The same without waiting: `done` is called once, on the thread as a rule.
   template <typename T, typename Begin>
   void begin(Begin work, std::function<void(Result<T>)> done) {
-    const Error closed{ErrorCode::kShuttingDown, "the client is closed"};
-    const bool posted = post([this, work = std::move(work), done, closed]() mutable {
-      if (closed_) return done(std::unexpected(closed));
+    if (inherited()) return done(ForkGuard::error());
+    const bool posted = post([this, work = std::move(work), done]() mutable {
+      if (closed_) return done(std::unexpected(closed_error("client")));
       work(done);
     });
-    if (!posted) done(std::unexpected(closed));
+    if (!posted) done(std::unexpected(closed_error("client")));
   }
   // The same for something that only has to be done; on the thread itself at once.
   template <typename Work>
@@ -91,6 +99,7 @@ class ClientImpl {
   ClientImpl(const ClientOptions& options, std::unique_ptr<net::Loop> loop);
 
   const ClientOptions options_;
+  const ForkGuard fork_guard_;
   std::unique_ptr<net::Loop> loop_;
   std::unique_ptr<Cluster> cluster_;
   std::set<std::shared_ptr<Part>> parts_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "clients/cpp/src/client_errors.h"
 #include "clients/cpp/src/request.h"
 #include "protocol/base/backoff.h"
 
@@ -37,9 +38,11 @@ void Cluster::call(NodeId node, Fill fill, Repeat repeat, OnReply done, std::uin
   const auto timeout_ms = options_.request_timeout_ms + extra_ms;
   call.deadline->start(timeout_ms, 0, [this, id, timeout_ms] {
     const Error& last = calls_.at(id).last_error;
-    ReplyError error(Error{ErrorCode::kTimedOut, "no answer within " + std::to_string(timeout_ms) +
-                                                     " ms; last: " + std::string(last.name()) +
-                                                     ": " + last.message});
+    ReplyError error(Error{.code = ErrorCode::kTimedOut,
+                           .message = "the request did not complete within " +
+                                      std::to_string(timeout_ms) + " ms; the last error was " +
+                                      std::string(last.name()) + ": " + last.message,
+                           .specific_remedy = last.specific_remedy});
     error.stored = calls_.at(id).sent ? Storedness::kMaybeStored : Storedness::kNotStored;
     finish(id, std::unexpected(std::move(error)));
   });
@@ -160,20 +163,33 @@ void Cluster::start(OnReady done) {
   seek_timer_ = loop_.timer();
   ready_timer_ = loop_.timer();
   ready_timer_->start(options_.connect_timeout_ms, 0,
-                      [this] { ready(fail(ErrorCode::kUnreachable, failures())); });
+                      [this] { ready(std::unexpected(connect_error())); });
   seek_control();
 }
 
-// What each of the servers was last heard to suffer from.
-std::string Cluster::failures() const {
-  std::string text;
+// Reports the last failure of each server. A server that responded gives the most useful remedy.
+Error Cluster::connect_error() const {
+  Error error{ErrorCode::kUnreachable, {}};
   for (const auto& server : options_.servers) {
+    if (!error.message.empty()) error.message += "; ";
     const auto link = links_.find(server.text());
-    const bool known = link != links_.end() && !link->second->last_failure().empty();
-    text += (text.empty() ? "" : "; ") +
-            (known ? link->second->last_failure() : server.text() + ": no answer yet");
+    if (link == links_.end() || !link->second->last_failure()) {
+      error.message += server.text() + ": no response yet";
+      continue;
+    }
+    const Error& failure = *link->second->last_failure();
+    if (!failure.message.contains(server.text())) error.message += server.text() + ": ";
+    error.message += failure.message;
+    const bool responded = failure.code != ErrorCode::kUnreachable &&
+                           failure.code != ErrorCode::kTimedOut &&
+                           failure.code != ErrorCode::kConnectionLost;
+    if (responded) {
+      error.specific_remedy = failure.remedy();
+    } else if (error.specific_remedy.empty()) {
+      error.specific_remedy = failure.specific_remedy;
+    }
   }
-  return text;
+  return error;
 }
 
 void Cluster::ready(Status status) {
@@ -369,27 +385,26 @@ void Cluster::topic(const std::string& path, bool for_produce, OnTopic done) {
   call(0, std::move(fill), Repeat::kYes, [this, done = std::move(done)](Reply reply) mutable {
     if (!reply) return done(std::unexpected(Error(reply.error())));
     const auto* metadata = reply->frame->body_as_MetadataReply();
-    done(metadata != nullptr
-             ? topic_of(*metadata)
-             : fail(ErrorCode::kInternal, "the answer to a metadata request is none"));
+    done(metadata != nullptr ? topic_of(*metadata) : unexpected_response("a metadata request"));
   });
 }
 
 Result<TopicMetadata> Cluster::topic_of(const protocol::MetadataReply& reply) {
   learn_nodes(reply);
   if (reply.topics() == nullptr || reply.topics()->size() != 1) {
-    return fail(ErrorCode::kInternal, "the metadata answer does not hold the topic asked for");
+    return invalid_response("does not contain the requested topic");
   }
   const auto* answer = reply.topics()->Get(0);
   if (answer->error() != nullptr) return std::unexpected(Error(error_of(*answer->error())));
   const auto* info = answer->topic();
   if (info == nullptr || info->partitions() == nullptr || info->partitions()->size() == 0 ||
       info->partitions()->size() > limits::kMaxPartitionsPerTopic) {
-    return fail(ErrorCode::kInternal, "the metadata answer holds a topic without partitions");
+    return invalid_response("contains a topic with an invalid number of partitions");
   }
   TopicMetadata topic{.topic_id = info->topic_id(),
                       .partitions = {},
-                      .max_message_bytes = answer->max_message_bytes()};
+                      .max_message_bytes = answer->max_message_bytes(),
+                      .dedup_window_ms = answer->dedup_window_ms()};
   topic.partitions.resize(info->partitions()->size());
   for (const auto* partition : *info->partitions()) {
     if (partition->partition() >= topic.partitions.size()) continue;

@@ -25,6 +25,7 @@ struct TopicMetadata {
   TopicId topic_id = 0;
   std::vector<PartitionMain> partitions;
   std::uint64_t max_message_bytes = 0;  // 0: not known
+  std::int64_t dedup_window_ms = -1;    // 0: message ids are ignored; -1: not known
 };
 
 struct ClusterOptions {
@@ -76,7 +77,7 @@ class Cluster final : private LinkUser {
     NodeLink* asked = nullptr;    // where it was sent last
     std::uint32_t attempt = 0;    // how often it was sent
     NodeLink* awaited = nullptr;  // not sent: this has to come up; null: the control
-    Error last_error{ErrorCode::kTimedOut, "no answer"};
+    Error last_error{ErrorCode::kTimedOut, "the server did not respond"};
 
     bool waits_for(const NodeLink* link) const {
       return !sent && retry == nullptr && awaited == link;
@@ -98,7 +99,7 @@ class Cluster final : private LinkUser {
   void use(NodeLink& link);
   void leave_control();
   void ready(Status status);
-  std::string failures() const;
+  Error connect_error() const;
   void pin_cluster(const protocol::HelloReply& hello);
   void ask_for_nodes();
   void nodes_asked();

@@ -18,19 +18,20 @@ constexpr std::uint32_t kRefusalsBeforeAttach = 3;  // of one partition, in a ro
 Status check(const ConsumerOptions& options) {
   if (auto good = check_name(options.subscription, "subscription"); !good) return good;
   if (options.credit_bytes < 1 || options.credit_bytes > limits::kMaxCreditBytes) {
-    return fail(ErrorCode::kBadArgument,
-                "credit_bytes must be 1 to " + std::to_string(limits::kMaxCreditBytes));
+    return option_out_of_range("credit_bytes", options.credit_bytes,
+                               "from 1 to " + std::to_string(limits::kMaxCreditBytes));
   }
   if (options.credit_messages < 1 || options.credit_messages > limits::kMaxCreditMessages) {
-    return fail(ErrorCode::kBadArgument,
-                "credit_messages must be 1 to " + std::to_string(limits::kMaxCreditMessages));
+    return option_out_of_range("credit_messages", options.credit_messages,
+                               "from 1 to " + std::to_string(limits::kMaxCreditMessages));
   }
   if (options.ack_timeout_ms > limits::kMaxAckTimeoutMs) {
-    return fail(ErrorCode::kBadArgument,
-                "ack_timeout_ms must be at most " + std::to_string(limits::kMaxAckTimeoutMs));
+    return option_out_of_range("ack_timeout_ms", options.ack_timeout_ms,
+                               "at most " + std::to_string(limits::kMaxAckTimeoutMs));
   }
   if (options.key_ordered && options.type != SubscriptionType::kShared)
-    return fail(ErrorCode::kBadArgument, "only a shared subscription can be key-ordered");
+    return fail(ErrorCode::kBadArgument, "only a shared subscription can be key-ordered",
+                "Use the subscription type shared, or turn key order off.");
   return {};
 }
 
@@ -158,7 +159,9 @@ void ConsumerImpl::end(const Error& reason) {
 }
 
 Status ConsumerImpl::close() {
-  if (buffer_.closed()) return {};
+  if (client_->inherited()) return ForkGuard::error();
+  // The first call reports unconfirmed answers even if the client was closed before it.
+  if (close_called_.exchange(true) && buffer_.closed()) return {};
   auto flushed = flush_answers();
   // Detached when this returns, so that the next consumer finds the subscription free.
   static_cast<void>(client_->wait<bool>([self = shared_from_this()](auto done) {
@@ -170,9 +173,8 @@ Status ConsumerImpl::close() {
 }
 
 void ConsumerImpl::abandon() {
-  client_->run_and_wait([self = shared_from_this()] {
-    self->end({ErrorCode::kShuttingDown, "the consumer is closed"});
-  });
+  if (client_->inherited()) return;
+  client_->run_and_wait([self = shared_from_this()] { self->end(closed_error("consumer")); });
   if (handler_thread_.joinable() && handler_thread_.get_id() != std::this_thread::get_id())
     handler_thread_.join();
 }
@@ -180,7 +182,7 @@ void ConsumerImpl::abandon() {
 // ---- Messages and answers ----
 
 Result<MessageBatch> ConsumerImpl::poll(std::uint32_t timeout_ms) {
-  if (client_->on_thread()) return fail(ErrorCode::kBadArgument, "a callback may not wait");
+  if (auto allowed = client_->check_may_wait(); !allowed) return std::unexpected(allowed.error());
   auto received = buffer_.take(timeout_ms);
   if (!received) return std::unexpected(received.error());
   if (received->ranges.empty()) return MessageBatch{};
@@ -205,11 +207,12 @@ void ConsumerImpl::handle_messages() {
 }
 
 Status ConsumerImpl::flush_answers() {
-  if (client_->on_thread()) return fail(ErrorCode::kBadArgument, "a callback may not wait");
+  if (auto allowed = client_->check_may_wait(); !allowed) return std::unexpected(allowed.error());
   return buffer_.flush_answers();
 }
 
 ConsumerStats ConsumerImpl::stats() const {
+  if (client_->inherited()) return {};
   auto stats = buffer_.stats();
   stats.reconnects = reconnects_;
   return stats;
@@ -294,8 +297,10 @@ void ConsumerImpl::learn_partitions() {
     if (topic) self->learned(*topic);
     if (self->routes_.size() > before) return self->apply_assignment();
     self->start_over(
-        topic ? Error{ErrorCode::kUnknownPartition, "a partition was assigned that is not known"}
-              : topic.error(),
+        topic
+            ? Error{ErrorCode::kUnknownPartition,
+                    "the consumer was assigned a partition that the topic's metadata does not list"}
+            : topic.error(),
         true);
   });
 }
@@ -431,7 +436,7 @@ void ConsumerImpl::leave_replaced() {
     if (!stream->link().silent() || link == nullptr || link == &stream->link()) continue;
     if (!streams_.contains(partition)) continue;
     stream_lost(partition, {.code = ErrorCode::kNotMain,
-                            .message = "the main has moved",
+                            .message = "the partition's main moved to another node",
                             .node = routes_[partition].node()});
   }
   // The coordinator is the main of one of the partitions.
@@ -440,7 +445,8 @@ void ConsumerImpl::leave_replaced() {
   const bool leads = std::ranges::any_of(routes_, [&](const PartitionRoute& route) {
     return client_->cluster().link_to(route.node()) == coordinator;
   });
-  if (!leads) attachment_.lost({ErrorCode::kNotMain, "the coordinator has moved"});
+  if (!leads)
+    attachment_.lost({ErrorCode::kNotMain, "the subscription's coordinator moved to another node"});
 }
 
 void ConsumerImpl::link_silent(NodeLink& link) {

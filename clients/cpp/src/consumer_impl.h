@@ -38,9 +38,10 @@ class ConsumerImpl final : public Part,
 
   Result<MessageBatch> poll(std::uint32_t timeout_ms);
   void answer(AnswerKind kind, std::uint32_t partition, OffsetRange range, std::uint32_t delay_ms) {
-    buffer_.answer(kind, partition, range, delay_ms);
+    if (!client_->inherited()) buffer_.answer(kind, partition, range, delay_ms);
   }
   void answer(AnswerKind kind, const MessageBatch& batch, std::uint32_t delay_ms) {
+    if (client_->inherited()) return;
     buffer_.answer(kind, batch.partition(), [&] { return batch.answerable(); }, delay_ms);
   }
   std::optional<Error> ended() const { return buffer_.ended(); }
@@ -123,6 +124,7 @@ class ConsumerImpl final : public Part,
   bool refreshing_ = false;
   bool ended_ = false;
   std::atomic<std::uint64_t> reconnects_{0};
+  std::atomic<bool> close_called_{false};
   std::unique_ptr<net::Loop::Timer> reopen_timer_, unseen_timer_, gather_timer_;
   std::thread handler_thread_;
 };

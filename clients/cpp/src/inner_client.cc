@@ -8,7 +8,10 @@
 namespace andyx::client {
 
 Result<Client> InnerClient::connect(const ClientOptions& options, net::OpenEnd open) {
-  auto impl = ClientImpl::start(options, std::move(open));
+  // Warnings concern the remote caller and must not appear on the server's standard error.
+  ClientOptions quiet = options;
+  if (!quiet.on_warning) quiet.on_warning = [](const Warning&) {};
+  auto impl = ClientImpl::start(quiet, std::move(open));
   if (!impl) return std::unexpected(impl.error());
   return Client(std::move(*impl));
 }

@@ -62,7 +62,7 @@ Result<MessageBatch> MessageBatch::open(std::uint32_t partition, SharedBytes bat
   if (at < out.ranges_.size()) {
     return fail(ErrorCode::kBadBatch, "partition " + std::to_string(partition) + ": offset " +
                                           std::to_string(from) +
-                                          " was announced and is not in the batches");
+                                          " is missing from the batches that the server delivered");
   }
   out.rewind();
   return out;
@@ -129,8 +129,8 @@ bool MessageBatch::next_of_any_kind(Message& message) {
   const batch::Header& header = reader.header();
   const auto index = static_cast<std::uint32_t>(next_offset_ - header.base_offset);
   batch::RecordParts parts;
-  const char* const fault =
-      header.lost() ? "it is lost" : batch::decode_record(reader, index, parts, headers_);
+  const char* const fault = header.lost() ? "the message was lost to corruption"
+                                          : batch::decode_record(reader, index, parts, headers_);
   if (fault != nullptr) [[unlikely]] {
     status_ = batch::bad_record(index, fault);
     return false;

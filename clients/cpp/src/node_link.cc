@@ -66,7 +66,9 @@ Status NodeLink::hello_answered(ReplyFrame frame) {
     return std::unexpected<Error>(error_of(*refused));
   const auto* answer = frame.frame->body_as_HelloReply();
   if (answer == nullptr) {
-    return fail(ErrorCode::kUnsupportedVersion, address().text() + ": the answer to hello is none");
+    return fail(
+        ErrorCode::kUnsupportedVersion,
+        address().text() + ": the server's response to the handshake has an unexpected type");
   }
   if (auto ours = check_cluster(*answer); !ours) return ours;
   if (users_.empty()) {  // nobody waits any more
@@ -84,8 +86,11 @@ Status NodeLink::check_cluster(const protocol::HelloReply& answer) const {
       theirs->str() == options_.cluster_id) {
     return {};
   }
-  return fail(ErrorCode::kWrongCluster, address().text() + " is of the cluster " + theirs->str() +
-                                            ", this client is of " + options_.cluster_id);
+  return fail(
+      ErrorCode::kWrongCluster,
+      address().text() + " belongs to cluster " + theirs->str() +
+          ", but this client expects cluster " + options_.cluster_id,
+      "Check the server addresses. If the cluster was replaced on purpose, connect a new client, with the new cluster id or with none.");
 }
 
 void NodeLink::came_up() {
@@ -97,7 +102,7 @@ void NodeLink::came_up() {
 void NodeLink::went_down(const Error& reason) {
   streams_.clear();
   attachments_.clear();
-  last_failure_ = reason.message;
+  last_failure_ = reason;
   for_each_user([&](LinkUser& user) { user.link_down(*this, reason); });
   if (!users_.empty()) connect_again();
 }
@@ -179,6 +184,7 @@ void NodeLink::tell(const Fill& fill) {
 
 ReplyError NodeLink::error_of_open(const Error& reason, bool was_sent) const {
   ReplyError error(Error{ended() ? reason.code : ErrorCode::kConnectionLost, reason.message});
+  error.specific_remedy = reason.specific_remedy;
   error.stored = was_sent ? Storedness::kMaybeStored : Storedness::kNotStored;
   return error;
 }
@@ -209,7 +215,7 @@ void NodeLink::pushed(ReplyFrame frame) {
     streams_.erase(closed->stream());
     sink->stream_closed(closed->stream(), closed->error() ? Error{error_of(*closed->error())}
                                                           : Error{ErrorCode::kUnknownStream,
-                                                                  "the server ended the stream"});
+                                                                  "the server closed the stream"});
   } else if (const auto* assigned = frame.frame->body_as_Assigned()) {
     if (auto* sink = attachment_sink(assigned->subscription_id(), assigned->attach_epoch()))
       sink->assigned(*assigned);
@@ -217,8 +223,9 @@ void NodeLink::pushed(ReplyFrame frame) {
     auto* sink = attachment_sink(detached->subscription_id(), detached->attach_epoch());
     if (sink == nullptr) return;
     remove_attachment(detached->subscription_id(), detached->attach_epoch());
-    sink->detached(detached->error() ? Error{error_of(*detached->error())}
-                                     : Error{ErrorCode::kStaleAttach, "the consumer was detached"});
+    sink->detached(detached->error()
+                       ? Error{error_of(*detached->error())}
+                       : Error{ErrorCode::kStaleAttach, "the server detached the consumer"});
   }
 }
 

@@ -87,7 +87,7 @@ class NodeLink final : public link::RequestLink {
  public:
   NodeLink(net::Loop& loop, net::Address address, const LinkOptions& options);
 
-  const std::string& last_failure() const { return last_failure_; }  // empty: none yet
+  const std::optional<Error>& last_failure() const { return last_failure_; }
   // Something is expected, and nothing has come for doubt_ms, no pong either.
   bool silent() const { return up() && silent_ms_ >= options_.doubt_ms; }
   const protocol::HelloReply* hello() const {
@@ -143,7 +143,7 @@ class NodeLink final : public link::RequestLink {
   void for_each_user(Notify notify);
 
   LinkOptions options_;
-  std::string last_failure_;
+  std::optional<Error> last_failure_;
   ReplyFrame hello_;
   std::uint64_t idle_timeout_ms_ = limits::kIdleTimeoutMs;
   std::uint64_t ping_every_ms_ = limits::kKeepAliveIntervalMs;

@@ -60,12 +60,14 @@ void PartitionSender::run() {
 
 void PartitionSender::act(const ProducerCore::Send& action) {
   if (stopped_) return;  // by a callback, since the core decided
+  batches_[action.id - first_id_].sent_to = topic_id_;
   link_->call_with_payload(
       batches_[action.id - first_id_].batch.bytes,
       [this](flatbuffers::FlatBufferBuilder& builder, auto bytes) {
         return body_of(protocol::Body::Produce,
                        protocol::CreateProduce(builder, topic_id_, partition_, route_.epoch(),
-                                               static_cast<protocol::Acks>(options_.acks), bytes));
+                                               static_cast<protocol::Acks>(options_.acks), bytes,
+                                               acknowledged_.epoch, acknowledged_.end));
       },
       [this, keep = owner_.keep_alive(), id = action.id,
        generation = generation_](const Reply& reply) {
@@ -88,7 +90,7 @@ ProducerCore::Verdict PartitionSender::verdict_on(BatchId id, const Reply& reply
   if (reply) {
     const auto* stored = reply->frame->body_as_ProduceReply();
     if (stored == nullptr) {
-      return ProducerCore::Refusal{.error = {ErrorCode::kInternal, "the answer to produce is none"},
+      return ProducerCore::Refusal{.error = unexpected_response("a produce request").error(),
                                    .stored = Storedness::kMaybeStored};
     }
     route_.served(node_, stored->main_epoch());
@@ -132,6 +134,11 @@ ProducerCore::Repeated PartitionSender::remove(BatchId id, const RefusedMessages
 
 void PartitionSender::act(const ProducerCore::Stored& action) {
   ++identity_.sequence;
+  const Unanswered& stored = batches_[action.id - first_id_];
+  if (action.success.base_offset != kNoOffset && stored.sent_to == topic_id_) {
+    const Offset end = action.success.base_offset + stored.batch.count;
+    if (end > acknowledged_.end) acknowledged_ = {action.success.main_epoch, end};
+  }
   answered(action.id, Delivered{.partition = partition_,
                                 .offset = options_.acks == Acks::kNone ? kNoOffset
                                                                        : action.success.base_offset,
@@ -140,6 +147,7 @@ void PartitionSender::act(const ProducerCore::Stored& action) {
 }
 
 void PartitionSender::act(const ProducerCore::Failed& action) {
+  if (action.error.code == ErrorCode::kAcknowledgedLost) acknowledged_ = {};  // it is reported now
   answered(action.id, std::unexpected(SendError{action.error, action.stored}));
 }
 
@@ -181,7 +189,7 @@ void PartitionSender::renewed(const Result<batch::ProducerStamp>& identity) {
   if (identity) {
     identity_ = *identity;
     auto next = identity_;
-    for (auto& [batch, answered] : batches_) {
+    for (auto& [batch, answered, sent_to] : batches_) {
       if (answered) continue;
       batch.restamp(next);
       ++next.sequence;
@@ -207,7 +215,7 @@ void PartitionSender::follow_route() {
     const bool answers_come = link_ != nullptr && core_.is_up() && core_.in_flight() > 0;
     if (answers_come && !options_.idempotent) return;
     ++generation_;
-    core_.link_down({ErrorCode::kNotMain, "the main has moved"}, now_ms);
+    core_.link_down({ErrorCode::kNotMain, "the partition's main moved to another node"}, now_ms);
     link_ = link;
     if (link != nullptr) owner_.watch(*link);
   }

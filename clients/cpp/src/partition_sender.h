@@ -50,6 +50,7 @@ class PartitionSender final {
   void begin_topic(TopicId topic_id) {
     topic_id_ = topic_id;
     route_ = {};
+    acknowledged_ = {};
   }
   void learned(const PartitionMain& main) { route_.learned(main.main, main.epoch, main.version); }
   void follow_route();  // sends to where the main is now, if that is connected
@@ -69,6 +70,12 @@ class PartitionSender final {
   struct Unanswered {
     SealedBatch batch;
     bool answered = false;  // and waits for an earlier one to be
+    TopicId sent_to = 0;
+  };
+  // The newest acknowledgement. Each request carries it, so that the main can report its loss.
+  struct Acknowledged {
+    MainEpoch epoch = 0;  // 0: none
+    Offset end = 0;
   };
 
   void run();
@@ -102,6 +109,7 @@ class PartitionSender final {
 
   TopicId topic_id_ = 0;
   PartitionRoute route_;
+  Acknowledged acknowledged_;
   NodeId node_ = 0;  // that link_ leads to
   NodeLink* link_ = nullptr;
   std::uint64_t generation_ = 0;  // of link_: answers from an earlier one are dropped

@@ -121,6 +121,18 @@ void PartitionStream::retire_if_answered() {
 }
 
 void PartitionStream::close(Answers answers, std::vector<OffsetRange> unseen) {
+  tell_closed(std::move(unseen));
+  end(answers);
+}
+
+// The server redelivers everything that the stream holds, in the order of the keys.
+void PartitionStream::restart(const Error& reason) {
+  const auto self = shared_from_this();
+  tell_closed({});
+  owner_.stream_lost(partition_, reason);
+}
+
+void PartitionStream::tell_closed(std::vector<OffsetRange> unseen) {
   const auto in_hand = buffer_.in_hand(partition_, unseen);
   if (gives_back_) answer_apart(AnswerKind::kGiveBack, std::move(unseen));
   // Streams of other consumers on this connection stay: the server cannot tell whose they are.
@@ -129,7 +141,6 @@ void PartitionStream::close(Answers answers, std::vector<OffsetRange> unseen) {
         in_hand.size() <= limits::kMaxRangesPerAnswer ? ranges_in(builder, in_hand) : 0;
     return body_of(protocol::Body::StreamClose, protocol::CreateStreamClose(builder, id_, told));
   });
-  end(answers);
 }
 
 void PartitionStream::end(Answers answers) {
@@ -179,6 +190,10 @@ void PartitionStream::send_answers() {
     if (!group) return;
     if (group->kind == AnswerKind::kGiveBack && !gives_back_) {
       // The messages come again when the stream ends.
+      if (buffer_.key_ordered()) {
+        unconfirmed_.emplace(next_answer_++, std::move(*group));
+        return restart({ErrorCode::kUnknownStream, "the stream was closed to keep key order"});
+      }
       buffer_.answers_sent(partition_, std::move(*group), ReceiveBuffer::AnswerOutcome::kConfirmed);
       continue;
     }
@@ -206,6 +221,12 @@ void PartitionStream::answered(std::uint64_t id, const Reply& reply) {
     const bool lost = error.code == ErrorCode::kUnknownStream ||
                       error.code == ErrorCode::kStaleAttach || error.code == ErrorCode::kNotMain;
     const bool again = lost || error.retriable;
+    if (!again && error.code != ErrorCode::kNotYours && buffer_.key_ordered() &&
+        redelivers(group.kind)) {
+      // The server has not taken back the later messages of the keys, so the hold must not end.
+      unconfirmed_.emplace(id, std::move(group));
+      return restart(error);
+    }
     buffer_.answers_sent(partition_, std::move(group),
                          again ? Outcome::kSendAgain : Outcome::kRefused);
     if (lost) return owner_.stream_lost(partition_, error);

@@ -58,6 +58,8 @@ class PartitionStream final : public StreamSink,
   void opened(const Reply& reply);
   void answered(std::uint64_t id, const Reply& reply);
   void retire_if_answered();
+  void restart(const Error& reason);
+  void tell_closed(std::vector<OffsetRange> unseen);
   void ended_by_server(const Error& error, bool refused, bool retriable);
 
   ClientImpl& client_;

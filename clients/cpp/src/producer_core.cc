@@ -73,7 +73,8 @@ void ProducerCore::stored(BatchId id, const Success& success, std::uint64_t now_
   auto& entry = *find(id);
   if (success.main_epoch != 0 && success.main_epoch < epoch_) {
     // From a main that has been replaced: what it stored may be gone.
-    const Error stale{ErrorCode::kNotMain, "answered by a main of an earlier epoch"};
+    const Error stale{ErrorCode::kNotMain,
+                      "the batch was acknowledged by a former main and may have been discarded"};
     if (config_.idempotent) {
       entry.maybe_stored = true;
       send_again(entry);
@@ -221,9 +222,11 @@ void ProducerCore::tick(std::uint64_t now_ms) {
   if (!entries_.empty() && now_ms >= last_progress_ms_ + config_.delivery_timeout_ms) {
     // A server that answers all the time, and has no room, is no matter of time.
     const bool full = last_error_.code == ErrorCode::kDiskFull;
-    give_up(Error{full ? ErrorCode::kDiskFull : ErrorCode::kTimedOut,
-                  "not delivered within " + std::to_string(config_.delivery_timeout_ms) +
-                      " ms; last: " + std::string(last_error_.name()) + ": " + last_error_.message},
+    give_up(Error{.code = full ? ErrorCode::kDiskFull : ErrorCode::kTimedOut,
+                  .message = "not delivered within " + std::to_string(config_.delivery_timeout_ms) +
+                             " ms; the last error was " + std::string(last_error_.name()) + ": " +
+                             last_error_.message,
+                  .specific_remedy = last_error_.specific_remedy},
             false);
     return;
   }

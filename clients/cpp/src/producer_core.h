@@ -143,7 +143,7 @@ class ProducerCore {
   std::uint32_t failures_ = 0;     // in a row
   std::uint64_t random_;
   std::uint64_t resent_ = 0;
-  Error last_error_{ErrorCode::kTimedOut, "no answer"};
+  Error last_error_{ErrorCode::kTimedOut, "the server did not respond"};
   std::optional<Error> dead_;
   std::vector<Action> actions_;
 };

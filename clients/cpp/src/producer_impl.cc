@@ -15,18 +15,19 @@ constexpr std::uint64_t kRefreshMs = 1'000;
 Status check(const ProducerOptions& options) {
   if (options.max_in_flight_batches < 1 ||
       options.max_in_flight_batches > limits::kProducerBatchesRemembered) {
-    return fail(ErrorCode::kBadArgument, "max_in_flight_batches must be 1 to " +
-                                             std::to_string(limits::kProducerBatchesRemembered));
+    return option_out_of_range("max_in_flight_batches", options.max_in_flight_batches,
+                               "from 1 to " + std::to_string(limits::kProducerBatchesRemembered));
   }
   if (options.batch_bytes < 1 || options.batch_bytes > limits::kMaxBatchBytes) {
-    return fail(ErrorCode::kBadArgument,
-                "batch_bytes must be 1 to " + std::to_string(limits::kMaxBatchBytes));
+    return option_out_of_range("batch_bytes", options.batch_bytes,
+                               "from 1 to " + std::to_string(limits::kMaxBatchBytes));
   }
-  if (options.buffer_bytes < 1 || options.delivery_timeout_ms < 1) {
-    return fail(ErrorCode::kBadArgument, "buffer_bytes and delivery_timeout_ms must be over 0");
-  }
+  if (options.buffer_bytes < 1) return option_out_of_range("buffer_bytes", 0, "at least 1");
+  if (options.delivery_timeout_ms < 1)
+    return option_out_of_range("delivery_timeout_ms", 0, "at least 1");
   if (!options.name.empty() && !options.idempotent) {
-    return fail(ErrorCode::kBadArgument, "a producer with a name is idempotent");
+    return fail(ErrorCode::kBadArgument, "a named producer must be idempotent",
+                "Leave idempotence enabled, or remove the producer's name.");
   }
   return {};
 }
@@ -120,12 +121,14 @@ void ProducerImpl::grow(std::size_t partitions) {
 }
 
 Status ProducerImpl::flush() {
-  if (client_->on_thread()) return fail(ErrorCode::kBadArgument, "a callback may not wait");
+  if (auto allowed = client_->check_may_wait(); !allowed) return allowed;
   return accumulator_.flush();
 }
 
 Status ProducerImpl::close() {
-  if (accumulator_.closed()) return {};
+  if (client_->inherited()) return ForkGuard::error();
+  // The first call reports failed messages even if the client was closed before it.
+  if (close_called_.exchange(true) && accumulator_.closed()) return {};
   auto flushed = flush();
   // Whoever opens the name after this finds the place free.
   static_cast<void>(client_->wait<bool>([self = shared_from_this()](auto done) {
@@ -137,9 +140,8 @@ Status ProducerImpl::close() {
 }
 
 void ProducerImpl::abandon() {
-  client_->run_and_wait([self = shared_from_this()] {
-    self->end({ErrorCode::kShuttingDown, "the producer is closed"});
-  });
+  if (client_->inherited()) return;
+  client_->run_and_wait([self = shared_from_this()] { self->end(closed_error("producer")); });
 }
 
 void ProducerImpl::end(const Error& reason) {
@@ -169,6 +171,18 @@ void ProducerImpl::fail_for_good(const Error& reason) {
 }
 
 // ---- Batches ----
+
+void ProducerImpl::warn_if_ids_are_ignored() {
+  if (!ids_ignored_ || warned_of_ids_ || warned_of_ids_.exchange(true)) return;
+  client_->post([self = shared_from_this()] {
+    self->client_->warn(
+        {.code = "message_id_ignored",
+         .topic = self->topic_,
+         .message =
+             "message ids have no effect on topic " + self->topic_ +
+             ", because it has no deduplication window; to discard duplicates, give the topic the setting dedup-window-ms"});
+  });
+}
 
 void ProducerImpl::batches_ready() {
   client_->post([self = shared_from_this()] { self->take_ready(); });
@@ -262,6 +276,7 @@ void ProducerImpl::refreshed(const TopicMetadata& topic) {
     for (auto& sender : senders_) sender->begin_topic(topic_id_);
   }
   accumulator_.set_max_message_bytes(topic.max_message_bytes);
+  ids_ignored_ = topic.dedup_window_ms == 0;
   grow(topic.partitions.size());
   for (std::size_t i = 0; i < topic.partitions.size(); ++i)
     senders_[i]->learned(topic.partitions[i]);

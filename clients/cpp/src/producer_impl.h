@@ -3,6 +3,7 @@
 // topic grows, and tells them where their mains are.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -34,19 +35,27 @@ class ProducerImpl final : public Part,
                                                     ProducerOptions options);
 
   Status send(const OutMessage& message, SendCallback&& callback, WhenFull when_full) {
+    if (client_->inherited()) [[unlikely]]
+      return ForkGuard::error();
+    if (message.message_id) warn_if_ids_are_ignored();
     return accumulator_.add(message, std::move(callback), when_full);
   }
-  void seal_all() { accumulator_.seal_all(); }
+  void seal_all() {
+    if (!client_->inherited()) accumulator_.seal_all();
+  }
   Status flush();
   Status close();
   void abandon();  // waits until nothing is called any more
-  std::uint32_t partitions() const { return accumulator_.partitions(); }
-  ProducerStats stats() const { return accumulator_.stats(); }
+  std::uint32_t partitions() const { return client_->inherited() ? 0 : accumulator_.partitions(); }
+  ProducerStats stats() const {
+    return client_->inherited() ? ProducerStats{} : accumulator_.stats();
+  }
 
  private:
   static Result<std::shared_ptr<ProducerImpl>> make(const std::shared_ptr<ClientImpl>& client,
                                                     ProducerOptions options);
   ProducerImpl(std::shared_ptr<ClientImpl> client, ProducerOptions options, std::string topic);
+  void warn_if_ids_are_ignored();
 
   // Everything from here on: the client's thread, but for what BatchAccumulator calls.
   using OnOpened = std::move_only_function<void(Result<bool>)>;
@@ -90,6 +99,9 @@ class ProducerImpl final : public Part,
   std::vector<std::unique_ptr<PartitionSender>> senders_;  // by partition
   std::optional<ProducerPlace> place_;                     // of a producer with a name
   WatchedLinks links_;
+  std::atomic<bool> ids_ignored_{false};  // the topic has no deduplication window
+  std::atomic<bool> warned_of_ids_{false};
+  std::atomic<bool> close_called_{false};
 
   batch::ProducerStamp identity_;  // of partitions that begin; sequence 0
   TopicId topic_id_ = 0;

@@ -19,7 +19,7 @@ std::uint64_t session_of(const ProducerOptions& options, Cluster& cluster) {
 Result<batch::ProducerStamp> identity_in(const Reply& reply) {
   if (!reply) return std::unexpected(Error(reply.error()));
   const auto* opened = reply->frame->body_as_ProducerOpenReply();
-  if (opened == nullptr) return fail(ErrorCode::kInternal, "the answer to producer open is none");
+  if (opened == nullptr) return unexpected_response("opening a producer");
   return batch::ProducerStamp{opened->producer_id(), opened->producer_epoch()};
 }
 
@@ -46,8 +46,10 @@ void ProducerPlace::take(NodeId node, OnTaken done) {
         if (identity_.producer_id == 0) identity_ = *identity;
         if (identity->producer_id != identity_.producer_id ||
             identity->producer_epoch != identity_.producer_epoch) {
-          return done(fail(ErrorCode::kProducerFenced,
-                           "producer " + options_.name + " was deleted and made anew"));
+          return done(
+              fail(ErrorCode::kProducerFenced,
+                   "producer " + options_.name + " was deleted and created again while it was open",
+                   "Open the producer again if this instance should continue."));
         }
         done(identity);
       });
@@ -68,9 +70,10 @@ Result<batch::ProducerStamp> ProducerPlace::renumber(batch::ProducerStamp stamp,
   }
   if (single() &&
       stamp.producer_epoch - identity_.producer_epoch >= limits::kProducerEpochsPerOpen) {
-    return fail(
-        ErrorCode::kLimitReached,
-        "producer " + options_.name + " has begun a partition anew too often since it was opened");
+    return fail(ErrorCode::kLimitReached,
+                "producer " + options_.name +
+                    " has restarted its sequence numbers too often since it was opened",
+                "Close the producer and open it again.");
   }
   return stamp;
 }

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "clients/cpp/src/client_errors.h"
 #include "protocol/base/limits.h"
 
 namespace andyx::client {
@@ -12,7 +13,7 @@ namespace {
 
 constexpr std::uint64_t kMinCreditBytes = 1'024;  // of a partition
 constexpr std::size_t kBulkBytes = 512 << 10;
-constexpr std::chrono::seconds kLongestUnacknowledge{1};  // then the server is away
+constexpr std::chrono::seconds kKeyOrderWait{1};  // then the application's batches end early
 
 }  // namespace
 
@@ -20,7 +21,11 @@ constexpr std::chrono::seconds kLongestUnacknowledge{1};  // then the server is 
 
 void ReceiveBuffer::grow(std::size_t partitions) {
   std::lock_guard lock(mutex_);
-  if (slots_.size() < partitions) slots_.resize(partitions);
+  if (slots_.size() < partitions) {
+    Slot fresh;
+    fresh.taken = TakenBatches(options_.ack_timeout_ms > 0);
+    slots_.resize(partitions, fresh);
+  }
   const auto share = std::max<std::size_t>(partitions, 1);
   credit_.bytes = std::max<std::uint64_t>(options_.credit_bytes / share, kMinCreditBytes);
   credit_.messages = std::max<std::uint64_t>(options_.credit_messages / share, 1);
@@ -42,20 +47,30 @@ void ReceiveBuffer::add(Received received) {
   queue_.push_back(std::move(received));
   if (!answered.empty()) drop_unseen(partition, answered);
   changed_.notify_all();
-  if (options_.on_received) options_.on_received();
+  if (options_.on_received && !on_hold(slot)) options_.on_received();
+}
+
+bool ReceiveBuffer::on_hold(const Slot& slot) const {
+  return options_.key_ordered && (slot.redeliveries_sent > 0 || slot.answers.contains(redelivers));
+}
+
+std::deque<ReceiveBuffer::Received>::iterator ReceiveBuffer::first_available() {
+  return std::ranges::find_if(
+      queue_, [this](const Received& received) { return !on_hold(slots_[received.partition]); });
 }
 
 Result<ReceiveBuffer::Received> ReceiveBuffer::take(std::uint32_t timeout_ms) {
   std::unique_lock lock(mutex_);
   resume();
   changed_.wait_for(lock, std::chrono::milliseconds(timeout_ms),
-                    [this] { return failed_ || !queue_.empty(); });
-  if (queue_.empty()) {
+                    [this] { return failed_ || first_available() != queue_.end(); });
+  const auto first = first_available();
+  if (first == queue_.end()) {
     if (failed_) return std::unexpected(*failed_);
     return Received{};
   }
-  auto received = std::move(queue_.front());
-  queue_.pop_front();
+  auto received = std::move(*first);
+  queue_.erase(first);
   stats_.buffered_bytes -= received.batches.size();
   auto& slot = slots_[received.partition];
   received.progress = slot.taken.add(received.ranges, batches_close());
@@ -65,7 +80,7 @@ Result<ReceiveBuffer::Received> ReceiveBuffer::take(std::uint32_t timeout_ms) {
   for (const auto& range : received.ranges) {
     slot.given_back.remove(range);
     slot.in_hand.add(range);
-    if (options_.type == SubscriptionType::kFailover) slot.held.add(range);
+    if (options_.type == SubscriptionType::kFailover || options_.key_ordered) slot.held.add(range);
   }
   if (!can_wait_for_credit(slot)) credit_due(received.partition);
   in_bulk_ = is_bulk(received);
@@ -137,6 +152,7 @@ void ReceiveBuffer::taken_back(std::uint32_t partition, const Ranges& ranges) {
     gone.add(range);
     slot.given_back.add(range);
     slot.in_hand.remove(range);
+    slot.held.remove(range);
     slot.copies.remove(range);
   }
   drop_unseen(partition, gone);
@@ -182,13 +198,18 @@ ReceiveBuffer::RangesByPartition ReceiveBuffer::take_unseen() {
 }
 
 void ReceiveBuffer::give_back_unseen(std::uint32_t partition) {
+  end_batches(partition);
+  if (slots_[partition].waiting > 0) return_received(partition);
+}
+
+// Ends the batches that the application is reading, and gives back what it has not reached.
+void ReceiveBuffer::end_batches(std::uint32_t partition) {
   Slot& slot = slots_[partition];
   for (const OffsetRange& range : slot.taken.take_back()) {
     for (const OffsetRange& only : slot.copies.others(range)) slot.in_hand.remove(only);
     slot.held.remove(range);
     give_back(partition, range);
   }
-  if (slot.waiting > 0) return_received(partition);
 }
 
 // Their credit is held back until the application takes messages again.
@@ -233,27 +254,46 @@ void ReceiveBuffer::answer(AnswerKind kind, std::uint32_t partition, OffsetRange
                            std::uint32_t delay_ms) {
   if (range.last < range.first) return;
   std::unique_lock lock(mutex_);
-  if (failed_ || partition >= slots_.size()) return;
+  if (partition >= slots_.size()) return;
   active_ = true;
-  answer_ours(kind, partition, range, delay_ms);
-  let_keys_settle(kind, lock);
+  answer_range(kind, partition, range, delay_ms);
+  let_keys_settle(kind, partition, lock);
 }
 
 void ReceiveBuffer::answer(AnswerKind kind, std::uint32_t partition,
                            const std::function<Ranges()>& ranges, std::uint32_t delay_ms) {
   std::unique_lock lock(mutex_);
-  if (failed_ || partition >= slots_.size()) return;
+  if (partition >= slots_.size()) return;
   active_ = true;
-  for (const OffsetRange& range : ranges()) answer_ours(kind, partition, range, delay_ms);
-  let_keys_settle(kind, lock);
+  for (const OffsetRange& range : ranges()) answer_range(kind, partition, range, delay_ms);
+  let_keys_settle(kind, partition, lock);
 }
 
-// After an unacknowledgement the server takes later messages of the key back: the application must
-// not go on with them.
-void ReceiveBuffer::let_keys_settle(AnswerKind kind, std::unique_lock<std::mutex>& lock) {
-  if (kind != AnswerKind::kUnacknowledge || !options_.key_ordered || !owner_.may_wait()) return;
-  const std::uint64_t settled = settled_ + unconfirmed_;
-  changed_.wait_for(lock, kLongestUnacknowledge, [&] { return failed_ || settled_ >= settled; });
+// The rest of the application's batches may contain later messages of the key. It stays readable
+// only if the server says in time which of them it takes back.
+void ReceiveBuffer::let_keys_settle(AnswerKind kind, std::uint32_t partition,
+                                    std::unique_lock<std::mutex>& lock) {
+  if (!options_.key_ordered || !redelivers(kind)) return;
+  const auto settled = [&] { return failed_ || !on_hold(slots_[partition]); };
+  if (owner_.may_wait()) changed_.wait_for(lock, kKeyOrderWait, settled);
+  if (!settled()) end_batches(partition);
+}
+
+void ReceiveBuffer::answer_range(AnswerKind kind, std::uint32_t partition, OffsetRange range,
+                                 std::uint32_t delay_ms) {
+  if (failed_) return count_late(kind, range.count());
+  if (!options_.key_ordered || !redelivers(kind))
+    return answer_ours(kind, partition, range, delay_ms);
+  // Messages of an earlier stream are being redelivered already, and their new copies must stay in
+  // front of the later messages of their keys.
+  Slot& slot = slots_[partition];
+  for (const OffsetRange& earlier : slot.held.others(range)) {
+    slot.in_hand.remove(earlier);
+    slot.copies.remove(earlier);
+    count_late(kind, earlier.count());
+  }
+  for (const OffsetRange& ours : slot.held.common(range))
+    answer_ours(kind, partition, ours, delay_ms);
 }
 
 void ReceiveBuffer::answer_ours(AnswerKind kind, std::uint32_t partition, OffsetRange range,
@@ -277,7 +317,7 @@ void ReceiveBuffer::answer_ours(AnswerKind kind, std::uint32_t partition, Offset
     add(ours);
     late -= ours.count();
   }
-  stats_.answers_refused += late;
+  count_late(kind, late);
 }
 
 // It is answered: the application needs no copy of it.
@@ -304,12 +344,22 @@ Status ReceiveBuffer::flush_answers() {
         changed_.wait_for(lock, std::chrono::milliseconds(options_.answer_timeout_ms),
                           [&] { return failed_ || unconfirmed_ == 0 || settled_ != seen; });
     if (!progress) {
-      return andyx::fail(ErrorCode::kTimedOut,
-                         std::to_string(unconfirmed_) + " answers are not confirmed within " +
-                             std::to_string(options_.answer_timeout_ms) + " ms");
+      return andyx::fail(
+          ErrorCode::kTimedOut,
+          "the server did not confirm " + count_of(unconfirmed_, "acknowledgement") + " within " +
+              std::to_string(options_.answer_timeout_ms) + " ms",
+          "Check that the cluster is available. Unconfirmed acknowledgements are retried while the consumer is open; if you close it, those messages may be delivered again.");
     }
   }
-  return {};
+  const std::uint64_t late = std::exchange(late_, 0);
+  if (late == 0) return {};
+  if (failed_) return std::unexpected(*failed_);
+  return andyx::fail(
+      ErrorCode::kNotYours,
+      count_of(late, "acknowledgement") +
+          " came too late to count: this consumer no longer held the message" +
+          (late == 1 ? "" : "s"),
+      "Expect redelivery, and make processing idempotent. If this happens often, acknowledge sooner or increase the ack timeout.");
 }
 
 // ---- Answers to the server ----
@@ -343,7 +393,9 @@ std::optional<AnswerQueue::Group> ReceiveBuffer::take_answers(std::uint32_t part
   while (!slot.gathers && !slot.answers.empty()) {
     auto group = slot.answers.take(limits::kMaxRangesPerAnswer);
     if (group.kind != AnswerKind::kGiveBack) drop_late(slot, group);
-    if (!group.ranges.empty()) return group;
+    if (group.ranges.empty()) continue;
+    if (redelivers(group.kind)) ++slot.redeliveries_sent;
+    return group;
   }
   return std::nullopt;
 }
@@ -364,7 +416,7 @@ void ReceiveBuffer::drop_late(const Slot& slot, AnswerQueue::Group& group) {
   group.ranges = std::move(ours);
   late = group.ranges.empty() ? group.given : std::min(late, group.given);
   group.given -= late;
-  refuse(late);
+  refuse(group.kind, late);
 }
 
 void ReceiveBuffer::answers_sent(std::uint32_t partition, AnswerQueue::Group group,
@@ -372,11 +424,12 @@ void ReceiveBuffer::answers_sent(std::uint32_t partition, AnswerQueue::Group gro
   std::lock_guard lock(mutex_);
   auto& slot = slots_[partition];
   for (const OffsetRange& range : group.ranges) slot.answered.remove(range);
+  if (redelivers(group.kind)) --slot.redeliveries_sent;
   if (outcome == AnswerOutcome::kSendAgain) {
     slot.answers.put_back(std::move(group));
   } else if (outcome == AnswerOutcome::kRefused) {
     // Some of the messages are not ours to answer (any more).
-    if (!slot.answers.put_back_halves(group)) refuse(group.given);
+    if (!slot.answers.put_back_halves(group)) refuse(group.kind, group.given);
   } else {
     if (group.kind != AnswerKind::kGiveBack) {
       drop_late(slot, group);
@@ -390,18 +443,31 @@ void ReceiveBuffer::settle(std::uint64_t messages) {
   unconfirmed_ -= messages;
   settled_ += messages;
   changed_.notify_all();
+  // A partition may have come off hold.
+  if (options_.key_ordered && options_.on_received && first_available() != queue_.end())
+    options_.on_received();
 }
 
 // They will not be confirmed.
-void ReceiveBuffer::refuse(std::uint64_t messages) {
+void ReceiveBuffer::refuse(AnswerKind kind, std::uint64_t messages) {
   if (messages == 0) return;
-  stats_.answers_refused += messages;
+  count_late(kind, messages);
   settle(messages);
+}
+
+void ReceiveBuffer::count_late(AnswerKind kind, std::uint64_t messages) {
+  stats_.answers_refused += messages;
+  if (settles(kind)) late_ += messages;
+}
+
+void ReceiveBuffer::drop_queued_answers(Slot& slot) {
+  refuse(AnswerKind::kAcknowledge, slot.answers.remove(settles));
+  refuse(AnswerKind::kUnacknowledge, slot.answers.clear());
 }
 
 void ReceiveBuffer::drop_answers(std::uint32_t partition) {
   std::lock_guard lock(mutex_);
-  refuse(slots_[partition].answers.clear());
+  drop_queued_answers(slots_[partition]);
 }
 
 void ReceiveBuffer::all_answers_due() {
@@ -441,16 +507,22 @@ ReceiveBuffer::Ranges ReceiveBuffer::in_hand(std::uint32_t partition, const Rang
 void ReceiveBuffer::stream_ended(std::uint32_t partition, Unconfirmed unconfirmed, bool keep) {
   std::lock_guard lock(mutex_);
   auto& slot = slots_[partition];
+  drop_received(partition);
+  slot.redeliveries_sent = 0;
+  if (options_.key_ordered) {
+    for (const OffsetRange& unseen : slot.taken.take_back())
+      for (const OffsetRange& only : slot.copies.others(unseen)) slot.in_hand.remove(only);
+    refuse(AnswerKind::kUnacknowledge, slot.answers.remove(redelivers));
+  }
   for (auto& [id, group] : unconfirmed) {
-    const bool again = group.kind == AnswerKind::kAcknowledge || group.kind == AnswerKind::kSkip;
-    if (keep && again) {
+    if (keep && settles(group.kind)) {
       slot.answers.put_back(std::move(group));
     } else {
-      refuse(group.given);  // the message is delivered again by itself
+      refuse(group.kind, group.given);  // the message is delivered again by itself
     }
   }
   if (!keep) {
-    refuse(slot.answers.clear());
+    drop_queued_answers(slot);
     for (const OffsetRange& range : slot.in_hand.ranges()) slot.given_back.add(range);
     slot.in_hand.clear();
   }
@@ -458,7 +530,6 @@ void ReceiveBuffer::stream_ended(std::uint32_t partition, Unconfirmed unconfirme
   slot.answered.clear();
   slot.copies.clear();
   slot.taken.clear();
-  drop_received(partition);
   slot.credit = slot.withheld = {};
 }
 

@@ -1,6 +1,11 @@
 // The callers' side of a consumer: received messages wait here until the application takes them,
 // its answers until the client's thread sends them. Knows what the application has and has not
 // answered, has not looked at, or has answered too late. Thread-safe.
+//
+// Key order. Only the server knows which later messages it takes back when a message is to be
+// redelivered, and it names them before it confirms the answer. Until then the partition is on
+// hold. When a stream ends, the server redelivers everything in order, so nothing more of that
+// stream is handed out, and no request for redelivery is carried over to the next one.
 #pragma once
 
 #include <condition_variable>
@@ -62,6 +67,7 @@ class ReceiveBuffer {
 
   // ---- The client's thread ----
   void grow(std::size_t partitions);
+  bool key_ordered() const { return options_.key_ordered; }
   Credit credit() const { return credit_; }  // of each partition
   void fail(const Error& reason);            // callers are told
 
@@ -105,21 +111,26 @@ class ReceiveBuffer {
   struct Slot {
     AnswerQueue answers;
     HeldRanges in_hand;  // taken, and neither answered nor given back
-    HeldRanges held;     // of these, failover only: of the present stream, which closes behind them
+    // Of these, those of the present stream. Tracked for failover, where the stream closes after
+    // them, and for key order.
+    HeldRanges held;
     HeldRanges answered;  // while there was no stream, and not confirmed: they may come once more
     HeldRanges copies;    // of in_hand: delivered once more meanwhile
     TakenBatches taken;
-    HeldRanges given_back;      // and not received since: answers to them are too late
-    Credit credit;              // taken, not yet granted back
-    Credit withheld;            // granted when the application takes messages again
-    std::uint32_t waiting = 0;  // received, not yet taken
+    HeldRanges given_back;                // and not received since: answers to them are too late
+    Credit credit;                        // taken, not yet granted back
+    Credit withheld;                      // granted when the application takes messages again
+    std::uint32_t waiting = 0;            // received, not yet taken
+    std::uint32_t redeliveries_sent = 0;  // requests for redelivery that await their response
     bool answers_due = false, credit_due = false;  // in the lists of work_
     bool gathers = false;                          // all of its answers may wait
   };
 
   bool shares() const { return options_.type == SubscriptionType::kShared; }
   // The rest of one may be taken back while the application reads it.
-  bool batches_close() const { return options_.ack_timeout_ms > 0 || options_.handler; }
+  bool batches_close() const {
+    return options_.ack_timeout_ms > 0 || options_.handler || options_.key_ordered;
+  }
 
   // With the mutex.
   void due(std::uint32_t partition, bool Slot::* flag, std::vector<std::uint32_t>& list);
@@ -133,9 +144,16 @@ class ReceiveBuffer {
   bool is_bulk(const Received& received) const;
   bool can_wait_for_credit(const Slot& slot) const;
   void resume();
+  void answer_range(AnswerKind kind, std::uint32_t partition, OffsetRange range,
+                    std::uint32_t delay_ms);
   void answer_ours(AnswerKind kind, std::uint32_t partition, OffsetRange range,
                    std::uint32_t delay_ms);
-  void let_keys_settle(AnswerKind kind, std::unique_lock<std::mutex>& lock);
+  bool on_hold(const Slot& slot) const;
+  std::deque<Received>::iterator first_available();
+  void let_keys_settle(AnswerKind kind, std::uint32_t partition,
+                       std::unique_lock<std::mutex>& lock);
+  void end_batches(std::uint32_t partition);
+  void drop_queued_answers(Slot& slot);
   void leave_hand(std::uint32_t partition, OffsetRange range);
   void give_back(std::uint32_t partition, OffsetRange range);
   void return_received(std::uint32_t partition);
@@ -144,7 +162,8 @@ class ReceiveBuffer {
   void drop_received(std::uint32_t partition);
   void drop_late(const Slot& slot, AnswerQueue::Group& group);
   void settle(std::uint64_t messages);
-  void refuse(std::uint64_t messages);
+  void refuse(AnswerKind kind, std::uint64_t messages);
+  void count_late(AnswerKind kind, std::uint64_t messages);
   void add_received(RangesByPartition& ranges) const;
 
   const ConsumerOptions& options_;
@@ -161,7 +180,8 @@ class ReceiveBuffer {
   bool gathers_ = false;
   std::optional<Error> failed_;
   std::uint64_t unconfirmed_ = 0;  // messages answered
-  std::uint64_t settled_ = 0;      // messages whose answers were confirmed or refused
+  std::uint64_t late_ = 0;  // acknowledgements and skips that did not count, since the last flush
+  std::uint64_t settled_ = 0;  // messages whose answers were confirmed or refused
   ConsumerStats stats_;
   bool active_ = false;             // the application took or answered something; until looked at
   std::uint64_t active_at_ms_ = 0;  // when that was seen, or there was nothing for it

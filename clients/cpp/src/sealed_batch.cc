@@ -62,7 +62,7 @@ Status check_size(const batch::RecordInput& message, std::uint64_t limit_bytes) 
   for (const auto& header : message.headers) bytes += header.name.size() + header.value.size();
   if (bytes <= limit_bytes) return {};
   return fail(ErrorCode::kMessageTooLarge, "the message has " + std::to_string(bytes) +
-                                               " bytes, its topic takes up to " +
+                                               " bytes, but the topic accepts at most " +
                                                std::to_string(limit_bytes));
 }
 

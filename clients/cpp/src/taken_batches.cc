@@ -48,7 +48,7 @@ void TakenBatches::sweep() {
     const std::uint64_t reached = batch.progress->reached();
     if (!gone && reached < batch.count) return false;
     for_each_between(batch, reached, batch.count, [&](OffsetRange r) { dropped_.add(r); });
-    if (batch.progress->closes())  // or else nobody asks
+    if (tracks_recent_)
       for_each_between(batch, batch.looked, reached, [&](OffsetRange r) { recent_.add(r); });
     return true;
   });

@@ -12,6 +12,9 @@ namespace andyx::client {
 
 class TakenBatches {
  public:
+  // `tracks_recent`: recent_and_unseen() is called regularly. Otherwise nothing is kept for it.
+  explicit TakenBatches(bool tracks_recent = true) : tracks_recent_(tracks_recent) {}
+
   // `closes`: what is not reached may be taken back while the application reads.
   std::shared_ptr<BatchProgress> add(const std::vector<OffsetRange>& ranges, bool closes);
   void answered(OffsetRange range) {
@@ -36,6 +39,7 @@ class TakenBatches {
 
   void sweep();
 
+  bool tracks_recent_;
   std::vector<Batch> batches_;
   std::size_t sweep_at_ = kFewBatches;
   HeldRanges recent_;   // reached since the last call, of batches that are done
