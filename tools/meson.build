@@ -24,6 +24,8 @@ cli_lib = static_library('andyx_cli',
   files(
     'cli/admin_commands.cc',
     'cli/cluster_commands.cc',
+    'cli/confirmation.cc',
+    'cli/consequences.cc',
     'cli/consume_command.cc',
     'cli/dead_commands.cc',
     'cli/last_messages.cc',

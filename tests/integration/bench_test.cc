@@ -74,7 +74,7 @@ TEST_CASE("a workload holds its rate; its report says what was measured and of w
   CHECK(report["loop"] == "open");
   CHECK(report["targetRate"] == 2'000.0);
   CHECK(report["fsync"] == true);
-  CHECK(report["acks"] == "main");
+  CHECK(report["acks"] == "quorum");
   CHECK(report["replicationFactor"] == 1);
   CHECK(report["clientsOnServerHost"] == true);
   CHECK(report["server"]["pids"] == Json::array({server.process().pid()}));

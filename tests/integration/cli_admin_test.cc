@@ -278,7 +278,7 @@ TEST_CASE("every subscription of every topic at a glance") {
   const std::string table = cli.ok({"subscription", "list"});
   CHECK(table.starts_with("TOPIC"));
   CHECK(table.contains("shop/orders/web/placed  audit"));
-  CHECK(table.contains("no consumer is attached"));
+  CHECK(all[0].at("blocked_code") == "no_consumer");
   const std::string watched =
       cli.ok({"subscription", "list", "--watch", "--count", "2", "--interval", "1"});
   CHECK(watched.find("SUBSCRIPTION") != watched.rfind("SUBSCRIPTION"));
@@ -314,7 +314,7 @@ TEST_CASE("deleting by pattern lists what goes, and needs --yes") {
   CHECK(listed.out.contains("/pat.a "));
   CHECK(listed.out.contains("/pat.b "));
   CHECK(!listed.out.contains("/pattern"));
-  CHECK(listed.err.contains("--yes deletes these 2 topics"));
+  CHECK(listed.err.contains("--yes"));
   CHECK(is_listed(cli, "pat.a"));
   cli.ok({"topic", "delete", "pat.*", "--yes"});
   CHECK(!is_listed(cli, "pat.a"));

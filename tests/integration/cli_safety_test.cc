@@ -1,1 +1,300 @@
 // The command line does not destroy data by accident.
+#include <doctest/doctest.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tests/integration/support/cli.h"
+
+namespace andyx::test::cli_safety_test {
+namespace {
+
+using Words = std::vector<std::string>;
+
+// Runs andyx-cli in a session whose controlling terminal is a new pseudo-terminal.
+class Terminal {
+ public:
+  // Like a command that a person typed, the CLI leads the foreground process group.
+  static constexpr const char* kTyped = R"(exec "$@")";
+  static constexpr const char* kInScript = R"("$@"; exit $?)";
+
+  Terminal(const ServerProcess& server, const Words& arguments, const std::string& script = kTyped)
+      : master_(::posix_openpt(O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC)) {
+    REQUIRE(master_ >= 0);
+    REQUIRE(::unlockpt(master_) == 0);
+    Words argv = {"/bin/sh", "-c", R"(exec setsid --ctty "$@" <>"$0" >&0 2>&0)",
+                  ::ptsname(master_)};
+    argv.insert(argv.end(),
+                {"/bin/sh", "-c", script, "sh", cli_binary(), "--server", server.address()});
+    argv.insert(argv.end(), arguments.begin(), arguments.end());
+    process_ = std::make_unique<Process>(Launch{.argv = argv});
+  }
+  ~Terminal() { ::close(master_); }
+
+  const std::string& screen() {
+    char block[4'096];
+    for (ssize_t count = 0; (count = ::read(master_, block, sizeof block)) > 0;)
+      screen_.append(block, static_cast<std::size_t>(count));
+    return screen_;
+  }
+
+  // Waits until the command asks for confirmation or exits, and returns whether it asked.
+  bool asks() {
+    REQUIRE(wait_until([&] { return screen().contains("[y/N]") || !process_->running(); }));
+    return screen().contains("[y/N]");
+  }
+
+  // Types the response to the question, and returns the exit status.
+  int respond(const std::string& keys) {
+    REQUIRE_MESSAGE(asks(), screen());
+    REQUIRE(::write(master_, keys.data(), keys.size()) == static_cast<ssize_t>(keys.size()));
+    return process_->wait().value_or(-1);
+  }
+
+  int status_without_question() {
+    REQUIRE_MESSAGE(!asks(), screen());
+    return process_->wait().value_or(-1);
+  }
+
+ private:
+  int master_;
+  std::unique_ptr<Process> process_;
+  std::string screen_;
+};
+
+bool exists(const Cli& cli, const std::string& topic) {
+  return cli.run({"topic", "describe", topic}).exit_code == kDone;
+}
+
+TEST_CASE("topic delete on a terminal shows the cluster and the loss, and only yes deletes") {
+  const Cli cli(shared_server());
+  cli.ok({"produce", "asked"}, "a\nb\nc\n");
+  cli.ok({"subscription", "create", "asked", "s"});
+  const std::string cluster_id = cli.json({"node", "status"}).at("cluster_id");
+  for (const char* keys : {"n\n", "\n", "yesterday\n", "\x04"}) {
+    Terminal terminal(shared_server(), {"topic", "delete", "asked"});
+    CHECK(terminal.respond(keys) == kWrongUsage);
+    for (const std::string& text :
+         Words{shared_server().address(), cluster_id, "/asked ", "3 messages", "1 subscription"})
+      CHECK_MESSAGE(terminal.screen().contains(text), terminal.screen());
+    REQUIRE(exists(cli, "asked"));
+  }
+  CHECK(Terminal(shared_server(), {"topic", "delete", "asked"}, R"(exec "$@" 2>/dev/null)")
+            .respond("Yes\n") == kDone);
+  CHECK_FALSE(exists(cli, "asked"));
+  CHECK(Terminal(shared_server(), {"topic", "delete", "asked"}).status_without_question() ==
+        kRefused);
+}
+
+TEST_CASE("a script that was started from a terminal is not asked, nor is redirected input") {
+  const Cli cli(shared_server());
+  for (const char* script : {Terminal::kInScript, R"(exec "$@" </dev/null)"}) {
+    cli.ok({"produce", "scripted"}, "a\n");
+    CHECK(Terminal(shared_server(), {"topic", "delete", "scripted"}, script)
+              .status_without_question() == kDone);
+    CHECK_FALSE(exists(cli, "scripted"));
+  }
+}
+
+TEST_CASE("a pattern is confirmed on a terminal, and still needs --yes in a script") {
+  const Cli cli(shared_server());
+  for (const char* topic : {"several.a", "several.b"}) cli.ok({"produce", topic}, "a\n");
+  const Words remove = {"topic", "delete", "several.*"};
+  CHECK(Terminal(shared_server(), remove, Terminal::kInScript).status_without_question() ==
+        kWrongUsage);
+  REQUIRE(exists(cli, "several.a"));
+  Terminal terminal(shared_server(), remove);
+  CHECK(terminal.respond("y\n") == kDone);
+  CHECK(terminal.screen().contains("several.b with 1 message"));
+  CHECK_FALSE(exists(cli, "several.a"));
+  CHECK_FALSE(exists(cli, "several.b"));
+}
+
+TEST_CASE("every destructive command asks, changes nothing if declined, and accepts --yes") {
+  ServerProcess server;
+  server.start();
+  const Cli cli(server);
+  cli.ok({"produce", "t"}, "a\nb\nc\nd\n");
+  cli.ok({"consume", "t", "-s", "s", "--from", "earliest", "--count", "1"});
+  cli.ok({"producer", "create", "t", "p"});
+  cli.ok({"tenant", "create", "x"});
+  cli.ok({"product", "create", "x/y"});
+  cli.ok({"component", "create", "x/y/z"});
+  cli.ok({"user", "create", "alice", "--certificate", "--consume", "x"});
+  const std::string token = cli.json({"token", "create", "x", "--consume"}).at("token");
+  struct Case {
+    Words command;
+    std::string shown;
+    Words observer;
+  };
+  const Words subscription = {"subscription", "describe", "t", "s"};
+  const auto observe = [&](const Words& observer) {
+    return observer == subscription ? cli.json(observer).at("lag_messages").dump()
+                                    : cli.ok(observer);
+  };
+  for (Case one : std::vector<Case>{
+           {{"subscription", "reset", "t", "s", "--to", "latest"}, "skips up to 3 ", subscription},
+           {{"subscription", "reset", "t", "s", "--to", "offset:2"},
+            "redelivers up to 2 ",
+            subscription},
+           {{"topic", "purge", "t", "--before", "offset:3"}, "3 messages", subscription},
+           {{"subscription", "delete", "t", "s"},
+            "1 unacknowledged",
+            {"subscription", "list", "t", "--names"}},
+           {{"producer", "delete", "t", "p"}, "producer p", {"producer", "list", "t"}},
+           {{"user", "delete", "alice"}, "alice", {"user", "list"}},
+           {{"token", "revoke", token}, token, {"token", "list"}},
+           {{"component", "delete", "x/y/z"}, "x/y/z", {"component", "list", "x/y"}},
+           {{"product", "delete", "x/y"}, "x/y", {"product", "list", "x"}},
+           {{"tenant", "delete", "x"}, "tenant x", {"tenant", "list"}},
+           {{"topic", "delete", "t"}, "1 message", {"topic", "list"}}}) {
+    INFO(one.command[0], " ", one.command[1]);
+    const auto before = observe(one.observer);
+    Terminal declined(server, one.command);
+    CHECK(declined.respond("n\n") == kWrongUsage);
+    CHECK_MESSAGE(declined.screen().contains(one.shown), declined.screen());
+    CHECK(observe(one.observer) == before);
+    one.command.emplace_back("--yes");
+    CHECK(Terminal(server, one.command).status_without_question() == kDone);
+    CHECK(observe(one.observer) != before);
+  }
+  cli.ok({"topic", "create", "t"});
+  CHECK(Terminal(server, {"cluster", "remove", "1"}).respond("n\n") == kWrongUsage);
+  Words elect = {"cluster", "elect", "t", "0", "--to", "1"};
+  CHECK(Terminal(server, elect).status_without_question() == kDone);
+  elect.emplace_back("--accept-data-loss");
+  CHECK(Terminal(server, elect).respond("n\n") == kWrongUsage);
+}
+
+TEST_CASE("a retention change asks only if it deletes messages immediately") {
+  ServerProcess& server = shared_server();
+  const Cli cli(server);
+  for (const char* topic : {"keep/p/c/old", "keep/p/c/own", "keeper/p/c/other"}) {
+    cli.ok({"produce", topic}, std::string(5'000, 'x') + "\nb\n");
+  }
+  cli.ok({"subscription", "create", "keep/p/c/old", "s", "--from", "earliest"});
+  cli.ok({"retention", "set", "keep/p/c/own", "--hard", "30d"});
+  REQUIRE(
+      wait_until([&] { return cli.ok({"read", "keeper/p/c/other", "--since", "-1s"}).empty(); }));
+  const auto set = [](const char* option, const char* value) {
+    return Words{"retention", "set", "keep", option, value};
+  };
+  CHECK(Terminal(server, set("--hard", "7d")).status_without_question() == kDone);
+  CHECK(Terminal(server, set("--size", "1GB")).status_without_question() == kDone);
+  // The subscription still needs both messages.
+  CHECK(Terminal(server, set("--soft", "1s")).status_without_question() == kDone);
+
+  Terminal by_age(server, set("--hard", "1s"));
+  CHECK(by_age.respond("n\n") == kWrongUsage);
+  CHECK_MESSAGE(by_age.screen().contains("/old: up to 2 messages"), by_age.screen());
+  CHECK_FALSE(by_age.screen().contains("/own"));
+  CHECK_FALSE(by_age.screen().contains("/other"));
+  CHECK(Terminal(server, set("--size", "1KB")).respond("n\n") == kWrongUsage);
+  CHECK(cli.json({"retention", "show", "keep"}).at("retention").at("soft_ms") == 1'000);
+
+  // Without its own policy, the topic inherits the tenant's.
+  const Words inherit = {"retention", "delete", "keep/p/c/own"};
+  CHECK(Terminal(server, inherit).respond("n\n") == kWrongUsage);
+  CHECK(Terminal(server, {"retention", "delete", "keep"}).status_without_question() == kDone);
+  CHECK(Terminal(server, inherit).status_without_question() == kDone);
+
+  CHECK(Terminal(server, set("--hard", "1s")).respond("y\n") == kDone);
+  CHECK(wait_until([&] { return cli.ok({"read", "keep/p/c/old"}).empty(); }));
+}
+
+// Runs andyx-cli without --server, with profiles that belong to one test.
+class Shell {
+ public:
+  CommandResult run(Words environment, Words arguments) const {
+    environment.insert(environment.begin(), "XDG_CONFIG_HOME=" + home_.path());
+    environment.insert(environment.begin(), "/usr/bin/env");
+    environment.push_back(cli_binary());
+    arguments.insert(arguments.begin(), environment.begin(), environment.end());
+    return run_command({.argv = arguments});
+  }
+  int status(Words environment, Words arguments) const {
+    return run(std::move(environment), std::move(arguments)).exit_code;
+  }
+
+ private:
+  TempDir home_;
+};
+
+TEST_CASE("--profile wins over ANDYX_SERVER and the variables that were exported with it") {
+  ServerProcess dev;
+  dev.start();
+  const Cli in_dev(dev), in_production(shared_server());
+  for (const Cli* cli : {&in_dev, &in_production}) cli->ok({"topic", "create", "in-both"});
+  const Shell shell;
+  REQUIRE(shell.status({}, {"profile", "add", "dev", "--server", dev.address()}) == kDone);
+  const std::string production = "ANDYX_SERVER=" + shared_server().address();
+  CHECK(shell.status({production}, {"--profile", "dev", "topic", "delete", "in-both"}) == kDone);
+  CHECK(exists(in_production, "in-both"));
+  CHECK_FALSE(exists(in_dev, "in-both"));
+
+  for (const char* variable : {"ANDYX_TLS=1", "ANDYX_TLS_CA=/missing", "ANDYX_TOKEN_FILE=/missing",
+                               "ANDYX_TOKEN=wrong", "ANDYX_USER=alice", "ANDYX_PROFILE=missing"}) {
+    CAPTURE(variable);
+    CHECK(shell.status({production, variable}, {"topic", "list", "--profile", "dev"}) == kDone);
+  }
+  const Words describe = {"topic", "describe", "in-both"};
+  CHECK(shell.status({production, "ANDYX_PROFILE=dev"}, describe) == kDone);
+  CHECK(shell.status({"ANDYX_PROFILE=dev"}, describe) == kRefused);
+  CHECK(shell.status({}, {"--profile", "dev", "--server", shared_server().address(), "topic",
+                          "describe", "in-both"}) == kDone);
+  CHECK(shell.status({production}, {"--profile", "missing", "topic", "list"}) == kWrongUsage);
+  CHECK(shell.status({production, "ANDYX_TLS=perhaps"}, describe) == kWrongUsage);
+}
+
+TEST_CASE("the credentials of a profile win over variables, and yield to the command line") {
+  ServerProcess server({.flags = {"--require-auth"}});
+  server.start();
+  const Cli owner(server.data_dir() + "/admin.sock");
+  const std::string token = owner.json({"token", "create", "*", "--admin"}).at("secret");
+  owner.ok({"user", "create", "alice", "--admin", "*"}, "a long password\n");
+  const Shell shell;
+  const auto add = [&](const char* name, const Words& credentials) {
+    Words words = {"profile", "add", name, "--server", server.address()};
+    words.insert(words.end(), credentials.begin(), credentials.end());
+    REQUIRE(shell.status({}, words) == kDone);
+  };
+  add("token", {"--token", token});
+  add("user", {"--user", "alice"});
+  add("bare", {});
+  const auto list = [](const char* profile) {
+    return Words{"--profile", profile, "topic", "list"};
+  };
+  CHECK(shell.status({"ANDYX_USER=bob", "ANDYX_TOKEN=wrong"}, list("token")) == kDone);
+  CHECK(shell.status({"ANDYX_PASSWORD=a long password"}, list("user")) == kDone);
+  CHECK(shell.status({"ANDYX_TOKEN=" + token}, list("bare")) == kDone);
+  CHECK(shell.status({"ANDYX_TOKEN=" + token, "ANDYX_SERVER=" + shared_server().address()},
+                     list("bare")) == kRefused);
+  CHECK(shell.status({}, {"--profile", "user", "--token", token, "topic", "list"}) == kDone);
+}
+
+TEST_CASE("files with CRLF and blank lines are stored once, without a CR") {
+  const Cli cli(shared_server());
+  cli.ok({"produce", "exported", "--input", "tsv"}, "k\ta\r\n\r\nk\tb\r\n\r\n");
+  cli.ok({"produce", "exported", "--input", "json"}, "{\"payload\":\"c\"}\r\n\n");
+  CHECK(cli.ok({"read", "exported"}) == "a\nb\nc\n");
+}
+
+TEST_CASE("a message id on a topic without a deduplication window causes one warning") {
+  const Cli cli(shared_server());
+  cli.ok({"topic", "create", "with-ids"});
+  const Words produce = {"produce", "with-ids", "--header", "id=1", "--message-id-header", "id"};
+  const CommandResult ignored = cli.run(produce, "a\nb\n");
+  CHECK(ignored.exit_code == kDone);
+  REQUIRE(ignored.err.contains("warning: "));
+  CHECK(ignored.err.find("warning: ") == ignored.err.rfind("warning: "));
+  CHECK(ignored.err.contains("--set dedup-window-ms="));
+  cli.ok({"topic", "alter", "with-ids", "--set", "dedup-window-ms=60000"});
+  CHECK(cli.run(produce, "c\n").err.empty());
+}
+
+}  // namespace
+}  // namespace andyx::test::cli_safety_test

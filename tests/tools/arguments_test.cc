@@ -77,7 +77,7 @@ TEST_CASE("produce: keys, headers, acknowledgements, compression") {
   CHECK(plain.topic == "t");
   CHECK(plain.file == "-");
   CHECK_FALSE(plain.key.has_value());
-  CHECK(plain.acks == client::Acks::kMain);
+  CHECK(plain.acks == client::Acks::kQuorum);
 
   const auto full =
       command<cli::Produce>({"produce", "--header", "a=b", "--header", "c=d=e", "t", "--file", "f",
@@ -329,8 +329,8 @@ TEST_CASE("lists may be watched; a pattern is deleted only with --yes") {
   CHECK(command<cli::SubscriptionList>({"subscription", "list"}).topic.empty());
   CHECK(command<cli::SubscriptionList>({"subscription", "list", "--watch"}).watch);
   CHECK(wrong_usage({"subscription", "list", "--names"}));
-  CHECK_FALSE(command<cli::TopicDelete>({"topic", "delete", "a.*"}).yes);
-  CHECK(command<cli::TopicDelete>({"topic", "delete", "a.*", "--yes"}).yes);
+  CHECK_FALSE(std::get<cli::Arguments>(parse_cli({"topic", "delete", "a.*"})).global.yes);
+  CHECK(std::get<cli::Arguments>(parse_cli({"topic", "delete", "a.*", "--yes"})).global.yes);
 }
 
 TEST_CASE("separators may be written with escapes") {
@@ -353,6 +353,7 @@ TEST_CASE("the load generator's defaults are those that its documents state") {
   CHECK(options.mode == client::SubscriptionMode::kNonresilient);
   CHECK(options.batch_bytes == 64 * 1024);
   CHECK(options.size_bytes == 100);
+  CHECK(options.acks == client::Acks::kQuorum);
 }
 
 TEST_CASE("the load generator refuses contradictions") {

@@ -74,6 +74,16 @@ TEST_CASE("dumps say their keys; an error names the line") {
   CHECK(json[1].starts_with("error: line 2: not JSON"));
 }
 
+TEST_CASE("TSV and JSON accept CRLF and skip blank lines, which still count as lines") {
+  CHECK(messages_of({.input = Input::kTsv}, "\nk\t1\r\n\r\n  \nk\t2\\r\r\n\t\n\n") ==
+        Sent{"k=1", "k=2\r", "="});
+  CHECK(messages_of({.input = Input::kJson}, "\r\n{\"payload\":\"1\"}\r\n \t\n\n") == Sent{"1"});
+  const Sent wrong = messages_of({.input = Input::kTsv}, "\n\nno tab\n");
+  REQUIRE(wrong.size() == 1);
+  CHECK(wrong[0].starts_with("error: line 3:"));
+  CHECK(messages_of({.input = Input::kLines}, "a\n\n") == Sent{"a", ""});
+}
+
 TEST_CASE("test messages are numbered from 1") {
   CHECK(messages_of({.count = 2}, "") == Sent{"message 1", "message 2"});
   CHECK(messages_of(

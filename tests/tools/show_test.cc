@@ -103,8 +103,8 @@ TEST_CASE("what an answer lacks is shown with its reason, not as nothing") {
   subscription.topic = "a/b/c/t";
   subscription.name = "s";
   subscription.note = "node 3 is away";
-  CHECK(cli::subscription_table(subscription, false)
-            .find("note: who is attached is not known: node 3 is away\n") != std::string::npos);
+  CHECK(cli::subscription_table(subscription, false).find(": node 3 is away\n") !=
+        std::string::npos);
   CHECK(nlohmann::json::parse(cli::subscription_json(subscription))["note"] == "node 3 is away");
   client::ProducerInfo producer;
   producer.name = "p";
@@ -154,13 +154,13 @@ TEST_CASE("subscriptions at a glance: how far behind, for how long, who is there
   away.note = "it is away";
   const std::string table = cli::subscriptions_table({behind, away}, true, false);
   CHECK(table ==
-        "TOPIC              SUBSCRIPTION  TYPE     LAG  LAG-TIME  CONSUMERS  BLOCKED\n"
+        "TOPIC              SUBSCRIPTION  TYPE     LAG  LAG-TIME  CONSUMERS  STATE\n"
         "orders             billing       unique  1234     3m20s          0  "
-        "no consumer is attached (partit…\n"
+        "no consumer is connected (parti…\n"
         "shop/web/a/placed  mail          unique     0         -          ?  "
         "main node 2 does not answer: it…\n");
   CHECK(cli::subscriptions_table({behind}, true, true)
-            .contains("no consumer is attached (partitions 1-2)"));
+            .contains("no consumer is connected (partitions 1-2)"));
   CHECK(cli::subscriptions_table({behind}, false, false).starts_with("SUBSCRIPTION  TYPE"));
   const auto json = nlohmann::json::parse(cli::subscriptions_json({behind, away}));
   const auto& first = json["subscriptions"][0];
@@ -169,6 +169,8 @@ TEST_CASE("subscriptions at a glance: how far behind, for how long, who is there
   CHECK(first["lag_ms"] == 200'000);
   CHECK(first["consumers"].empty());
   CHECK(first["blocked"] == "no consumer is attached (partitions 1-2)");
+  CHECK(first["blocked_code"] == "no_consumer");
+  CHECK(json["subscriptions"][1]["blocked_code"] == "unavailable");
   CHECK(json["subscriptions"][1]["note"] == "it is away");
   CHECK(cli::subscription_names({behind, away}) == "billing\nmail\n");
 }
@@ -263,6 +265,48 @@ TEST_CASE("what people see most fits a terminal of 100 letters, and --wide shows
                     .disk_free_bytes = 123'456'789'012,
                     .stored_bytes = 123'456'789'012}};
   CHECK(longest_line(cli::cluster_nodes_table(cluster, false)) <= 100);
+}
+
+TEST_CASE("a healthy subscription is not shown as blocked, and its JSON keeps the released text") {
+  client::SubscriptionInfo subscription;
+  subscription.partitions = {{.lag_messages = 1, .blocked = "nothing to deliver"}};
+  CHECK_FALSE(cli::subscription_table(subscription, true).contains("blocked"));
+  const auto json = nlohmann::json::parse(cli::subscription_json(subscription));
+  CHECK(json["partitions"][0]["blocked"] == "nothing to deliver");
+  CHECK(json["partitions"][0]["blocked_code"] == "caught_up");
+  subscription.partitions.push_back(
+      {.partition = 1, .lag_messages = 1, .blocked = "no consumer is attached"});
+  CHECK(cli::subscription_table(subscription, false).contains("\nblocked: "));
+}
+
+TEST_CASE("discarded, expired and delayed messages are shown without --wide") {
+  client::TopicInfo topic;
+  topic.partitions.resize(1);
+  CHECK_FALSE(cli::topic_table(topic, false).contains("note:"));
+  topic.partitions[0].discarded = 41;
+  topic.partitions[0].expired_dead_letters = 42;
+  CHECK(cli::topic_table(topic, false).contains("41 acknowledged messages"));
+  CHECK(cli::topic_table(topic, false).contains("42 unhandled dead letters"));
+  const auto described = nlohmann::json::parse(cli::topic_json(topic));
+  CHECK(described["partitions"][0]["discarded"] == 41);
+  CHECK(described["partitions"][0]["expired_dead_letters"] == 42);
+
+  client::ClusterStatus cluster;
+  cluster.feature_level = 1;
+  cluster.discarded = 43;
+  CHECK(cli::cluster_table(cluster).contains("feature level 1"));
+  CHECK(cli::cluster_table(cluster).contains("43 acknowledged messages"));
+  const auto status = nlohmann::json::parse(cli::cluster_json(cluster));
+  CHECK(status["feature_level"] == 1);
+  CHECK(status["discarded"] == 43);
+
+  client::SubscriptionInfo subscription;
+  subscription.partitions = {{.delayed = 44, .expired = 45}};
+  const std::string table = cli::subscription_table(subscription, false);
+  for (const char* text : {"44 delayed", "DELAYED", "45 unacknowledged", "EXPIRED"}) {
+    CAPTURE(text);
+    CHECK(table.contains(text));
+  }
 }
 
 TEST_CASE("one of a thing is not several") {

@@ -85,7 +85,7 @@ void add_connection(CLI::App& app, Options& options) {
 
 // How messages are sent, whatever decides their number.
 void add_sending(CLI::App& app, Options& options) {
-  add_choice(app, "--acks", options.acks, tools::acks_choices(), "(default main)");
+  add_choice(app, "--acks", options.acks, tools::acks_choices(), "(default quorum)");
   add_choice(app, "--compression", options.compression, tools::compression_choices(),
              "of batches (default none)");
   add_batch(app, options);

@@ -75,7 +75,7 @@ struct Options {
   bool one_at_a_time = false;  // each message waits for the acknowledgement of the one before
   std::uint64_t rate = 0;      // messages/s of all producers together; 0: as fast as possible
   std::uint64_t burst = 1;     // messages of a producer that are due together
-  client::Acks acks = client::Acks::kMain;
+  client::Acks acks = client::Acks::kQuorum;
   client::Compression compression = client::Compression::kNone;
   std::uint64_t batch_bytes = 64 * 1024;
   std::uint32_t linger_ms = 2;

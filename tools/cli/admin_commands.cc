@@ -1,6 +1,8 @@
 // topic, subscription and node commands: one request, one answer printed.
 #include <cstdio>
 
+#include "tools/cli/confirmation.h"
+#include "tools/cli/consequences.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/show.h"
 #include "tools/cli/show_text.h"
@@ -25,24 +27,15 @@ std::string subscription_of(const std::string& subscription, const std::string& 
   return "subscription " + subscription + " of " + topic_url(topic);
 }
 
-// Shows what a pattern means; deletes it only when that was agreed to.
-Outcome delete_matching(Session& session, const TopicDelete& command) {
-  const auto topics = find_topics(session.client.admin(), command.topic);
-  if (!topics) return std::unexpected(topics.error());
-  if (topics->empty())
-    return fail(ErrorCode::kUnknownTopic, "no topic is like '" + command.topic + "'");
-  if (!command.yes) {
-    const Outcome listed = print(session.json() ? topics_json(*topics) : topics_table(*topics));
-    if (!listed) return listed;
-    std::fputs(("nothing is deleted yet: --yes deletes " +
-                (topics->size() == 1 ? std::string("this topic")
-                                     : "these " + counted(topics->size(), "topic")) +
-                " with all messages\n")
-                   .c_str(),
-               stderr);
-    return tools::kWrongUsage;
-  }
-  for (const client::TopicInfo& topic : *topics) {
+template <typename Destructive>
+Outcome confirm_command(Session& session, const Destructive& command,
+                        const std::function<Outcome()>& action) {
+  return run_confirmed(
+      session, [&] { return consequences_of(session.client.admin(), command); }, action);
+}
+
+Outcome delete_topics(Session& session, const std::vector<client::TopicInfo>& topics) {
+  for (const client::TopicInfo& topic : topics) {
     const Status deleted = session.client.admin().delete_topic(topic.topic);
     if (!deleted && deleted.error().code == ErrorCode::kUnknownTopic)
       continue;  // somebody else did
@@ -51,6 +44,24 @@ Outcome delete_matching(Session& session, const TopicDelete& command) {
     if (!told) return told;
   }
   return tools::kDone;
+}
+
+// Shows what a pattern means; deletes it only when that was agreed to.
+Outcome delete_matching(Session& session, const TopicDelete& command) {
+  const auto topics = find_topics(session.client.admin(), command.topic);
+  if (!topics) return std::unexpected(topics.error());
+  if (topics->empty())
+    return fail(ErrorCode::kUnknownTopic, "no topic matches '" + command.topic + "'");
+  if (session.options.yes || should_confirm(session)) {
+    return run_confirmed(
+        session, [&] { return consequences_of_deleting(session.client.admin(), *topics); },
+        [&] { return delete_topics(session, *topics); });
+  }
+  const Outcome listed = print(session.json() ? topics_json(*topics) : topics_table(*topics));
+  if (!listed) return listed;
+  std::fprintf(stderr, "andyx-cli: nothing was deleted; add --yes to delete %s with all messages\n",
+               counted(topics->size(), "topic").c_str());
+  return tools::kWrongUsage;
 }
 
 }  // namespace
@@ -67,9 +78,11 @@ Outcome run_command(Session& session, const TopicDescribe& command) {
 
 Outcome run_command(Session& session, const TopicDelete& command) {
   if (is_topic_pattern(command.topic)) return delete_matching(session, command);
-  const Status deleted = session.client.admin().delete_topic(command.topic);
-  if (!deleted) return std::unexpected(deleted.error());
-  return print(deleted_text(session, command.topic));
+  return confirm_command(session, command, [&]() -> Outcome {
+    const Status deleted = session.client.admin().delete_topic(command.topic);
+    if (!deleted) return std::unexpected(deleted.error());
+    return print(deleted_text(session, command.topic));
+  });
 }
 
 Outcome run_command(Session& session, const TopicPurge& command) {
@@ -78,9 +91,11 @@ Outcome run_command(Session& session, const TopicPurge& command) {
   if (const Status reachable = check_start(admin, command.topic, before); !reachable)
     return std::unexpected(reachable.error());
   const auto partition = command.partition ? static_cast<std::int32_t>(*command.partition) : -1;
-  if (const Status purged = admin.purge_topic(command.topic, before, partition); !purged)
-    return std::unexpected(purged.error());
-  return show(session, admin.describe_topic(command.topic), &topic_json, &topic_table);
+  return confirm_command(session, command, [&]() -> Outcome {
+    if (const Status purged = admin.purge_topic(command.topic, before, partition); !purged)
+      return std::unexpected(purged.error());
+    return show(session, admin.describe_topic(command.topic), &topic_json, &topic_table);
+  });
 }
 
 Outcome run_command(Session& session, const SubscriptionCreate& command) {
@@ -115,20 +130,24 @@ Outcome run_command(Session& session, const SubscriptionReset& command) {
   if (!reachable) return std::unexpected(reachable.error());
   const std::int32_t partition =
       command.partition ? static_cast<std::int32_t>(*command.partition) : -1;
-  const Status reset = session.client.admin().reset_subscription(
-      command.topic, command.subscription, *command.to, partition);
-  if (!reset) return std::unexpected(reset.error());
-  return describe(session, command.topic, command.subscription);
+  return confirm_command(session, command, [&]() -> Outcome {
+    const Status reset = session.client.admin().reset_subscription(
+        command.topic, command.subscription, *command.to, partition);
+    if (!reset) return std::unexpected(reset.error());
+    return describe(session, command.topic, command.subscription);
+  });
 }
 
 Outcome run_command(Session& session, const SubscriptionDelete& command) {
-  const Status deleted =
-      session.client.admin().delete_subscription(command.topic, command.subscription);
-  if (!deleted) return std::unexpected(deleted.error());
-  return print(
-      session.json()
-          ? json_line({{"deleted", command.subscription}, {"topic", topic_url(command.topic)}})
-          : "deleted " + subscription_of(command.subscription, command.topic) + '\n');
+  return confirm_command(session, command, [&]() -> Outcome {
+    const Status deleted =
+        session.client.admin().delete_subscription(command.topic, command.subscription);
+    if (!deleted) return std::unexpected(deleted.error());
+    return print(
+        session.json()
+            ? json_line({{"deleted", command.subscription}, {"topic", topic_url(command.topic)}})
+            : "deleted " + subscription_of(command.subscription, command.topic) + '\n');
+  });
 }
 
 Outcome run_command(Session& session, const NodeStatus&) {

@@ -109,7 +109,6 @@ CLI::App& add_topic_commands(CLI::App& app, Values& values) {
                   "NAME or andyx://tenant/product/component/NAME; 'test.*' lists what it means")
       ->required()
       ->type_name("");
-  remove.add_flag("-y,--yes", values.topic_delete.yes, "delete all that a pattern means");
   TopicPurge& purge = values.topic_purge;
   CLI::App& purge_app =
       add_command(group, "purge", "Delete the messages of a topic, answered or not; it stays",
@@ -219,6 +218,20 @@ void add_global_options(CLI::App& app, GlobalOptions& global) {
       kMaxTimeoutMs);
 }
 
+// Adds --yes to every command that asks for confirmation (confirmation.h).
+void add_yes_flags(CLI::App& app, bool& yes) {
+  constexpr std::pair<const char*, const char*> kDestructive[] = {
+      {"topic", "delete"},       {"topic", "purge"},    {"subscription", "delete"},
+      {"subscription", "reset"}, {"retention", "set"},  {"retention", "delete"},
+      {"tenant", "delete"},      {"product", "delete"}, {"component", "delete"},
+      {"producer", "delete"},    {"user", "delete"},    {"token", "revoke"},
+      {"cluster", "remove"},     {"cluster", "elect"}};
+  for (const auto& [group, command] : kDestructive) {
+    app.get_subcommand(group)->get_subcommand(command)->add_flag("-y,--yes", yes,
+                                                                 "Do not ask for confirmation");
+  }
+}
+
 // What the parser refused, in words that say more where there are some. Help is given also beside
 // an option that is not known.
 CLI::ParseError explained(const CommandPlace& place, const CLI::ParseError& error) {
@@ -282,6 +295,7 @@ std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char*
   add_cluster_commands(app, values.cluster, values.chosen);
   add_user_commands(app, values.chosen);
   add_metadata_commands(app, values.metadata, values.chosen);
+  add_yes_flags(app, arguments.global.yes);
   Profiles profiles;
   profiles.add_to(app);
   std::vector<std::string> help_words;
@@ -312,11 +326,11 @@ std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char*
     std::fputs(completion_script(shell).c_str(), stdout);
     return tools::kDone;
   }
-  if (const auto ended = profiles.run(app)) return *ended;
-  if (const Status taken = profiles.take(app); !taken) {
+  if (const Status taken = profiles.take(app, arguments.global); !taken) {
     tools::print_error("andyx-cli", taken.error());
     return tools::kWrongUsage;
   }
+  if (const auto ended = profiles.run(app)) return *ended;
   arguments.command = std::move(*values.chosen);
   return arguments;
 }

@@ -31,6 +31,9 @@ struct GlobalOptions {
   bool wide = false;                  // tables with all columns
   client::TlsOptions tls;
   client::Credentials credentials;
+  std::string profile;          // the profile that supplied the server; empty if none did
+  bool use_environment = true;  // false if the ANDYX_* variables describe another cluster
+  bool yes = false;             // skip the confirmation of a destructive command
 };
 
 // Shown again and again, or once.
@@ -54,7 +57,6 @@ struct TopicDescribe {
 };
 struct TopicDelete {
   std::string topic;  // or a pattern
-  bool yes = false;   // needed with a pattern
 };
 struct TopicPurge {
   std::string topic;

@@ -1,4 +1,5 @@
 // cluster commands: one request, one answer printed.
+#include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/show.h"
 #include "tools/cli/show_text.h"
@@ -52,8 +53,13 @@ Outcome run_command(Session& session, const ClusterNodes&) {
 }
 
 Outcome run_command(Session& session, const ClusterRemove& command) {
-  const Status removed = session.client.admin().node_remove(command.node);
-  return told(session, removed, {{"removed", command.node}}, "removed " + node_name(command.node));
+  const std::string consequences =
+      "This permanently removes " + node_name(command.node) + " from the cluster.\n";
+  return run_confirmed(session, consequences, [&]() -> Outcome {
+    const Status removed = session.client.admin().node_remove(command.node);
+    return told(session, removed, {{"removed", command.node}},
+                "removed " + node_name(command.node));
+  });
 }
 
 // A node that the cluster does not know comes by being started.
@@ -113,13 +119,22 @@ Outcome run_command(Session& session, const ClusterMove& command) {
 }
 
 Outcome run_command(Session& session, const ClusterElect& command) {
-  const Status elected = session.client.admin().partition_elect(
-      command.topic, command.partition, command.to, command.accept_data_loss);
-  return told(
-      session, elected,
-      {{"topic", topic_url(command.topic)}, {"partition", command.partition}, {"main", command.to}},
-      partition_name(command.partition, command.topic) + ": " + node_name(command.to) +
-          " is the main");
+  std::string consequences;
+  if (command.accept_data_loss) {
+    consequences = "This makes " + node_name(command.to) + " the main of " +
+                   partition_name(command.partition, command.topic) +
+                   ". Acknowledged messages that its replica lacks are permanently lost.\n";
+  }
+  return run_confirmed(session, consequences, [&]() -> Outcome {
+    const Status elected = session.client.admin().partition_elect(
+        command.topic, command.partition, command.to, command.accept_data_loss);
+    return told(session, elected,
+                {{"topic", topic_url(command.topic)},
+                 {"partition", command.partition},
+                 {"main", command.to}},
+                partition_name(command.partition, command.topic) + ": " + node_name(command.to) +
+                    " is the main");
+  });
 }
 
 }  // namespace andyx::cli

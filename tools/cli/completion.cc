@@ -69,9 +69,10 @@ std::vector<std::string> names_from(std::span<const char* const> typed,
   std::vector<std::string> ask{"--timeout", "500"};
   for (std::size_t i = 0; i < typed.size(); ++i) {
     const std::string_view word = typed[i];
-    if (word == "--front-door" || word.starts_with("--server=")) ask.emplace_back(word);
-    if (word == "--server" && i + 1 < typed.size())
-      ask.insert(ask.end(), {"--server", typed[i + 1]});
+    if (word == "--front-door" || word.starts_with("--server=") || word.starts_with("--profile="))
+      ask.emplace_back(word);
+    if ((word == "--server" || word == "--profile") && i + 1 < typed.size())
+      ask.insert(ask.end(), {typed[i], typed[i + 1]});
   }
   ask.insert(ask.end(), command);
   ask.emplace_back("--names");

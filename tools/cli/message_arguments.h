@@ -33,7 +33,8 @@ struct Produce {
   std::string message_id_header;  // its value is the message id; empty: none
   std::string producer;           // empty: anonymous
   client::ProducerInstance instance = client::ProducerInstance::kMultiple;
-  client::Acks acks = client::Acks::kMain;
+  client::Acks acks = client::Acks::kQuorum;
+  bool acks_given = false;  // --acks was on the command line
   client::Compression compression = client::Compression::kNone;
 };
 

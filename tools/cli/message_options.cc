@@ -106,7 +106,7 @@ void add_produce(CLI::App& parent, MessageValues& values, Chosen& chosen) {
       app, "--acks", produce.acks, tools::acks_choices(),
       "when a message counts as acknowledged. none: as soon as it is sent; main: on the disk "
       "of the node that leads the partition; quorum: on the disks of all in-sync copies "
-      "(default main)");
+      "(default quorum)");
   add_choice(app, "--compression", produce.compression, tools::compression_choices(),
              "of what is sent and stored (default none)");
   add_parsed(
@@ -129,7 +129,8 @@ void add_produce(CLI::App& parent, MessageValues& values, Chosen& chosen) {
       "Examples:\n"
       "  printf 'alice|one book\\n' | andyx-cli produce orders --key-separator '|'\n"
       "  andyx-cli produce orders --count 10 --template '{\"id\":%i}'");
-  app.callback([&chosen, &produce] {
+  app.callback([&app, &chosen, &produce] {
+    produce.acks_given = app.count("--acks") > 0;
     const bool dump = produce.input == Input::kTsv || produce.input == Input::kJson;
     if (dump && (produce.key || produce.key_separator))
       throw CLI::ValidationError("--input", "tsv and json say the key of each message themselves");

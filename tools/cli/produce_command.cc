@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstring>
 #include <memory>
+#include <mutex>
 
 #include "protocol/base/names.h"
 #include "protocol/net/loop.h"
@@ -42,19 +43,26 @@ class InputFile {
   int fd_;
 };
 
+bool is_loss(const Error& error) { return error.code == ErrorCode::kAcknowledgedLost; }
+
 // What came of the batches: written on the client's thread, read by the one that sends.
 class Outcomes {
  public:
   void add(const client::BatchOutcome& outcome) {
     if (outcome.error == nullptr) {
       if (outcome.copies < fewest_copies_) fewest_copies_ = outcome.copies;
-    } else if (!failed()) {
-      error_ = *outcome.error;
-      failed_.store(true, std::memory_order_release);
+      return;
     }
+    const std::scoped_lock lock(mutex_);
+    if (!failed() || (is_loss(*outcome.error) && !is_loss(error_))) error_ = *outcome.error;
+    failed_.store(true, std::memory_order_release);
   }
   bool failed() const { return failed_.load(std::memory_order_acquire); }
-  const Error& error() const { return error_; }  // the first one, once it failed
+  // Returns the first error. A loss of acknowledged messages takes priority over any other error.
+  Error error() const {
+    const std::scoped_lock lock(mutex_);
+    return error_;
+  }
   // That hold each message, at least; 0: not known.
   std::uint32_t fewest_copies() const {
     const std::uint32_t fewest = fewest_copies_;
@@ -66,6 +74,7 @@ class Outcomes {
 
   std::atomic<bool> failed_ = false;
   std::atomic<std::uint32_t> fewest_copies_ = kNone;
+  mutable std::mutex mutex_;  // guards error_
   Error error_;
 };
 
@@ -201,14 +210,22 @@ Outcome run_command(Session& session, const Produce& command) {
   }
   if (sent && flushed) {
     const std::uint32_t copies = outcomes->fewest_copies();
-    if (command.acks == client::Acks::kQuorum && copies == 1) {
+    // Without --acks, this note would follow every command on a single node.
+    if (command.acks_given && command.acks == client::Acks::kQuorum && copies == 1) {
       std::fprintf(stderr,
                    "andyx-cli: quorum was one copy, on one disk (topic describe says why)\n");
     }
     return print_result(session, stats, messages.bytes(), elapsed_s, copies);
   }
-  std::fprintf(stderr, "andyx-cli: %llu messages were acknowledged, but:\n",
-               static_cast<unsigned long long>(stats.messages_acked));
+  const std::string acknowledged = counted(stats.messages_acked, "message");
+  if (outcomes->failed() && is_loss(outcomes->error())) {
+    std::fprintf(
+        stderr,
+        "andyx-cli: messages were lost: a failover discarded some or all of the %s acknowledged so far\n",
+        acknowledged.c_str());
+    return std::unexpected(outcomes->error());
+  }
+  std::fprintf(stderr, "andyx-cli: %s acknowledged before this error:\n", acknowledged.c_str());
   if (!sent && messages.unfit()) {  // as a file that cannot be read
     tools::print_error("andyx-cli", sent.error());
     return tools::kWrongUsage;

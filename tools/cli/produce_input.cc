@@ -31,6 +31,12 @@ LineForm line_form(const Produce& command, const tools::StopSignal& stop) {
 
 constexpr std::size_t kInputBlockBytes = 1024 * 1024;
 
+// In TSV, a tab alone is a message with an empty key and an empty payload.
+bool is_blank(Input input, std::string_view line) {
+  if (input != Input::kJson && input != Input::kTsv) return false;
+  return line.find_first_not_of(input == Input::kJson ? " \t\r" : " \r") == std::string_view::npos;
+}
+
 }  // namespace
 
 ProduceInput::ProduceInput(int fd, const Produce& command, const tools::StopSignal& stop)
@@ -46,22 +52,28 @@ Result<bool> ProduceInput::next(client::OutMessage& message) {
   if (!more || !*more) return more;
   ++messages_;
   bytes_ += text.size();
-  if (command_.crlf && text.ends_with('\r')) text.remove_suffix(1);
+  // TSV escapes a CR that belongs to the message, so a literal one is part of the line ending.
+  if ((command_.crlf || command_.input == Input::kTsv) && text.ends_with('\r'))
+    text.remove_suffix(1);
   if (Status taken = take_apart(text, message); !taken) {
     unfit_ = true;
-    taken.error().message = place() + ": " + taken.error().message;
-    return std::unexpected(taken.error());
+    return fail(
+        taken.error().code, place() + ": " + taken.error().message,
+        "Correct this line and send the input again from this line on; the earlier lines have been sent. To send lines unchanged, use --input lines.");
   }
   return true;
 }
 
 std::string ProduceInput::place() const {
   const bool lines = !command_.count && command_.input != Input::kNullSeparated;
-  return (lines ? "line " : "message ") + std::to_string(messages_);
+  return lines ? "line " + std::to_string(reader_.lines()) : "message " + std::to_string(messages_);
 }
 
 Result<bool> ProduceInput::next_text(std::string_view& text) {
-  if (!command_.count) return reader_.next(text);
+  while (!command_.count) {
+    Result<bool> more = reader_.next(text);
+    if (!more || !*more || !is_blank(command_.input, text)) return more;
+  }
   if (messages_ == *command_.count) return false;
   fill_template();
   text = filled_;

@@ -1,4 +1,5 @@
 // producer commands: one request, one answer printed.
+#include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/session.h"
 #include "tools/cli/show.h"
@@ -20,11 +21,16 @@ Outcome run_command(Session& session, const ProducerList& command) {
 }
 
 Outcome run_command(Session& session, const ProducerDelete& command) {
-  const Status deleted = session.client.admin().delete_producer(command.topic, command.producer);
-  if (!deleted) return std::unexpected(deleted.error());
   const std::string topic = topic_url(command.topic);
-  return print(session.json() ? json_line({{"deleted", command.producer}, {"topic", topic}})
-                              : "deleted producer " + command.producer + " of " + topic + '\n');
+  const std::string consequences = "This deletes the producer " + command.producer + " of " +
+                                   topic +
+                                   ". Its connected instances can no longer send messages.\n";
+  return run_confirmed(session, consequences, [&]() -> Outcome {
+    const Status deleted = session.client.admin().delete_producer(command.topic, command.producer);
+    if (!deleted) return std::unexpected(deleted.error());
+    return print(session.json() ? json_line({{"deleted", command.producer}, {"topic", topic}})
+                                : "deleted producer " + command.producer + " of " + topic + '\n');
+  });
 }
 
 }  // namespace andyx::cli

@@ -64,6 +64,34 @@ Json options_in_force(const CLI::App& app) {
   return profile;
 }
 
+std::string variable(const char* name) {
+  const char* value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
+std::unexpected<Error> unknown_profile(const std::string& name) {
+  return fail(
+      ErrorCode::kBadArgument, "profile '" + name + "' does not exist",
+      "List the profiles with andyx-cli profile list, or create one with andyx-cli profile add.");
+}
+
+// Sets the options that have no value yet. Credentials on the command line replace those of the
+// profile as a whole, so that a user is never combined with a token or with another's password.
+void take_profile(CLI::App& app, Json profile, const client::Credentials& given) {
+  if (!profile.is_object()) return;
+  const bool token = !given.token.empty() || !given.token_file.empty();
+  if (token || !given.user.empty()) {
+    const bool other_user = profile.contains("user") && profile["user"] != given.user;
+    if (token || other_user) profile.erase("password-file");
+    for (const char* name : {"user", "token", "token-file"}) profile.erase(name);
+  }
+  for (const auto& [name, value] : profile.items()) {
+    CLI::Option* option = app.get_option_no_throw("--" + name);
+    if (option == nullptr || !option->empty() || !value.is_string()) continue;
+    option->add_result(value.get<std::string>())->run_callback();
+  }
+}
+
 void print_profiles(const Json& profiles) {
   for (const auto& [name, profile] : profiles.items()) {
     std::string line = name + ':';
@@ -78,8 +106,16 @@ void print_profiles(const Json& profiles) {
 }  // namespace
 
 void Profiles::add_to(CLI::App& app) {
-  app.add_option("--profile", chosen_, "take options from this profile (profile add)")
-      ->envname("ANDYX_PROFILE")
+  // CLI11 would apply the variables while it parses, and they would override the profile.
+  for (CLI::Option* option : app.get_options()) {
+    const std::string name = option->get_envname();
+    if (name.empty()) continue;
+    variables_.emplace_back(option, name);
+    option->envname("")->description(option->get_description() + " (Env:" + name + ')');
+  }
+  app.add_option(
+         "--profile", chosen_,
+         "Connect with this saved profile, which overrides the ANDYX_* variables (Env:ANDYX_PROFILE)")
       ->type_name("NAME");
   CLI::App& group = add_group(app, "profile", "Keep the options of a cluster under a name");
   const auto add_name = [this](CLI::App* command) {
@@ -94,22 +130,48 @@ void Profiles::add_to(CLI::App& app) {
   remove_ = add_name(group.add_subcommand("delete", "Forget a profile"));
 }
 
-Status Profiles::take(CLI::App& app) const {
-  if (chosen_.empty() || add_->parsed()) return {};
-  const auto profiles = read_profiles();
-  if (!profiles) return std::unexpected(profiles.error());
-  if (!profiles->contains(chosen_))
-    return fail(ErrorCode::kBadArgument, "there is no profile " + chosen_ + " (profile list)");
-  for (const auto& [name, value] : profiles->at(chosen_).items()) {
-    CLI::Option* option = app.get_option_no_throw("--" + name);
-    if (option == nullptr || !option->empty() || !value.is_string()) continue;
-    option->add_result(value.get<std::string>())->run_callback();
+bool Profiles::is_profile_command() const {
+  return add_->parsed() || list_->parsed() || remove_->parsed();
+}
+
+void Profiles::take_environment() const {
+  for (const auto& [option, name] : variables_) {
+    if (const std::string value = variable(name.c_str()); !value.empty() && option->empty())
+      option->add_result(value)->run_callback();
   }
+}
+
+Status Profiles::take(CLI::App& app, GlobalOptions& global) const {
+  const bool named = !chosen_.empty();
+  const std::string name = named ? chosen_ : variable("ANDYX_PROFILE");
+  Json profile = Json::object();
+  if (!name.empty() && !is_profile_command()) {
+    const auto profiles = read_profiles();
+    if (!profiles) return std::unexpected(profiles.error());
+    if (!profiles->contains(name)) return unknown_profile(name);
+    profile = profiles->at(name);
+  }
+  try {
+    if (!named) take_environment();
+    const CLI::Option* server = app.get_option("--server");
+    if (server->empty() && profile.contains("server")) global.profile = name;
+    take_profile(app, profile, global.credentials);
+    if (named) {
+      // Credentials and TLS settings that were exported for one cluster must not reach another.
+      const std::string exported = variable("ANDYX_SERVER");
+      global.use_environment = exported.empty() || server->empty() || exported == global.server;
+      if (global.use_environment) take_environment();
+    }
+  } catch (const CLI::ParseError& error) {
+    return fail(ErrorCode::kBadArgument, error.what(),
+                "Correct the value in the profile or in the ANDYX_* environment variable.");
+  }
+  if (!global.tls.ca_file.empty()) global.tls.enabled = true;  // even with ANDYX_TLS=0
   return {};
 }
 
 std::optional<tools::ExitStatus> Profiles::run(const CLI::App& app) const {
-  if (!add_->parsed() && !list_->parsed() && !remove_->parsed()) return std::nullopt;
+  if (!is_profile_command()) return std::nullopt;
   const auto ended = [](const Status& outcome) {
     if (outcome) return tools::kDone;
     tools::print_error("andyx-cli", outcome.error());
@@ -127,7 +189,7 @@ std::optional<tools::ExitStatus> Profiles::run(const CLI::App& app) const {
       return ended(fail(ErrorCode::kBadArgument, "there is nothing to keep: give --server, say"));
     (*profiles)[name_] = std::move(profile);
   } else if (profiles->erase(name_) == 0) {
-    return ended(fail(ErrorCode::kBadArgument, "there is no profile " + name_ + " (profile list)"));
+    return ended(unknown_profile(name_));
   }
   return ended(write_profiles(*profiles));
 }

@@ -5,7 +5,10 @@
 #include <CLI/CLI.hpp>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
+#include "tools/cli/arguments.h"
 #include "tools/common/exit_status.h"
 
 namespace andyx::cli {
@@ -13,14 +16,22 @@ namespace andyx::cli {
 // `profile add NAME` keeps the global options beside it, `--profile NAME` takes them from there.
 class Profiles {
  public:
-  void add_to(CLI::App& app);  // the option and the commands; this outlives the parser
+  // Adds the option and the commands, and takes over the environment variables of the options that
+  // `app` already has. This object must outlive the parser.
+  void add_to(CLI::App& app);
 
-  // Once all is parsed. Options that are given already stay. kBadArgument, kIo.
-  Status take(CLI::App& app) const;
+  // Fills in the options that the command line did not set: from the profile of --profile, then
+  // from the environment, then from the profile of ANDYX_PROFILE. Call it after parsing. Returns
+  // kBadArgument for an unknown profile or an invalid value.
+  Status take(CLI::App& app, GlobalOptions& global) const;
   // How a command about profiles ended; nothing: another one was given.
   std::optional<tools::ExitStatus> run(const CLI::App& app) const;
 
  private:
+  bool is_profile_command() const;
+  void take_environment() const;
+
+  std::vector<std::pair<CLI::Option*, std::string>> variables_;
   std::string chosen_, name_;
   CLI::App *add_ = nullptr, *list_ = nullptr, *remove_ = nullptr;
 };

@@ -1,11 +1,9 @@
 // Retention policies of every level.
-#include <unistd.h>
-
-#include <chrono>
 #include <cstdio>
-#include <thread>
 
 #include "protocol/base/names.h"
+#include "tools/cli/confirmation.h"
+#include "tools/cli/consequences.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/show_scope.h"
 
@@ -29,9 +27,15 @@ Result<client::ScopeInfo> of_name(const std::string& name, const Ask& ask) {
   return answer;
 }
 
-// A number alone is milliseconds or bytes, which is hardly meant when it is small; and what
-// retention deletes is gone. Programs go on at once, as they always did.
-void warn_of_small(const client::RetentionPolicy& policy) {
+Result<client::ScopeInfo> current_policy(Session& session, const std::string& name) {
+  return of_name(name, [&](const std::string& path) {
+    return session.client.admin().scopes().retention(path);
+  });
+}
+
+// A number without a unit means milliseconds or bytes, so a small one is probably a mistake. Prints
+// a warning for each, and returns true if there was one.
+bool warn_of_small(const client::RetentionPolicy& policy) {
   struct Given {
     const char* option;
     std::int64_t value;
@@ -40,43 +44,68 @@ void warn_of_small(const client::RetentionPolicy& policy) {
   bool small = false;
   for (const Given& given : {Given{"--soft", policy.soft_ms, "ms", "d"},
                              {"--hard", policy.hard_ms, "ms", "d"},
-                             {"--size", policy.size_bytes, "bytes", "GB"}}) {
+                             {"--size", policy.size_bytes, "B", "GB"}}) {
     if (given.value <= 0 || given.value >= 1'000) continue;
     small = true;
     const auto value = static_cast<long long>(given.value);
     std::fprintf(stderr,
-                 "andyx-cli: %s is %lld %s, beyond which messages are deleted at once; if %lld%s "
-                 "is meant, write %s %lld%s\n",
-                 given.option, value, given.unit, value, given.likely, given.option, value,
-                 given.likely);
+                 "andyx-cli: warning: %s is only %lld %s. If you meant a larger unit, specify it, "
+                 "for example %s %lld%s\n",
+                 given.option, value, given.unit, given.option, value, given.likely);
   }
-  if (!small || ::isatty(STDIN_FILENO) == 0 || ::isatty(STDERR_FILENO) == 0) return;
-  std::fprintf(stderr, "andyx-cli: Ctrl-C within 5 s leaves everything as it is\n");
-  std::this_thread::sleep_for(std::chrono::seconds(5));
+  return small;
+}
+
+Result<std::string> consequences_of_set(Session& session, const RetentionSet& command, bool small) {
+  const auto scope = current_policy(session, command.path);
+  if (!scope) return std::unexpected(scope.error());
+  std::string text = consequences_of_retention(session.client.admin(), scope->path, command.policy);
+  if (small) text += "New messages in " + scope->path + " will be deleted almost immediately.\n";
+  return text;
+}
+
+// Removing a policy can delete messages too, because the parent's policy then applies.
+Result<std::string> consequences_of_delete(Session& session, const RetentionDelete& command) {
+  const auto scope = current_policy(session, command.path);
+  if (!scope) return std::unexpected(scope.error());
+  const std::size_t slash = scope->path.rfind('/');
+  if (scope->retention_origin != scope->path || slash == std::string::npos) return "";
+  client::Admin admin = session.client.admin();
+  const std::string parent = scope->path.substr(0, slash);
+  const auto inherited = admin.scopes().retention(parent);
+  if (!inherited) {
+    return "The retention policy of " + parent + " will apply. It could not be checked (" +
+           inherited.error().message + ") and may delete messages immediately.\n";
+  }
+  if (!inherited->retention) return "";
+  return consequences_of_retention(admin, scope->path, *inherited->retention);
 }
 
 }  // namespace
 
 Outcome run_command(Session& session, const RetentionSet& command) {
-  warn_of_small(command.policy);
-  const auto set = of_name(command.path, [&](const std::string& path) {
-    return session.client.admin().scopes().set_retention(path, command.policy);
+  const bool small = warn_of_small(command.policy);
+  const auto consequences = [&] { return consequences_of_set(session, command, small); };
+  return run_confirmed(session, consequences, [&] {
+    const auto set = of_name(command.path, [&](const std::string& path) {
+      return session.client.admin().scopes().set_retention(path, command.policy);
+    });
+    return show(session, set, &retention_json, &retention_table);
   });
-  return show(session, set, &retention_json, &retention_table);
 }
 
 Outcome run_command(Session& session, const RetentionShow& command) {
-  const auto found = of_name(command.path, [&](const std::string& path) {
-    return session.client.admin().scopes().retention(path);
-  });
-  return show(session, found, &retention_json, &retention_table);
+  return show(session, current_policy(session, command.path), &retention_json, &retention_table);
 }
 
 Outcome run_command(Session& session, const RetentionDelete& command) {
-  const auto left = of_name(command.path, [&](const std::string& path) {
-    return session.client.admin().scopes().delete_retention(path);
+  const auto consequences = [&] { return consequences_of_delete(session, command); };
+  return run_confirmed(session, consequences, [&]() -> Outcome {
+    const auto left = of_name(command.path, [&](const std::string& path) {
+      return session.client.admin().scopes().delete_retention(path);
+    });
+    return show(session, left, &retention_json, &retention_table);
   });
-  return show(session, left, &retention_json, &retention_table);
 }
 
 }  // namespace andyx::cli

@@ -1,4 +1,5 @@
 // tenant, product and component commands.
+#include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/show.h"
 #include "tools/cli/show_scope.h"
@@ -24,11 +25,15 @@ Outcome run_command(Session& session, const ScopeDescribe& command) {
 }
 
 Outcome run_command(Session& session, const ScopeDelete& command) {
-  const Status removed = session.client.admin().scopes().remove(command.path);
-  if (!removed) return std::unexpected(removed.error());
-  return print(session.json() ? json_line({{"deleted", command.path}})
-                              : "deleted " + std::string(level_word(command.level)) + " " +
-                                    command.path + '\n');
+  const std::string scope = std::string(level_word(command.level)) + " " + command.path;
+  const std::string consequences =
+      "This deletes the " + scope + " with its settings and retention policy, if it is empty.\n";
+  return run_confirmed(session, consequences, [&]() -> Outcome {
+    const Status removed = session.client.admin().scopes().remove(command.path);
+    if (!removed) return std::unexpected(removed.error());
+    return print(session.json() ? json_line({{"deleted", command.path}})
+                                : "deleted " + scope + '\n');
+  });
 }
 
 }  // namespace andyx::cli

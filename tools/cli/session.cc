@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <cstdio>
 #include <type_traits>
 
 #include "tools/common/credentials.h"
@@ -20,6 +21,15 @@ tools::ExitStatus ended(const Outcome& outcome, tools::ExitStatus (*status_of)(c
   if (outcome) return *outcome;
   tools::print_error("andyx-cli", outcome.error());
   return status_of(outcome.error());
+}
+
+void print_warning(const client::Warning& warning) {
+  std::fprintf(stderr, "andyx-cli: warning: %s\n", warning.message.c_str());
+  if (warning.code != "message_id_ignored") return;
+  std::fprintf(
+      stderr,
+      "remedy: To deduplicate for one minute, run andyx-cli topic alter %s --set dedup-window-ms=60000\n",
+      warning.topic.c_str());
 }
 
 tools::ExitStatus wrong_usage(const Error&) { return tools::kWrongUsage; }
@@ -54,11 +64,12 @@ tools::ExitStatus run(const Arguments& arguments) {
   client_options.servers = {options.server};
   client_options.front_door = options.front_door;
   client_options.tls = options.tls;
-  auto credentials = tools::complete_credentials(options.credentials);
+  auto credentials = tools::complete_credentials(options.credentials, options.use_environment);
   if (!credentials) return ended(std::unexpected(credentials.error()), wrong_usage);
   client_options.credentials = std::move(*credentials);
   client_options.name = "andyx-cli";
   client_options.on_slowed = tools::tell_slowed("andyx-cli");
+  client_options.on_warning = print_warning;
   client_options.connect_timeout_ms = std::min(kConnectTimeoutMs, options.timeout_ms);
   client_options.request_timeout_ms = options.timeout_ms;
   Result<client::Client> client = client::Client::connect(std::move(client_options));

@@ -155,11 +155,17 @@ std::string cluster_table(const client::ClusterStatus& cluster) {
   std::string out = "cluster " + cluster.cluster_id + " is " + cluster.status + '\n';
   out += "controller " + (cluster.controller == 0 ? "none" : number(cluster.controller)) +
          (cluster.voters.empty() ? "" : ", voters " + number_list(cluster.voters)) +
-         ", metadata version " + number(cluster.version) + '\n';
+         ", metadata version " + number(cluster.version) + ", feature level " +
+         number(cluster.feature_level) + '\n';
   if (!cluster.metadata_store.empty()) out += "metadata in " + cluster.metadata_store + '\n';
   out += counted(cluster.partitions, "partition") + ", " + number(cluster.under_replicated) +
          " under-replicated, " + number(cluster.without_main) + " without main; " +
          balance_text(cluster) + '\n';
+  if (cluster.discarded > 0) {
+    out += note_line("failovers discarded up to " +
+                     counted(cluster.discarded, "acknowledged message") +
+                     "; topic describe shows the partitions");
+  }
   out += note_lines(cluster);
   tools::Table table({">NODE", "STATUS", "ADDRESS", "METADATA", ">MAINS", ">COPIES"});
   for (const client::ClusterNode& node : cluster.nodes) {
@@ -183,6 +189,8 @@ std::string cluster_json(const client::ClusterStatus& cluster) {
                         {"moves", cluster.moves},
                         {"note", cluster.note},
                         {"metadata_store", cluster.metadata_store},
+                        {"feature_level", cluster.feature_level},
+                        {"discarded", cluster.discarded},
                         {"nodes", nodes_json(cluster)}});
 }
 

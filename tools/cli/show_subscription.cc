@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <map>
 
+#include "protocol/base/blocked_reason.h"
 #include "tools/cli/show.h"
 #include "tools/cli/show_text.h"
 #include "tools/common/choices.h"
@@ -49,10 +50,15 @@ Json consumers_json(const client::SubscriptionInfo& subscription) {
 
 std::string age(std::uint64_t ms) { return ms == 0 ? "-" : tools::short_duration_ms(ms); }
 
+std::uint64_t total(const client::SubscriptionInfo& subscription,
+                    std::uint64_t client::SubscriptionPartitionInfo::* count) {
+  std::uint64_t sum = 0;
+  for (const auto& p : subscription.partitions) sum += p.*count;
+  return sum;
+}
+
 std::uint64_t total_lag(const client::SubscriptionInfo& subscription) {
-  std::uint64_t lag = 0;
-  for (const auto& p : subscription.partitions) lag += p.lag_messages;
-  return lag;
+  return total(subscription, &client::SubscriptionPartitionInfo::lag_messages);
 }
 
 std::uint64_t oldest_lag(const client::SubscriptionInfo& subscription) {
@@ -61,30 +67,53 @@ std::uint64_t oldest_lag(const client::SubscriptionInfo& subscription) {
   return age_ms;
 }
 
-// What keeps messages from being delivered, and on which partitions; where there are none to
-// deliver only that nobody can say so (server/handlers: a partition without a main that answers).
-std::map<std::string, std::vector<std::uint32_t>> blocked_by(
-    const client::SubscriptionInfo& subscription) {
-  constexpr std::string_view kNotKnown[] = {"main node ", "it has no main", "it is not open"};
-  std::map<std::string, std::vector<std::uint32_t>> reasons;
+// The partitions for each value of `blocked`.
+using Reasons = std::map<std::string, std::vector<std::uint32_t>>;
+
+// Returns what keeps messages from being delivered. A partition without lag is left out, unless its
+// main could not report the lag.
+Reasons blocked_by(const client::SubscriptionInfo& subscription) {
+  Reasons reasons;
   for (const auto& p : subscription.partitions) {
-    const bool known = std::ranges::none_of(
-        kNotKnown, [&p](std::string_view start) { return p.blocked.starts_with(start); });
-    if (!p.blocked.empty() && (p.lag_messages > 0 || !known))
+    const std::string_view code = blocked_reason(p.blocked).code;
+    const bool unknown = code == "unavailable" || code == "not_open";
+    if (!p.blocked.empty() && (p.lag_messages > 0 || unknown))
       reasons[p.blocked].push_back(p.partition);
   }
   return reasons;
 }
 
 // "no consumer is attached (partitions 0-2), …"; without partitions where it is true of all.
-std::string blocked_text(const client::SubscriptionInfo& subscription) {
+std::string reasons_text(const client::SubscriptionInfo& subscription, const Reasons& reasons,
+                         std::string_view BlockedReason::* wording) {
   std::string text;
-  for (const auto& [reason, partitions] : blocked_by(subscription)) {
-    text += (text.empty() ? "" : ", ") + reason;
+  for (const auto& [reason, partitions] : reasons) {
+    if (!text.empty()) text += ", ";
+    text += blocked_reason(reason).*wording;
     if (partitions.size() < subscription.partitions.size())
       text += " (" + partitions_text(partitions) + ')';
   }
   return text;
+}
+
+struct OverallState {
+  std::string code, description;
+  bool healthy = true;
+};
+
+// Summarizes all partitions. A problem on any of them hides the normal waiting of the others.
+OverallState overall_state(const client::SubscriptionInfo& subscription) {
+  Reasons reasons = blocked_by(subscription);
+  if (reasons.empty()) {
+    const BlockedReason state =
+        blocked_reason(total_lag(subscription) == 0 ? "nothing to deliver" : "");
+    return {std::string(state.code), std::string(state.description)};
+  }
+  const auto is_healthy = [](const auto& entry) { return blocked_reason(entry.first).healthy; };
+  const bool healthy = std::ranges::all_of(reasons, is_healthy);
+  if (!healthy) std::erase_if(reasons, is_healthy);
+  return {std::string(blocked_reason(reasons.begin()->first).code),
+          reasons_text(subscription, reasons, &BlockedReason::description), healthy};
 }
 
 }  // namespace
@@ -94,15 +123,18 @@ std::string subscription_table(const client::SubscriptionInfo& subscription, boo
                     kind_of(subscription) + ", " +
                     std::string(tools::mode_choices().word_of(subscription.mode)) + "\ncreated " +
                     tools::format_time_s(subscription.created_us) + ", lag " +
-                    counted(total_lag(subscription), "message") + '\n';
-  out +=
-      note_line(subscription.note.empty() ? subscription.note
-                                          : "who is attached is not known: " + subscription.note);
-  if (const std::string blocked = blocked_text(subscription); !blocked.empty())
-    out += "blocked: " + blocked + '\n';
+                    counted(total_lag(subscription), "message");
+  if (const auto delayed = total(subscription, &client::SubscriptionPartitionInfo::delayed))
+    out += ", " + counted(delayed, "delayed message") + " not yet due";
+  const OverallState state = overall_state(subscription);
+  out += (state.healthy ? "\nstate: " : "\nblocked: ") + state.description + '\n';
+  if (!subscription.note.empty())
+    out += note_line("cannot list the consumers: " + subscription.note);
+  if (const auto expired = total(subscription, &client::SubscriptionPartitionInfo::expired))
+    out += note_line("retention deleted " + counted(expired, "unacknowledged message"));
   tools::Table table({">PARTITION", ">FLOOR", ">COMMITTED", ">LAG", "+>LAG-BYTES", ">LAG-TIME",
-                      "+>ABOVE-FLOOR", ">IN-FLIGHT", "+>REDELIVERY", "+>DELAYED", "+>SKIPPED",
-                      "?>DEAD", "?>LOST", "?>EXPIRED", "~CONSUMER", "+BLOCKED"},
+                      "+>ABOVE-FLOOR", ">IN-FLIGHT", "+>REDELIVERY", "?>DELAYED", "+>SKIPPED",
+                      "?>DEAD", "?>LOST", "?>EXPIRED", "~CONSUMER", "+STATE"},
                      wide);
   for (const client::SubscriptionPartitionInfo& p : subscription.partitions) {
     table.add({number(p.partition), number(p.floor), number(p.committed_offset),
@@ -111,7 +143,7 @@ std::string subscription_table(const client::SubscriptionInfo& subscription, boo
                number(p.waiting_redelivery), number(p.delayed), number(p.skipped),
                number(p.dead_lettered), number(p.lost), number(p.expired),
                p.attached_consumer.empty() ? "-" : p.attached_consumer,
-               p.blocked.empty() ? "-" : p.blocked});
+               std::string(blocked_reason(p.blocked).description)});
   }
   out += table.text();
   if (!subscription.consumers.empty()) out += '\n' + consumers_table(subscription);
@@ -138,6 +170,7 @@ std::string subscription_json(const client::SubscriptionInfo& subscription) {
                                       {"credit_messages", p.credit_messages},
                                       {"credit_bytes", p.credit_bytes},
                                       {"blocked", p.blocked},
+                                      {"blocked_code", blocked_reason(p.blocked).code},
                                       {"delayed", p.delayed},
                                       {"dead_lettered", p.dead_lettered},
                                       {"lag_bytes", p.lag_bytes},
@@ -152,7 +185,7 @@ std::string subscriptions_table(const std::vector<client::SubscriptionInfo>& sub
                                 bool topics, bool wide) {
   std::vector<std::string> columns{"SUBSCRIPTION", "TYPE",      topics ? "+MODE" : "MODE",
                                    ">LAG",         ">LAG-TIME", ">CONSUMERS",
-                                   "~BLOCKED",     "+CREATED"};
+                                   "~STATE",       "+CREATED"};
   if (topics) columns.insert(columns.begin(), "TOPIC");
   tools::Table table(std::move(columns), wide);
   for (const client::SubscriptionInfo& subscription : subscriptions) {
@@ -163,7 +196,7 @@ std::string subscriptions_table(const std::vector<client::SubscriptionInfo>& sub
         number(total_lag(subscription)),
         age(oldest_lag(subscription)),
         subscription.note.empty() ? number(subscription.consumers.size()) : "?",
-        blocked_text(subscription),
+        overall_state(subscription).description,
         tools::format_time_s(subscription.created_us)};
     if (topics) row.insert(row.begin(), topic_name(subscription.topic));
     table.add(std::move(row));
@@ -178,7 +211,8 @@ std::string subscriptions_json(const std::vector<client::SubscriptionInfo>& subs
     one["lag_messages"] = total_lag(subscription);
     one["lag_ms"] = oldest_lag(subscription);
     one["consumers"] = consumers_json(subscription);
-    one["blocked"] = blocked_text(subscription);
+    one["blocked"] = reasons_text(subscription, blocked_by(subscription), &BlockedReason::text);
+    one["blocked_code"] = overall_state(subscription).code;
     one["note"] = subscription.note;
     json["subscriptions"].push_back(std::move(one));
   }

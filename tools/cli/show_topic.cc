@@ -108,6 +108,22 @@ std::string damage_lines(const client::TopicInfo& topic) {
   return lines;
 }
 
+// Reports acknowledged messages that a failover discarded or that retention took from a
+// dead-letter topic.
+std::string deletion_lines(const client::TopicInfo& topic) {
+  std::string lines;
+  for (const client::PartitionInfo& p : topic.partitions) {
+    const std::string where = "partition " + number(p.partition) + ": ";
+    if (p.discarded > 0)
+      lines += note_line(where + "failovers discarded up to " +
+                         counted(p.discarded, "acknowledged message"));
+    if (p.expired_dead_letters > 0)
+      lines += note_line(where + "hard or size retention deleted " +
+                         counted(p.expired_dead_letters, "unhandled dead letter"));
+  }
+  return lines;
+}
+
 Json lost_ranges(const client::PartitionInfo& partition) {
   Json ranges = Json::array();
   for (const client::OffsetRange& range : partition.lost_ranges)
@@ -145,7 +161,7 @@ std::string topic_table(const client::TopicInfo& topic, bool wide) {
   }
   return topic_url(topic.topic) + "  id " + number(topic.topic_id) + "  created " +
          tools::format_time_s(topic.created_us) + '\n' + missing_lines(topic) +
-         damage_lines(topic) + table.text() + quorum_lines(topic);
+         damage_lines(topic) + deletion_lines(topic) + table.text() + quorum_lines(topic);
 }
 
 std::string topic_json(const client::TopicInfo& topic) {
@@ -170,7 +186,9 @@ std::string topic_json(const client::TopicInfo& topic) {
                                       {"note", p.note},
                                       {"lost", p.lost},
                                       {"lost_ranges", lost_ranges(p)},
-                                      {"damaged", p.damaged}});
+                                      {"damaged", p.damaged},
+                                      {"discarded", p.discarded},
+                                      {"expired_dead_letters", p.expired_dead_letters}});
   }
   return json_line(json);
 }

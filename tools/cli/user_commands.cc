@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "protocol/auth/secret_file.h"
+#include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/show_text.h"
 #include "tools/cli/show_user.h"
@@ -136,10 +137,14 @@ Outcome alter_user(Session& session, const UserEdit& user) {
 }
 
 Outcome delete_user(Session& session, const std::string& name) {
-  const auto change = session.client.admin().users().remove(name);
-  if (!change) return std::unexpected(change.error());
-  warn_of_unconfirmed(*change);
-  return print(session.json() ? json_line({{"deleted", name}}) : "deleted " + name + '\n');
+  const std::string consequences =
+      "This permanently revokes the access of " + name + " and closes its connections.\n";
+  return run_confirmed(session, consequences, [&]() -> Outcome {
+    const auto change = session.client.admin().users().remove(name);
+    if (!change) return std::unexpected(change.error());
+    warn_of_unconfirmed(*change);
+    return print(session.json() ? json_line({{"deleted", name}}) : "deleted " + name + '\n');
+  });
 }
 
 Outcome list_users(Session& session, bool tokens) {

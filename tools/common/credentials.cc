@@ -51,10 +51,10 @@ Result<std::string> ask_secret(const std::string& question, bool twice) {
   return again;
 }
 
-Result<client::Credentials> complete_credentials(client::Credentials given) {
-  const auto take = [](const char* name, std::string& into) {
+Result<client::Credentials> complete_credentials(client::Credentials given, bool use_environment) {
+  const auto take = [use_environment](const char* name, std::string& into) {
     const char* value = std::getenv(name);
-    if (value != nullptr && into.empty()) into = value;
+    if (use_environment && value != nullptr && into.empty()) into = value;
   };
   if (given.user.empty() && given.token.empty() && given.token_file.empty()) {
     take("ANDYX_TOKEN", given.token);
@@ -70,8 +70,11 @@ Result<client::Credentials> complete_credentials(client::Credentials given) {
   if (given.password.empty()) take("ANDYX_PASSWORD_FILE", given.password_file);
   if (!given.password.empty() || !given.password_file.empty()) return given;
   if (::isatty(STDIN_FILENO) == 0) {
-    return fail(ErrorCode::kBadArgument, "the password of " + given.user +
-                                             " is missing: give --password-file or ANDYX_PASSWORD");
+    return fail(
+        ErrorCode::kBadArgument, "no password was given for user " + given.user,
+        use_environment
+            ? "Pass --password-file, or set ANDYX_PASSWORD."
+            : "Pass --password-file. ANDYX_PASSWORD is ignored because ANDYX_SERVER specifies a different server than the profile.");
   }
   auto password = ask_secret("password of " + given.user);
   if (!password) return std::unexpected(password.error());

@@ -10,8 +10,9 @@ namespace andyx::tools {
 
 // What is not `given` comes from ANDYX_USER, ANDYX_PASSWORD, ANDYX_PASSWORD_FILE, ANDYX_TOKEN and
 // ANDYX_TOKEN_FILE, which count less than any option; a password that is missing then is asked for
-// at the terminal. kBadArgument.
-Result<client::Credentials> complete_credentials(client::Credentials given);
+// at the terminal. The variables are ignored unless `use_environment` is true. kBadArgument.
+Result<client::Credentials> complete_credentials(client::Credentials given,
+                                                 bool use_environment = true);
 
 // From the terminal, without showing it; elsewhere the first line of stdin. `twice`: a new one,
 // which is asked for again there. kBadArgument: none, or two that differ.

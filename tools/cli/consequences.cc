@@ -1,0 +1,206 @@
+#include "tools/cli/consequences.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "protocol/net/loop.h"
+#include "tools/cli/show_text.h"
+#include "tools/common/progress.h"
+
+namespace andyx::cli {
+namespace {
+
+constexpr std::size_t kMaxListedTopics = 20;
+
+// Empty if the count could not be obtained.
+using Count = std::optional<std::uint64_t>;
+
+std::string count_text(Count count, const std::string& thing) {
+  return count ? counted(*count, thing) : "an unknown number of " + thing + 's';
+}
+
+template <typename Value>
+bool is_missing(const Result<Value>& result) {
+  if (result) return false;
+  const ErrorCode code = result.error().code;
+  return code == ErrorCode::kUnknownTopic || code == ErrorCode::kUnknownSubscription ||
+         code == ErrorCode::kBadName;
+}
+
+std::string partition_prefix(std::optional<std::uint32_t> partition) {
+  return partition ? "partition " + number(*partition) + " of " : "";
+}
+
+// Counts the stored messages before `end`, in one partition or in all of them.
+Count messages_before(client::Admin& admin, const Result<client::TopicInfo>& topic,
+                      const client::Start& end, std::optional<std::uint32_t> partition = {}) {
+  if (!topic) return std::nullopt;
+  std::uint64_t count = 0;
+  for (const client::PartitionInfo& p : topic->partitions) {
+    if (partition && *partition != p.partition) continue;
+    if (!p.note.empty()) return std::nullopt;
+    Offset offset = p.committed_offset;
+    if (end.kind != client::Start::Kind::kLatest && offset > p.start_offset) {
+      const auto found = admin.lookup_offset(topic->topic, p.partition, end);
+      if (!found && found.error().code != ErrorCode::kOffsetOutOfRange) return std::nullopt;
+      offset = found ? found->offset : p.start_offset;
+    }
+    count += offset - std::min(offset, p.start_offset);
+  }
+  return count;
+}
+
+std::string contents_of(client::Admin& admin, const std::string& name,
+                        const Result<client::TopicInfo>& topic) {
+  const auto subscriptions = admin.list_subscriptions(name);
+  return topic_url(name) + " with " +
+         count_text(messages_before(admin, topic, client::Start::latest()), "message") + " and " +
+         count_text(subscriptions ? Count(subscriptions->size()) : std::nullopt, "subscription");
+}
+
+// Returns, for each partition, the offset below which every subscription has acknowledged all
+// messages.
+Result<std::vector<Offset>> lowest_floors(client::Admin& admin, const client::TopicInfo& topic) {
+  std::vector<Offset> floors(topic.partitions.size(), kNoOffset);
+  const auto subscriptions = admin.list_subscriptions(topic.topic);
+  if (!subscriptions) return std::unexpected(subscriptions.error());
+  for (const client::SubscriptionInfo& listed : *subscriptions) {
+    const auto subscription = admin.describe_subscription(topic.topic, listed.name);
+    if (!subscription) return std::unexpected(subscription.error());
+    for (const client::SubscriptionPartitionInfo& p : subscription->partitions) {
+      if (p.partition < floors.size()) floors[p.partition] = std::min(floors[p.partition], p.floor);
+    }
+  }
+  return floors;
+}
+
+// Returns the offset of the first message that is at most `age_ms` old. A negative age is unset.
+Result<Offset> first_retained(client::Admin& admin, const std::string& topic,
+                              const client::PartitionInfo& partition, std::int64_t age_ms) {
+  const TimeUs now_us = net::wall_time_us();
+  if (age_ms < 0 || age_ms > now_us / 1'000 || partition.start_offset == partition.committed_offset)
+    return partition.start_offset;
+  const auto found =
+      admin.lookup_offset(topic, partition.partition, client::Start::time(now_us - age_ms * 1'000));
+  if (!found) return std::unexpected(found.error());
+  return found->offset;
+}
+
+// Describes what `policy` deletes from one topic right now; empty if it deletes nothing.
+Result<std::string> excess_of(client::Admin& admin, const std::string& name,
+                              const client::RetentionPolicy& policy) {
+  const auto topic = admin.describe_topic(name);
+  if (!topic) return std::unexpected(topic.error());
+  const auto floors = lowest_floors(admin, *topic);
+  if (!floors) return std::unexpected(floors.error());
+  const auto max_bytes = static_cast<std::uint64_t>(policy.size_bytes);
+  std::uint64_t messages = 0, bytes = 0;
+  for (const client::PartitionInfo& p : topic->partitions) {
+    if (!p.note.empty()) return fail(ErrorCode::kUnreachable, p.note);
+    const auto hard = first_retained(admin, name, p, policy.hard_ms);
+    if (!hard) return std::unexpected(hard.error());
+    const auto soft = first_retained(admin, name, p, policy.soft_ms);
+    if (!soft) return std::unexpected(soft.error());
+    const Offset start = std::max(*hard, std::min(*soft, floors->at(p.partition)));
+    messages += start - std::min(start, p.start_offset);
+    if (policy.size_bytes >= 0 && p.bytes > max_bytes) bytes += p.bytes - max_bytes;
+  }
+  std::string text = messages > 0 ? "up to " + counted(messages, "message") + " by age" : "";
+  if (bytes > 0) {
+    text += (text.empty() ? "about " : ", about ") +
+            tools::short_bytes(static_cast<double>(bytes)) + " by size";
+  }
+  return text;
+}
+
+}  // namespace
+
+Result<std::string> consequences_of(client::Admin admin, const TopicDelete& command) {
+  const auto topic = admin.describe_topic(command.topic);
+  if (is_missing(topic)) return std::unexpected(topic.error());
+  return "This permanently deletes the topic " + contents_of(admin, command.topic, topic) + ".\n";
+}
+
+std::string consequences_of_deleting(client::Admin admin,
+                                     const std::vector<client::TopicInfo>& topics) {
+  std::string text = "This permanently deletes " + counted(topics.size(), "topic") + ":\n";
+  for (std::size_t i = 0; i < std::min(topics.size(), kMaxListedTopics); ++i) {
+    const std::string& name = topics[i].topic;
+    text += "  " + contents_of(admin, name, admin.describe_topic(name)) + '\n';
+  }
+  if (topics.size() > kMaxListedTopics)
+    text += "  and " + counted(topics.size() - kMaxListedTopics, "more topic") + '\n';
+  return text;
+}
+
+Result<std::string> consequences_of(client::Admin admin, const TopicPurge& command) {
+  const auto topic = admin.describe_topic(command.topic);
+  if (is_missing(topic)) return std::unexpected(topic.error());
+  const client::Start end = command.before.value_or(client::Start::latest());
+  return "This permanently deletes " +
+         count_text(messages_before(admin, topic, end, command.partition), "message") + " from " +
+         partition_prefix(command.partition) + topic_url(command.topic) +
+         ", including any that have not been consumed.\n";
+}
+
+Result<std::string> consequences_of(client::Admin admin, const SubscriptionDelete& command) {
+  const auto subscription = admin.describe_subscription(command.topic, command.subscription);
+  if (is_missing(subscription)) return std::unexpected(subscription.error());
+  Count waiting;
+  if (subscription) {
+    waiting = 0;
+    for (const auto& p : subscription->partitions) *waiting += p.lag_messages + p.delayed;
+  }
+  return "This permanently deletes the subscription " + command.subscription + " of " +
+         topic_url(command.topic) + " and its position. It has " +
+         count_text(waiting, "unacknowledged message") + ".\n";
+}
+
+Result<std::string> consequences_of(client::Admin admin, const SubscriptionReset& command) {
+  const auto subscription = admin.describe_subscription(command.topic, command.subscription);
+  if (is_missing(subscription)) return std::unexpected(subscription.error());
+  const std::string target = "This moves the subscription " + command.subscription + " on " +
+                             partition_prefix(command.partition) + topic_url(command.topic);
+  const std::string unknown = target + ". It skips or redelivers an unknown number of messages.\n";
+  if (!subscription) return unknown;
+  std::uint64_t skipped = 0, repeated = 0;
+  for (const client::SubscriptionPartitionInfo& p : subscription->partitions) {
+    if (command.partition && *command.partition != p.partition) continue;
+    const auto found = admin.lookup_offset(command.topic, p.partition, *command.to);
+    if (!found) return unknown;
+    const Offset to = found->offset;
+    if (to > p.floor) skipped += std::min(to - p.floor, p.lag_messages + p.delayed);
+    if (to < p.floor) repeated += p.floor - to;
+    if (to < p.committed_offset) repeated += p.answered_above_floor;
+  }
+  return target + ". It skips up to " + counted(skipped, "unacknowledged message") +
+         " and redelivers up to " + counted(repeated, "acknowledged message") + ".\n";
+}
+
+std::string consequences_of_retention(client::Admin admin, const std::string& path,
+                                      const client::RetentionPolicy& policy) {
+  const std::string prefix = path + '/';
+  const auto topics = admin.list_topics(path);
+  if (!topics) {
+    return "The topics of " + path + " could not be checked (" + topics.error().message +
+           "). The change may delete messages immediately.\n";
+  }
+  std::string lines;
+  std::size_t listed = 0;
+  for (const client::TopicInfo& topic : *topics) {
+    if (topic.topic != path && !topic.topic.starts_with(prefix)) continue;
+    const auto current = admin.scopes().retention(topic.topic);
+    if (current && current->retention_origin.starts_with(prefix)) continue;  // a nearer policy
+    const auto excess = excess_of(admin, topic.topic, policy);
+    if (is_missing(excess) || (excess && excess->empty())) continue;
+    if (++listed > kMaxListedTopics) {
+      lines += "  and more topics\n";
+      break;
+    }
+    lines += "  " + topic_url(topic.topic) + ": " +
+             (excess ? *excess : "could not be checked (" + excess.error().message + ')') + '\n';
+  }
+  return lines.empty() ? lines : "This change deletes stored messages immediately:\n" + lines;
+}
+
+}  // namespace andyx::cli

@@ -1,0 +1,29 @@
+// Describes what a destructive command would delete, for the question in confirmation.h. Each
+// function returns lines that end in LF. Blocking calls; any thread.
+//
+// If the target does not exist, a function returns that error. If a count cannot be obtained (for
+// example, because a node is offline), the text says so and the user can still continue.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/cli/arguments.h"
+
+namespace andyx::cli {
+
+Result<std::string> consequences_of(client::Admin admin, const TopicDelete& command);
+Result<std::string> consequences_of(client::Admin admin, const TopicPurge& command);
+Result<std::string> consequences_of(client::Admin admin, const SubscriptionDelete& command);
+Result<std::string> consequences_of(client::Admin admin, const SubscriptionReset& command);
+
+// Describes the deletion of the topics that match a pattern.
+std::string consequences_of_deleting(client::Admin admin,
+                                     const std::vector<client::TopicInfo>& topics);
+
+// Describes the stored messages that are deleted immediately if `policy` becomes the policy of the
+// scope or topic `path`. Returns an empty string if there are none.
+std::string consequences_of_retention(client::Admin admin, const std::string& path,
+                                      const client::RetentionPolicy& policy);
+
+}  // namespace andyx::cli
