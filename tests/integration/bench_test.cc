@@ -184,7 +184,7 @@ TEST_CASE("one message at a time: each has a latency of its own") {
 
 TEST_CASE("a rate that is out of reach, and a topic that was not there to consume, are said") {
   const Bench bench(shared_server());
-  CHECK(bench.run({"consume", "mistyped"}).err.contains("there was no topic mistyped"));
+  CHECK(bench.run({"consume", "mistyped"}).err.contains("warning: topic mistyped"));
   const CommandResult result = bench.run(
       {"produce", "mistyped", "--messages", "10", "--size", "1KiB", "--rate", "1000000000"});
   CHECK(result.out.contains("was not reached"));

@@ -248,7 +248,7 @@ TEST_CASE("an offset beyond the end is refused with the range there is, and move
   CHECK(reset(full, "offset:3").exit_code == kDone);
   const CommandResult beyond = reset(full, "offset:4");
   CHECK(beyond.exit_code == kRefused);
-  CHECK(beyond.err.contains("partition " + std::to_string(full) + " has 0 to 3"));
+  CHECK(beyond.err.contains("partition " + std::to_string(full) + " has offsets 0 to 3"));
   CHECK(!beyond.err.contains("partition " + std::to_string(1 - full)));
 }
 

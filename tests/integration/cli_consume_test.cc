@@ -163,7 +163,7 @@ TEST_CASE("a second consumer of a unique subscription is refused; the first goes
   const auto first = cli.start(consume("busy", {"--from", "earliest", "--count", "2"}));
   REQUIRE(wait_until([&] { return first->out() == "one\n"; }));
   cli.refused(ErrorCode::kSubscriptionBusy, drain("busy"));
-  CHECK(cli.run(drain("busy")).err.contains("--type failover each partition goes to one of them"));
+  CHECK(cli.run(drain("busy")).err.contains("--type failover"));
   cli.ok({"produce", "busy"}, "two\n");
   CHECK(first->wait().value_or(-1) == kDone);
   CHECK(first->out() == "one\ntwo\n");
@@ -439,7 +439,7 @@ TEST_CASE("a consumer that is stopped says how much it printed and answered") {
   REQUIRE(wait_until([&] { return consumer->out() == "a\nb\n"; }));
   consumer->send_signal(SIGINT);
   CHECK(consumer->wait().value_or(-1) == kDone);
-  CHECK(consumer->err() == "andyx-cli: stopped; 2 messages were printed, 2 answered\n");
+  CHECK(consumer->err() == "andyx-cli: stopped; 2 messages printed, 2 acknowledged\n");
 }
 
 TEST_CASE("consume --output json prints JSON; --format prints what it says") {

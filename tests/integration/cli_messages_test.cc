@@ -231,7 +231,7 @@ TEST_CASE("nothing but messages is on stdout, and nothing on stderr, when stdout
 TEST_CASE("produce says that it made the topic, once") {
   const Cli cli(shared_server());
   CHECK(cli.run({"produce", "made"}, "a\n").err ==
-        "andyx-cli: created topic 'made', partitions: 1\n");
+        "andyx-cli: created topic 'made' with 1 partition\n");
   CHECK(cli.run({"produce", "made"}, "b\n").err.empty());
 }
 
@@ -347,7 +347,7 @@ TEST_CASE("produce that is stopped says how much was acknowledged, and sends no 
   producer->send_signal(SIGINT);
   CHECK(producer->wait().value_or(-1) == 128 + SIGINT);
   ::close(end);
-  CHECK(producer->err() == "andyx-cli: stopped; 2 messages were acknowledged\n");
+  CHECK(producer->err() == "andyx-cli: stopped; 2 messages acknowledged\n");
   CHECK(producer->out().empty());
   CHECK(cli.ok({"read", "stopped"}) == "a\nb\n");
 }

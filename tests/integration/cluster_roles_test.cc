@@ -191,11 +191,11 @@ TEST_CASE("copies of topics: as many as asked for, and what an acknowledgement i
   SUBCASE("with async copies quorum is the main only, and everybody is told") {
     cli.ok({"topic", "create", "behind", "--replication-factor", "2", "--async"});
     CHECK(partitions_of(cli, "behind")[0].at("quorum_note") == "main only");
-    CHECK(cli.ok({"topic", "describe", "behind"}).find("quorum = main only\n") !=
+    CHECK(cli.ok({"topic", "describe", "behind"}).find("acks quorum waits only") !=
           std::string::npos);
     const CommandResult produced = produce("behind");
     CHECK(copies(produced) == 1);
-    CHECK(produced.err.find("quorum was one copy") != std::string::npos);
+    CHECK(produced.err.find("warning: the quorum") != std::string::npos);
   }
   SUBCASE("an async copy never becomes main by itself, only by the command that says so") {
     cli.ok({"topic", "create", "backed-up", "--partitions", "6", "--replication-factor", "2",

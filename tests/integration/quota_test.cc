@@ -23,7 +23,7 @@ std::string lines(int count) {
   return text;
 }
 
-const std::string slowed = "slowed down by ";
+const std::string slowed = "throttled by ";
 
 TEST_CASE("a tenant over its quota produces as fast as that allows, and others at full speed") {
   ServerProcess server;

@@ -78,7 +78,7 @@ TEST_CASE("json: written by hand, and what is wrong with it") {
   says("{\"payload\":", "not JSON");
   says("{\"payload\":\"\",\"n\":1e400}", "number");
   says("7", "object");
-  says("{\"id\":1}", "--input lines");
+  says("{\"id\":1}", "\"payload\"");
   says("{\"payload\":1}", "\"payload\"");
   says("{\"payload_base64\":\"a\"}", "base64");
   says("{\"payload_base64\":\"a-==\"}", "base64");

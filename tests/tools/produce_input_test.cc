@@ -26,7 +26,8 @@ std::vector<std::string> messages_of(const cli::Produce& command, const std::str
   client::OutMessage message;
   while (true) {
     const Result<bool> more = input.next(message);
-    if (!more) messages.push_back("error: " + more.error().message);
+    if (!more)
+      messages.push_back("error: " + more.error().message + ": " + more.error().specific_remedy);
     if (!more || !*more) break;
     const std::string key = message.key ? std::string(*message.key) + "=" : "";
     messages.push_back(key + std::string(message.payload));

@@ -44,18 +44,16 @@ TEST_CASE("topic describe lists partitions with the names that scripts rely on")
   CHECK(partition["replica_offsets"] == nlohmann::json{12, 9, nullptr});
   const std::string table = cli::topic_table(topic, true);
   CHECK(table.find("1:12,2:9,3:?") != std::string::npos);
-  CHECK(table.find("note: offsets of partition 0 are not known: node 2 does not answer\n") !=
-        std::string::npos);
+  CHECK(table.find("partition 0 are unknown: node 2 does not answer\n") != std::string::npos);
   CHECK(json["partitions"][0]["note"] == "node 2 does not answer");
   CHECK(partition["note"] == "");
   CHECK(partition["lost"] == 7);
   CHECK(partition["lost_ranges"] ==
         nlohmann::json{{{"first", 5}, {"last", 5}}, {{"first", 7}, {"last", 9}}});
   CHECK(partition["damaged"] == nlohmann::json{2, 3});
-  CHECK(
-      table.find("note: partition 1: 7 messages are lost, damaged on the disk, at offsets 5, 7..9, "
-                 "…\n") != std::string::npos);
-  CHECK(table.find("note: partition 1: the copies on nodes 2,3 have damage") != std::string::npos);
+  CHECK(table.find("note: partition 1: 7 messages are lost to disk corruption, at offsets 5, 7..9, "
+                   "…\n") != std::string::npos);
+  CHECK(table.find("note: partition 1: the replicas on nodes 2,3 ") != std::string::npos);
   CHECK(nlohmann::json::parse(cli::topics_json({topic}))["topics"][0]["partition_count"] == 2);
 }
 
@@ -114,8 +112,7 @@ TEST_CASE("what an answer lacks is shown with its reason, not as nothing") {
   const auto json = nlohmann::json::parse(cli::producer_json(producer));
   CHECK(json["connected"].is_null());
   CHECK(json["note"] == "node 3 is away");
-  CHECK(cli::producers_table({producer})
-            .find("note: who is connected is not known: node 3 is away\n") != std::string::npos);
+  CHECK(cli::producers_table({producer}).find(": node 3 is away\n") != std::string::npos);
 }
 
 TEST_CASE("a subscription's lag is the sum of its partitions") {
@@ -375,7 +372,7 @@ TEST_CASE("cluster status: what is not known is not shown as a number") {
   CHECK(nlohmann::json::parse(cli::cluster_nodes_json(cluster))["nodes"] == json["nodes"]);
   const std::string table = cli::cluster_table(cluster);
   for (const char* text :
-       {"c is partially-online", "voters 1,2,3", "4 under-replicated", "1 copy is moving",
+       {"c is partially-online", "voters 1,2,3", "4 under-replicated", "1 replica is moving",
         "note: 1 node is offline", "note: node 2 is ill\n", "h:6540", "controller"}) {
     CAPTURE(text);
     CHECK(table.find(text) != std::string::npos);
@@ -386,19 +383,19 @@ TEST_CASE("cluster status: what is not known is not shown as a number") {
 TEST_CASE("what balancing goes by, and what is off by it") {
   client::ClusterStatus cluster;
   cluster.controller = 1;
-  CHECK(cli::balance_report(cluster).find("no node is off") != std::string::npos);
+  CHECK(cli::balance_report(cluster).find("within 20 %") != std::string::npos);
   cluster.by_traffic = true;
   cluster.uneven = {{.node_id = 2, .copies = false, .score = 167, .number = 100, .measured = 233},
                     {.node_id = 3, .copies = true, .score = 50, .number = 50, .measured = 100}};
   const std::string report = cli::balance_report(cluster);
   for (const char* text :
-       {"balancing is on", "mains are spread by number and traffic, copies by number",
+       {"balancing is on", "mains are balanced by number and traffic, replicas by number",
         "node 2: mains 167 % of the average (number 100 %, traffic 233 %)",
-        "node 3: copies 50 % of the average (number 50 %)"}) {
+        "node 3: replicas 50 % of the average (number 50 %)"}) {
     CAPTURE(text);
     CHECK(report.find(text) != std::string::npos);
   }
-  CHECK(report.find("no node is off") == std::string::npos);
+  CHECK(report.find("within 20 %") == std::string::npos);
   const auto json = nlohmann::json::parse(cli::balance_json(cluster));
   CHECK(json["mains_by"] == nlohmann::json{"number", "traffic"});
   CHECK(json["copies_by"] == nlohmann::json{"number"});

@@ -58,7 +58,7 @@ void ConsumerWorker::run() {
   last_confirmed_ns_ = net::monotonic_ns();
   if (!consumed) {
     error_ = consumed.error();
-  } else if (!confirmed) {
+  } else if (!confirmed && confirmed.error().code != ErrorCode::kNotYours) {  // redelivered
     error_ = confirmed.error();
   }
   if (error_) goal_.stop = true;  // the others need not wait for what will not come
@@ -80,7 +80,7 @@ Status ConsumerWorker::consume() {
       consumed_before = goal_.consumed;
       progress_ns = now_ns;
     } else if (now_ns - progress_ns > std::uint64_t{timeout_ms_} * 1'000'000) {
-      return fail(ErrorCode::kTimedOut, "no message came for " + std::to_string(timeout_ms_) +
+      return fail(ErrorCode::kTimedOut, "no message arrived for " + std::to_string(timeout_ms_) +
                                             " ms, after " + std::to_string(consumed_before));
     }
   }

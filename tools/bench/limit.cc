@@ -70,16 +70,16 @@ Status receive_and_write(int fd, RawFile& file, const LimitOptions& options, Lim
 
 Status check(const LimitOptions& options) {
   if (options.message_bytes == 0 || options.message_bytes > options.batch_bytes) {
-    return fail(ErrorCode::kBadArgument, "a batch should hold at least one message");
+    return fail(ErrorCode::kBadArgument, "the batch size must be at least the message size");
   }
   if (options.batch_bytes > options.window_bytes) {
-    return fail(ErrorCode::kBadArgument, "the window should hold at least one batch");
+    return fail(ErrorCode::kBadArgument, "the window must be at least the batch size");
   }
   if (!(options.write_factor >= 1)) {
-    return fail(ErrorCode::kBadArgument, "the write factor is at least 1: each byte is written");
+    return fail(ErrorCode::kBadArgument, "the write factor must be at least 1");
   }
   if (!(options.rate >= 0)) {
-    return fail(ErrorCode::kBadArgument, "the rate is at least 0; 0: as fast as possible");
+    return fail(ErrorCode::kBadArgument, "the rate must not be negative");
   }
   return {};
 }

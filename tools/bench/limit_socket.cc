@@ -44,10 +44,10 @@ Result<SocketPair> connect_loopback() {
   if (::bind(listener.get(), generic, size) != 0 || ::listen(listener.get(), 1) != 0 ||
       ::getsockname(listener.get(), generic, &size) != 0 ||
       ::connect(pair.sender.get(), generic, size) != 0) {
-    return io_error("no loopback connection");
+    return io_error("cannot open a loopback connection");
   }
   pair.receiver = FileDescriptor(::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC));
-  if (pair.receiver.get() < 0) return io_error("no loopback connection");
+  if (pair.receiver.get() < 0) return io_error("cannot open a loopback connection");
   const int on = 1;
   for (const int fd : {pair.sender.get(), pair.receiver.get()}) {
     if (::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0) {
@@ -94,7 +94,7 @@ Status RawFile::open_next() {
   file_ = FileDescriptor(::mkostemp(path_.data(), O_APPEND | O_CLOEXEC));
   size_bytes_ = 0;
   if (file_.get() < 0) {
-    return io_error("cannot create a file in '" + directory_ + "' (name another directory)");
+    return io_error("cannot create a file in '" + directory_ + "'");
   }
   ::unlink(path_.c_str());  // nothing stays, however the program ends
   return {};

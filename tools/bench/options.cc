@@ -27,9 +27,10 @@ CLI::App& add_command(CLI::App& app, Options& options, const std::string& name,
 }
 
 void add_amount(CLI::App& app, Options& options) {
-  add_number<std::uint64_t>(app, "--messages", options.messages, "N", "how many messages", 1);
+  add_number<std::uint64_t>(app, "--messages", options.messages, "N", "Stop after N messages", 1);
   app.add_option("--seconds", options.seconds,
-                 "how long (default 10, without --messages); with both, until the first of them")
+                 "Stop after S seconds (default 10 unless --messages is given). With both limits, "
+                 "the first one reached ends the run")
       ->type_name("S")
       ->check(CLI::Range(0.01, 86'400.0));
 }
@@ -41,7 +42,7 @@ void add_bytes(CLI::App& app, const std::string& name, std::uint64_t& target,
     const Result<std::int64_t> bytes = tools::parse_bytes(words.back());
     if (!bytes) throw CLI::ValidationError(name, bytes.error().message);
     if (*bytes < least || *bytes > most) {
-      throw CLI::ValidationError(name, "'" + words.back() + "' is not from " +
+      throw CLI::ValidationError(name, "'" + words.back() + "' is outside the range from " +
                                            std::to_string(least) + " to " + std::to_string(most) +
                                            " bytes");
     }
@@ -52,25 +53,26 @@ void add_bytes(CLI::App& app, const std::string& name, std::uint64_t& target,
 }
 
 void add_size(CLI::App& app, Options& options, std::int64_t least) {
-  add_bytes(app, "--size", options.size_bytes, "of a payload (default 100)", least,
+  add_bytes(app, "--size", options.size_bytes, "Payload size (default 100)", least,
             limits::kMaxMessageBytes);
 }
 
 void add_batch(CLI::App& app, Options& options) {
-  add_bytes(app, "--batch", options.batch_bytes, "of a batch (default 65536)", 1,
+  add_bytes(app, "--batch", options.batch_bytes, "Batch size (default 65536)", 1,
             limits::kMaxBatchBytes);
 }
 
 void add_json(CLI::App& app, Options& options) {
-  app.add_option("--json", options.json_file, "write the report there; - is standard output")
+  app.add_option("--json", options.json_file,
+                 "Write a JSON report to this file; - means standard output")
       ->type_name("FILE");
 }
 
 void add_replication_factor(CLI::App& app, std::uint32_t& target) {
-  add_number<std::uint32_t>(app, "--replication-factor", target, "N",
-                            "copies of each partition of a topic that is created here (default: as "
-                            "the server decides)",
-                            1, limits::kMaxReplicationFactor);
+  add_number<std::uint32_t>(
+      app, "--replication-factor", target, "N",
+      "Replicas per partition for topics that the run creates (default: the server's default)", 1,
+      limits::kMaxReplicationFactor);
 }
 
 void add_connection(CLI::App& app, Options& options) {
@@ -78,47 +80,52 @@ void add_connection(CLI::App& app, Options& options) {
       ->required()
       ->type_name("");
   add_number<std::uint32_t>(app, "--partitions", options.partitions, "N",
-                            "of a topic that is missing, and so is created (default 4)", 1,
+                            "Number of partitions if the topic has to be created (default 4)", 1,
                             limits::kMaxPartitionsPerTopic);
   add_replication_factor(app, options.replication_factor);
 }
 
 // How messages are sent, whatever decides their number.
 void add_sending(CLI::App& app, Options& options) {
-  add_choice(app, "--acks", options.acks, tools::acks_choices(), "(default quorum)");
+  add_choice(app, "--acks", options.acks, tools::acks_choices(),
+             "Acknowledgement level (default quorum)");
   add_choice(app, "--compression", options.compression, tools::compression_choices(),
-             "of batches (default none)");
+             "Compression of batches (default none)");
   add_batch(app, options);
   add_number<std::uint32_t>(app, "--linger", options.linger_ms, "MS",
-                            "how long a batch waits for more messages (default 2)", 0, 60'000);
+                            "Milliseconds that a batch waits for more messages (default 2)", 0,
+                            60'000);
   add_bytes(app, "--buffer", options.buffer_bytes,
-            "of each producer: sent and not yet answered (default 32 MiB)", 1, 1u << 30);
+            "Limit on unacknowledged data per producer (default 32MiB)", 1, 1u << 30);
 }
 
 CLI::Option* add_rate(CLI::App& app, Options& options, const std::string& what) {
-  return add_number<std::uint64_t>(app, "--rate", options.rate, "N",
-                                   what + " (default: as many as possible)", 1);
+  return add_number<std::uint64_t>(app, "--rate", options.rate, "N", what + " (default: unlimited)",
+                                   1);
 }
 
 void add_producing(CLI::App& app, Options& options) {
   add_number<std::uint32_t>(app, "--producers", options.producers, "N",
-                            "each with a connection of its own (default 1)", 1, kMaxWorkers);
-  add_rate(app, options, "messages/s of all producers together");
+                            "Number of clients, each with its own connection (default 1)", 1,
+                            kMaxWorkers);
+  add_rate(app, options, "Total messages per second across all producers");
   add_sending(app, options);
-  add_number<std::uint64_t>(
-      app, "--burst", options.burst, "N",
-      "with --rate: so many messages of a producer are due together (default 1)", 1)
+  add_number<std::uint64_t>(app, "--burst", options.burst, "N",
+                            "Send messages in bursts of N per producer (default 1)", 1)
       ->needs("--rate");
 }
 
 void add_consuming(CLI::App& app, Options& options) {
   add_number<std::uint32_t>(app, "--consumers", options.consumers, "N",
-                            "each with a connection of its own (default 1)", 1, kMaxWorkers);
+                            "Number of clients, each with its own connection (default 1)", 1,
+                            kMaxWorkers);
   app.add_option("--subscription", options.subscription,
-                 "its name (default: one of its own, deleted at the end)")
+                 "Name of the subscription (default: a temporary one that is deleted at the end)")
       ->type_name("NAME");
-  add_choice(app, "--type", options.type, tools::type_choices(), "(default unique)");
-  add_choice(app, "--mode", options.mode, tools::mode_choices(), "(default nonresilient)");
+  add_choice(app, "--type", options.type, tools::type_choices(),
+             "Subscription type (default unique)");
+  add_choice(app, "--mode", options.mode, tools::mode_choices(),
+             "Delivery mode (default nonresilient)");
 }
 
 void add_write_factor(CLI::App& app, Options& options, const std::string& what) {
@@ -129,45 +136,42 @@ void add_write_factor(CLI::App& app, Options& options, const std::string& what) 
 
 void add_limit_share(CLI::App& app, Options& options) {
   CLI::Option* file = app.add_option("--limit-file", options.limit_file,
-                                     "compare with this report of `limit --json`")
+                                     "Compare the throughput with this report from limit --json")
                           ->type_name("FILE");
-  app.add_option(
-         "--with-limit", options.limit_directory,
-         "run `limit` in this directory before and after, and compare with the mean (with --rate: "
-         "at that rate, and compare the latencies); use the server's disk")
+  app.add_option("--with-limit", options.limit_directory,
+                 "Run limit in this directory before and after the load, and compare the "
+                 "throughput (with --rate, the latency). Use a directory on the server's disk")
       ->type_name("DIRECTORY")
       ->excludes(file);
-  add_write_factor(
-      app, options,
-      "with --with-limit: compare also (with --rate: only) with a `limit` that writes so "
-      "many bytes for each byte of payload, as the server does");
+  add_write_factor(app, options,
+                   "With --with-limit, also compare with a limit run that writes F bytes per "
+                   "payload byte. With --rate, this is the only comparison");
 }
 
 void add_limit(CLI::App& app, Options& options) {
-  CLI::App& limit = add_command(
-      app, options, "limit",
-      "What this machine can do: loopback TCP, append to a raw file, fdatasync, no features",
-      BenchCommand::kLimit);
+  CLI::App& limit =
+      add_command(app, options, "limit",
+                  "Measure this machine's limit: loopback TCP, file append and fdatasync",
+                  BenchCommand::kLimit);
   add_amount(limit, options);
   add_size(limit, options, 1);
   add_batch(limit, options);
   add_bytes(limit, "--window", options.window_bytes,
-            "sent and not yet acknowledged (default: 10 batches for each of 4 partitions)", 1,
-            1u << 30);
+            "Limit on unacknowledged data (default: 40 batches)", 1, 1u << 30);
   limit
       .add_option("--directory", options.directory,
-                  "where the file is written; use the server's disk")
+                  "Directory for the test file. Use one on the server's disk")
       ->capture_default_str()
       ->type_name("DIRECTORY");
-  add_write_factor(limit, options, "bytes to the disk for each byte of payload (default 1)");
-  CLI::Option* rate =
-      add_rate(limit, options, "messages/s; the latency counts from when each was due");
+  add_write_factor(limit, options, "Bytes to write to disk per payload byte (default 1)");
+  CLI::Option* rate = add_rate(
+      limit, options, "Messages per second. Latency counts from each message's scheduled time");
   limit
       .add_flag("--one-at-a-time", options.one_at_a_time,
-                "each message is sent by the acknowledgement of the one before")
+                "Wait for each acknowledgement before sending the next message")
       ->excludes(rate);
   limit.add_flag("--loopback-only", options.loopback_only,
-                 "nothing is written: loopback TCP alone");
+                 "Measure loopback TCP only, without writing to disk");
   add_json(limit, options);
 }
 
@@ -198,78 +202,78 @@ std::vector<SuitePart> parse_parts(std::string_view text) {
 }
 
 void add_suite(CLI::App& app, Options& options) {
-  CLI::App& suite = add_command(
-      app, options, "subscriptions",
-      "A table of what delivery costs, on topics of its own that are deleted at the end",
-      BenchCommand::kSubscriptions);
+  CLI::App& suite = add_command(app, options, "subscriptions",
+                                "Measure the cost of subscriptions, using temporary topics",
+                                BenchCommand::kSubscriptions);
   SuiteOptions& target = options.suite;
   add_number<std::uint64_t>(suite, "--messages", target.messages, "N",
-                            "of each run (default 2000000)", 1);
+                            "Messages per run (default 2000000)", 1);
   add_size(suite, options, 1);
   add_number<std::uint32_t>(suite, "--subscriptions", target.subscriptions, "N",
-                            "that are idle on one topic (default 1000)", 1,
+                            "Idle subscriptions in the many-subscriptions part (default 1000)", 1,
                             limits::kMaxSubscriptionsPerTopic);
   add_number<std::uint32_t>(suite, "--partitions", target.partitions, "N",
-                            "of one topic (default 10000)", 1, limits::kMaxPartitionsPerTopic);
+                            "Partitions in the many-partitions part (default 10000)", 1,
+                            limits::kMaxPartitionsPerTopic);
   const auto set_parts = [&target](const CLI::results_t& words) {
     target.parts = parse_parts(words.back());
     return true;
   };
   suite
       .add_option("--parts", set_parts,
-                  "separated by commas (default all): " + part_choices().words())
+                  "Comma-separated parts to run (default: all): " + part_choices().words())
       ->type_name("PART,…")
       ->expected(1);
-  add_bytes(suite, "--backlog-bytes", target.backlog_bytes, "of payloads that wait (default 1GiB)",
-            1, limits::kMaxRetentionBytes);
+  add_bytes(suite, "--backlog-bytes", target.backlog_bytes,
+            "Payload bytes in the backlog part (default 1GiB)", 1, limits::kMaxRetentionBytes);
   add_json(suite, options);
 }
 
 void add_workload_times(CLI::App& run, Options& options) {
   WorkloadOptions& target = options.workload;
-  run.add_option("--seconds", options.seconds, "measured, instead of testDurationMinutes")
+  run.add_option("--seconds", options.seconds, "Seconds to measure; overrides testDurationMinutes")
       ->type_name("S")
       ->check(CLI::Range(0.1, 604'800.0));
-  run.add_option("--warm-up", target.warmup_s, "instead of warmupDurationMinutes")
+  run.add_option("--warm-up", target.warmup_s,
+                 "Seconds to warm up; overrides warmupDurationMinutes")
       ->type_name("S")
       ->check(CLI::Range(0.0, 604'800.0));
-  CLI::Option* rate =
-      run.add_option(
-             "--rate", target.rate,
-             "messages/s of all producers, instead of producerRate; 0: the highest sustained")
-          ->type_name("N")
-          ->check(CLI::Range(0.0, 1e9));
+  CLI::Option* rate = run.add_option("--rate", target.rate,
+                                     "Total messages per second; overrides producerRate. 0 "
+                                     "searches for the highest sustained rate")
+                          ->type_name("N")
+                          ->check(CLI::Range(0.0, 1e9));
   run.add_flag("--closed-loop", target.closed_loop,
-               "no rate: the next message as soon as the client takes it")
+               "Send as fast as the client accepts messages, without a target rate")
       ->excludes(rate);
   run.add_option("--search-seconds", target.search_seconds,
-                 "how long each rate is tried (default 5)")
+                 "Seconds to try each rate during the search (default 5)")
       ->type_name("S")
       ->check(CLI::Range(0.1, 3'600.0));
 }
 
 void add_workload(CLI::App& app, Options& options) {
-  CLI::App& run = add_command(
-      app, options, "run",
-      "A workload file of the OpenMessaging Benchmark, on topics of its own that are deleted at "
-      "the end",
-      BenchCommand::kRun);
+  CLI::App& run = add_command(app, options, "run",
+                              "Run an OpenMessaging Benchmark workload on temporary topics",
+                              BenchCommand::kRun);
   WorkloadOptions& target = options.workload;
-  run.add_option("FILE", target.file, "YAML")->required()->type_name("");
+  run.add_option("FILE", target.file, "Workload file in YAML")->required()->type_name("");
   add_workload_times(run, options);
   add_sending(run, options);
   add_replication_factor(run, options.replication_factor);
   add_choice(run, "--type", target.type, tools::type_choices(),
-             "of subscriptions (default unique, failover where they have several consumers)");
-  add_choice(run, "--mode", options.mode, tools::mode_choices(), "(default nonresilient)");
-  add_number<std::uint32_t>(run, "--connections", target.connections, "N",
-                            "of producers, and as many of consumers (default: up to 8)", 1,
-                            kMaxWorkers);
+             "Subscription type (default unique, or failover if there are several consumers)");
+  add_choice(run, "--mode", options.mode, tools::mode_choices(),
+             "Delivery mode (default nonresilient)");
+  add_number<std::uint32_t>(
+      run, "--connections", target.connections, "N",
+      "Number of producer connections, and of consumer connections (default: up to 8)", 1,
+      kMaxWorkers);
   add_number<std::uint32_t>(run, "--threads", target.threads, "N",
-                            "that send (default: one for each core)", 1, kMaxWorkers);
+                            "Number of sending threads (default: one per core)", 1, kMaxWorkers);
   run.add_option("--server-pid", target.server_pids,
-                 "processes whose CPU, memory and writes are read from /proc (default: those that "
-                 "listen on the nodes' ports here)")
+                 "Server processes whose CPU, memory and writes are read from /proc (default: the "
+                 "local processes that listen on the nodes' ports)")
       ->type_name("PID,…")
       ->delimiter(',')
       ->check(CLI::PositiveNumber);
@@ -277,26 +281,24 @@ void add_workload(CLI::App& app, Options& options) {
 }
 
 void add_idle(CLI::App& app, Options& options) {
-  CLI::App& idle = add_command(app, options, "idle",
-                               "Connections that say hello and nothing else: what they cost a node",
+  CLI::App& idle = add_command(app, options, "idle", "Measure what idle connections cost a node",
                                BenchCommand::kIdle);
-  add_number<std::uint32_t>(idle, "--connections", options.connections, "N", "(default 10000)", 1,
-                            kMaxIdle);
-  idle.add_option("--seconds", options.seconds, "how long they are held (default 10)")
+  add_number<std::uint32_t>(idle, "--connections", options.connections, "N",
+                            "Number of connections (default 10000)", 1, kMaxIdle);
+  idle.add_option("--seconds", options.seconds, "Seconds to keep the connections open (default 10)")
       ->type_name("S")
       ->check(CLI::Range(0.01, 86'400.0));
   add_json(idle, options);
 }
 
 void add_plot(CLI::App& app, Options& options) {
-  CLI::App& plot =
-      add_command(app, options, "plot",
-                  "Draws latency percentiles and throughput over time of reports of `run --json`",
-                  BenchCommand::kPlot);
-  plot.add_option("OUT", options.plot.out_file, "the SVG file to write; - is standard output")
+  CLI::App& plot = add_command(app, options, "plot",
+                               "Plot latency percentiles and throughput from run --json reports",
+                               BenchCommand::kPlot);
+  plot.add_option("OUT", options.plot.out_file, "SVG file to write; - means standard output")
       ->required()
       ->type_name("");
-  plot.add_option("FILE", options.plot.files, "reports; each is a line of its own colour")
+  plot.add_option("FILE", options.plot.files, "Up to 8 reports, each drawn in its own color")
       ->required()
       ->expected(1, static_cast<int>(kMaxPlots))
       ->type_name("");
@@ -308,8 +310,8 @@ void check(const Options& options) {
   const bool consuming =
       options.command == BenchCommand::kConsume || options.command == BenchCommand::kEndToEnd;
   if (consuming && unique && options.consumers > 1) {
-    throw CLI::ValidationError("--consumers",
-                               "a unique subscription has one consumer; give --type shared");
+    throw CLI::ValidationError(
+        "--consumers", "a unique subscription allows only one consumer; pass --type shared");
   }
   if (options.one_at_a_time && options.rate != 0)
     std::fputs("--rate has no effect with --one-at-a-time\n", stderr);
@@ -322,15 +324,16 @@ void check(const Options& options) {
 
 std::variant<Options, tools::ExitStatus> parse_options(int argc, const char* const* argv) {
   CLI::App app(
-      "Loads an Andy X node and measures it; docs/benchmarks.md describes the runs and the report.\n"
-      "Exit status: 0 done, 1 wrong usage, 2 no server reached, 3 refused by the server, 4 timed out",
+      "Generates load on an Andy X cluster and measures it. See docs/reference/bench.md.\n"
+      "Exit status: 0 success, 1 usage error, 2 server unreachable, 3 request rejected, 4 timeout",
       "andyx-bench");
+  app.formatter(std::make_shared<tools::WrappingFormatter>());
   app.require_subcommand(1);
   app.fallthrough();  // --server and --timeout may follow the command
   Options options;
   options.server = tools::kDefaultServer;
   app.set_version_flag("--version", "andyx-bench " ANDYX_VERSION);
-  app.add_option("--server", options.server, "nodes of the cluster to load")
+  app.add_option("--server", options.server, "Addresses of one or more nodes of the cluster")
       ->envname("ANDYX_SERVER")
       ->capture_default_str()
       ->type_name("HOST:PORT,…");
@@ -338,7 +341,8 @@ std::variant<Options, tools::ExitStatus> parse_options(int argc, const char* con
   tools::add_credential_options(app, options.credentials);
   add_number<std::uint32_t>(
       app, "--timeout", options.timeout_ms, "MS",
-      "give up, with status 4, after so long without progress (default 30000)", 1, 86'400'000);
+      "Exit with status 4 after this many milliseconds without progress (default 30000)", 1,
+      86'400'000);
   add_limit(app, options);
   add_suite(app, options);
   add_workload(app, options);
@@ -346,17 +350,14 @@ std::variant<Options, tools::ExitStatus> parse_options(int argc, const char* con
   add_plot(app, options);
 
   CLI::App& produce =
-      add_command(app, options, "produce", "Send messages as fast as they are acknowledged",
-                  BenchCommand::kProduce);
-  CLI::App& consume = add_command(
-      app, options, "consume",
-      "Receive and acknowledge: what is there at the start, or --messages, or --seconds",
-      BenchCommand::kConsume);
+      add_command(app, options, "produce", "Measure producing", BenchCommand::kProduce);
+  CLI::App& consume =
+      add_command(app, options, "consume",
+                  "Measure consuming; by default, until the stored messages are consumed",
+                  BenchCommand::kConsume);
   CLI::App& end_to_end = add_command(
       app, options, "end-to-end",
-      "Send and receive at once; the latency is that from send (or, with --rate, from when it "
-      "was due) to receipt",
-      BenchCommand::kEndToEnd);
+      "Produce and consume concurrently, and measure end-to-end latency", BenchCommand::kEndToEnd);
   for (CLI::App* command : {&produce, &consume, &end_to_end}) {
     add_connection(*command, options);
     add_amount(*command, options);
@@ -365,7 +366,7 @@ std::variant<Options, tools::ExitStatus> parse_options(int argc, const char* con
   add_size(end_to_end, options, kMinStampedBytes);
   for (CLI::App* command : {&produce, &end_to_end}) add_producing(*command, options);
   produce.add_flag("--one-at-a-time", options.one_at_a_time,
-                   "each message waits for the acknowledgement of the one before, without linger");
+                   "Wait for each acknowledgement before sending the next message, without linger");
   for (CLI::App* command : {&consume, &end_to_end}) add_consuming(*command, options);
   for (CLI::App* command : {&produce, &consume, &end_to_end}) {
     if (command != &consume) add_limit_share(*command, options);

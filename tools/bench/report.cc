@@ -28,8 +28,8 @@ void append_line(std::string& out, const char* format, auto... values) {
 
 void append_latency(std::string& out, const std::string& of, const Histogram& latency) {
   if (latency.count() == 0) return;
-  append_line(out, "  %s, ms: p50 %.3f  p90 %.3f  p99 %.3f  p99.9 %.3f  max %.3f", of.c_str(),
-              ms(latency.quantile_ns(0.5)), ms(latency.quantile_ns(0.9)),
+  append_line(out, "  latency from %s, ms: p50 %.3f  p90 %.3f  p99 %.3f  p99.9 %.3f  max %.3f",
+              of.c_str(), ms(latency.quantile_ns(0.5)), ms(latency.quantile_ns(0.9)),
               ms(latency.quantile_ns(0.99)), ms(latency.quantile_ns(0.999)), ms(latency.max_ns()));
 }
 
@@ -58,8 +58,9 @@ std::string to_text(const Report& report) {
   if (report.command == "idle") {
     append_line(out, "idle: connected in %.3f s", report.elapsed_s);
   } else {
-    append_line(out, "%s: %llu messages in %.3f s: %s messages/s, %s/s", report.command.c_str(),
-                static_cast<unsigned long long>(report.messages()), report.elapsed_s,
+    append_line(out, "%s: %llu message%s in %.3f s: %s messages/s, %s/s", report.command.c_str(),
+                static_cast<unsigned long long>(report.messages()),
+                report.messages() == 1 ? "" : "s", report.elapsed_s,
                 tools::short_count(report.messages_per_s()).c_str(),
                 tools::short_bytes(report.bytes_per_s()).c_str());
   }
@@ -69,33 +70,36 @@ std::string to_text(const Report& report) {
                 static_cast<unsigned long long>(report.messages_consumed));
   }
   if (report.messages_per_s() < 0.95 * static_cast<double>(report.wanted_per_s)) {
-    append_line(out, "  the rate of %llu messages/s was not reached: latencies grow with the run",
-                static_cast<unsigned long long>(report.wanted_per_s));
+    append_line(
+        out,
+        "  the target rate of %llu messages/s was not reached, so latency grows during the run",
+        static_cast<unsigned long long>(report.wanted_per_s));
   }
   if (!report.acks.empty()) {
     append_line(out, "  acks %s, fsync %s", report.acks.c_str(),
                 !report.fsync ? "unknown" : (*report.fsync ? "on" : "off"));
   }
   if (report.limit_share && report.limit_messages_per_s) {
-    append_line(out, "  %.2f of limit (%s messages/s)", *report.limit_share,
+    append_line(out, "  %.2f of the machine's limit (%s messages/s)", *report.limit_share,
                 tools::short_count(*report.limit_messages_per_s).c_str());
   }
   if (report.limit_of_writes_share && report.limit_of_writes_messages_per_s) {
-    append_line(out, "  %.2f of limit that writes %.2f times the bytes (%s messages/s)",
+    append_line(out, "  %.2f of the machine's limit at write factor %.2f (%s messages/s)",
                 *report.limit_of_writes_share, report.write_factor.value_or(1),
                 tools::short_count(*report.limit_of_writes_messages_per_s).c_str());
   }
   append_latency(out, report.latency_of, report.latency);
-  append_latency(out, kLimitLatencyOf, report.limit_latency);
+  append_latency(out, "the scheduled time to the acknowledgement in the limit runs",
+                 report.limit_latency);
   if (!report.disk_way.empty())
-    append_line(out, "  the fastest way to write to the disk: %s", report.disk_way.c_str());
+    append_line(out, "  fastest method of writing to this disk: %s", report.disk_way.c_str());
   for (const auto& [name, value] : report.details) {
     append_line(out, "  %s %llu", name.c_str(), static_cast<unsigned long long>(value));
   }
   if (report.interrupted) out += "  interrupted\n";
   if (report.errors != 0) {
-    append_line(out, "  errors %llu, the first: %s", static_cast<unsigned long long>(report.errors),
-                report.first_error.c_str());
+    append_line(out, "  errors: %llu; first error: %s",
+                static_cast<unsigned long long>(report.errors), report.first_error.c_str());
   }
   return out;
 }
@@ -153,8 +157,8 @@ Result<double> read_limit_messages_per_s(const std::string& path, std::uint64_t 
   if (!json.is_object() || json.value("command", "") != "limit" ||
       !json.contains("messages_per_s") || !json["messages_per_s"].is_number() ||
       !(json["messages_per_s"].get<double>() > 0)) {
-    return fail(ErrorCode::kBadArgument,
-                "'" + path + "' is not what `andyx-bench limit --json` writes");
+    return fail(ErrorCode::kBadArgument, "'" + path + "' is not a limit report",
+                "Create one with andyx-bench limit --json FILE.");
   }
   const double per_s = json["messages_per_s"].get<double>();
   const auto size = json.find("message_bytes");

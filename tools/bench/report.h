@@ -1,5 +1,5 @@
-// What a run of andyx-bench found: as text for people and as JSON (docs/benchmarks.md describes
-// it). Values.
+// What a run of andyx-bench found: as text for people and as JSON (docs/reference/bench.md
+// describes it). Values.
 #pragma once
 
 #include <cstdint>

@@ -82,8 +82,9 @@ Status await_all(const IdleLinks& links, const Options& options) {
     if (std::exchange(before, up) != up) since = Clock::now();
     if (const auto refused = links.refused()) return std::unexpected(*refused);
     if (Clock::now() - since > std::chrono::milliseconds(options.timeout_ms)) {
-      return fail(ErrorCode::kTimedOut, options.server + ": no more than " + std::to_string(up) +
-                                            " connections could be made");
+      return fail(ErrorCode::kTimedOut,
+                  options.server + ": timed out while connecting; connections established: " +
+                      std::to_string(up));
     }
     progress.update([&] { return std::to_string(up) + " connections"; });
   }

@@ -47,11 +47,11 @@ Status run_shared(SuiteStage& stage, Rows& rows) {
     const Status ran = alternate(
         kSharedPairs, stage.options().suite.messages,
         [&](std::uint64_t messages) {
-          stage.say("shared: produced alone");
+          stage.say("shared: producing without consumers");
           return stage.publish(**topic, messages);
         },
         [&](std::uint64_t messages) {
-          stage.say("shared: consumed by " + std::to_string(consumers));
+          stage.say("shared: producing, consumer count " + std::to_string(consumers));
           return stage.publish_consumed(**topic, messages, consumers);
         },
         without, with);
@@ -77,7 +77,7 @@ Status run_idle(SuiteStage& stage, Rows& rows, SuiteRow row, std::uint32_t parti
   if (!subscribed) return std::unexpected(subscribed.error());
   const auto before = stage.settle();
   if (!before) return std::unexpected(before.error());
-  stage.say(row.part + ": subscriptions created");
+  stage.say(row.part + ": creating subscriptions");
   if (Status made = stage.create_idle_subscriptions(**subscribed, subscriptions); !made)
     return made;
   const auto after = stage.settle();
@@ -91,7 +91,7 @@ Status run_idle(SuiteStage& stage, Rows& rows, SuiteRow row, std::uint32_t parti
   std::vector<Load> without, with;
   const auto publish_to = [&stage, &row](const OwnTopic& topic) {
     return [&stage, &row, &topic](std::uint64_t messages) {
-      stage.say(row.part + ": published to " + topic.name());
+      stage.say(row.part + ": producing to " + topic.name());
       return stage.publish(topic, messages, kMostSeconds);
     };
   };
@@ -132,14 +132,14 @@ Status run_backlog(SuiteStage& stage, Rows& rows) {
   if (!made) return std::unexpected(made.error());
   const auto before = stage.settle();
   if (!before) return std::unexpected(before.error());
-  stage.say("backlog: produced");
+  stage.say("backlog: producing");
   const std::uint64_t messages = std::max<std::uint64_t>(
       options.suite.backlog_bytes / std::max<std::uint64_t>(options.size_bytes, 1), 1);
   const auto produced = stage.publish(**topic, messages);
   if (!produced) return std::unexpected(produced.error());
   const auto full = stage.settle();
   if (!full) return std::unexpected(full.error());
-  stage.say("backlog: drained");
+  stage.say("backlog: consuming");
   const auto drained = stage.drain(**topic, subscription, messages);
   if (!drained) return std::unexpected(drained.error());
   SuiteRow row;

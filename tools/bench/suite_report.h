@@ -1,5 +1,5 @@
-// What `andyx-bench subscriptions` found: a table for people, JSON for scripts (docs/benchmarks.md
-// describes both). Values.
+// What `andyx-bench subscriptions` found: a table for people, JSON for scripts
+// (docs/reference/bench.md describes both). Values.
 #pragma once
 
 #include <cstdint>

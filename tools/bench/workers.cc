@@ -25,7 +25,9 @@ Result<std::uint32_t> ensure_topic(const Options& options, client::Client& contr
         options.topic, client::TopicSpec{.partitions = options.partitions,
                                          .replication_factor = options.replication_factor});
     if (topic && options.command == BenchCommand::kConsume)
-      std::fprintf(stderr, "there was no topic %s; it is created, empty\n", options.topic.c_str());
+      std::fprintf(stderr,
+                   "andyx-bench: warning: topic %s did not exist, so it was created and is empty\n",
+                   options.topic.c_str());
   }
   if (!topic) return std::unexpected(topic.error());
   return static_cast<std::uint32_t>(topic->partitions.size());

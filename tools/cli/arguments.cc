@@ -58,89 +58,97 @@ struct Values {
 };
 
 void add_subscription_name(CLI::App& app, std::string& name) {
-  app.add_option("SUBSCRIPTION", name, "name of the subscription")->required()->type_name("");
+  app.add_option("SUBSCRIPTION", name, "Name of the subscription")->required()->type_name("");
 }
 
 void add_watch(CLI::App& app, Watching& watching) {
   CLI::Option* watch =
-      app.add_flag("-w,--watch", watching.watch, "show it again and again, until a signal");
+      app.add_flag("-w,--watch", watching.watch, "Refresh the output until you press Ctrl-C");
   add_number<std::uint32_t>(app, "--interval", watching.interval_ms, "MS",
-                            "with --watch: milliseconds in between (default 1000)", 1,
-                            kMaxTimeoutMs)
+                            "Milliseconds between refreshes (default 1000)", 1, kMaxTimeoutMs)
       ->needs(watch);
   add_number<std::uint64_t>(app, "-n,--count", watching.count, "N",
-                            "with --watch: exit after so many times (default: go on)", 1)
+                            "Exit after N refreshes (default: never)", 1)
       ->needs(watch);
 }
 
 void add_topic_list(CLI::App& group, Values& values) {
   TopicList& list = values.topic_list;
-  CLI::App& app = add_command(group, "list", "List the topics", values.chosen, list);
-  app.add_option("PATTERN", list.pattern, "only those: 'orders.*', 'shop/*/*/*'")->type_name("");
-  app.add_flag(
-      "--stats", list.stats,
-      "also messages and bytes, which takes a question for each topic; --watch adds their rate");
-  app.add_flag("--names", list.names, "only names, one a line");
+  CLI::App& app = add_command(group, "list", "List topics", values.chosen, list);
+  app.add_option("PATTERN", list.pattern,
+                 "List only topics that match, such as 'orders.*' or 'shop/*/*/*'")
+      ->type_name("");
+  app.add_flag("--stats", list.stats,
+               "Also show message and byte counts, which takes one request per topic. --watch adds "
+               "the message rate");
+  app.add_flag("--names", list.names, "Print only the names, one per line");
   add_watch(app, list);
 }
 
 CLI::App& add_topic_commands(CLI::App& app, Values& values) {
-  CLI::App& group = add_group(app, "topic", "Create, list, describe, alter and delete topics");
+  CLI::App& group =
+      add_group(app, "topic", "Create, list, describe, alter, purge and delete topics");
   CLI::App& create =
       add_command(group, "create", "Create a topic", values.chosen, values.topic_create);
   add_topic_name(create, values.topic_create.topic);
   client::TopicSpec& spec = values.topic_create.spec;
   add_number<std::uint32_t>(create, "-p,--partitions", spec.partitions, "N",
-                            "how many partitions (default 1)", 1, limits::kMaxPartitionsPerTopic);
-  add_number<std::uint32_t>(create, "--replication-factor", spec.replication_factor, "R",
-                            "copies of each partition (default: 3, or one on each broker)", 1,
-                            limits::kMaxReplicationFactor);
+                            "Number of partitions (default 1)", 1, limits::kMaxPartitionsPerTopic);
+  add_number<std::uint32_t>(
+      create, "--replication-factor", spec.replication_factor, "R",
+      "Replicas per partition (default 3, or the number of brokers if there are fewer)", 1,
+      limits::kMaxReplicationFactor);
   create.add_flag("--async", spec.async,
-                  "messages are acknowledged when one copy has them, also with --acks quorum; the "
-                  "others follow behind");
+                  "Replicate asynchronously: a message is acknowledged as soon as one replica has "
+                  "it, even with --acks quorum, so a failover can lose it");
   add_topic_list(group, values);
   CLI::App& describe = add_command(group, "describe", "Show a topic and its partitions",
                                    values.chosen, values.topic_describe);
   add_topic_name(describe, values.topic_describe.topic);
-  CLI::App& remove = add_command(group, "delete", "Delete a topic with all its messages",
-                                 values.chosen, values.topic_delete);
+  CLI::App& remove =
+      add_command(group, "delete", "Delete a topic with its messages and subscriptions",
+                  values.chosen, values.topic_delete);
   remove
       .add_option("TOPIC", values.topic_delete.topic,
-                  "NAME or andyx://tenant/product/component/NAME; 'test.*' lists what it means")
+                  "NAME, andyx://tenant/product/component/NAME, or a pattern such as 'test.*'. In "
+                  "a script, a pattern requires --yes")
       ->required()
       ->type_name("");
   TopicPurge& purge = values.topic_purge;
-  CLI::App& purge_app =
-      add_command(group, "purge", "Delete the messages of a topic, answered or not; it stays",
-                  values.chosen, purge);
+  CLI::App& purge_app = add_command(
+      group, "purge", "Delete a topic's messages, even unacknowledged ones, but keep the topic",
+      values.chosen, purge);
   add_topic_name(purge_app, purge.topic);
-  add_parsed(purge_app, "--before", purge.before, &tools::parse_start, kStartType,
-             "the first message that stays (default latest: none does)");
+  add_parsed(
+      purge_app, "--before", purge.before, &tools::parse_start, kStartType,
+      "Delete the messages before this position (default latest, which deletes all of them)");
   add_number<std::uint32_t>(purge_app, "-p,--partition", purge.partition, "P",
-                            "only of this one (default: all)", 0,
+                            "Purge only this partition (default: all)", 0,
                             limits::kMaxPartitionsPerTopic - 1);
   return group;
 }
 
 void add_producer_commands(CLI::App& app, Values& values) {
-  CLI::App& group = add_group(app, "producer", "Create, list and delete producers with a name");
+  CLI::App& group = add_group(app, "producer", "Create, list and delete named producers");
   const auto add_name = [](CLI::App& command, std::string& producer) {
-    command.add_option("NAME", producer, "name of the producer")->required();
+    command.add_option("NAME", producer, "Name of the producer")->required();
   };
   ProducerCreate& create = values.producer_create;
   CLI::App& create_app =
-      add_command(group, "create", "Register a producer with a topic", values.chosen, create);
+      add_command(group, "create", "Register a named producer on a topic", values.chosen, create);
   add_topic_name(create_app, create.topic);
   add_name(create_app, create.producer);
   add_choice(create_app, "--instance", create.instance, tools::instance_choices(),
-             "one at a time, or any number (default multiple)");
+             "Whether one instance or any number of instances may be connected at a time (default "
+             "multiple)");
 
-  CLI::App& list = add_command(group, "list", "List the producers of a topic", values.chosen,
+  CLI::App& list = add_command(group, "list", "List the named producers of a topic", values.chosen,
                                values.producer_list);
   add_topic_name(list, values.producer_list.topic);
 
-  CLI::App& remove = add_command(group, "delete", "Delete a producer: it can produce no longer",
-                                 values.chosen, values.producer_delete);
+  CLI::App& remove =
+      add_command(group, "delete", "Delete a named producer and reject its further messages",
+                  values.chosen, values.producer_delete);
   add_topic_name(remove, values.producer_delete.topic);
   add_name(remove, values.producer_delete.producer);
 }
@@ -154,39 +162,43 @@ void add_subscription_commands(CLI::App& app, Values& values) {
   add_topic_name(create_app, create.topic);
   add_subscription_name(create_app, create.subscription);
   add_choice(create_app, "--type", create.type, tools::type_choices(),
-             std::string(kTypeMeaning) + "(default unique); stays for good");
+             std::string(kTypeMeaning) + "Cannot be changed later (default unique)");
   add_choice(create_app, "--mode", create.mode, tools::mode_choices(),
-             std::string(kModeMeaning) + "(default resilient); stays for good");
+             std::string(kModeMeaning) + "Cannot be changed later (default resilient)");
   add_parsed(create_app, "--from", create.from, &tools::parse_start, kStartType,
-             "the first message that it gets; latest: what comes from now on (default latest)");
+             "Position of the first message to deliver (default latest, which delivers only new "
+             "messages)");
   create_app.add_flag("--key-ordered", create.key_ordered,
-                      "shared only: messages of one key stay in order");
+                      "With --type shared, deliver messages with the same key in order");
 
   SubscriptionList& list = values.subscription_list;
-  CLI::App& list_app = add_command(
-      group, "list", "List subscriptions: how far each is behind, and why", values.chosen, list);
+  CLI::App& list_app = add_command(group, "list", "List subscriptions with their lag and state",
+                                   values.chosen, list);
   CLI::Option* topic =
-      list_app.add_option("TOPIC", list.topic, "only those of this topic")->type_name("");
-  list_app.add_flag("--names", list.names, "only names, one a line")->needs(topic);
+      list_app.add_option("TOPIC", list.topic, "List only the subscriptions of this topic")
+          ->type_name("");
+  list_app.add_flag("--names", list.names, "Print only the names, one per line")->needs(topic);
   add_watch(list_app, list);
 
-  CLI::App& describe = add_command(group, "describe", "Show a subscription, its position and lag",
-                                   values.chosen, values.subscription_describe);
+  CLI::App& describe =
+      add_command(group, "describe", "Show a subscription's position, lag and consumers",
+                  values.chosen, values.subscription_describe);
   add_topic_name(describe, values.subscription_describe.topic);
   add_subscription_name(describe, values.subscription_describe.subscription);
   add_watch(describe, values.subscription_describe);
 
   SubscriptionReset& reset = values.subscription_reset;
-  CLI::App& reset_app = add_command(
-      group, "reset", "Move a subscription forth or back: to skip messages, or to get them again",
-      values.chosen, reset);
+  CLI::App& reset_app =
+      add_command(group, "reset", "Move a subscription's position to skip or replay messages",
+                  values.chosen, reset);
   add_topic_name(reset_app, reset.topic);
   add_subscription_name(reset_app, reset.subscription);
   add_parsed(reset_app, "--to", reset.to, &tools::parse_start, kStartType,
-             "the message that it gets next")
+             "Position of the next message to deliver")
       ->required();
   add_number<std::uint32_t>(reset_app, "-p,--partition", reset.partition, "P",
-                            "only this one (default: all)", 0, limits::kMaxPartitionsPerTopic - 1);
+                            "Reset only this partition (default: all)", 0,
+                            limits::kMaxPartitionsPerTopic - 1);
 
   CLI::App& remove = add_command(group, "delete", "Delete a subscription and its position",
                                  values.chosen, values.subscription_delete);
@@ -198,23 +210,23 @@ void add_subscription_commands(CLI::App& app, Values& values) {
 
 void add_global_options(CLI::App& app, GlobalOptions& global) {
   app.set_version_flag("--version", "andyx-cli " ANDYX_VERSION);
-  app.add_option("--server", global.server,
-                 "the server, or some of a cluster: the first that answers is asked")
+  app.add_option(
+         "--server", global.server,
+         "Addresses of one or more nodes of the cluster. The first node that responds is used")
       ->envname("ANDYX_SERVER")
       ->capture_default_str()
       ->type_name("HOST:PORT,…");
   app.add_flag("--front-door", global.front_door,
-               "connect to no other address than those of --server, which pass on what is for "
-               "other nodes (for clusters behind a proxy)");
+               "Connect only to the --server addresses, which forward requests to the other nodes. "
+               "Use this for a cluster behind a proxy");
   tools::add_tls_options(app, global.tls);
   tools::add_credential_options(app, global.credentials);
-  add_choice(app, "--output", global.output, output_choices(),
-             "how to print results (default table)");
+  add_choice(app, "--output", global.output, output_choices(), "Output format (default table)");
   app.add_flag("--wide", global.wide,
-               "tables with all columns, not only those that fit 100 letters");
+               "Show all table columns instead of those that fit in 100 characters");
   add_number<std::uint32_t>(
       app, "--timeout", global.timeout_ms, "MS",
-      "give up, with status 4, after so many milliseconds without progress (default 30000)", 1,
+      "Exit with status 4 after this many milliseconds without progress (default 30000)", 1,
       kMaxTimeoutMs);
 }
 
@@ -243,16 +255,19 @@ CLI::ParseError explained(const CommandPlace& place, const CLI::ParseError& erro
 }
 
 const CLI::App* add_help_command(CLI::App& app, std::vector<std::string>& words) {
-  CLI::App* help = app.add_subcommand("help", "Show what a command does: help topic create");
-  help->add_option("COMMAND", words, "the command, with its group")->type_name("");
+  CLI::App* help =
+      app.add_subcommand("help", "Show the help for a command, for example: help topic create");
+  help->add_option("COMMAND", words, "Name of the command, such as topic create")->type_name("");
   return help;
 }
 
 const CLI::App* add_completion_command(CLI::App& app, Shell& shell) {
-  CLI::App* completion = app.add_subcommand(
-      "completion", "Print a script with which a shell completes commands, options and names");
-  add_choice(*completion, "SHELL", shell, shell_choices(), "which one")->required();
-  completion->footer("bash, now and in new shells: andyx-cli completion bash >> ~/.bashrc");
+  CLI::App* completion =
+      app.add_subcommand("completion", "Print a tab completion script for a shell");
+  add_choice(*completion, "SHELL", shell, shell_choices(), "Shell to print the script for")
+      ->required();
+  completion->footer(
+      "To enable completion in new bash shells: andyx-cli completion bash >> ~/.bashrc");
   return completion;
 }
 
@@ -274,9 +289,10 @@ Parsed print_completion(const char* program, const Completion& found) {
 
 std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char* const* argv) {
   CLI::App app(
-      "Talks to an Andy X node: topics, messages, subscriptions, settings, the cluster.\n"
-      "Exit status: 0 done, 1 wrong usage, 2 no server reached, 3 refused by the server, 4 timed out",
+      "Produces and consumes messages, and administers an Andy X cluster.\n"
+      "Exit status: 0 success, 1 usage error, 2 server unreachable, 3 request rejected, 4 timeout",
       "andyx-cli");
+  app.formatter(std::make_shared<tools::WrappingFormatter>());
   app.require_subcommand(1);
   app.fallthrough();  // global options may follow the command
   Arguments arguments;
@@ -290,8 +306,9 @@ std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char*
   add_scope_commands(app, topics, values.scopes, values.chosen);
   topics.footer("Example: andyx-cli topic create orders --partitions 4");
   add_producer_commands(app, values);
-  CLI::App& node = add_group(app, "node", "Show the state of a node");
-  add_command(node, "status", "Show the state of the node", values.chosen, values.node_status);
+  CLI::App& node = add_group(app, "node", "Show the status of a node");
+  add_command(node, "status", "Show the storage, event loops and memory of the connected node",
+              values.chosen, values.node_status);
   add_cluster_commands(app, values.cluster, values.chosen);
   add_user_commands(app, values.chosen);
   add_metadata_commands(app, values.metadata, values.chosen);
@@ -302,9 +319,10 @@ std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char*
   const CLI::App* help = add_help_command(app, help_words);
   app.footer(
       "Examples:\n"
-      "  echo hello | andyx-cli produce greetings    # makes the topic, too\n"
-      "  andyx-cli read greetings                    # all of it, as often as you like\n"
-      "  andyx-cli consume greetings -s mailer --from earliest  # what mailer has not had yet\n"
+      "  echo hello | andyx-cli produce greetings               # creates the topic if needed\n"
+      "  andyx-cli read greetings                               # prints all stored messages\n"
+      "  andyx-cli consume greetings -s mailer --from earliest  # prints and acknowledges "
+      "messages\n"
       "  andyx-cli help consume");
   Shell shell{};
   const CLI::App* completion = add_completion_command(app, shell);

@@ -27,8 +27,7 @@ std::string start_text(NodeId node, const client::ClusterStatus& cluster) {
     if (known.host.empty()) continue;
     addresses += (addresses.empty() ? "" : ",") + known.host + ':' + number(known.port);
   }
-  return ". A node is added by starting it, on its own machine and data directory: andyx-server "
-         "--node-id " +
+  return "To add a node, start it with its own data directory: andyx-server --node-id " +
          number(node) + " --join " + addresses;
 }
 
@@ -68,10 +67,10 @@ Outcome run_command(Session& session, const ClusterAdd& command) {
   if (!added && added.error().code == ErrorCode::kUnknownNode) {
     const auto status = session.client.admin().cluster_status();
     if (!status) return std::unexpected(status.error());
-    added.error().message += start_text(command.node, *status);
+    added.error().specific_remedy = start_text(command.node, *status);
   }
   return told(session, added, {{"node_id", command.node}, {"draining", false}},
-              node_name(command.node) + " takes copies");
+              node_name(command.node) + " accepts replicas");
 }
 
 Outcome run_command(Session& session, const ClusterDrain& command) {
@@ -79,8 +78,9 @@ Outcome run_command(Session& session, const ClusterDrain& command) {
   const Status drained = session.client.admin().node_drain(command.node, on);
   const std::string name = node_name(command.node);
   const std::string note = drained && on ? note_of(session, command.node) : std::string();
-  std::string sentence = name + (on ? " is draining: its copies move away, and it gets no more"
-                                    : " takes copies again");
+  std::string sentence =
+      name + (on ? " is draining: its replicas move to other nodes, and it receives no new ones"
+                 : " accepts replicas again");
   if (!note.empty()) sentence += "\nnote: " + name + ' ' + note;
   return told(session, drained, {{"node_id", command.node}, {"draining", on}, {"note", note}},
               sentence);
@@ -98,9 +98,9 @@ Outcome run_command(Session& session, const ClusterSafeToStop& command) {
   const auto advice = session.client.admin().safe_to_stop(command.node);
   if (!advice) return std::unexpected(advice.error());
   const std::string name = node_name(command.node);
-  const Outcome printed =
-      told(session, {}, {{"node_id", command.node}, {"safe", advice->safe}, {"why", advice->why}},
-           advice->safe ? name + " may stop" : name + " should not stop: " + advice->why);
+  const Outcome printed = told(
+      session, {}, {{"node_id", command.node}, {"safe", advice->safe}, {"why", advice->why}},
+      advice->safe ? name + " is safe to stop" : name + " is not safe to stop: " + advice->why);
   if (!printed) return printed;
   return advice->safe ? tools::kDone : tools::kRefused;
 }
@@ -114,8 +114,8 @@ Outcome run_command(Session& session, const ClusterMove& command) {
                {"from", command.from == 0 ? Json(nullptr) : Json(command.from)},
                {"to", command.to}},
               partition_name(command.partition, command.topic) + ": " +
-                  (command.from == 0 ? "the main" : "the copy on " + node_name(command.from)) +
-                  " moves to " + node_name(command.to));
+                  (command.from == 0 ? "the main" : "the replica on " + node_name(command.from)) +
+                  " is moving to " + node_name(command.to));
 }
 
 Outcome run_command(Session& session, const ClusterElect& command) {

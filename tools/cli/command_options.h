@@ -11,11 +11,11 @@ namespace andyx::cli {
 
 inline constexpr const char* kStartType = "earliest|latest|offset:N|TIME";
 inline constexpr const char* kTypeMeaning =
-    "unique: one consumer; failover: several, each partition goes to one of them; shared: several, "
-    "each message goes to one of them ";
+    "Subscription type. unique: one consumer. failover: each partition goes to one of several "
+    "consumers. shared: each message goes to one of several consumers. ";
 inline constexpr const char* kModeMeaning =
-    "resilient: the next message of a partition comes when the one before is answered; "
-    "nonresilient: many come at once ";
+    "Delivery mode. resilient: a partition's next message is delivered after the previous one is "
+    "acknowledged. nonresilient: many messages are in flight at a time. ";
 
 // The command that was asked for, once the arguments are parsed.
 using Chosen = std::optional<Command>;

@@ -83,8 +83,8 @@ void tell_start(const Consume& command, bool exists) {
                  start.c_str());
   } else if (command.from) {
     std::fprintf(stderr,
-                 "andyx-cli: subscription '%s' exists and goes on where it stands, not at %s; this "
-                 "moves it: andyx-cli subscription reset %s %s --to %s\n",
+                 "andyx-cli: subscription '%s' already exists, so --from %s is ignored. To move "
+                 "it, run: andyx-cli subscription reset %s %s --to %s\n",
                  name, start.c_str(), topic, name, start.c_str());
   }
 }
@@ -93,10 +93,10 @@ void tell_start(const Consume& command, bool exists) {
 Error tell_of_types(Error error, const client::ConsumerOptions& options) {
   if (error.code == ErrorCode::kSubscriptionBusy &&
       options.type == client::SubscriptionType::kUnique) {
-    error.message +=
-        ". For several consumers, create another subscription, as the type of one can't be "
-        "changed: with --type failover each partition goes to one of them, and who gets none waits "
-        "its turn, with --type shared they divide the messages";
+    error.specific_remedy =
+        "Stop the other consumer, or pass --take-over. To run several consumers, create another "
+        "subscription with --type failover (one consumer per partition) or --type shared "
+        "(consumers share the messages).";
   }
   return error;
 }
@@ -125,9 +125,11 @@ class Consuming {
   // What a signal has left, on stderr.
   void tell_end() const {
     if (!signal_.stopped()) return;
-    std::fprintf(stderr, "andyx-cli: stopped; %llu messages were printed, %llu answered\n",
-                 static_cast<unsigned long long>(consumed_),
-                 static_cast<unsigned long long>(printed_.taken()));
+    std::fprintf(stderr, "andyx-cli: stopped; %s printed, %llu %s\n",
+                 counted(consumed_, "message").c_str(),
+                 static_cast<unsigned long long>(printed_.taken()),
+                 command_.answer == client::AnswerKind::kUnacknowledge ? "returned for redelivery"
+                                                                       : "acknowledged");
   }
 
  private:
@@ -262,7 +264,8 @@ class Consuming {
   }
 
   tools::ExitStatus give_up() const {
-    std::fprintf(stderr, "andyx-cli: no message came for %llu ms, after %llu of %llu\n",
+    std::fprintf(stderr,
+                 "andyx-cli: timed out after %llu ms without a message; received %llu of %llu\n",
                  static_cast<unsigned long long>(idle_limit_ms()),
                  static_cast<unsigned long long>(consumed_),
                  static_cast<unsigned long long>(*command_.count));

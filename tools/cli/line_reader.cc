@@ -50,9 +50,8 @@ Status LineReader::begin() {
   }
   if (front().starts_with(kUtf8Mark)) begin_ = scanned_ = kUtf8Mark.size();
   if (front().starts_with(kUtf16Marks[0]) || front().starts_with(kUtf16Marks[1])) {
-    return fail(ErrorCode::kBadArgument,
-                "the input is UTF-16, and nothing of it was sent; this sends it as UTF-8: "
-                "iconv -f UTF-16 -t UTF-8 FILE | andyx-cli produce TOPIC");
+    return fail(ErrorCode::kBadArgument, "the input is encoded in UTF-16, so nothing was sent",
+                "Convert it to UTF-8: iconv -f UTF-16 -t UTF-8 FILE | andyx-cli produce TOPIC");
   }
   return {};
 }
@@ -131,7 +130,7 @@ Result<bool> LineReader::fill() {
     }
     if (count == 0) return false;
     if (errno != EINTR) {
-      return fail(ErrorCode::kIo, std::string("reading the input failed: ") + std::strerror(errno));
+      return fail(ErrorCode::kIo, std::string("cannot read the input: ") + std::strerror(errno));
     }
   }
 }

@@ -68,8 +68,7 @@ Result<MessageFormat> MessageFormat::parse(std::string_view text) {
     } else if (letter != '\0' && kFormatLetters.find(letter) != std::string_view::npos) {
       piece.letter = letter;
     } else {
-      return fail(ErrorCode::kBadArgument,
-                  "% should be followed by one of t p o k s v K S T h %, as read --help tells");
+      return fail(ErrorCode::kBadArgument, "% must be followed by one of t p o k s v K S T h %");
     }
     format.pieces_.push_back(std::move(piece));
     text.remove_prefix(percent + 2);

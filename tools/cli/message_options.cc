@@ -36,34 +36,37 @@ const tools::Choices<Input>& input_choices() {
 std::pair<std::string, std::string> parse_header(const std::string& text) {
   const std::size_t equals = text.find('=');
   if (equals == std::string::npos || equals == 0) {
-    throw CLI::ValidationError("--header", "'" + text + "' should be NAME=VALUE");
+    throw CLI::ValidationError("--header", "'" + text + "' must have the form NAME=VALUE");
   }
   return {text.substr(0, equals), text.substr(equals + 1)};
 }
 
 // What is sent: a file, standard input, or test messages.
 void add_input(CLI::App& app, Produce& produce) {
-  CLI::Option* file = app.add_option("-f,--file", produce.file, "what to send; - is standard input")
-                          ->capture_default_str()
-                          ->type_name("FILE");
-  add_choice(
-      app, "--input", produce.input, input_choices(),
-      "what a message is. lines: a line; null-separated: what ends in a zero byte; file: all "
-      "of it; tsv, json: a line that read --print tsv or json has printed (default lines)");
-  app.add_flag("--crlf", produce.crlf,
-               "lines end in CR LF, as Windows writes them (else CR is part of the message)");
-  CLI::Option* count = add_number<std::uint64_t>(app, "-n,--count", produce.count, "N",
-                                                 "send so many test messages, and read nothing");
+  CLI::Option* file =
+      app.add_option("-f,--file", produce.file, "File to read; - means standard input")
+          ->capture_default_str()
+          ->type_name("FILE");
+  add_choice(app, "--input", produce.input, input_choices(),
+             "Input format. lines: one message per line. null-separated: messages end with a zero "
+             "byte. file: the whole input is one message. tsv and json: the output of read --print "
+             "(default lines)");
+  app.add_flag(
+      "--crlf", produce.crlf,
+      "Treat CRLF as a line ending. By default, --input lines keeps the CR in the message");
+  CLI::Option* count =
+      add_number<std::uint64_t>(app, "-n,--count", produce.count, "N",
+                                "Send N generated test messages instead of reading input");
   count->excludes(file);
   const auto set_template = [&produce](const CLI::results_t& words) {
     if (!is_template(words.back()))
-      throw CLI::ValidationError("--template", "% should be followed by i or %");
+      throw CLI::ValidationError("--template", "% must be followed by i or %");
     produce.message_template = words.back();
     return true;
   };
   app.add_option("--template", set_template,
-                 "with --count: the text of a message; %i is its number from 1 on, %% is % "
-                 "(default 'message %i')")
+                 "Text of each test message. %i is its number, starting at 1, and %% is % (default "
+                 "'message %i')")
       ->type_name("TEXT")
       ->expected(1)
       ->needs(count);
@@ -71,16 +74,14 @@ void add_input(CLI::App& app, Produce& produce) {
 
 void add_produce(CLI::App& parent, MessageValues& values, Chosen& chosen) {
   Produce& produce = values.produce;
-  CLI::App& app =
-      add_command(parent, "produce",
-                  "Send each line of standard input, or of --file, as a message; ends when all are "
-                  "acknowledged",
-                  chosen, produce);
+  CLI::App& app = add_command(parent, "produce", "Send messages from standard input or a file",
+                              chosen, produce);
   add_topic_name(app, produce.topic);
   add_input(app, produce);
   CLI::Option* key =
-      app.add_option("-k,--key", produce.key,
-                     "key of every message; those of one key stay in order (default: none)")
+      app.add_option(
+             "-k,--key", produce.key,
+             "Key for all messages. Messages with the same key stay in order (default: no key)")
           ->type_name("KEY");
   const auto set_separator = [&produce](const CLI::results_t& words) {
     const Result<std::string> separator = unescape_separator(words.back());
@@ -89,8 +90,8 @@ void add_produce(CLI::App& parent, MessageValues& values, Chosen& chosen) {
     return true;
   };
   app.add_option("--key-separator", set_separator,
-                 "a line is KEY, the first separator, payload; a line without it has no key "
-                 "(\\t is a tab)")
+                 "Split each line into key and payload at the first separator. A line without it "
+                 "has no key. \\t means a tab")
       ->type_name("C")
       ->expected(1)
       ->excludes(key);
@@ -98,32 +99,29 @@ void add_produce(CLI::App& parent, MessageValues& values, Chosen& chosen) {
     for (const std::string& word : words) produce.headers.push_back(parse_header(word));
     return true;
   };
-  app.add_option("--header", add_headers, "header of every message; may be given several times")
+  app.add_option("--header", add_headers, "Add a header to all messages; can be repeated")
       ->type_name("NAME=VALUE")
       ->expected(1)
       ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
-  add_choice(
-      app, "--acks", produce.acks, tools::acks_choices(),
-      "when a message counts as acknowledged. none: as soon as it is sent; main: on the disk "
-      "of the node that leads the partition; quorum: on the disks of all in-sync copies "
-      "(default quorum)");
+  add_choice(app, "--acks", produce.acks, tools::acks_choices(),
+             "When a message counts as acknowledged. none: when it is sent. main: when it is on "
+             "the disk of the partition's main (leader); a failover can lose it. quorum: when it "
+             "is on the disks of all in-sync replicas (default quorum)");
   add_choice(app, "--compression", produce.compression, tools::compression_choices(),
-             "of what is sent and stored (default none)");
-  add_parsed(
-      app, "--deliver-at", produce.deliver_at, &tools::parse_time, "TIME",
-      "subscriptions get it at TIME (2024-03-01T12:30:00Z, or +10s from now) and not before; "
-      "read shows it at once");
-  app.add_option(
-         "--message-id-header", produce.message_id_header,
-         "the value of this header is the message's id: what comes with the same one again, "
-         "within the topic's setting dedup-window-ms, is not stored")
+             "Compression for transfer and storage (default none)");
+  add_parsed(app, "--deliver-at", produce.deliver_at, &tools::parse_time, "TIME",
+             "Delay delivery to subscriptions until TIME, such as 2024-03-01T12:30:00Z or +10s. "
+             "The read command shows the messages immediately");
+  app.add_option("--message-id-header", produce.message_id_header,
+                 "Use this header's value as the message id. A repeated id is not stored again "
+                 "within the topic's dedup-window-ms")
       ->type_name("NAME");
-  CLI::Option* name = app.add_option("--producer", produce.producer,
-                                     "name of this producer, for --instance (default: none)")
-                          ->type_name("NAME");
+  CLI::Option* name =
+      app.add_option("--producer", produce.producer, "Produce under this name (default: anonymous)")
+          ->type_name("NAME");
   add_choice(app, "--instance", produce.instance, tools::instance_choices(),
-             "how many producers of that name may be connected: one, or any number (default "
-             "multiple)")
+             "Whether one or any number of producers with this name may be connected at a time "
+             "(default multiple)")
       ->needs(name);
   app.footer(
       "Examples:\n"
@@ -133,28 +131,31 @@ void add_produce(CLI::App& parent, MessageValues& values, Chosen& chosen) {
     produce.acks_given = app.count("--acks") > 0;
     const bool dump = produce.input == Input::kTsv || produce.input == Input::kJson;
     if (dump && (produce.key || produce.key_separator))
-      throw CLI::ValidationError("--input", "tsv and json say the key of each message themselves");
+      throw CLI::ValidationError(
+          "--input",
+          "tsv and json input contains its own keys, so --key and --key-separator cannot be used");
     chosen = produce;
   });
 }
 
 template <typename Printing>
 void add_print(CLI::App& app, Printing& printing) {
-  CLI::Option* print = add_choice(
-      app, "--print", printing.print, print_choices(),
-      "what to print of a message. value: the payload; key-value: key, tab, payload; tsv: the "
-      "same, escaped, with \\N for no key; json: all there is. produce --input takes tsv and json "
-      "back (default value; json with --output json)");
+  CLI::Option* print =
+      add_choice(app, "--print", printing.print, print_choices(),
+                 "What to print for each message. value: the payload. key-value: key, tab, "
+                 "payload. tsv: the same with escapes, and \\N for a missing key. json: all fields "
+                 "(default value, or json with --output json)");
   const auto set_format = [&printing](const CLI::results_t& words) {
     auto format = MessageFormat::parse(words.back());
     if (!format) throw CLI::ValidationError("--format", format.error().message);
     printing.format = std::move(*format);
     return true;
   };
-  app.add_option("--format", set_format,
-                 "as kcat -f: %s payload (or %v), %k key, %t topic, %p partition, %o offset, %T "
-                 "milliseconds since 1970, %h headers, %S and %K sizes (%K -1: no key), %% and \\n "
-                 "\\t \\xHH; no line end of its own")
+  app.add_option(
+         "--format", set_format,
+         "Print this text for each message, as kcat -f does: %s or %v payload, %k key, %t topic, "
+         "%p partition, %o offset, %T milliseconds since 1970, %h headers, %S payload size, %K key "
+         "size (-1 without a key), %%, \\n, \\t, \\xHH. No newline is added")
       ->type_name("TEXT")
       ->expected(1)
       ->excludes(print);
@@ -162,34 +163,29 @@ void add_print(CLI::App& app, Printing& printing) {
 
 void add_read(CLI::App& parent, MessageValues& values, Chosen& chosen) {
   Read& read = values.read;
-  CLI::App& app = add_command(
-      parent, "read",
-      "Print the messages of a topic, from the first to the last that is there now; changes "
-      "nothing, and needs no subscription",
-      chosen, read);
+  CLI::App& app = add_command(parent, "read", "Print stored messages without using a subscription",
+                              chosen, read);
   app.add_option("TOPIC", read.topics,
-                 "NAME or andyx://tenant/product/component/NAME; also several, and patterns: "
-                 "'orders.*'. Then each message says which topic it is from")
+                 "One or more topics or patterns, such as 'orders.*'. With several topics, each "
+                 "message is labeled with its topic")
       ->required()
       ->type_name("");
   add_number<std::uint32_t>(app, "-p,--partition", read.partition, "P",
-                            "only of this partition (default: of all)");
+                            "Read only this partition (default: all)");
   CLI::Option* offset =
       add_number<std::uint64_t>(app, "--offset", read.offset, "N",
-                                "from this offset on, in each partition (default: the first)");
+                                "Start at this offset in each partition (default: the earliest)");
   add_parsed(app, "--since", read.since, &tools::parse_time, "TIME",
-             "from the first message on that was stored at or after TIME (2024-03-01T12:30:00Z, or "
-             "-1h: an hour ago)")
+             "Start at the first message stored at or after TIME, such as 2024-03-01T12:30:00Z or "
+             "-1h (an hour ago)")
       ->excludes(offset);
   add_number<std::uint64_t>(app, "--last", read.last, "N",
-                            "the last N of each topic, over its partitions, by the time of storing",
-                            0, kMostLast)
+                            "Print the N most recently stored messages of each topic", 0, kMostLast)
       ->excludes(offset)
       ->excludes("--since");
-  app.add_option("-k,--key", read.key, "only messages with this key (default: all)")
-      ->type_name("KEY");
-  add_number<std::uint64_t>(app, "-n,--count", read.count, "N", "exit after so many messages");
-  app.add_flag("-f,--follow", read.follow, "go on with messages as they come, until a signal");
+  app.add_option("-k,--key", read.key, "Print only messages with this key")->type_name("KEY");
+  add_number<std::uint64_t>(app, "-n,--count", read.count, "N", "Exit after N messages");
+  app.add_flag("-f,--follow", read.follow, "Keep printing new messages until you press Ctrl-C");
   add_print(app, read);
   app.footer(
       "Examples:\n"
@@ -199,64 +195,63 @@ void add_read(CLI::App& parent, MessageValues& values, Chosen& chosen) {
 
 void add_consumer(CLI::App& app, Consume& consume) {
   app.add_option("--consumer", consume.consumer,
-                 "name of this consumer, unique on the subscription (default: a random one)")
+                 "Name of this consumer, which must be unique within the subscription (default: a "
+                 "random name)")
       ->type_name("NAME");
   add_integer(app, "--priority", consume.priority, "N",
-              "with --type failover: partitions go to the consumers of the highest priority, the "
-              "others stand by (default 0)");
-  add_number<std::uint32_t>(app, "--ack-timeout", consume.ack_timeout_ms, "MS",
-                            "a message that is unanswered for so many milliseconds is delivered "
-                            "again (default: never); what waits for the reader of the output isn't "
-                            "late",
-                            1, limits::kMaxAckTimeoutMs);
-  add_number<std::uint64_t>(app, "--prefetch", consume.prefetch, "N",
-                            "how many unprocessed messages this consumer fetches ahead, of each "
-                            "partition; others can't have them (default 100 with --type shared, "
-                            "else 1000000)",
-                            1, limits::kMaxCreditMessages);
+              "With --type failover, partitions go to the consumers with the highest priority, and "
+              "the others stand by (default 0)");
   add_number<std::uint32_t>(
-      app, "--max-deliveries", consume.max_deliveries, "N",
-      "a message that failed so often goes to the dead-letter topic, see andyx-cli dead "
-      "(default: never)",
-      1);
+      app, "--ack-timeout", consume.ack_timeout_ms, "MS",
+      "Redeliver a message that is not acknowledged within this many milliseconds (default: "
+      "never). Time spent waiting for the reader of the output does not count",
+      1, limits::kMaxAckTimeoutMs);
+  add_number<std::uint64_t>(app, "--prefetch", consume.prefetch, "N",
+                            "Number of messages to prefetch per partition. Other consumers cannot "
+                            "receive them (default 100 with --type shared, otherwise 1000000)",
+                            1, limits::kMaxCreditMessages);
+  add_number<std::uint32_t>(app, "--max-deliveries", consume.max_deliveries, "N",
+                            "Move a message to the dead-letter topic after N failed deliveries "
+                            "(default: never). See andyx-cli help dead",
+                            1);
   app.add_flag("--key-ordered", consume.key_ordered,
-               "with --type shared, of a new subscription: messages of one key stay in order");
+               "For a new shared subscription, deliver messages with the same key in order");
   app.add_flag("--take-over", consume.take_over,
-               "detach who is in the way: the consumer of a unique subscription, or the one of the "
+               "Disconnect the current consumer of a unique subscription, or the consumer with the "
                "same name");
 }
 
 void add_consume(CLI::App& parent, MessageValues& values, Chosen& chosen) {
   Consume& consume = values.consume;
   CLI::App& app = add_command(
-      parent, "consume",
-      "Print the messages that a subscription has not had yet, and acknowledge them; creates the "
-      "subscription when it is missing",
-      chosen, consume);
+      parent, "consume", "Print and acknowledge the messages of a subscription", chosen, consume);
   add_topic_name(app, consume.topic);
-  app.add_option("-s,--subscription", consume.subscription, "name of the subscription")
+  app.add_option("-s,--subscription", consume.subscription,
+                 "Name of the subscription. It is created if it does not exist")
       ->required()
       ->type_name("NAME");
   add_choice(app, "--type", consume.type, tools::type_choices(),
-             std::string(kTypeMeaning) + "(default: as the subscription is; a new one: unique)");
+             std::string(kTypeMeaning) +
+                 "The default is the subscription's type, or unique for a new one");
   add_choice(app, "--mode", consume.mode, tools::mode_choices(),
-             std::string(kModeMeaning) + "(default: as the subscription is; a new one: resilient)");
+             std::string(kModeMeaning) +
+                 "The default is the subscription's mode, or resilient for a new one");
   add_parsed(app, "--from", consume.from, &tools::parse_start, kStartType,
-             "where a new subscription starts; latest: with what comes from now on (default "
-             "latest). One that exists goes on where it stands");
-  add_number<std::uint64_t>(
-      app, "-n,--count", consume.count, "N",
-      "exit after this many messages; status 4 when none comes for --idle-exit, "
-      "or else --timeout, before that");
-  add_number<std::uint32_t>(app, "--idle-exit", consume.idle_exit_ms, "MS",
-                            "exit when no message came for so many milliseconds (default: go on)");
-  add_choice(
-      app, "--answer", consume.answer, tools::answer_choices(),
-      "what to answer to each message. ack: done; skip: done, and counted as skipped; unack: "
-      "deliver it again (default ack)");
-  add_number<std::uint32_t>(app, "--delay", consume.delay_ms, "MS",
-                            "with --answer unack: again after so many milliseconds (default 0)", 0,
-                            limits::kMaxRedeliveryDelayMs);
+             "Where a new subscription starts (default latest, which delivers only new messages). "
+             "An existing subscription continues from its position");
+  add_number<std::uint64_t>(app, "-n,--count", consume.count, "N",
+                            "Exit after N messages. If no message arrives for --idle-exit (or "
+                            "--timeout) before that, exit with status 4");
+  add_number<std::uint32_t>(
+      app, "--idle-exit", consume.idle_exit_ms, "MS",
+      "Exit if no message arrives for this many milliseconds (default: keep waiting)");
+  add_choice(app, "--answer", consume.answer, tools::answer_choices(),
+             "How to acknowledge each message. ack: processed. skip: not processed, and not to be "
+             "redelivered. unack: to be redelivered (default ack)");
+  add_number<std::uint32_t>(
+      app, "--delay", consume.delay_ms, "MS",
+      "With --answer unack, wait this many milliseconds before redelivery (default 0)", 0,
+      limits::kMaxRedeliveryDelayMs);
   add_consumer(app, consume);
   add_print(app, consume);
   app.footer(
@@ -265,7 +260,7 @@ void add_consume(CLI::App& parent, MessageValues& values, Chosen& chosen) {
       "  andyx-cli consume orders -s billing --count 5 --print json");
   app.callback([&chosen, &consume] {
     if (consume.delay_ms > 0 && consume.answer != client::AnswerKind::kUnacknowledge)
-      throw CLI::ValidationError("--delay", "goes with --answer unack");
+      throw CLI::ValidationError("--delay", "requires --answer unack");
     chosen = consume;
   });
 }
@@ -304,12 +299,12 @@ Result<std::string> unescape_separator(std::string_view text) {
       used = 4;
     } else {
       return fail(ErrorCode::kBadArgument,
-                  "a backslash should start one of \\t \\n \\r \\0 \\\\ \\xHH");
+                  "a backslash must start one of \\t \\n \\r \\0 \\\\ \\xHH");
     }
     out += static_cast<char>(code);
     text.remove_prefix(used);
   }
-  if (out.empty()) return fail(ErrorCode::kBadArgument, "the separator should not be empty");
+  if (out.empty()) return fail(ErrorCode::kBadArgument, "the separator must not be empty");
   return out;
 }
 

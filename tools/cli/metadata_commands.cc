@@ -37,7 +37,7 @@ Outcome run_command(Session& session, const MetadataBackup& command) {
   if (!bytes) return std::unexpected(bytes.error());
   const auto backup = decode_backup(*bytes);
   if (!backup)
-    return fail(backup.error().code, "what the node sent as a backup: " + backup.error().message);
+    return fail(backup.error().code, "the node sent an invalid backup: " + backup.error().message);
   const std::string_view content(reinterpret_cast<const char*>(bytes->data()), bytes->size());
   if (const Status written = replace_file(command.file, content, 0600); !written)
     return std::unexpected(written.error());

@@ -34,10 +34,10 @@ std::optional<std::string> from_base64(std::string_view text) {
 // `text` or `base64` of a JSON value; what it stands for.
 template <typename ParsedJson>
 Result<std::string> bytes_of(const ParsedJson& value, const std::string& name, bool base64) {
-  if (!value.is_string()) return unfit_line("\"" + name + "\" should be text");
+  if (!value.is_string()) return unfit_line("\"" + name + "\" must be a string");
   if (!base64) return value.template get<std::string>();
   auto bytes = from_base64(value.template get_ref<const std::string&>());
-  if (!bytes) return unfit_line("\"" + name + "\" is not base64");
+  if (!bytes) return unfit_line("\"" + name + "\" is not valid base64");
   return std::move(*bytes);
 }
 
@@ -62,7 +62,7 @@ Status find_headers(const ParsedJson& object, ParsedMessage& message) {
     const auto found = object.find(name);
     if (found == object.end()) continue;
     if (!found->is_object())
-      return unfit_line("\"" + name + "\" should be an object of names and values");
+      return unfit_line("\"" + name + "\" must be an object that maps names to values");
     for (const auto& [header, value] : found->items()) {
       auto bytes = bytes_of(value, header, base64);
       if (!bytes) return std::unexpected(bytes.error());
@@ -76,7 +76,8 @@ template <typename ParsedJson>
 Result<TimeUs> find_time(const ParsedJson& object, const std::string& name) {
   const auto found = object.find(name);
   if (found == object.end()) return 0;
-  if (!found->is_string()) return unfit_line("\"" + name + "\" should be a time as text");
+  if (!found->is_string())
+    return unfit_line("\"" + name + "\" must be a string that contains a time");
   auto time = tools::parse_time(found->template get_ref<const std::string&>(), net::wall_time_us());
   if (!time) time.error().message = "\"" + name + "\": " + time.error().message;
   return time;
@@ -99,8 +100,7 @@ Result<std::string> unescape_field(std::string_view text) {
     } else if (kind == '\\') {
       out += '\\';
     } else {
-      return unfit_line(
-          "a backslash should start one of \\t \\n \\r \\\\, or be \\N in place of a key");
+      return unfit_line("a backslash must start one of \\t \\n \\r \\\\, or \\N for a missing key");
     }
     text.remove_prefix(1);
   }
@@ -113,9 +113,9 @@ Result<ParsedMessage> parse_json_message(std::string_view line) {
   try {
     return message_of(ParsedJson::parse(line));
   } catch (const ParsedJson::parse_error& error) {
-    return unfit_line("not JSON, as column " + std::to_string(error.byte) + " shows");
+    return unfit_line("not JSON: syntax error at column " + std::to_string(error.byte));
   } catch (const ParsedJson::exception&) {
-    return unfit_line("a number is larger than JSON numbers are here");
+    return unfit_line("a JSON number is out of range");
   }
 }
 
@@ -126,9 +126,7 @@ Result<ParsedMessage> message_of(const ParsedJson& object) {
   auto payload = find_bytes(object, "payload");
   if (!payload) return std::unexpected(payload.error());
   if (!*payload) {
-    return unfit_line(
-        "no \"payload\": --input json takes what read --print json prints; "
-        "--input lines sends each line as it is");
+    return unfit_line("no \"payload\" or \"payload_base64\" field in the JSON object");
   }
   message.payload = std::move(**payload);
   auto key = find_bytes(object, "key");
@@ -151,8 +149,7 @@ template Result<ParsedMessage> message_of(const nlohmann::json& object);
 Result<ParsedMessage> parse_tsv_message(std::string_view line) {
   const std::size_t tab = line.find('\t');
   if (tab == std::string_view::npos) {
-    return unfit_line(
-        "no tab: a line should be key, tab, payload, with \\N in place of a missing key");
+    return unfit_line("no tab found: a TSV line is key, tab, payload, with \\N for a missing key");
   }
   ParsedMessage message;
   if (const std::string_view key = line.substr(0, tab); key != "\\N") {

@@ -22,8 +22,8 @@ struct ParsedMessage {
   TimeUs deliver_at_us = 0;  // 0: not given
 };
 
-// The object that docs/command-line.md describes. What the server decides (partition, offset,
-// append_time, …) is passed over. kBadArgument for anything else.
+// The object that docs/reference/command-line.md describes. What the server decides (partition,
+// offset, append_time, …) is passed over. kBadArgument for anything else.
 Result<ParsedMessage> parse_json_message(std::string_view line);
 // The same of what is parsed already: nlohmann's json, or ordered_json.
 template <typename ParsedJson>

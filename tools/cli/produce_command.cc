@@ -90,10 +90,10 @@ class TooLarge {
   Status outcome() const {
     if (count_ == 0) return {};
     Error error = first_;
-    if (!others_.empty()) error.message += "; so are" + others_.substr(1);
+    if (!others_.empty()) error.message += "; also too large:" + others_.substr(1);
     if (count_ > kMostNamed)
       error.message += " and " + std::to_string(count_ - kMostNamed) + " more";
-    error.message += ". All others that were read were sent, also from behind it";
+    error.message += ". All other messages that were read were sent";
     return std::unexpected(std::move(error));
   }
 
@@ -135,7 +135,8 @@ Status send_messages(ProduceInput& input, client::Producer& producer, const Prod
     }
     if (input.messages() == 1 && command.input == Input::kLines && message.payload.ends_with('\r'))
       std::fputs(
-          "andyx-cli: the first line ends in CR LF, and its CR was sent; --crlf leaves it out\n",
+          "andyx-cli: warning: the first line ends in CRLF, so its message ends in CR. Pass --crlf "
+          "to remove it\n",
           stderr);
     if (input.messages() % kProgressEveryMessages == 0) progress.update(progress_text);
   }
@@ -160,8 +161,8 @@ Outcome print_result(const Session& session, const client::ProducerStats& stats,
                                  {"copies", copies == 0 ? Json(nullptr) : Json(copies)}});
   } else {
     char text[128];
-    std::snprintf(text, sizeof text, "%llu messages acknowledged in %.3f s\n",
-                  static_cast<unsigned long long>(stats.messages_acked), elapsed_s);
+    std::snprintf(text, sizeof text, "%s acknowledged in %.3f s\n",
+                  counted(stats.messages_acked, "message").c_str(), elapsed_s);
     output.buffer() = text;
   }
   if (Status flushed = output.flush(); !flushed) return std::unexpected(flushed.error());
@@ -187,8 +188,8 @@ Outcome run_command(Session& session, const Produce& command) {
   Result<client::Producer> producer = session.client.producer(std::move(options));
   if (!producer) return std::unexpected(producer.error());
   if (missing) {
-    std::fprintf(stderr, "andyx-cli: created topic '%s', partitions: %u\n", command.topic.c_str(),
-                 producer->partitions());
+    std::fprintf(stderr, "andyx-cli: created topic '%s' with %s\n", command.topic.c_str(),
+                 counted(producer->partitions(), "partition").c_str());
   }
 
   const std::uint64_t started_ns = net::monotonic_ns();
@@ -204,8 +205,8 @@ Outcome run_command(Session& session, const Produce& command) {
   const double elapsed_s = static_cast<double>(net::monotonic_ns() - started_ns) / 1e9;
   const client::ProducerStats stats = producer->stats();
   if (sent && flushed && signal.stopped()) {
-    std::fprintf(stderr, "andyx-cli: stopped; %llu messages were acknowledged\n",
-                 static_cast<unsigned long long>(stats.messages_acked));
+    std::fprintf(stderr, "andyx-cli: stopped; %s acknowledged\n",
+                 counted(stats.messages_acked, "message").c_str());
     std::raise(signal.signal());  // ends as it would have without this
   }
   if (sent && flushed) {
@@ -213,16 +214,17 @@ Outcome run_command(Session& session, const Produce& command) {
     // Without --acks, this note would follow every command on a single node.
     if (command.acks_given && command.acks == client::Acks::kQuorum && copies == 1) {
       std::fprintf(stderr,
-                   "andyx-cli: quorum was one copy, on one disk (topic describe says why)\n");
+                   "andyx-cli: warning: the quorum was a single replica on one disk; see andyx-cli "
+                   "topic describe\n");
     }
     return print_result(session, stats, messages.bytes(), elapsed_s, copies);
   }
   const std::string acknowledged = counted(stats.messages_acked, "message");
   if (outcomes->failed() && is_loss(outcomes->error())) {
-    std::fprintf(
-        stderr,
-        "andyx-cli: messages were lost: a failover discarded some or all of the %s acknowledged so far\n",
-        acknowledged.c_str());
+    std::fprintf(stderr,
+                 "andyx-cli: messages were lost: a failover discarded some or all of the %s "
+                 "acknowledged so far\n",
+                 acknowledged.c_str());
     return std::unexpected(outcomes->error());
   }
   std::fprintf(stderr, "andyx-cli: %s acknowledged before this error:\n", acknowledged.c_str());

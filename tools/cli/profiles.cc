@@ -41,7 +41,8 @@ Result<Json> read_profiles() {
   if (!file.is_open()) return Json::object();
   Json profiles = Json::parse(file, nullptr, false);
   if (profiles.is_object()) return profiles;
-  return fail(ErrorCode::kBadArgument, path.string() + " is damaged: mend it, or delete it");
+  return fail(ErrorCode::kBadArgument, path.string() + " is not a valid profiles file",
+              "Correct or delete the file.");
 }
 
 Status write_profiles(const Json& profiles) {
@@ -70,9 +71,7 @@ std::string variable(const char* name) {
 }
 
 std::unexpected<Error> unknown_profile(const std::string& name) {
-  return fail(
-      ErrorCode::kBadArgument, "profile '" + name + "' does not exist",
-      "List the profiles with andyx-cli profile list, or create one with andyx-cli profile add.");
+  return fail(ErrorCode::kBadArgument, "profile '" + name + "' does not exist", "List profiles");
 }
 
 // Sets the options that have no value yet. Credentials on the command line replace those of the
@@ -113,21 +112,21 @@ void Profiles::add_to(CLI::App& app) {
     variables_.emplace_back(option, name);
     option->envname("")->description(option->get_description() + " (Env:" + name + ')');
   }
-  app.add_option(
-         "--profile", chosen_,
-         "Connect with this saved profile, which overrides the ANDYX_* variables (Env:ANDYX_PROFILE)")
+  app.add_option("--profile", chosen_,
+                 "Connect with this saved profile, which overrides the ANDYX_* variables "
+                 "(Env:ANDYX_PROFILE)")
       ->type_name("NAME");
-  CLI::App& group = add_group(app, "profile", "Keep the options of a cluster under a name");
+  CLI::App& group = add_group(app, "profile", "Save connection options under a name");
   const auto add_name = [this](CLI::App* command) {
-    command->add_option("NAME", name_, "name of the profile")->required()->type_name("");
+    command->add_option("NAME", name_, "Name of the profile")->required()->type_name("");
     return command;
   };
-  add_ =
-      add_name(group.add_subcommand("add", "Keep --server, --tls…, --user and --token… as given"));
+  add_ = add_name(group.add_subcommand(
+      "add", "Save the given server, TLS and credential options as a profile"));
   add_->footer(
       "Example: andyx-cli profile add prod --server a:6540,b:6540 --tls-ca ca.pem --token-file t");
-  list_ = group.add_subcommand("list", "List the profiles")->alias("ls");
-  remove_ = add_name(group.add_subcommand("delete", "Forget a profile"));
+  list_ = group.add_subcommand("list", "List profiles")->alias("ls");
+  remove_ = add_name(group.add_subcommand("delete", "Delete a profile"));
 }
 
 bool Profiles::is_profile_command() const {
@@ -186,7 +185,8 @@ std::optional<tools::ExitStatus> Profiles::run(const CLI::App& app) const {
   if (add_->parsed()) {
     Json profile = options_in_force(app);
     if (profile.empty())
-      return ended(fail(ErrorCode::kBadArgument, "there is nothing to keep: give --server, say"));
+      return ended(fail(ErrorCode::kBadArgument, "there are no options to save",
+                        "Pass at least one connection option, such as --server."));
     (*profiles)[name_] = std::move(profile);
   } else if (profiles->erase(name_) == 0) {
     return ended(unknown_profile(name_));

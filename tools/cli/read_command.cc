@@ -161,8 +161,9 @@ class Reading {
       return fail(ErrorCode::kOffsetOutOfRange,
                   "offset " + std::to_string(wanted) + " of partition " +
                       std::to_string(cursor.partition) + " of '" + cursor.source->topic +
-                      "' is not there: it holds offsets " + std::to_string(info.start_offset) +
-                      " to " + std::to_string(info.committed_offset) + " (the next one)");
+                      "' is out of range: the start offset is " +
+                      std::to_string(info.start_offset) + " and the next offset is " +
+                      std::to_string(info.committed_offset));
     }
     cursor.print_from = wanted;
     cursor.next = std::clamp(wanted, info.start_offset, info.committed_offset);
@@ -217,8 +218,8 @@ class Reading {
   Status check_progress(bool moved) {
     if (moved) progress_ms_ = now_ms();
     if (now_ms() - progress_ms_ <= timeout_ms_) return {};
-    return fail(ErrorCode::kTimedOut, "no message came for " + std::to_string(timeout_ms_) +
-                                          " ms although there are more");
+    return fail(ErrorCode::kTimedOut, "no message arrived for " + std::to_string(timeout_ms_) +
+                                          " ms, although more are stored");
   }
 
   // One block; `take` gets each message that is wanted.

@@ -23,7 +23,7 @@ Result<client::ScopeInfo> of_name(const std::string& name, const Ask& ask) {
   const bool neither = !of_topic && (of_topic.error().code == ErrorCode::kUnknownTopic ||
                                      of_topic.error().code == ErrorCode::kUnknownScope);
   if (!neither) return of_topic;
-  answer.error().message += ", and no topic " + topic->url();
+  answer.error().message += ", and there is no topic " + topic->url();
   return answer;
 }
 

@@ -16,7 +16,7 @@ void add_set(CLI::App& app, SettingList& set) {
     for (const std::string& word : words) {
       const std::size_t equals = word.find('=');
       if (equals == std::string::npos || equals == 0) {
-        throw CLI::ValidationError("--set", "'" + word + "' should be KEY=VALUE");
+        throw CLI::ValidationError("--set", "'" + word + "' must have the form KEY=VALUE");
       }
       std::string key = word.substr(0, equals), value = word.substr(equals + 1);
       if (const auto bytes = tools::parse_bytes(value);
@@ -26,7 +26,7 @@ void add_set(CLI::App& app, SettingList& set) {
     }
     return true;
   };
-  app.add_option("--set", add, "set this; may be given several times. KEY= removes it")
+  app.add_option("--set", add, "Change a setting; can be repeated. KEY= removes the value")
       ->type_name("KEY=VALUE")
       ->expected(1)
       ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
@@ -35,18 +35,19 @@ void add_set(CLI::App& app, SettingList& set) {
 namespace {
 
 constexpr const char* kAnyPath =
-    "TENANT, TENANT/PRODUCT, TENANT/PRODUCT/COMPONENT or one with /TOPIC; a NAME that is no tenant is "
-    "the topic of that name";
+    "TENANT[/PRODUCT[/COMPONENT[/TOPIC]]]. A single name means a tenant or, if there is no such "
+    "tenant, a topic";
 
 constexpr const char* kSettingsHelp =
-    "Settings, and down to which level they may be set; below, they are inherited:\n"
-    "  tenant     product-auto-create, encryption, quota-bytes-in, quota-bytes-out, quota-requests,\n"
+    "Settings are inherited. Each can be set at the scope shown here or at any scope above it:\n"
+    "  tenant     product-auto-create, encryption, quota-bytes-in, quota-bytes-out, "
+    "quota-requests,\n"
     "             quota-connections\n"
     "  product    component-auto-create\n"
     "  component  topic-auto-create, subscription-auto-create, producer-auto-create,\n"
     "             authorization (true, report, false), schema-validation\n"
-    "  topic      default-partitions, max-message-bytes, dedup-window-ms\n"
-    "KEY= without a value removes what this level says. Several --set are all done, or none.";
+    "  topic      default-partitions, max-message-bytes, dedup-window-ms, min-acks, min-in-sync\n"
+    "KEY= removes the value from this scope. If one --set is rejected, none is applied.";
 
 std::string form_of(ScopeLevel level) {
   switch (level) {
@@ -71,7 +72,7 @@ CLI::Option* add_path(CLI::App& app, ScopeLevel level, std::string& path) {
   const auto check = [level](const std::string& text) -> std::string {
     const auto slashes = std::ranges::count(without_scheme(text), '/');
     if (slashes + 1 == static_cast<int>(level)) return {};
-    return "'" + text + "' should be " + form_of(level);
+    return "'" + text + "' must have the form " + form_of(level);
   };
   return app.add_option("PATH", path, form_of(level))->required()->type_name("")->check(check);
 }
@@ -93,10 +94,10 @@ CLI::App& add_level(CLI::App& app, ScopeLevel level, const std::string& what,
   values.describe.level = values.remove.level = level;
   CLI::App& create = add_command(group, "create", "Create a " + word, chosen, values.create);
   add_path(create, level, values.create.path);
-  create.add_option("--description", values.create.description, "what it is for")
+  create.add_option("--description", values.create.description, "Free-text description")
       ->type_name("TEXT");
 
-  CLI::App& list = add_command(group, "list", "List the " + word + "s", chosen, values.list);
+  CLI::App& list = add_command(group, "list", "List " + word + "s", chosen, values.list);
   if (level > ScopeLevel::kTenant) {
     add_path(list, static_cast<ScopeLevel>(static_cast<int>(level) - 1), values.list.parent);
   }
@@ -104,11 +105,12 @@ CLI::App& add_level(CLI::App& app, ScopeLevel level, const std::string& what,
       add_command(group, "describe", "Show a " + word + ", its settings and its retention", chosen,
                   values.describe);
   add_path(describe, level, values.describe.path);
-  CLI::App& remove = add_command(group, "delete", "Delete a " + word + " that holds nothing",
-                                 chosen, values.remove);
+  CLI::App& remove =
+      add_command(group, "delete", "Delete a " + word + " that is empty", chosen, values.remove);
   add_path(remove, level, values.remove.path);
-  CLI::App& settings = add_command(group, "settings", "Show the settings in force, or --set some",
-                                   chosen, values.settings);
+  CLI::App& settings =
+      add_command(group, "settings", "Show the effective settings, or change them with --set",
+                  chosen, values.settings);
   add_path(settings, level, values.settings.path);
   add_settings(settings, values.settings.set);
   return group;
@@ -129,24 +131,25 @@ void add_activation(CLI::App& tenants, const std::string& name, const std::strin
 }
 
 void add_topic_commands(CLI::App& topics, ScopeValues& values, Chosen& chosen) {
-  CLI::App& settings = add_command(topics, "settings", "Show the settings in force, or --set some",
-                                   chosen, values.topic_settings);
+  CLI::App& settings =
+      add_command(topics, "settings", "Show the effective settings, or change them with --set",
+                  chosen, values.topic_settings);
   values.topic_settings.of_topic = true;
   add_topic_name(settings, values.topic_settings.path);
   add_settings(settings, values.topic_settings.set);
 
-  CLI::App& alter =
-      add_command(topics, "alter",
-                  "Add partitions to a topic, change how many copies they have, or its settings",
-                  chosen, values.topic_alter);
+  CLI::App& alter = add_command(topics, "alter",
+                                "Change a topic's partition count, replication factor or settings",
+                                chosen, values.topic_alter);
   add_topic_name(alter, values.topic_alter.topic);
-  CLI::Option* partitions = tools::add_number<std::uint32_t>(
-      alter, "-p,--partitions", values.topic_alter.partitions, "N",
-      "how many it has from now on; never fewer than before. Keys may move to other partitions", 1,
-      limits::kMaxPartitionsPerTopic);
+  CLI::Option* partitions =
+      tools::add_number<std::uint32_t>(alter, "-p,--partitions", values.topic_alter.partitions, "N",
+                                       "New number of partitions, which cannot be lower than "
+                                       "before. Keys may move to other partitions",
+                                       1, limits::kMaxPartitionsPerTopic);
   CLI::Option* copies = tools::add_number<std::uint32_t>(
       alter, "--replication-factor", values.topic_alter.replication_factor, "R",
-      "copies of each partition from now on", 1, limits::kMaxReplicationFactor);
+      "New number of replicas per partition", 1, limits::kMaxReplicationFactor);
   add_settings(alter, values.topic_alter.set);
   alter.callback([&alter, &values, &chosen, partitions, copies] {
     if (partitions->count() + copies->count() + alter.get_option("--set")->count() == 0) {
@@ -171,29 +174,37 @@ CLI::Option* add_amount(CLI::App& app, const std::string& name, std::int64_t& ta
 
 void add_retention(CLI::App& app, ScopeValues& values, Chosen& chosen) {
   CLI::App& group =
-      *app.add_subcommand("retention", "Say how long messages are kept")->require_subcommand(1);
+      *app.add_subcommand("retention", "Set how long messages are kept")->require_subcommand(1);
   group.footer(
-      "The nearest level with a policy decides: topic, component, product, tenant; its policy\n"
-      "stands as a whole. Without any nothing is deleted. Ages are judged by append time.");
+      "The most specific policy applies as a whole: that of the topic, component, product or "
+      "tenant.\n"
+      "Without a policy, nothing is deleted. A message's age counts from when it was stored.");
   client::RetentionPolicy& policy = values.retention_set.policy;
-  CLI::App& set = add_command(group, "set", "Give a level a policy, in place of the one it had",
-                              chosen, values.retention_set);
+  CLI::App& set =
+      add_command(group, "set", "Set the policy of a scope or topic, replacing its previous policy",
+                  chosen, values.retention_set);
   add_any_path(set, values.retention_set.path);
-  auto* amounts = set.add_option_group("policy", "at least one of them");
+  auto* amounts = set.add_option_group("policy", "Specify at least one limit");
   amounts->require_option(1, 3);
   add_amount(*amounts, "--soft", policy.soft_ms, &tools::parse_duration_ms, "D",
-             "delete messages older than this once every subscription has answered them");
-  add_amount(*amounts, "--hard", policy.hard_ms, &tools::parse_duration_ms, "D",
-             "delete messages older than this, answered or not; not shorter than --soft");
+             "Delete messages older than this once every subscription has acknowledged them");
+  add_amount(
+      *amounts, "--hard", policy.hard_ms, &tools::parse_duration_ms, "D",
+      "Delete messages older than this, even unacknowledged ones. Must not be shorter than --soft");
   add_amount(*amounts, "--size", policy.size_bytes, &tools::parse_bytes, "BYTES",
-             "keep about so much of each partition; the oldest go, answered or not");
-  set.footer("D is 30s, 5m, 12h, 7d, 2w or milliseconds; BYTES is 10GB, 512MiB or a number.");
+             "Keep about this much data per partition, and delete the oldest messages, even "
+             "unacknowledged ones");
+  set.footer(
+      "D is a duration such as 30s, 5m, 12h, 7d or 2w. BYTES is a size such as 10GB or 512MiB.\n"
+      "A number without a unit means milliseconds or bytes.");
 
-  CLI::App& show = add_command(group, "show", "Show the policy in force, and where it comes from",
-                               chosen, values.retention_show);
+  CLI::App& show =
+      add_command(group, "show", "Show the effective policy and the scope that sets it", chosen,
+                  values.retention_show);
   add_any_path(show, values.retention_show.path);
-  CLI::App& remove = add_command(group, "delete", "Take a level's own policy away", chosen,
-                                 values.retention_delete);
+  CLI::App& remove =
+      add_command(group, "delete", "Remove the policy of a scope or topic, so that it inherits one",
+                  chosen, values.retention_delete);
   add_any_path(remove, values.retention_delete.path);
 }
 
@@ -201,15 +212,15 @@ void add_retention(CLI::App& app, ScopeValues& values, Chosen& chosen) {
 
 void add_scope_commands(CLI::App& app, CLI::App& topics, ScopeValues& values, Chosen& chosen) {
   add_topic_commands(topics, values, chosen);
-  CLI::App& tenants = add_level(app, ScopeLevel::kTenant, "Manage tenants, which hold products",
+  CLI::App& tenants = add_level(app, ScopeLevel::kTenant, "Manage tenants, which contain products",
                                 values.levels[ScopeLevel::kTenant], chosen);
-  add_activation(tenants, "activate", "Let its topics be produced to and consumed again", true,
-                 chosen);
+  add_activation(tenants, "activate", "Allow producing and consuming on a tenant's topics again",
+                 true, chosen);
   add_activation(tenants, "deactivate",
-                 "Refuse producers and consumers of its topics; the data stays", false, chosen);
-  add_level(app, ScopeLevel::kProduct, "Manage products, which hold components",
+                 "Reject a tenant's producers and consumers, but keep its data", false, chosen);
+  add_level(app, ScopeLevel::kProduct, "Manage products, which contain components",
             values.levels[ScopeLevel::kProduct], chosen);
-  add_level(app, ScopeLevel::kComponent, "Manage components, which hold topics",
+  add_level(app, ScopeLevel::kComponent, "Manage components, which contain topics",
             values.levels[ScopeLevel::kComponent], chosen);
   add_retention(app, values, chosen);
 }

@@ -27,8 +27,9 @@ Error become_server(std::vector<std::string> arguments) {
   for (std::string& argument : arguments) words.push_back(argument.data());
   words.push_back(nullptr);
   for (const std::string& program : programs) ::execvp(program.c_str(), words.data());
-  return {ErrorCode::kIo, std::string(kProgram) + " is needed for this, and cannot be run: " +
-                              std::strerror(errno) + "; it lies beside andyx-cli, or in PATH"};
+  return {ErrorCode::kIo,
+          std::string(kProgram) + " is required for this command but cannot be run: " +
+              std::strerror(errno) + "; install it in the directory of andyx-cli or in PATH"};
 }
 
 }  // namespace andyx::cli

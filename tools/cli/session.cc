@@ -26,15 +26,22 @@ tools::ExitStatus ended(const Outcome& outcome, tools::ExitStatus (*status_of)(c
 void print_warning(const client::Warning& warning) {
   std::fprintf(stderr, "andyx-cli: warning: %s\n", warning.message.c_str());
   if (warning.code != "message_id_ignored") return;
-  std::fprintf(
-      stderr,
-      "remedy: To deduplicate for one minute, run andyx-cli topic alter %s --set dedup-window-ms=60000\n",
-      warning.topic.c_str());
+  std::fprintf(stderr,
+               "remedy: To deduplicate for one minute, run andyx-cli topic alter %s --set "
+               "dedup-window-ms=60000\n",
+               warning.topic.c_str());
+}
+
+// Names the flags for credentials if a server rejects a command that was run without any.
+Error with_login_remedy(Error error, bool anonymous) {
+  if (anonymous && error.code == ErrorCode::kUnauthorized)
+    error.specific_remedy = "Authenticate with --user, --token-file or --profile.";
+  return error;
 }
 
 tools::ExitStatus wrong_usage(const Error&) { return tools::kWrongUsage; }
 
-tools::ExitStatus run_connected(const Arguments& arguments, client::Client client) {
+tools::ExitStatus run_connected(const Arguments& arguments, client::Client client, bool anonymous) {
   Session session{arguments.global, std::move(client)};
   const Outcome outcome = std::visit(
       [&session](const auto& command) -> Outcome {
@@ -48,7 +55,9 @@ tools::ExitStatus run_connected(const Arguments& arguments, client::Client clien
         }
       },
       arguments.command);
-  return ended(outcome, tools::exit_status_of);
+  if (outcome) return *outcome;
+  return ended(std::unexpected(with_login_remedy(outcome.error(), anonymous)),
+               tools::exit_status_of);
 }
 
 }  // namespace
@@ -66,6 +75,8 @@ tools::ExitStatus run(const Arguments& arguments) {
   client_options.tls = options.tls;
   auto credentials = tools::complete_credentials(options.credentials, options.use_environment);
   if (!credentials) return ended(std::unexpected(credentials.error()), wrong_usage);
+  const bool anonymous = credentials->user.empty() && credentials->token.empty() &&
+                         credentials->token_file.empty() && options.tls.certificate_file.empty();
   client_options.credentials = std::move(*credentials);
   client_options.name = "andyx-cli";
   client_options.on_slowed = tools::tell_slowed("andyx-cli");
@@ -74,10 +85,10 @@ tools::ExitStatus run(const Arguments& arguments) {
   client_options.request_timeout_ms = options.timeout_ms;
   Result<client::Client> client = client::Client::connect(std::move(client_options));
   if (!client) {
-    tools::print_error("andyx-cli", client.error());
+    tools::print_error("andyx-cli", with_login_remedy(client.error(), anonymous));
     return tools::exit_status_of_start(client.error());
   }
-  return run_connected(arguments, std::move(*client));
+  return run_connected(arguments, std::move(*client), anonymous);
 }
 
 }  // namespace andyx::cli

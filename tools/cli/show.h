@@ -1,5 +1,5 @@
 // Topics, subscriptions, the node's and the cluster's status as tables and as the JSON that
-// docs/command-line.md describes. Any thread.
+// docs/reference/command-line.md describes. Any thread.
 #pragma once
 
 #include <optional>

@@ -105,8 +105,9 @@ std::string measures_text(const client::ClusterStatus& cluster, bool copies) {
 }
 
 std::string uneven_line(const client::ClusterStatus& cluster, const client::NodeUnevenness& node) {
-  std::string line = "node " + number(node.node_id) + ": " + (node.copies ? "copies " : "mains ") +
-                     number(node.score) + " % of the average (number " + number(node.number) + " %";
+  std::string line = "node " + number(node.node_id) + ": " +
+                     (node.copies ? "replicas " : "mains ") + number(node.score) +
+                     " % of the average (number " + number(node.number) + " %";
   if (is_measured(cluster, node.copies)) {
     line += std::string(", ") + measure_word(node.copies) + ' ' + number(node.measured) + " %";
   }
@@ -130,15 +131,15 @@ Json uneven_json(const client::ClusterStatus& cluster) {
 
 std::string balance_text(const client::ClusterStatus& cluster) {
   return "balancing is " + std::string(cluster.balancing_paused ? "paused" : "on") + ", " +
-         number(cluster.moves) + (cluster.moves == 1 ? " copy is" : " copies are") + " moving";
+         number(cluster.moves) + (cluster.moves == 1 ? " replica is" : " replicas are") + " moving";
 }
 
 std::string balance_report(const client::ClusterStatus& cluster) {
   std::string out = balance_text(cluster) + '\n';
   if (cluster.controller == 0) return out + note_line(cluster.note);
-  out += "mains are spread by " + measures_text(cluster, false) + ", copies by " +
+  out += "mains are balanced by " + measures_text(cluster, false) + ", replicas by " +
          measures_text(cluster, true) + '\n';
-  if (cluster.uneven.empty()) out += "no node is off the average by more than 20 %\n";
+  if (cluster.uneven.empty()) out += "every node is within 20 % of the average\n";
   for (const client::NodeUnevenness& node : cluster.uneven) out += uneven_line(cluster, node);
   return out;
 }
@@ -157,9 +158,9 @@ std::string cluster_table(const client::ClusterStatus& cluster) {
          (cluster.voters.empty() ? "" : ", voters " + number_list(cluster.voters)) +
          ", metadata version " + number(cluster.version) + ", feature level " +
          number(cluster.feature_level) + '\n';
-  if (!cluster.metadata_store.empty()) out += "metadata in " + cluster.metadata_store + '\n';
+  if (!cluster.metadata_store.empty()) out += "metadata store: " + cluster.metadata_store + '\n';
   out += counted(cluster.partitions, "partition") + ", " + number(cluster.under_replicated) +
-         " under-replicated, " + number(cluster.without_main) + " without main; " +
+         " under-replicated, " + number(cluster.without_main) + " without a main; " +
          balance_text(cluster) + '\n';
   if (cluster.discarded > 0) {
     out += note_line("failovers discarded up to " +
@@ -167,7 +168,7 @@ std::string cluster_table(const client::ClusterStatus& cluster) {
                      "; topic describe shows the partitions");
   }
   out += note_lines(cluster);
-  tools::Table table({">NODE", "STATUS", "ADDRESS", "METADATA", ">MAINS", ">COPIES"});
+  tools::Table table({">NODE", "STATUS", "ADDRESS", "METADATA", ">MAINS", ">REPLICAS"});
   for (const client::ClusterNode& node : cluster.nodes) {
     table.add({number(node.node_id), node.status, address(node), metadata_word(node),
                number(node.mains), number(node.copies)});
@@ -197,7 +198,7 @@ std::string cluster_json(const client::ClusterStatus& cluster) {
 std::string cluster_nodes_table(const client::ClusterStatus& cluster, bool wide) {
   tools::Table table(
       {">NODE", "STATUS", "ADDRESS", "+>PEER-PORT", "+ROLES", "METADATA", "+>VERSION", ">MAINS",
-       ">COPIES", ">IN/S", ">OUT/S", "+>STORED", "+>DISK", ">FREE"},
+       ">REPLICAS", ">IN/S", ">OUT/S", "+>STORED", "+>DISK", ">FREE"},
       wide);
   for (const client::ClusterNode& node : cluster.nodes) {
     table.add({number(node.node_id), node.status, address(node),

@@ -10,7 +10,7 @@ std::string node_table(const client::NodeStatus& node, bool wide) {
   std::string out;
   out += "node " + number(node.node_id) + " of cluster " + node.cluster_id + ", andyx-server " +
          node.server_version + '\n';
-  out += "listens on " + node.listen + ", advertises " + node.advertise + ", up " +
+  out += "listening on " + node.listen + ", advertised as " + node.advertise + ", up " +
          tools::format_duration_ms(node.uptime_ms) + ", RSS " +
          tools::short_bytes(static_cast<double>(node.rss_bytes)) + ", CPU " +
          tools::format_duration_ms(node.cpu_us / 1000) + '\n';
@@ -24,7 +24,7 @@ std::string node_table(const client::NodeStatus& node, bool wide) {
   }
   tools::Table storage(
       {">SHARD", "STATE", "FSYNC", ">GENERATION", "+>UNFLUSHED", ">WRITTEN", ">DISK", ">FREE",
-       ">READS", "+>SYNCS", "+>LAST-SYNC-US", "+CRC32C", "+>CRC32C-CALLS", "READ-THROUGH"},
+       ">READS", "+>SYNCS", "+>LAST-SYNC-US", "+CRC32C", "+>CRC32C-CALLS", "LAST-SCRUB"},
       wide);
   for (const client::StorageStatus& shard : node.storage) {
     storage.add({number(shard.shard), shard.state, shard.fsync ? "on" : "off",

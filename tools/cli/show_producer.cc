@@ -31,7 +31,8 @@ std::string producers_table(const std::vector<client::ProducerInfo>& producers) 
                p.note.empty() ? number(p.connected) : "-", tools::format_time_s(p.created_us)});
   }
   const std::string note = producers.empty() ? std::string() : producers.front().note;
-  return note_line(note.empty() ? note : "who is connected is not known: " + note) + table.text();
+  return note_line(note.empty() ? note : "cannot count the connected instances: " + note) +
+         table.text();
 }
 
 std::string producers_json(const std::vector<client::ProducerInfo>& producers) {

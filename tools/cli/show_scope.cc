@@ -55,7 +55,9 @@ Json retention_of(const client::ScopeInfo& scope) {
 std::string settings_rows(const client::ScopeInfo& scope) {
   tools::Table table({"SETTING", "VALUE", "FROM"});
   for (const client::Setting& setting : scope.settings) {
-    table.add({setting.key, setting.value, setting.origin.empty() ? "default" : setting.origin});
+    const bool majority = setting.key == "min-in-sync" && setting.value.empty();
+    table.add({setting.key, majority ? "majority of replicas" : setting.value,
+               setting.origin.empty() ? "default" : setting.origin});
   }
   return table.text();
 }
@@ -65,14 +67,14 @@ std::string duration(std::int64_t ms) {
 }
 
 std::string retention_line(const client::ScopeInfo& scope) {
-  if (!scope.retention) return "retention: none, nothing is deleted\n";
+  if (!scope.retention) return "retention: none (messages are kept indefinitely)\n";
   std::string text;
   const auto add = [&text](const std::string& part) { text += (text.empty() ? "" : ", ") + part; };
   if (scope.retention->soft_ms >= 0) add("soft " + duration(scope.retention->soft_ms));
   if (scope.retention->hard_ms >= 0) add("hard " + duration(scope.retention->hard_ms));
   if (scope.retention->size_bytes >= 0) {
     add("size " + tools::short_bytes(static_cast<double>(scope.retention->size_bytes)) +
-        " of each partition");
+        " per partition");
   }
   return "retention: " + text + ", from " + scope.retention_origin + '\n';
 }

@@ -1,5 +1,5 @@
 // Tenants, products, components, settings and retention as tables and as the JSON that
-// docs/command-line.md describes. Any thread.
+// docs/reference/command-line.md describes. Any thread.
 #pragma once
 
 #include <string>

@@ -42,22 +42,27 @@ Json replica_offsets(const client::PartitionInfo& partition) {
   return offsets;
 }
 
+constexpr const char* kMainOnly = "main only";
+
 // What an ack at quorum is worth where it is less than people expect; empty: nothing to say.
 std::string quorum_note(const client::PartitionInfo& partition) {
   const std::size_t members = partition.replicas.size() - partition.observers.size();
-  if (members == 1 && partition.replicas.size() > 1) return "main only";
+  if (members == 1 && partition.replicas.size() > 1) return kMainOnly;
   if (members > 1 && partition.min_in_sync == 1) return "may be one disk";
   return {};
 }
 
-// "quorum = main only (partitions 0,1)", a line for each kind of note.
+// Explains each kind of quorum_note() on a line of its own.
 std::string quorum_lines(const client::TopicInfo& topic) {
   std::map<std::string, std::vector<std::uint32_t>> noted;
   for (const client::PartitionInfo& p : topic.partitions)
     if (auto note = quorum_note(p); !note.empty()) noted[std::move(note)].push_back(p.partition);
   std::string text;
   for (const auto& [note, partitions] : noted) {
-    text += "quorum = " + note;
+    text +=
+        note == kMainOnly
+            ? "note: acks quorum waits only for the main, because the other replicas are observers"
+            : "note: acks quorum may wait for only one replica, because min-in-sync is 1";
     text += partitions.size() == topic.partitions.size()
                 ? "\n"
                 : " (" + partitions_text(partitions) + ")\n";
@@ -73,7 +78,7 @@ std::string missing_lines(const client::TopicInfo& topic) {
   }
   std::string lines;
   for (const auto& [reason, partitions] : by_reason)
-    lines += note_line("offsets of " + partitions_text(partitions) + " are not known: " + reason);
+    lines += note_line("the offsets of " + partitions_text(partitions) + " are unknown: " + reason);
   return lines;
 }
 
@@ -97,13 +102,13 @@ std::string damage_lines(const client::TopicInfo& topic) {
     const std::string where = "partition " + number(p.partition) + ": ";
     if (p.lost > 0)
       lines += note_line(where + counted(p.lost, "message") + (p.lost == 1 ? " is" : " are") +
-                         " lost, damaged on the disk, at " +
-                         (p.lost == 1 ? "offset " : "offsets ") + lost_text(p));
+                         " lost to disk corruption, at " + (p.lost == 1 ? "offset " : "offsets ") +
+                         lost_text(p));
     if (!p.damaged.empty())
-      lines +=
-          note_line(where + (p.damaged.size() == 1 ? "the copy on node " : "the copies on nodes ") +
-                    number_list(p.damaged) + (p.damaged.size() == 1 ? " has" : " have") +
-                    " damage that is not repaired yet");
+      lines += note_line(
+          where + (p.damaged.size() == 1 ? "the replica on node " : "the replicas on nodes ") +
+          number_list(p.damaged) + (p.damaged.size() == 1 ? " has" : " have") +
+          " corrupt data that has not been repaired yet");
   }
   return lines;
 }

@@ -37,8 +37,8 @@ Json json_of(const client::UserInfo& user) {
 }  // namespace
 
 std::string users_table(const std::vector<client::UserInfo>& users, bool tokens) {
-  tools::Table table(
-      {tokens ? "TOKEN" : "USER", "RIGHTS", "EXPIRES", "?ONLY", "?QUOTAS", "?~DESCRIPTION"});
+  tools::Table table({tokens ? "TOKEN" : "USER", "PERMISSIONS", "EXPIRES", "?RESTRICTED-TO",
+                      "?QUOTAS", "?~DESCRIPTION"});
   for (const client::UserInfo& user : users) {
     std::string rights;
     for (const client::Grant& grant : user.grants)

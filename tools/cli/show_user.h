@@ -1,4 +1,5 @@
-// Users and tokens as tables and as the JSON that docs/command-line.md describes. Any thread.
+// Users and tokens as tables and as the JSON that docs/reference/command-line.md describes. Any
+// thread.
 #pragma once
 
 #include <string>

@@ -15,8 +15,8 @@ Status check_start(const client::TopicInfo& topic, const client::Start& start,
     if (partition && *partition != p.partition) continue;
     if (!p.note.empty() || offset <= p.committed_offset) continue;
     if (++beyond > kMostNamed) continue;
-    ranges += (ranges.empty() ? "partition " : ", partition ") + number(p.partition) + " has " +
-              number(p.start_offset) + " to " + number(p.committed_offset);
+    ranges += (ranges.empty() ? "partition " : ", partition ") + number(p.partition) +
+              " has offsets " + number(p.start_offset) + " to " + number(p.committed_offset);
   }
   if (beyond == 0) return {};
   if (beyond > kMostNamed) ranges += ", and " + counted(beyond - kMostNamed, "more partition");

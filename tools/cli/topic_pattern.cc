@@ -20,9 +20,9 @@ Result<std::string> whole(std::string_view pattern) {
   const auto slashes = std::ranges::count(path, '/');
   if (slashes == 0) return "default/default/default/" + std::string(path);
   if (slashes == 3) return std::string(path);
-  return fail(ErrorCode::kBadName, "'" + std::string(pattern) +
-                                       "' should be NAME or TENANT/PRODUCT/COMPONENT/NAME, each "
-                                       "with * for any letters");
+  return fail(
+      ErrorCode::kBadName, "'" + std::string(pattern) + "' is not a valid pattern",
+      "Use NAME or TENANT/PRODUCT/COMPONENT/NAME, where * matches any characters within one part.");
 }
 
 bool matches_whole(const std::string& pattern, const std::string& path) {
@@ -73,7 +73,7 @@ Result<std::vector<std::string>> expand_topics(const client::Admin& admin,
     }
     const auto topics = find_topics(admin, word);
     if (!topics) return std::unexpected(topics.error());
-    if (topics->empty()) return fail(ErrorCode::kUnknownTopic, "no topic is like '" + word + "'");
+    if (topics->empty()) return fail(ErrorCode::kUnknownTopic, "no topic matches '" + word + "'");
     for (const client::TopicInfo& topic : *topics) add(topic_name(topic.topic));
   }
   return names;

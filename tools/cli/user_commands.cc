@@ -20,7 +20,9 @@ std::string place_of(Session& session, const std::string& text) {
   const auto tenant = session.client.admin().scopes().describe(text);
   if (tenant || tenant.error().code != ErrorCode::kUnknownScope) return text;
   if (const auto topic = session.client.admin().describe_topic(text)) return topic->topic;
-  std::fprintf(stderr, "andyx-cli: there is no tenant or topic %s yet: taken as a tenant\n",
+  std::fprintf(stderr,
+               "andyx-cli: warning: no tenant or topic named %s exists yet; the name is treated as "
+               "a tenant\n",
                text.c_str());
   return text;
 }
@@ -42,7 +44,9 @@ Result<std::vector<client::Grant>> grants_of(Session& session, const UserEdit& u
   for (const client::Grant& grant : grants) {
     const bool allows = grant.administer || grant.produce || grant.consume;
     if (allows && std::ranges::find(user.nothing, grant.place) != user.nothing.end())
-      return fail(ErrorCode::kBadArgument, "--nothing " + grant.place + " and a right there");
+      return fail(ErrorCode::kBadArgument,
+                  "--nothing " + grant.place + " conflicts with a permission for the same resource",
+                  "Specify either --nothing or a permission for each resource.");
   }
   return grants;
 }
@@ -50,10 +54,13 @@ Result<std::vector<client::Grant>> grants_of(Session& session, const UserEdit& u
 // On stderr: what scripts read stays as it is.
 void warn_of_unconfirmed(const client::UserChange& change) {
   if (change.unconfirmed.empty()) return;
-  std::fprintf(stderr,
-               "andyx-cli: %s %s not confirmed this yet: there the rights of before still count\n",
-               ("node " + number_list(change.unconfirmed)).c_str(),
-               change.unconfirmed.size() == 1 ? "has" : "have");
+  std::fprintf(
+      stderr,
+      "andyx-cli: warning: %s %s not confirmed the change yet, so the previous permissions still "
+      "apply there\n",
+      ((change.unconfirmed.size() == 1 ? "node " : "nodes ") + number_list(change.unconfirmed))
+          .c_str(),
+      change.unconfirmed.size() == 1 ? "has" : "have");
 }
 
 Outcome print_changed(Session& session, const Result<client::UserChange>& change) {
@@ -65,7 +72,7 @@ Outcome print_changed(Session& session, const Result<client::UserChange>& change
 
 Result<std::string> new_password(const UserEdit& user) {
   if (!user.password_file.empty()) return auth::read_secret_file(user.password_file);
-  return tools::ask_secret("new password of " + user.name, true);
+  return tools::ask_secret("New password for " + user.name, true);
 }
 
 Outcome local_error(const Error& error) {
@@ -80,7 +87,8 @@ Status join(const client::UserInfo& user, client::UserAlteration& change) {
   };
   for (const std::string& place : change.remove) {
     if (has(place) == user.grants.end())
-      return fail(ErrorCode::kBadArgument, "nothing is said of " + place + " for " + user.name);
+      return fail(ErrorCode::kBadArgument, user.name + " has no grant for " + place,
+                  "List the grants with andyx-cli user list.");
   }
   for (client::Grant& grant : change.grants) {
     const auto before = has(grant.place);
@@ -169,7 +177,7 @@ Outcome create_token(Session& session, const TokenSpec& token) {
   if (!made) return std::unexpected(made.error());
   warn_of_unconfirmed(made->change);
   if (!session.json()) {
-    std::fprintf(stderr, "andyx-cli: keep this token: nobody can show it again\n");
+    std::fprintf(stderr, "andyx-cli: save this token now; it cannot be shown again\n");
     return print(made->token + '\n');
   }
   return print(token_json(*made));

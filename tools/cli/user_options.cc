@@ -11,16 +11,18 @@ namespace andyx::cli {
 namespace {
 
 constexpr const char* kFooter =
-    "PLACE is * (the cluster), TENANT, TENANT/PRODUCT, TENANT/PRODUCT/COMPONENT or one with /TOPIC,\n"
-    "with all below it, or the beginning of names: shop/orders/*, shop/orders/eu/inv*. The nearest\n"
-    "place decides. A NAME that is no tenant is the topic of that name.\n"
-    "KEY is quota-bytes-in, quota-bytes-out, quota-requests (all in a second) or quota-connections,\n"
-    "of each node.";
+    "RESOURCE is * (the whole cluster), TENANT[/PRODUCT[/COMPONENT[/TOPIC]]], or a prefix such as\n"
+    "shop/orders/* or shop/orders/eu/inv*. A grant covers everything below its resource, and the "
+    "most\n"
+    "specific grant applies. A single name means a tenant or, if there is no such tenant, a "
+    "topic.\n"
+    "KEY is quota-bytes-in, quota-bytes-out or quota-requests (per second), or quota-connections.\n"
+    "Quotas apply per node.";
 
 void add_places(CLI::App& app, const std::string& name, std::vector<std::string>& places,
                 const std::string& what) {
   app.add_option(name, places, what)
-      ->type_name("PLACE")
+      ->type_name("RESOURCE")
       ->expected(1)
       ->allow_extra_args(false)
       ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
@@ -28,20 +30,22 @@ void add_places(CLI::App& app, const std::string& name, std::vector<std::string>
 
 void add_expiry(CLI::App& app, std::optional<TimeUs>& expires_us) {
   tools::add_parsed(app, "--expires", expires_us, &tools::parse_time, "TIME",
-                    "when it ends: +30d, 2027-01-31T00:00:00Z");
+                    "Expiry time, such as +30d or 2027-01-31T00:00:00Z");
 }
 
 // `edit` outlives the parser in what the command does.
 void add_edit(CLI::App& app, UserEdit& edit) {
-  app.add_option("NAME", edit.name, "name of the user, or key of a token")
+  app.add_option("NAME", edit.name, "Name of the user, or key of a token")
       ->required()
       ->type_name("");
-  add_places(app, "--admin", edit.administer, "may change, produce and consume everything there");
-  add_places(app, "--produce", edit.produce, "may produce there");
-  add_places(app, "--consume", edit.consume, "may consume there");
-  add_places(app, "--nothing", edit.nothing, "may do nothing there, whatever is allowed above it");
+  add_places(app, "--admin", edit.administer,
+             "Allow administering, producing and consuming on this resource");
+  add_places(app, "--produce", edit.produce, "Allow producing to this resource");
+  add_places(app, "--consume", edit.consume, "Allow consuming from this resource");
+  add_places(app, "--nothing", edit.nothing,
+             "Deny all access to this resource, even if a broader grant allows it");
   app.add_option("--new-password-file", edit.password_file,
-                 "file with the password; without it, it is asked for")
+                 "Read the user's new password from this file instead of prompting for it")
       ->type_name("FILE");
   add_expiry(app, edit.expires_us);
   add_set(app, edit.quotas);
@@ -49,7 +53,7 @@ void add_edit(CLI::App& app, UserEdit& edit) {
 }
 
 void add_users(CLI::App& app, Chosen& chosen) {
-  CLI::App& group = add_group(app, "user", "Say who may do what: create, alter and delete users");
+  CLI::App& group = add_group(app, "user", "Create, alter, list and delete users");
   const auto created = std::make_shared<UserEdit>(), altered = std::make_shared<UserEdit>();
   const auto deleted = std::make_shared<std::string>();
   CLI::App& create = add_call(group, "create", "Create a user", chosen,
@@ -57,54 +61,59 @@ void add_users(CLI::App& app, Chosen& chosen) {
   add_edit(create, *created);
   create
       .add_flag("--certificate", created->certificate,
-                "it has no password: it shows a certificate that is issued to NAME")
+                "Authenticate with a client certificate issued to NAME instead of a password")
       ->excludes("--new-password-file");
-  create.add_option("--description", created->description, "who it is")->type_name("TEXT");
+  create.add_option("--description", created->description, "Free-text description")
+      ->type_name("TEXT");
 
-  CLI::App& alter = add_call(group, "alter", "Change a user's rights, password or expiry", chosen,
-                             [altered](Session& s) { return alter_user(s, *altered); });
+  CLI::App& alter =
+      add_call(group, "alter", "Change a user's permissions, password, quotas or expiry", chosen,
+               [altered](Session& s) { return alter_user(s, *altered); });
   add_edit(alter, *altered);
-  add_places(alter, "--remove", altered->remove, "take back what is said of this place");
-  alter.add_flag("--new-password", altered->ask_password, "ask for another password");
-  alter.add_flag("--never-expires", altered->never_expires, "it does not end any more");
+  add_places(alter, "--remove", altered->remove, "Remove the grant for this resource");
+  alter.add_flag("--new-password", altered->ask_password, "Prompt for a new password");
+  alter.add_flag("--never-expires", altered->never_expires, "Remove the expiry time");
 
-  add_call(group, "list", "List the users", chosen, [](Session& s) {
+  add_call(group, "list", "List users and their permissions", chosen, [](Session& s) {
     return list_users(s, false);
   }).alias("ls");
-  add_call(group, "delete", "Delete a user: what it has open ends", chosen,
+  add_call(group, "delete", "Delete a user and close the user's connections", chosen,
            [deleted](Session& s) { return delete_user(s, *deleted); })
-      .add_option("NAME", *deleted, "name of the user")
+      .add_option("NAME", *deleted, "Name of the user")
       ->required()
       ->type_name("");
 }
 
 void add_tokens(CLI::App& app, Chosen& chosen) {
-  CLI::App& group = add_group(app, "token", "Create, list and revoke tokens, for programs");
+  CLI::App& group = add_group(app, "token", "Create, list and revoke tokens for applications");
   const auto spec = std::make_shared<TokenSpec>();
   const auto revoked = std::make_shared<std::string>();
-  CLI::App& create = add_call(group, "create", "Create a token, and print it: this once", chosen,
-                              [spec](Session& session) { return create_token(session, *spec); });
-  create.add_option("PLACE", spec->place, "where it counts")->required()->type_name("");
-  auto& roles = *create.add_option_group("roles", "at least one of them");
+  CLI::App& create =
+      add_call(group, "create", "Create a token and print it; it cannot be shown again", chosen,
+               [spec](Session& session) { return create_token(session, *spec); });
+  create.add_option("RESOURCE", spec->place, "Resource that the token grants access to")
+      ->required()
+      ->type_name("");
+  auto& roles = *create.add_option_group("roles", "Specify at least one permission");
   roles.require_option(1, 3);
-  roles.add_flag("--admin", spec->administer,
-                 "it may change, produce and consume everything there");
-  roles.add_flag("--produce", spec->produce, "it may produce");
-  roles.add_flag("--consume", spec->consume, "it may consume");
-  create.add_option("--producer", spec->producer, "the only producer that it may open")
+  roles.add_flag("--admin", spec->administer, "Allow administering, producing and consuming");
+  roles.add_flag("--produce", spec->produce, "Allow producing");
+  roles.add_flag("--consume", spec->consume, "Allow consuming");
+  create.add_option("--producer", spec->producer, "Restrict the token to this named producer")
       ->type_name("NAME");
-  create.add_option("--subscription", spec->subscription, "the only subscription that it may use")
+  create
+      .add_option("--subscription", spec->subscription, "Restrict the token to this subscription")
       ->type_name("NAME");
-  create.add_option("--description", spec->description, "what it is for")->type_name("TEXT");
+  create.add_option("--description", spec->description, "Free-text description")->type_name("TEXT");
   add_expiry(create, spec->expires_us);
   add_set(create, spec->quotas);
   create.footer(kFooter);
-  add_call(group, "list", "List the tokens", chosen, [](Session& s) {
+  add_call(group, "list", "List tokens and their permissions", chosen, [](Session& s) {
     return list_users(s, true);
   }).alias("ls");
-  add_call(group, "revoke", "Revoke a token: what it has open ends", chosen,
+  add_call(group, "revoke", "Revoke a token and close its connections", chosen,
            [revoked](Session& session) { return delete_user(session, *revoked); })
-      .add_option("KEY", *revoked, "the token up to its colon")
+      .add_option("KEY", *revoked, "The part of the token before the colon")
       ->required()
       ->type_name("");
 }

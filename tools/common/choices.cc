@@ -59,9 +59,9 @@ Result<client::Start> parse_start(std::string_view text, TimeUs now_us) {
     std::int64_t offset = 0;
     const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), offset);
     if (error != std::errc{} || end != digits.data() + digits.size() || offset < 0) {
-      return fail(ErrorCode::kBadArgument, "'" + std::string(text) +
-                                               "' is not a position: a number from 0 should follow "
-                                               "'offset:'");
+      return fail(ErrorCode::kBadArgument,
+                  "'" + std::string(text) +
+                      "' is not a position: 'offset:' must be followed by a non-negative integer");
     }
     return client::Start::offset(static_cast<Offset>(offset));
   }
@@ -69,8 +69,8 @@ Result<client::Start> parse_start(std::string_view text, TimeUs now_us) {
   if (!time) {
     return fail(ErrorCode::kBadArgument,
                 "'" + std::string(text) +
-                    "' is not a position: write earliest, latest, offset:N, an RFC 3339 time "
-                    "(2024-03-01T12:30:00Z) or a time before or after now (-1h, +1h)");
+                    "' is not a position: use earliest, latest, offset:N, an RFC 3339 time "
+                    "(2024-03-01T12:30:00Z) or a relative time (-1h, +1h)");
   }
   return client::Start::time(*time);
 }

@@ -44,10 +44,14 @@ Result<std::string> ask_secret(const std::string& question, bool twice) {
     std::getline(std::cin, line);
   }
   if (line.ends_with('\r')) line.pop_back();
-  if (line.empty()) return fail(ErrorCode::kBadArgument, question + ": nothing was given");
+  if (line.empty())
+    return fail(ErrorCode::kBadArgument, "no password was entered",
+                "Enter a password that is not empty, or pass it in a file.");
   if (!asks || !twice) return line;
-  const auto again = ask_secret("the same again");
-  if (again && *again != line) return fail(ErrorCode::kBadArgument, "the two passwords differ");
+  const auto again = ask_secret("Repeat the password");
+  if (again && *again != line)
+    return fail(ErrorCode::kBadArgument, "the passwords do not match",
+                "Run the command again and enter the same password twice.");
   return again;
 }
 
@@ -63,20 +67,20 @@ Result<client::Credentials> complete_credentials(client::Credentials given, bool
   }
   if (given.user.empty()) {
     if (!given.password_file.empty())
-      return fail(ErrorCode::kBadArgument, "--password-file: whose? give --user, too");
+      return fail(ErrorCode::kBadArgument, "--password-file was given without a user",
+                  "Pass --user as well.");
     return given;
   }
   if (given.password_file.empty()) take("ANDYX_PASSWORD", given.password);
   if (given.password.empty()) take("ANDYX_PASSWORD_FILE", given.password_file);
   if (!given.password.empty() || !given.password_file.empty()) return given;
   if (::isatty(STDIN_FILENO) == 0) {
-    return fail(
-        ErrorCode::kBadArgument, "no password was given for user " + given.user,
-        use_environment
-            ? "Pass --password-file, or set ANDYX_PASSWORD."
-            : "Pass --password-file. ANDYX_PASSWORD is ignored because ANDYX_SERVER specifies a different server than the profile.");
+    return fail(ErrorCode::kBadArgument, "no password was given for user " + given.user,
+                use_environment ? "Pass --password-file, or set ANDYX_PASSWORD."
+                                : "Pass --password-file. ANDYX_PASSWORD is ignored because "
+                                  "ANDYX_SERVER specifies a different server than the profile.");
   }
-  auto password = ask_secret("password of " + given.user);
+  auto password = ask_secret("Password for " + given.user);
   if (!password) return std::unexpected(password.error());
   given.password = std::move(*password);
   return given;

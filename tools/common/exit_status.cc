@@ -33,13 +33,53 @@ ExitStatus exit_status_of(const Error& error) {
 
 namespace {
 
-// The list's remedies for these speak to programs that use the client library.
-std::string_view remedy_of(const Error& error) {
-  if (exit_status_of(error) != kTimedOut || error.code == ErrorCode::kUnreachable) {
-    return error.remedy();
+// Returns the flags and commands that carry out the remedy of a code, which is neutral as to the
+// caller. Empty if there are none.
+std::string_view hint_for(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::kUnreachable:
+      return "Specify the address with --server HOST:PORT or ANDYX_SERVER.";
+    case ErrorCode::kTimedOut:
+    case ErrorCode::kConnectionLost:
+      return "Run andyx-cli cluster status, or allow more time with --timeout.";
+    case ErrorCode::kUnauthorized:
+      return "Authenticate with --user or --token-file. Permissions are granted with andyx-cli "
+             "user alter.";
+    case ErrorCode::kNotEncrypted:
+      return "Enable TLS with --tls or --tls-ca, and pass a client certificate with --tls-cert and "
+             "--tls-key.";
+    case ErrorCode::kUnknownIdentity:
+      return "Run andyx-cli user list or andyx-cli token list.";
+    case ErrorCode::kUnknownTopic:
+      return "Run andyx-cli topic list, or andyx-cli topic create TOPIC.";
+    case ErrorCode::kUnknownPartition:
+    case ErrorCode::kOffsetOutOfRange:
+    case ErrorCode::kNotInSync:
+      return "Run andyx-cli topic describe TOPIC to see the partitions, offsets and replicas.";
+    case ErrorCode::kUnknownSubscription:
+      return "Run andyx-cli subscription list TOPIC.";
+    case ErrorCode::kSubscriptionConflict:
+    case ErrorCode::kSubscriptionBusy:
+      return "Run andyx-cli subscription describe TOPIC SUBSCRIPTION.";
+    case ErrorCode::kUnknownScope:
+      return "Run andyx-cli tenant list, product list TENANT or component list TENANT/PRODUCT.";
+    case ErrorCode::kTenantInactive:
+      return "Run andyx-cli tenant activate TENANT.";
+    case ErrorCode::kMessageTooLarge:
+      return "Run andyx-cli topic settings TOPIC to see the limit.";
+    case ErrorCode::kProducerBusy:
+    case ErrorCode::kProducerConflict:
+      return "Run andyx-cli producer list TOPIC.";
+    case ErrorCode::kAcknowledgedLost:
+      return "Run andyx-cli read TOPIC to see what is stored, and produce with --acks quorum.";
+    case ErrorCode::kDiskFull:
+      return "To shorten retention, run andyx-cli retention set PATH --size BYTES.";
+    case ErrorCode::kNoController:
+    case ErrorCode::kUnknownNode:
+      return "Run andyx-cli cluster status to list the nodes.";
+    default:
+      return {};
   }
-  return "Check that the server runs and is reachable (andyx-cli node status), or allow more time with "
-         "--timeout.";
 }
 
 }  // namespace
@@ -51,11 +91,15 @@ void print_error(std::string_view program, const Error& error) {
   text += ": ";
   text += error.message.empty() ? std::string(error_info(error.code).text) : error.message;
   text += '\n';
-  if (const std::string_view remedy = remedy_of(error); !remedy.empty()) {
+  if (const std::string_view remedy = error.remedy(); !remedy.empty()) {
     text += "remedy: ";
     text += remedy;
     text += '\n';
   }
+  // A remedy for a TLS problem cannot name the flags, however specific it is.
+  const bool generic = error.specific_remedy.empty() || error.code == ErrorCode::kNotEncrypted;
+  if (const std::string_view hint = hint_for(error.code); generic && !hint.empty())
+    text.append("hint: ").append(hint).append("\n");
   std::fputs(text.c_str(), stderr);
 }
 

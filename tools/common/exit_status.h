@@ -22,7 +22,7 @@ ExitStatus exit_status_of_start(const Error& error);
 ExitStatus exit_status_of(const Error& error);
 
 // "andyx-cli: 21 unknown_topic: topic 'a' does not exist" and, on its own line, the remedy, to
-// stderr.
+// stderr. A third line may name the flags or commands that help.
 void print_error(std::string_view program, const Error& error);
 
 }  // namespace andyx::tools

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <string>
 #include <type_traits>
@@ -23,33 +24,52 @@ namespace andyx::tools {
 
 inline constexpr const char* kDefaultServer = "127.0.0.1:6540";
 
+// Wraps the descriptions of options so that --help fits in 100 columns.
+class WrappingFormatter final : public CLI::Formatter {
+ public:
+  std::string make_option_desc(const CLI::Option* option) const override {
+    const std::size_t width = 100 - get_column_width();
+    std::string text = option->get_description();
+    for (std::size_t line = 0; text.size() - line > width;) {
+      const std::size_t space = text.rfind(' ', line + width);
+      if (space == std::string::npos || space < line) break;
+      text[space] = '\n';
+      line = space + 1;
+    }
+    return text;
+  }
+};
+
 inline void add_tls_options(CLI::App& app, client::TlsOptions& tls) {
-  app.add_flag("--tls", tls.enabled, "connect with TLS")->envname("ANDYX_TLS");
-  app.add_option(
-         "--tls-ca", tls.ca_file,
-         "PEM file: who signs the servers' certificates (default: the system's); implies --tls")
+  app.add_flag("--tls", tls.enabled, "Connect with TLS")->envname("ANDYX_TLS");
+  app.add_option("--tls-ca", tls.ca_file,
+                 "PEM file of the CA that signed the server certificates (default: the system's "
+                 "CAs). Implies --tls")
       ->each([&tls](const std::string&) { tls.enabled = true; })
       ->envname("ANDYX_TLS_CA")
       ->type_name("FILE");
   app.add_option("--tls-cert", tls.certificate_file,
-                 "PEM file: the certificate to show, where servers want one")
+                 "PEM file of the client certificate, if the server requires one")
       ->envname("ANDYX_TLS_CERT")
       ->type_name("FILE");
-  app.add_option("--tls-key", tls.key_file, "PEM file: its key")
+  app.add_option("--tls-key", tls.key_file, "PEM file of the client certificate's private key")
       ->envname("ANDYX_TLS_KEY")
       ->type_name("FILE");
 }
 
 inline void add_credential_options(CLI::App& app, client::Credentials& given) {
-  app.add_option("--user", given.user, "the user that speaks, where servers ask (Env:ANDYX_USER)")
+  app.add_option("--user", given.user, "Authenticate as this user (Env:ANDYX_USER)")
       ->type_name("NAME");
   app.add_option("--password-file", given.password_file,
-                 "file with its password; else it is asked for (Env:ANDYX_PASSWORD)")
+                 "Read the password from this file instead of prompting for it "
+                 "(Env:ANDYX_PASSWORD_FILE, or the password in ANDYX_PASSWORD)")
       ->type_name("FILE");
-  CLI::Option* token = app.add_option("--token", given.token,
-                                      "the token that speaks, in place of a user (Env:ANDYX_TOKEN)")
-                           ->type_name("KEY:SECRET");
-  app.add_option("--token-file", given.token_file, "file with the token (Env:ANDYX_TOKEN_FILE)")
+  CLI::Option* token =
+      app.add_option("--token", given.token,
+                     "Authenticate with this token instead of a user (Env:ANDYX_TOKEN)")
+          ->type_name("KEY:SECRET");
+  app.add_option("--token-file", given.token_file,
+                 "Read the token from this file (Env:ANDYX_TOKEN_FILE)")
       ->type_name("FILE")
       ->excludes(token);
 }
@@ -96,7 +116,7 @@ CLI::Option* add_number(CLI::App& app, const std::string& name, Target& target,
     Number value = 0;
     const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), value);
     if (error != std::errc{} || end != word.data() + word.size() || value < least || value > most) {
-      throw CLI::ValidationError(name, "'" + word + "' is not a whole number from " +
+      throw CLI::ValidationError(name, "'" + word + "' is not an integer from " +
                                            std::to_string(least) + " to " + std::to_string(most));
     }
     target = value;
@@ -112,7 +132,7 @@ inline CLI::Option* add_integer(CLI::App& app, const std::string& name, std::int
     const std::string& word = words.back();
     const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), target);
     if (error != std::errc{} || end != word.data() + word.size())
-      throw CLI::ValidationError(name, "'" + word + "' is not a whole number");
+      throw CLI::ValidationError(name, "'" + word + "' is not an integer");
     return true;
   };
   return app.add_option(name, set, what)->type_name(type)->expected(1);

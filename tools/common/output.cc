@@ -50,8 +50,7 @@ Status Output::flush(const std::function<void()>& while_full) {
     } else if (errno != EINTR) {
       const int error = errno;
       buffer_.clear();
-      return fail(ErrorCode::kIo,
-                  std::string("writing the output failed: ") + std::strerror(error));
+      return fail(ErrorCode::kIo, std::string("cannot write the output: ") + std::strerror(error));
     }
   }
   buffer_.clear();

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <cmath>
 #include <cstdio>
 
 #include "protocol/net/loop.h"
@@ -45,7 +46,10 @@ void Progress::clear() {
 
 std::string short_count(double count) {
   static constexpr const char* kUnits[] = {"", " thousand", " million", " billion"};
-  return scaled(count, 1000, kUnits, 4);
+  if (count >= 1e6) return scaled(count, 1000, kUnits, 4);
+  std::string digits = std::to_string(std::llround(count));
+  for (std::size_t end = digits.size(); end > 3; end -= 3) digits.insert(end - 3, ",");
+  return digits;
 }
 
 std::string short_bytes(double bytes) {

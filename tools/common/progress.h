@@ -26,7 +26,7 @@ class Progress {
   std::uint64_t next_ms_ = 0;
 };
 
-// "1.25 million", "830 thousand": short for people, not for scripts.
+// "1.25 million", "830,000": short for people, not for scripts.
 std::string short_count(double count);
 std::string short_bytes(double bytes);
 

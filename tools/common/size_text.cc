@@ -55,12 +55,14 @@ Result<std::int64_t> parse(std::string_view text, std::span<const Unit> units,
 }  // namespace
 
 Result<std::int64_t> parse_duration_ms(std::string_view text) {
-  return parse(text, kDurations,
-               "a length of time; write 500ms, 30s, 5m, 12h, 7d, 2w, or milliseconds");
+  return parse(
+      text, kDurations,
+      "a duration; use a value such as 500ms, 30s, 5m, 12h, 7d or 2w, or a number of milliseconds");
 }
 
 Result<std::int64_t> parse_bytes(std::string_view text) {
-  return parse(text, kSizes, "a size; write 10GB, 512MiB, 64kB, or bytes");
+  return parse(text, kSizes,
+               "a size; use a value such as 10GB, 512MiB or 64kB, or a number of bytes");
 }
 
 }  // namespace andyx::tools

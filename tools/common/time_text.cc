@@ -15,8 +15,8 @@ constexpr TimeUs kLatestUs = 253'402'300'799'999'999;  // 9999-12-31T23:59:59.99
 std::unexpected<Error> bad_time(std::string_view text, std::string_view why) {
   return fail(ErrorCode::kBadArgument,
               "'" + std::string(text) + "' is not a time: " + std::string(why) +
-                  "; write RFC 3339 (2024-03-01T12:30:00Z, 2024-03-01T12:30:00.5+01:00) or a time "
-                  "before or after now (-30s, -15m, +1h, +2d)");
+                  "; use RFC 3339 (2024-03-01T12:30:00Z, 2024-03-01T12:30:00.5+01:00) or a "
+                  "relative time (-30s, -15m, +1h, +2d)");
 }
 
 struct TimeUnit {
@@ -34,7 +34,7 @@ Result<TimeUs> parse_relative(std::string_view text, TimeUs now_us) {
   const std::string_view rest = text.substr(1);
   std::int64_t amount = 0;
   const auto [end, error] = std::from_chars(rest.data(), rest.data() + rest.size(), amount);
-  if (error != std::errc{} || amount < 0) return bad_time(text, "a number should follow the sign");
+  if (error != std::errc{} || amount < 0) return bad_time(text, "a number must follow the sign");
   const std::string_view name = rest.substr(static_cast<std::size_t>(end - rest.data()));
   for (const TimeUnit& unit : kUnits) {
     if (unit.name != name) continue;
@@ -42,13 +42,13 @@ Result<TimeUs> parse_relative(std::string_view text, TimeUs now_us) {
     const bool far = __builtin_mul_overflow(amount, unit.us, &by_us);
     if (text.front() == '+') {
       if (far || __builtin_add_overflow(now_us, by_us, &at_us) || at_us > kLatestUs)
-        return bad_time(text, "that is after the year 9999");
+        return bad_time(text, "it is after the year 9999");
       return at_us;
     }
-    if (far || by_us > now_us) return bad_time(text, "that is before 1970");
+    if (far || by_us > now_us) return bad_time(text, "it is before 1970");
     return now_us - by_us;
   }
-  return bad_time(text, "the unit should be ms, s, m, h, d or w");
+  return bad_time(text, "the unit must be ms, s, m, h, d or w");
 }
 
 // Takes exactly `digits` digits off the front of `text`.
@@ -100,34 +100,34 @@ std::optional<std::int64_t> take_zone_s(std::string_view& text) {
 Result<TimeUs> parse_rfc3339(std::string_view text) {
   std::string_view rest = text;
   const auto year = take_number(rest, 4);
-  if (!year || !take_char(rest, "-")) return bad_time(text, "it should start with YYYY-MM-DD");
+  if (!year || !take_char(rest, "-")) return bad_time(text, "it must start with YYYY-MM-DD");
   const auto month = take_number(rest, 2);
-  if (!month || !take_char(rest, "-")) return bad_time(text, "it should start with YYYY-MM-DD");
+  if (!month || !take_char(rest, "-")) return bad_time(text, "it must start with YYYY-MM-DD");
   const auto day = take_number(rest, 2);
-  if (!day) return bad_time(text, "it should start with YYYY-MM-DD");
-  if (!take_char(rest, "Tt ")) return bad_time(text, "'T' and hh:mm:ss should follow the date");
+  if (!day) return bad_time(text, "it must start with YYYY-MM-DD");
+  if (!take_char(rest, "Tt ")) return bad_time(text, "'T' and hh:mm:ss must follow the date");
   const auto hour = take_number(rest, 2);
-  if (!hour || !take_char(rest, ":")) return bad_time(text, "the time of day should be hh:mm:ss");
+  if (!hour || !take_char(rest, ":")) return bad_time(text, "the time of day must be hh:mm:ss");
   const auto minute = take_number(rest, 2);
-  if (!minute || !take_char(rest, ":")) return bad_time(text, "the time of day should be hh:mm:ss");
+  if (!minute || !take_char(rest, ":")) return bad_time(text, "the time of day must be hh:mm:ss");
   const auto second = take_number(rest, 2);
-  if (!second) return bad_time(text, "the time of day should be hh:mm:ss");
+  if (!second) return bad_time(text, "the time of day must be hh:mm:ss");
   const auto fraction_us = take_fraction_us(rest);
-  if (!fraction_us) return bad_time(text, "digits should follow the '.'");
+  if (!fraction_us) return bad_time(text, "digits must follow the '.'");
   const auto zone_s = take_zone_s(rest);
-  if (!zone_s) return bad_time(text, "it should end with Z or a zone such as +01:00");
-  if (!rest.empty()) return bad_time(text, "something follows the zone");
+  if (!zone_s) return bad_time(text, "it must end with Z or a time zone such as +01:00");
+  if (!rest.empty()) return bad_time(text, "unexpected text follows the time zone");
 
   const std::chrono::year_month_day date{std::chrono::year{*year},
                                          std::chrono::month{static_cast<unsigned>(*month)},
                                          std::chrono::day{static_cast<unsigned>(*day)}};
   // A leap second (60) counts as the first of the next minute.
   if (!date.ok() || *hour > 23 || *minute > 59 || *second > 60) {
-    return bad_time(text, "no such day or time of day");
+    return bad_time(text, "the date or the time of day does not exist");
   }
   const std::int64_t days = std::chrono::sys_days{date}.time_since_epoch().count();
   const std::int64_t seconds = days * 86'400 + *hour * 3600 + *minute * 60 + *second - *zone_s;
-  if (seconds < 0) return bad_time(text, "that is before 1970");
+  if (seconds < 0) return bad_time(text, "it is before 1970");
   return seconds * kSecondUs + *fraction_us;
 }
 

@@ -67,7 +67,7 @@ TEST_CASE("a key that is not known is named, with its line and what is known") {
 TEST_CASE("a value out of its range is refused, and what it should be is said") {
   const std::string good = "messageSize: 10\ntestDurationMinutes: 1\n";
   CHECK(bench::parse_workload(good).has_value());
-  CHECK(has(error_of(good + "topics: 0\n"), "topics should be a whole number from 1"));
+  CHECK(has(error_of(good + "topics: 0\n"), "topics must be a whole number from 1"));
   CHECK(has(error_of(good + "topics: 1.5\n"), "topics"));
   CHECK(has(error_of(good + "producerRate: -1\n"), "producerRate"));
   CHECK(has(error_of(good + "producerRate: fast\n"), "producerRate"));

@@ -87,8 +87,8 @@ Result<std::vector<Panel>> panels_of(const std::vector<std::string>& reports) {
     }
     if (latency.curves.size() + rate.curves.size() == before) {
       return fail(ErrorCode::kBadArgument,
-                  "report " + std::to_string(color + 1) +
-                      " has no figures to draw: plots are of what `andyx-bench run --json` writes");
+                  "report " + std::to_string(color + 1) + " contains no data to plot",
+                  "Create a report with andyx-bench run --json FILE.");
     }
     ++color;
   }
@@ -97,8 +97,8 @@ Result<std::vector<Panel>> panels_of(const std::vector<std::string>& reports) {
 
 Status run_plot(const std::string& out_file, const std::vector<std::string>& files) {
   if (holds_report(out_file)) {
-    return fail(ErrorCode::kBadArgument,
-                "'" + out_file + "' is a report and would be overwritten; name the SVG file first");
+    return fail(ErrorCode::kBadArgument, "'" + out_file + "' is a report and would be overwritten",
+                "Specify the SVG file as the first argument.");
   }
   std::vector<std::string> reports;
   for (const std::string& path : files) {

@@ -101,7 +101,8 @@ Status LiveWorkload::wait_in_sync(const std::string& topic) {
     });
     if (ready) return {};
     if (net::monotonic_ns() > until_ns) {
-      return fail(ErrorCode::kTimedOut, "the copies of '" + topic + "' did not come in sync");
+      return fail(ErrorCode::kTimedOut,
+                  "the replicas of '" + topic + "' did not get in sync within the timeout");
     }
     std::this_thread::sleep_for(kInSyncEvery);
   }

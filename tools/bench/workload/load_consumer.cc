@@ -53,7 +53,8 @@ std::optional<Error> LoadConsumer::error() const {
 void LoadConsumer::run() {
   const Status consumed = consume();
   const Status confirmed = consumer_.close();
-  if (consumed && confirmed) return;
+  // Messages that moved to another consumer are redelivered, and counted as duplicates.
+  if (consumed && (confirmed || confirmed.error().code == ErrorCode::kNotYours)) return;
   const std::lock_guard lock(error_mutex_);
   error_ = consumed ? confirmed.error() : consumed.error();
 }

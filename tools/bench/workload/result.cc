@@ -40,19 +40,18 @@ void latency_line(std::string& out, const char* name, const Histogram& histogram
 
 void server_lines(std::string& out, const WorkloadResult& result) {
   if (!result.server) {
-    line(out, "  server: its process is not seen here; --server-pid names it");
+    line(out, "  server: process not found on this machine; specify it with --server-pid");
     return;
   }
   const ServerUse& server = *result.server;
   const double messages = static_cast<double>(result.messages_acked);
-  line(out, "  server: CPU %.2f s, %.3f us for each message; RSS %s, at most %s", server.cpu_s,
+  line(out, "  server: CPU %.2f s, %.3f us per message; RSS %s, peak %s", server.cpu_s,
        messages > 0 ? server.cpu_s * 1e6 / messages : 0,
        tools::short_bytes(static_cast<double>(server.rss_bytes)).c_str(),
        tools::short_bytes(static_cast<double>(server.rss_peak_bytes)).c_str());
   if (server.written_bytes && result.payload_bytes() > 0) {
     const auto written = static_cast<double>(*server.written_bytes);
-    line(out, "  written: %s, %.3f bytes for each payload byte",
-         tools::short_bytes(written).c_str(),
+    line(out, "  written: %s, %.3f bytes per payload byte", tools::short_bytes(written).c_str(),
          written / static_cast<double>(result.payload_bytes()));
   }
 }
@@ -88,7 +87,7 @@ std::string to_text(const WorkloadResult& result) {
        tools::short_count(result.average_publish_rate()).c_str(),
        tools::short_bytes(result.average_publish_rate() * result.workload.message_bytes).c_str(),
        tools::short_count(result.average_consume_rate()).c_str(), result.elapsed_s,
-       result.sustained && !*result.sustained ? "; the rate asked for was not sustained" : "");
+       result.sustained && !*result.sustained ? "; the target rate was not sustained" : "");
   latency_line(out, "publish", result.publish);
   latency_line(out, "publish delay", result.delay);
   latency_line(out, "end to end", result.end_to_end);
@@ -97,7 +96,7 @@ std::string to_text(const WorkloadResult& result) {
     const auto number = [](std::uint64_t n) { return static_cast<unsigned long long>(n); };
     line(out, "  lost %llu, duplicate %llu, reordered %llu%s", number(checks.lost),
          number(checks.duplicates), number(checks.reordered),
-         checks.checked ? "" : " (counted only: payloads have no room for a sequence)");
+         checks.checked ? "" : " (totals only: the payloads are too small for sequence numbers)");
   }
   if (const auto& backlog = result.backlog) {
     line(out, "  backlog: %llu messages in %.1f s, %s in %.1f s",
@@ -105,12 +104,11 @@ std::string to_text(const WorkloadResult& result) {
          backlog->drained ? "drained" : "not drained", backlog->drain_s);
   }
   server_lines(out, result);
-  line(out, "  acks %s, fsync %s, %u cop%s of each partition, clients %s", result.acks.c_str(),
+  line(out, "  acks %s, fsync %s, replication factor %u, clients %s", result.acks.c_str(),
        !result.fsync ? "unknown" : (*result.fsync ? "on" : "off"), result.replication_factor,
-       result.replication_factor == 1 ? "y" : "ies",
        result.same_host ? "on the server's machine" : "on another machine");
   if (result.messages_failed != 0) {
-    line(out, "  failed: %llu messages", static_cast<unsigned long long>(result.messages_failed));
+    line(out, "  failed messages: %llu", static_cast<unsigned long long>(result.messages_failed));
   }
   return out;
 }

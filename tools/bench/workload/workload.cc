@@ -40,7 +40,7 @@ Set number(Number& target, double least, double most) {
     if (!fits) {
       std::ostringstream range;
       range.precision(12);
-      range << key << " should be a " << (std::is_floating_point_v<Number> ? "" : "whole ")
+      range << key << " must be a " << (std::is_floating_point_v<Number> ? "" : "whole ")
             << "number from " << least << " to " << most;
       return bad(node.Mark(), range.str());
     }
@@ -52,7 +52,7 @@ Set number(Number& target, double least, double most) {
 Set text(std::string& target) {
   return [&target](const YAML::Node& node, const std::string& key) -> Status {
     if (node.IsNull()) return {};
-    if (!node.IsScalar()) return bad(node.Mark(), key + " should be a text");
+    if (!node.IsScalar()) return bad(node.Mark(), key + " must be a string");
     target = node.Scalar();
     return {};
   };
@@ -61,7 +61,7 @@ Set text(std::string& target) {
 Set flag(bool& target) {
   return [&target](const YAML::Node& node, const std::string& key) -> Status {
     if (node.IsScalar() && YAML::convert<bool>::decode(node, target)) return {};
-    return bad(node.Mark(), key + " should be true or false");
+    return bad(node.Mark(), key + " must be true or false");
   };
 }
 
@@ -75,7 +75,7 @@ Set distributor(KeyDistributor& target) {
     } else if (word == "RANDOM_NANO") {
       target = KeyDistributor::kRandom;
     } else {
-      return bad(node.Mark(), key + " should be NO_KEY, KEY_ROUND_ROBIN or RANDOM_NANO");
+      return bad(node.Mark(), key + " must be NO_KEY, KEY_ROUND_ROBIN or RANDOM_NANO");
     }
     return {};
   };
@@ -113,29 +113,30 @@ std::string names_of(const Keys& keys) {
 Status check(const Workload& w) {
   const auto fails = [](const std::string& what) { return fail(ErrorCode::kBadArgument, what); };
   if (w.message_bytes == 0) return fails("messageSize is missing");
-  if (w.test_minutes <= 0) return fails("testDurationMinutes is missing, or 0");
+  if (w.test_minutes <= 0) return fails("testDurationMinutes is missing or 0");
   const auto product = [](std::uint64_t a, std::uint64_t b, std::uint64_t c) { return a * b * c; };
   if (product(w.topics, w.producers_per_topic, 1) > kMaxProducers) {
-    return fails("topics × producersPerTopic is over " + std::to_string(kMaxProducers));
+    return fails("topics × producersPerTopic exceeds " + std::to_string(kMaxProducers));
   }
   if (product(w.topics, w.subscriptions_per_topic, w.consumers_per_subscription) > kMaxConsumers) {
-    return fails("topics × subscriptionsPerTopic × consumerPerSubscription is over " +
+    return fails("topics × subscriptionsPerTopic × consumerPerSubscription exceeds " +
                  std::to_string(kMaxConsumers));
   }
   if (std::uint64_t{w.randomized_payload_pool} * w.message_bytes > kMaxPoolBytes) {
-    return fails("randomizedPayloadPoolSize × messageSize is over 1 GiB");
+    return fails("randomizedPayloadPoolSize × messageSize exceeds 1 GiB");
   }
   if (w.backlog_gb > 0 && w.producer_rate == 0) {
-    return fails("consumerBacklogSizeGB needs a producerRate: no rate is sought beside a backlog");
+    return fails("consumerBacklogSizeGB requires a producerRate above 0");
   }
   if (w.backlog_gb > 0 && w.subscriptions_per_topic == 0) {
-    return fails("consumerBacklogSizeGB needs a subscription");
+    return fails("consumerBacklogSizeGB requires at least one subscription");
   }
   return {};
 }
 
 Result<Workload> read(const YAML::Node& root) {
-  if (!root.IsMap()) return fail(ErrorCode::kBadArgument, "a workload is a map of keys and values");
+  if (!root.IsMap())
+    return fail(ErrorCode::kBadArgument, "a workload must be a map of keys and values");
   Workload workload;
   const Keys keys = keys_of(workload);
   for (const auto& entry : root) {
@@ -143,7 +144,7 @@ Result<Workload> read(const YAML::Node& root) {
     const auto known = keys.find(key);
     if (known == keys.end()) {
       return bad(entry.first.Mark(),
-                 "the key '" + key + "' is not known; known are: " + names_of(keys));
+                 "the key '" + key + "' is unknown; the supported keys are: " + names_of(keys));
     }
     if (Status set = known->second(entry.second, key); !set) return std::unexpected(set.error());
   }
@@ -174,7 +175,8 @@ Result<Workload> load_workload(const std::string& path) {
   }
   Result<Workload> workload = parse_workload(yaml);
   if (!workload) {
-    return fail(workload.error().code, "'" + path + "': " + workload.error().message);
+    return fail(workload.error().code, "'" + path + "': " + workload.error().message,
+                "Correct the workload file. docs/reference/bench.md describes its keys.");
   }
   if (workload->name.empty()) workload->name = path;
   return workload;

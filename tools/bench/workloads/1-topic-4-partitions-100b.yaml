@@ -1,4 +1,4 @@
-# What CI runs, shortened by --seconds; the measured times here are those of a serious run.
+# A steady rate. CI runs this workload with --seconds; the durations below are for a full measurement.
 name: 1 topic / 4 partitions / 100 B / 50 thousand messages/s
 
 topics: 1
