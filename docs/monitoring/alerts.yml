@@ -58,3 +58,15 @@ groups:
         annotations:
           summary: "Subscription {{ $labels.subscription }} of {{ $labels.topic }} has new dead letters"
           action: "Inspect them with andyx-cli dead list TOPIC. After you have fixed the consumer, run andyx-cli dead redrive TOPIC."
+      - alert: AndyXMessagesDiscarded
+        expr: max(increase(andyx_discarded_messages_total{job="andyx"}[10m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A failover discarded messages that had been acknowledged"
+          action: "Run andyx-cli topic describe TOPIC to find the affected partitions, and send the messages again. Set min-acks=quorum to prevent this."
+      - alert: AndyXDeadLettersExpired
+        expr: sum by (topic) (increase(andyx_topic_expired_dead_letters_total{job="andyx"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Retention deleted unhandled dead letters from {{ $labels.topic }}"
+          action: "Redrive the remaining dead letters, or raise the topic's hard or size retention."
