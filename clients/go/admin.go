@@ -35,6 +35,9 @@ type PartitionInfo struct {
 	Lost            uint64        // messages that are gone from every copy, damaged on the disk
 	LostRanges      []OffsetRange // where they were; of many, the lowest ones
 	Damaged         []uint32      // copies with damage that is not repaired, as far as the main knows
+
+	Discarded          uint64 // an upper bound on the acknowledged messages that failovers discarded
+	ExpiredDeadLetters uint64 // in a dead-letter topic: unhandled dead letters that hard or size retention deleted
 }
 
 // TopicSpec is what a new topic is to be.
@@ -79,6 +82,10 @@ type SubscriptionPartitionInfo struct {
 	LagMs              uint64 // age of the oldest unanswered message; 0: there is none
 	Lost               uint64 // damaged on the disk before they were answered; since creation
 	Expired            uint64 // removed by retention before they were answered; since creation
+
+	// BlockedCode is a stable code for Blocked, such as "delivering" or "no_consumer". It is "unavailable" if
+	// the partition's main could not be queried.
+	BlockedCode string
 }
 
 // ConsumerInfo describes a consumer that is attached.
@@ -458,6 +465,7 @@ func partitionInfo(in *protocol.PartitionInfo) PartitionInfo {
 		MinInSync: in.MinInSync(), StartOffset: in.StartOffset(), CommittedOffset: in.CommittedOffset(), Bytes: in.Bytes(),
 		ReplicaOffsets: numbers(in.ReplicaOffsetsLength(), in.ReplicaOffsets), Note: string(in.Note()), Lost: in.Lost(),
 		LostRanges: entries(in.LostRangesLength(), in.LostRanges, offsetRange), Damaged: numbers(in.DamagedLength(), in.Damaged),
+		Discarded: in.Discarded(), ExpiredDeadLetters: in.ExpiredDeadLetters(),
 	}
 }
 
@@ -483,6 +491,7 @@ func subscriptionPartitionInfo(in *protocol.SubscriptionPartitionInfo) Subscript
 		Skipped: in.Skipped(), LagMessages: in.LagMessages(), AttachedConsumer: string(in.AttachedConsumer()),
 		CreditMessages: in.CreditMessages(), CreditBytes: in.CreditBytes(), Blocked: string(in.Blocked()), Delayed: in.Delayed(),
 		DeadLettered: in.DeadLettered(), LagBytes: in.LagBytes(), LagMs: in.LagMs(), Lost: in.Lost(), Expired: in.Expired(),
+		BlockedCode: blockedCode(string(in.Blocked())),
 	}
 }
 

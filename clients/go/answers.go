@@ -16,6 +16,8 @@ const (
 
 func (k AnswerKind) settles() bool { return k == AnswerAcknowledge || k == AnswerSkip }
 
+func (k AnswerKind) retries() bool { return k == AnswerUnacknowledge || k == AnswerGiveBack }
+
 const maxRangesPerAnswer = 10_000
 
 // Answers that are sent in one request.
@@ -91,12 +93,9 @@ func (q *answerQueue) putBackHalves(group answerGroup) bool {
 	return true
 }
 
-// How many messages' answers were dropped, as `given` counts.
-func (q *answerQueue) clear() uint64 {
-	given := uint64(0)
-	for _, group := range q.groups {
-		given += group.given
-	}
+// clear empties the queue and returns what it held.
+func (q *answerQueue) clear() []answerGroup {
+	groups := q.groups
 	q.groups = nil
-	return given
+	return groups
 }

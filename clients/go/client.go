@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"log/slog"
 	"net"
 	"os"
 	"strings"
@@ -46,6 +47,8 @@ type ClientOptions struct {
 	Credentials Credentials
 	// Called about twice a second while it goes on; must not block.
 	OnSlowed func(Slowed)
+	// Logger receives the client's warnings. Default: slog.Default().
+	Logger *slog.Logger
 }
 
 // TLSOptions are about encrypted connections (TLS 1.2 and 1.3), to nodes that have a certificate. Files

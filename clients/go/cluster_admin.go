@@ -65,6 +65,8 @@ type ClusterStatus struct {
 	ByTraffic, ByDisk   bool   // what balancing goes by beside numbers
 	Uneven              []NodeUnevenness
 	Note, MetadataStore string
+	FeatureLevel        uint32 // the highest level that every registered node supports
+	Discarded           uint64 // the sum of PartitionInfo.Discarded over all topics
 }
 
 // LoopStatus is an event loop of a node.
@@ -244,7 +246,7 @@ func readClusterStatus(t *wire.Other) (*ClusterStatus, bool) {
 		Uneven: entries(in.UnevenLength(), in.Uneven, func(n *protocol.NodeUnevenness) NodeUnevenness {
 			return NodeUnevenness{n.NodeId(), n.Copies(), n.Score(), n.Number(), n.Measured()}
 		}),
-		Note: string(in.Note()), MetadataStore: string(in.MetadataStore()),
+		Note: string(in.Note()), MetadataStore: string(in.MetadataStore()), FeatureLevel: in.FeatureLevel(), Discarded: in.Discarded(),
 	}, t.Type == protocol.BodyClusterStatusReply
 }
 

@@ -283,6 +283,11 @@ func (c *Consumer) Answer(kind AnswerKind, partition uint32, offsets OffsetRange
 // AnswerBatch answers every message of the batch, but for those that have gone back to the server unseen.
 func (c *Consumer) AnswerBatch(kind AnswerKind, batch *MessageBatch, delay time.Duration) {
 	c.impl.buffer.answerRanges(kind, batch.partition, batch.answerable, delayMs(delay), &batch.life)
+	if late := batch.returnedButReadable(); late > 0 {
+		c.impl.buffer.mutex.Lock()
+		defer c.impl.buffer.mutex.Unlock()
+		c.impl.buffer.countRefused(kind, late)
+	}
 }
 
 // AcknowledgeBatch says that every message of the batch is done.

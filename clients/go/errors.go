@@ -123,6 +123,20 @@ func errorOf(reply *wire.ErrorReply) *Error {
 	return e
 }
 
+// counted returns a count with its noun, such as "1 message" or "2 messages".
+func counted(count uint64, noun string) string {
+	if count == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", count, noun)
+}
+
+// withRemedy replaces the remedy of a new error with one that fits its cause.
+func (e *Error) withRemedy(remedy string) *Error {
+	e.Remedy = remedy
+	return e
+}
+
 func errorOfContext(ctx context.Context) *Error {
 	return &Error{Code: ErrTimedOut, Message: "the caller's context has ended: " + context.Cause(ctx).Error(), cause: ctx.Err()}
 }

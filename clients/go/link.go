@@ -502,9 +502,9 @@ func (l *link) call(request wire.Request, reply onReply) {
 	l.submit(id, reply, request.Encode(id))
 }
 
-func (l *link) produce(topicID, partition, mainEpoch uint32, acks uint8, batch []byte, reply onReply) {
+func (l *link) produce(topicID, partition, mainEpoch uint32, acks uint8, acked wire.Acked, batch []byte, reply onReply) {
 	id := l.newID()
-	head, end := wire.Produce(l.builder, id, topicID, partition, mainEpoch, acks, batch)
+	head, end := wire.Produce(l.builder, id, topicID, partition, mainEpoch, acks, acked, batch)
 	l.submit(id, reply, head, batch, end)
 }
 

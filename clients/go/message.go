@@ -249,13 +249,25 @@ func (b *MessageBatch) answerable() []wire.Range {
 	return b.progress.notGone(b.ranges)
 }
 
+// returnedButReadable returns how many messages went back to the server although Next still hands them out.
+// The application may have processed them, but can no longer answer them through this batch.
+func (b *MessageBatch) returnedButReadable() uint64 {
+	p := b.progress
+	if p == nil || p.closes || p.state.Load()&progressClosed == 0 {
+		return 0
+	}
+	return p.count - p.reached()
+}
+
 // batchProgress is how far the application has come in a batch that it took: the batch tells, its consumer
 // looks, and may take the rest back, or single messages. Safe for concurrent use.
 type batchProgress struct {
 	ranges []wire.Range
 	count  uint64
-	looked uint64 // by the consumer, under its mutex
-	closes bool   // the rest may be taken back while the application reads, which costs it more
+	source *receivedBatches // with key order: what it was made from, see keepKeyOrder
+	looked uint64           // by the consumer, under its mutex
+	closes bool             // the rest may be taken back while the application reads, which costs it more
+	timed  bool             // its messages have an ack timeout
 
 	state   atomic.Uint64 // messages that were reached; the highest bit: nothing more is handed out
 	hasGaps atomic.Bool

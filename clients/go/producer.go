@@ -3,6 +3,7 @@ package andyx
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -16,16 +17,23 @@ import (
 // NoOffset is an offset that is not known.
 const NoOffset = ^uint64(0)
 
-// Acks says when a message is answered.
+// Acks specifies when the server acknowledges a message. The topic's min-acks setting can raise the level.
 type Acks uint8
 
 const (
-	AcksMain   Acks = iota // durable on the node that leads the partition
-	AcksQuorum             // durable on every copy that is in sync
-	AcksNone               // received; it may be lost still
+	// AcksDefault is the zero value. It means AcksQuorum.
+	AcksDefault Acks = iota
+	// AcksQuorum waits until the message is durable on every in-sync replica.
+	AcksQuorum
+	// AcksNone waits only until the server has received the message, which can still be lost.
+	AcksNone
+	// AcksMain waits until the message is durable on the partition's main (leader). A failover can discard it.
+	AcksMain
 )
 
-func (a Acks) number() uint8 { return [...]uint8{AcksMain: 1, AcksQuorum: 2, AcksNone: 0}[a] }
+func (a Acks) number() uint8 {
+	return [...]uint8{AcksDefault: 2, AcksQuorum: 2, AcksNone: 0, AcksMain: 1}[a]
+}
 
 // Compression of batches.
 type Compression uint8
@@ -52,7 +60,7 @@ type ProducerOptions struct {
 	Instance ProducerInstance // of a producer with a name
 	// Of a producer with a name: who says the same session again takes its own place. 0: a random one.
 	Session     uint64
-	Acks        Acks // default: AcksMain
+	Acks        Acks // default: AcksQuorum
 	Compression Compression
 	// How long a batch waits for more messages. Default: 2 ms; negative: not at all.
 	Linger time.Duration
@@ -93,7 +101,7 @@ func (o *ProducerOptions) complete() *Error {
 		return fail(ErrBadArgument, "BufferBytes must be over 0, and DeliveryTimeout at least 1 ms")
 	case o.Name != "" && o.NotIdempotent:
 		return fail(ErrBadArgument, "a producer with a name is idempotent")
-	case o.Acks > AcksNone || o.Compression > CompressionZstd || o.Instance > ProducerSingle:
+	case o.Acks > AcksMain || o.Compression > CompressionZstd || o.Instance > ProducerSingle:
 		return fail(ErrBadArgument, "Acks, Compression or Instance has a value that is unknown")
 	}
 	return nil
@@ -220,12 +228,12 @@ func (p *Producer) Send(ctx context.Context, message OutMessage, done func(Deliv
 	if ctx.Err() != nil {
 		return errorOfContext(ctx)
 	}
-	return p.impl.accumulator.add(ctx, &message, done, false, true).orNil()
+	return p.impl.add(ctx, &message, done, false, true).orNil()
 }
 
 // TrySend never waits: ErrOverloaded when the buffer is full.
 func (p *Producer) TrySend(message OutMessage, done func(Delivered, error)) error {
-	return p.impl.accumulator.add(context.Background(), &message, done, false, false).orNil()
+	return p.impl.add(context.Background(), &message, done, false, false).orNil()
 }
 
 // SendAndWait sends a message at once, with what waits to be sent, and waits until it is answered. When the
@@ -243,7 +251,7 @@ func (p *Producer) SendAndWait(ctx context.Context, message OutMessage) (Deliver
 	}
 	results := make(chan result, 1)
 	done := func(delivered Delivered, err error) { results <- result{delivered, err} }
-	if err := p.impl.accumulator.add(ctx, &message, done, true, true); err != nil {
+	if err := p.impl.add(ctx, &message, done, true, true); err != nil {
 		return Delivered{}, err
 	}
 	p.impl.accumulator.sealAll()
@@ -336,6 +344,9 @@ type producerImpl struct {
 
 	lingerTimer, timer, refreshTimer, placeTimer *timer
 	timerAt                                      int64 // 0: not armed
+
+	ignoresIDs  atomic.Bool // the topic has no deduplication window
+	warnedOfIDs atomic.Bool
 
 	tellingMutex sync.Mutex
 	toTell       []completion
@@ -452,6 +463,16 @@ func (p *producerImpl) failForGood(reason *Error) {
 }
 
 // ---- Batches ----
+
+// add passes a message to the accumulator, on the caller's goroutine.
+func (p *producerImpl) add(ctx context.Context, m *OutMessage, done func(Delivered, error), own, wait bool) *Error {
+	if m.MessageID != nil && p.ignoresIDs.Load() && p.warnedOfIDs.CompareAndSwap(false, true) {
+		orDefault(p.core.options.Logger, slog.Default()).Warn(
+			"andyx: message ids have no effect because the topic has no deduplication window, so repeated messages are stored again. "+
+				"To enable deduplication, set the topic's dedup-window-ms setting.", "code", "message_id_ignored", "topic", p.topic)
+	}
+	return p.accumulator.add(ctx, m, done, own, wait)
+}
 
 func (p *producerImpl) batchesReady() { p.core.loop.post(p.takeReady) }
 
@@ -668,6 +689,7 @@ func (p *producerImpl) refreshed(topic *wire.TopicMetadata) {
 		}
 	}
 	p.accumulator.setMaxMessageBytes(int(topic.MaxMessageBytes))
+	p.ignoresIDs.Store(topic.DedupWindowMs == 0)
 	p.obeyFrames()
 	p.grow(len(topic.Partitions))
 	for i, main := range topic.Partitions {

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -16,21 +15,18 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-func TestCodesAreThoseOfTheProtocolPage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/protocol.md")
+func TestBlockedCodesMatchTheServersTable(t *testing.T) {
+	header, err := os.ReadFile("../../protocol/base/blocked_reason.h")
 	if err != nil {
-		t.Skip("the page is not here: ", err)
+		t.Skip("the server's source is not available: ", err)
 	}
-	row := regexp.MustCompile("(?m)^\\| (\\d+) \\| `(\\w+)` \\| (.*?) \\| (.*?) \\| (not stored|maybe stored) \\| (yes|no) \\|$")
-	rows := row.FindAllStringSubmatch(string(page), -1)
-	if len(rows) != len(codes) {
-		t.Errorf("the page has %d codes, there are %d here", len(rows), len(codes))
+	rows := regexp.MustCompile(`\{"([^"]*)",\s*"(\w+)",`).FindAllStringSubmatch(string(header), -1)
+	if len(rows) != len(blockedCodes) {
+		t.Errorf("the server has %d codes, the client has %d", len(rows), len(blockedCodes))
 	}
 	for _, row := range rows {
-		number, _ := strconv.Atoi(row[1])
-		want := codeText{row[2], row[3], row[4], row[5] == "maybe stored", row[6] == "yes"}
-		if got := codes[Code(number)]; got != want {
-			t.Errorf("%d: got %+v, want %+v", number, got, want)
+		if got := blockedCode(row[1]); got != row[2] {
+			t.Errorf("%q has the code %q, want %q", row[1], got, row[2])
 		}
 	}
 }

@@ -10,9 +10,8 @@ import (
 )
 
 const (
-	minCreditBytes       = 1024 // of a partition
-	longestUnacknowledge = time.Second
-	fewTakenBatches      = 64
+	minCreditBytes  = 1024 // of a partition
+	fewTakenBatches = 64
 )
 
 type credit struct{ bytes, messages uint64 }
@@ -51,6 +50,9 @@ type bufferSlot struct {
 	recent   wire.Set         // read to the end since the last look
 	sweepAt  int
 
+	revoked wire.Set // the application got these, and the server took them back: answers do not count
+	retries uint64   // unconfirmed answers that ask for a redelivery; see key_order.go
+
 	credit   credit // taken, not yet granted back
 	withheld credit // granted when the application takes messages again
 	waiting  int    // received, not yet taken
@@ -75,6 +77,7 @@ type receiveBuffer struct {
 	workTold    bool
 	unconfirmed uint64 // answers, by message
 	confirmed   uint64 // or refused
+	late        uint64 // acknowledgements that did not count, and have not been reported yet
 	failed      *Error
 	stats       ConsumerStats
 	each        credit // of each partition
@@ -154,10 +157,11 @@ func (b *receiveBuffer) add(received receivedBatches) {
 func (b *receiveBuffer) take(ctx context.Context) (*receivedBatches, *batchProgress, uint32, *Error) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.resume()
 	for {
-		for len(b.queue) > 0 {
-			received := b.queue[0]
+		b.resume()
+		for at := b.nextReady(); at >= 0; at = b.nextReady() {
+			received := b.queue[at]
+			copy(b.queue[1:at+1], b.queue[:at])
 			b.queue[0] = receivedBatches{}
 			b.queue = b.queue[1:]
 			if progress := b.handOut(&received); progress != nil {
@@ -194,15 +198,23 @@ func (b *receiveBuffer) handOut(received *receivedBatches) *batchProgress {
 	if len(received.ranges) == 0 {
 		return nil
 	}
-	if len(slot.taken) >= slot.sweepAt {
+	if len(slot.taken) >= slot.sweepAt || b.options.KeyOrdered { // with key order, each one keeps its bytes
 		slot.sweep()
 	}
 	progress := &batchProgress{
-		ranges: received.ranges, count: wire.CountOf(received.ranges), closes: b.options.AckTimeout > 0 || b.options.Handler != nil,
+		ranges: received.ranges, count: wire.CountOf(received.ranges),
+		closes: b.options.AckTimeout > 0 || b.options.Handler != nil || b.options.KeyOrdered,
+		timed:  b.options.AckTimeout > 0,
+	}
+	if b.options.KeyOrdered {
+		progress.source = received
 	}
 	slot.taken = append(slot.taken, progress)
 	for _, r := range received.ranges {
 		slot.inHand.Add(r)
+		if !slot.revoked.Empty() {
+			slot.revoked.Remove(r)
+		}
 		if !slot.doubtful.Empty() {
 			for _, one := range slot.doubtful.Common(r) {
 				slot.copies.Add(one)
@@ -287,18 +299,6 @@ func (b *receiveBuffer) dropReceived(partition uint32) {
 	b.slots[partition].waiting = 0
 }
 
-// The server delivers them again, behind an earlier message of their key.
-func (b *receiveBuffer) takenBack(partition uint32, ranges []wire.Range) {
-	b.mutex.Lock()
-	defer b.mutex.Unlock()
-	b.settleNewest(partition)
-	for _, r := range ranges {
-		b.slots[partition].inHand.Remove(r)
-		b.slots[partition].doubtful.Remove(r)
-	}
-	b.dropUnseen(partition, ranges)
-}
-
 // ---- What the application has taken ----
 
 // Forgets batches that were read to the end.
@@ -306,11 +306,11 @@ func (s *bufferSlot) sweep() {
 	kept := s.taken[:0]
 	for _, taken := range s.taken {
 		reached := taken.reached()
-		if reached < taken.count {
+		if reached < taken.count && !s.isFinished(taken) {
 			kept = append(kept, taken)
 			continue
 		}
-		if taken.closes { // or else nobody asks
+		if taken.timed { // or else nobody asks
 			for _, r := range taken.between(taken.looked, reached) {
 				s.recent.Add(r)
 			}
@@ -457,6 +457,7 @@ func (b *receiveBuffer) returnReceived(partition uint32) {
 
 func (b *receiveBuffer) giveBack(partition uint32, r wire.Range) {
 	b.slots[partition].answers.add(AnswerGiveBack, r, 0)
+	b.slots[partition].retries += r.Count()
 	b.unconfirmed += r.Count()
 	b.answersDue(partition)
 }
@@ -482,12 +483,13 @@ func (b *receiveBuffer) answerMessage(kind AnswerKind, m *Message, delayMs uint3
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	if b.failed != nil || int(m.Partition) >= len(b.slots) {
+		b.countRefused(kind, 1)
 		return
 	}
 	b.active = true
 	slot := &b.slots[m.Partition]
 	if slot.life != m.life {
-		b.stats.AnswersRefused++ // somebody else has it now, or gets it again
+		b.countRefused(kind, 1) // somebody else has it now, or gets it again
 		return
 	}
 	if slot.newestGiven && kind == slot.newestKind && delayMs == 0 && m.Offset == slot.newest.Last+1 {
@@ -495,31 +497,33 @@ func (b *receiveBuffer) answerMessage(kind AnswerKind, m *Message, delayMs uint3
 		return
 	}
 	b.answer(kind, m.Partition, wire.Range{First: m.Offset, Last: m.Offset}, delayMs)
-	b.letKeysSettle(kind)
+	b.keepKeyOrder(kind, m.Partition)
 }
 
 func (b *receiveBuffer) answerRanges(kind AnswerKind, partition uint32, ranges func() []wire.Range, delayMs uint32, life *uint32) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	if b.failed != nil || int(partition) >= len(b.slots) {
-		return
-	}
 	b.active = true
+	open := b.failed == nil && int(partition) < len(b.slots)
 	for _, r := range ranges() { // nothing can be taken back from the application meanwhile
-		if life != nil && *life != b.slots[partition].life {
-			b.stats.AnswersRefused += r.Count()
-		} else if r.First <= r.Last {
+		switch {
+		case r.First > r.Last:
+		case !open || (life != nil && *life != b.slots[partition].life):
+			b.countRefused(kind, r.Count())
+		default:
 			b.answer(kind, partition, r, delayMs)
 		}
 	}
-	b.letKeysSettle(kind)
+	if open {
+		b.keepKeyOrder(kind, partition)
+	}
 }
 
 func (b *receiveBuffer) answer(kind AnswerKind, partition uint32, r wire.Range, delayMs uint32) {
 	b.settleNewest(partition)
 	slot := &b.slots[partition]
 	// A copy of the message, if there is one, is dropped at once.
-	if delayMs == 0 && kind != AnswerUnacknowledge && slot.copies.Empty() {
+	if delayMs == 0 && !kind.retries() && slot.copies.Empty() {
 		slot.newest, slot.newestKind, slot.newestGiven = r, kind, true
 	} else {
 		b.settle(partition, kind, r, delayMs)
@@ -553,25 +557,11 @@ func (b *receiveBuffer) settle(partition uint32, kind AnswerKind, r wire.Range, 
 			b.dropUnseen(partition, again)
 		}
 	}
+	if kind.retries() {
+		slot.retries += r.Count()
+	}
 	slot.answers.add(kind, r, delayMs)
 	b.unconfirmed += r.Count()
-}
-
-// After an unacknowledgement the server takes later messages of the key back: the application must not go on
-// with them.
-func (b *receiveBuffer) letKeysSettle(kind AnswerKind) {
-	if kind != AnswerUnacknowledge || !b.options.KeyOrdered {
-		return
-	}
-	target := b.confirmed + b.unconfirmed
-	until := time.Now().Add(longestUnacknowledge)
-	for b.failed == nil && b.confirmed < target {
-		left := time.Until(until)
-		if left <= 0 {
-			return
-		}
-		_, _ = b.await(context.Background(), left)
-	}
 }
 
 func (b *receiveBuffer) flushAnswers(ctx context.Context) *Error {
@@ -595,6 +585,11 @@ func (b *receiveBuffer) flushAnswers(ctx context.Context) *Error {
 				return err
 			}
 		}
+	}
+	if late := b.late; late > 0 {
+		b.late = 0
+		return fail(ErrNotYours, "%s came too late to count: this consumer no longer held the message", counted(late, "acknowledgement")).
+			withRemedy("Expect these messages to be redelivered, possibly to another consumer. If processing is slow, raise AckTimeout or call Extend.")
 	}
 	return nil
 }
@@ -658,13 +653,15 @@ func (b *receiveBuffer) takeAnswers(partition uint32) (answerGroup, bool) {
 	return slot.answers.take(), true
 }
 
-func (b *receiveBuffer) answersConfirmed(group answerGroup) {
+func (b *receiveBuffer) answersConfirmed(partition uint32, group answerGroup) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	if group.kind != AnswerGiveBack {
-		b.stats.AnswersConfirmed += group.given
+		ignored := b.slots[partition].ignoredOf(group)
+		b.countRefused(group.kind, ignored)
+		b.stats.AnswersConfirmed += group.given - ignored
 	}
-	b.done(group.given)
+	b.done(partition, group)
 }
 
 // Some of the messages are not ours to answer (any more).
@@ -672,7 +669,7 @@ func (b *receiveBuffer) answersRefused(partition uint32, group answerGroup) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	if !b.slots[partition].answers.putBackHalves(group) {
-		b.refuse(group.given)
+		b.refuse(partition, group)
 	}
 }
 
@@ -682,17 +679,31 @@ func (b *receiveBuffer) answersAgain(partition uint32, group answerGroup) {
 	b.slots[partition].answers.putBack(group)
 }
 
-func (b *receiveBuffer) done(messages uint64) {
-	b.unconfirmed -= messages
-	b.confirmed += messages
+func (b *receiveBuffer) done(partition uint32, group answerGroup) {
+	b.unconfirmed -= group.given
+	b.confirmed += group.given
+	if slot := &b.slots[partition]; group.kind.retries() {
+		slot.retries -= group.given
+		if b.options.KeyOrdered && slot.retries == 0 && slot.waiting > 0 && b.options.OnReceived != nil {
+			b.options.OnReceived()
+		}
+	}
 	b.tellWaiters()
 }
 
+// countRefused records answers that came too late to count.
+func (b *receiveBuffer) countRefused(kind AnswerKind, messages uint64) {
+	b.stats.AnswersRefused += messages
+	if kind.settles() {
+		b.late += messages
+	}
+}
+
 // They will not be confirmed.
-func (b *receiveBuffer) refuse(messages uint64) {
-	if messages > 0 {
-		b.stats.AnswersRefused += messages
-		b.done(messages)
+func (b *receiveBuffer) refuse(partition uint32, groups ...answerGroup) {
+	for _, group := range groups {
+		b.countRefused(group.kind, group.given)
+		b.done(partition, group)
 	}
 }
 
@@ -700,7 +711,7 @@ func (b *receiveBuffer) dropAnswers(partition uint32) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	b.settleNewest(partition)
-	b.refuse(b.slots[partition].answers.clear())
+	b.refuse(partition, b.slots[partition].answers.clear()...)
 }
 
 func (b *receiveBuffer) allAnswersDue() {
@@ -741,7 +752,13 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 		if keep && unconfirmed[i].kind.settles() {
 			slot.answers.putBack(unconfirmed[i])
 		} else {
-			b.refuse(unconfirmed[i].given) // the message is delivered again by itself
+			b.refuse(partition, unconfirmed[i]) // the message is delivered again by itself
+		}
+	}
+	if b.options.KeyOrdered {
+		// No stream is left that could take unread messages back after an unacknowledgement.
+		for _, r := range slot.takeBack() {
+			slot.inHand.Remove(r)
 		}
 	}
 	if keep {
@@ -756,13 +773,14 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 			}
 		}
 	} else {
-		b.refuse(slot.answers.clear())
+		b.refuse(partition, slot.answers.clear()...)
 		slot.life++
 		slot.inHand.Clear()
 		slot.doubtful.Clear()
 		slot.settled.Clear()
 	}
 	slot.copies.Clear()
+	slot.revoked.Clear()
 	slot.taken = nil
 	slot.recent.Clear()
 	b.dropReceived(partition)

@@ -28,6 +28,7 @@ type partitionSender struct {
 	resent  uint64      // as the core counts, already in the statistics
 
 	topicID    uint32
+	acked      wire.Acked // the main checks that its log still holds this
 	route      route
 	node       uint32 // that link leads to
 	link       *link
@@ -129,13 +130,31 @@ func (s *partitionSender) send(id uint64) {
 		s.core.answered(id, nil, refused, nil, s.now())
 		return
 	}
-	generation := s.generation
-	s.link.produce(s.topicID, s.partition, s.route.epoch(), s.producer.options.Acks.number(), unanswered.bytes,
+	generation, topicID, count := s.generation, s.topicID, unanswered.count
+	s.link.produce(s.topicID, s.partition, s.route.epoch(), s.producer.options.Acks.number(), s.acked, unanswered.bytes,
 		func(body any, err *Error) {
 			if !s.stopped && s.generation == generation {
+				if s.topicID == topicID {
+					s.trackAcknowledgement(count, body, err)
+				}
 				s.replied(id, body, err)
 			}
 		})
+}
+
+// trackAcknowledgement updates the newest acknowledgement from the response to a batch of count messages.
+// A loss is reported once: later batches continue without the acknowledgement.
+func (s *partitionSender) trackAcknowledgement(count uint32, body any, err *Error) {
+	if err != nil && err.Code == ErrAcknowledgedLost {
+		s.acked = wire.Acked{}
+	}
+	stored, ok := body.(*wire.ProduceReply)
+	if !ok || stored.BaseOffset == NoOffset || stored.MainEpoch < max(s.core.epoch, 1) {
+		return
+	}
+	if end := stored.BaseOffset + uint64(count); end > s.acked.End {
+		s.acked = wire.Acked{Epoch: stored.MainEpoch, End: end}
+	}
 }
 
 func (s *partitionSender) replied(id uint64, body any, err *Error) {
@@ -335,6 +354,8 @@ func (s *partitionSender) renewed(identity batch.Stamp, err *Error) {
 func (s *partitionSender) beginTopic(id uint32) {
 	s.topicID = id
 	s.route = route{}
+	s.core.epoch = 0
+	s.acked = wire.Acked{}
 }
 
 // Sends to where the main is now, if that is connected.

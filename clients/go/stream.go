@@ -170,7 +170,7 @@ func (s *stream) sendAnswers() {
 			return
 		}
 		if group.kind == AnswerGiveBack && !s.givesBack {
-			s.consumer.buffer.answersConfirmed(group) // the messages come again when the stream ends
+			s.consumer.buffer.answersConfirmed(s.partition, group) // the messages come again when the stream ends
 			continue
 		}
 		s.nextAnswer++
@@ -192,9 +192,16 @@ func (s *stream) answered(id uint64, err *Error) {
 	delete(s.unconfirmed, id)
 	buffer := &s.consumer.buffer
 	if err == nil {
-		buffer.answersConfirmed(group)
+		buffer.answersConfirmed(s.partition, group)
 	} else {
 		lost := err.Code == ErrUnknownStream || err.Code == ErrStaleAttach || err.Code == ErrNotMain
+		if !lost && !err.Retriable && err.Code != ErrNotYours && group.kind.retries() && buffer.options.KeyOrdered {
+			// The server took nothing back, so only a new stream restores the order.
+			s.unconfirmed[id] = group
+			s.close(true, nil)
+			s.consumer.streamLost(s, err)
+			return
+		}
 		if !lost && !err.Retriable {
 			buffer.answersRefused(s.partition, group)
 		} else {

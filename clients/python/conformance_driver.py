@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 import pathlib
 import sys
 from typing import Any
@@ -75,7 +76,22 @@ def outcome_told(outcome: Any) -> Request:
         "partition": outcome.partition,
         "offset": outcome.offset,
         "duplicate": outcome.duplicate,
+        "copies": outcome.copies,
     }
+
+
+class Warnings(logging.Handler):
+    """Collects the codes of the warnings that the client logs."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.codes: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if hasattr(record, "code"):
+            self.codes.append(record.code)
+        else:
+            print(record.getMessage(), file=sys.stderr)
 
 
 class Driver:
@@ -84,6 +100,8 @@ class Driver:
     def __init__(self) -> None:
         self.named: dict[str, Any] = {}
         self.sent: dict[str, list[Any]] = {}
+        self.warnings = Warnings()
+        logging.getLogger("andyx").addHandler(self.warnings)
 
     async def answer(self, request: Request) -> Request:
         """The line that answers one."""
@@ -110,6 +128,9 @@ class Driver:
         if any(tls.values()):
             options["tls"] = andyx.Tls(**tls)
         self.named[request["as"]] = await andyx.connect(**options)
+
+    async def do_warnings(self, client: Any, on: str, request: Request) -> Request:
+        return {"warnings": self.warnings.codes}
 
     async def do_close(self, part: Any, on: str, request: Request) -> None:
         await part.close()

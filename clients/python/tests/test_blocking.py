@@ -156,7 +156,7 @@ def test_a_program_that_closes_nothing_loses_nothing(server, topic):
 
 
 def test_at_the_end_of_a_program_it_is_told_what_is_lost(own_server, topic):
-    then = "import os; os.kill(int(sys.argv[3]), 9); blocking._END_SECONDS = 1"
+    then = "import os; os.kill(int(sys.argv[3]), 9); sys.modules['andyx.process'].EXIT_SECONDS = 1"
     told = run_forgetful(own_server, topic, then)
     assert "500 messages may not be stored" in told
     assert "Traceback" not in told and "never retrieved" not in told

@@ -1,6 +1,8 @@
 """Which servers a client talks to, while they come and go."""
 
 import asyncio
+import functools
+from types import SimpleNamespace
 
 import pytest
 from conftest import condition, connect, coroutine
@@ -165,3 +167,23 @@ def test_a_client_says_when_it_is_used_on_another_event_loop(server):
 async def test_names_that_are_impossible_are_unreachable():
     with pytest.raises(andyx.Unavailable, match="unreachable"):
         await andyx.connect("a..b:1", connect_timeout_ms=100)
+
+
+@coroutine
+async def test_failed_attempts_that_finish_with_the_successful_one_are_not_logged(server):
+    """`coroutine` fails the test if asyncio reports an exception that was never retrieved."""
+    started = []
+    all_started = asyncio.Event()
+
+    async def connected(works):
+        started.append(works)
+        if len(started) == 8:
+            all_started.set()
+        await all_started.wait()
+        if not works:
+            raise andyx.Unavailable("unreachable", "")
+        return "connection"
+
+    links = [SimpleNamespace(connected=functools.partial(connected, i % 2)) for i in range(8)]
+    async with connect(server) as client:
+        assert await client._cluster._first_of(links) == "connection"

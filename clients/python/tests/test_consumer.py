@@ -290,3 +290,22 @@ async def test_a_subscribe_that_is_cancelled_leaves_nothing_behind(server, topic
             if not opening.cancelled():
                 await opening.result().close()
             await (await when_free(lambda name=name: other.subscribe(topic, name, **FAST))).close()
+
+
+@coroutine
+async def test_an_acknowledgement_of_another_consumers_message_is_reported(server, topic):
+    async with connect(server) as client, connect(server) as other:
+        await fill(client, topic, 1)
+        shared = {"type": "shared", **FAST}
+        slow = await client.subscribe(topic, "s", **shared)
+        message = await slow.receive()
+        async with other.subscribe(topic, "s", **shared) as second:
+            slow._coordinator._transport.abort()  # as after a session timeout
+            assert (await second.receive(20_000)).offset == message.offset
+            slow.acknowledge(message)
+            with pytest.raises(andyx.Error) as caught:
+                await slow.close()
+            assert caught.value.code == "not_yours"
+            info = await client.admin.describe_subscription(topic, "s")
+            assert info.lag_messages == 1
+            assert info.partitions[0].blocked_code != "unavailable"

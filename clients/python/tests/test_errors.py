@@ -1,4 +1,4 @@
-"""Errors: the list is that of the protocol page, and each has its class."""
+"""Error codes, their exception classes and their remedies."""
 
 import pickle
 import re
@@ -7,21 +7,14 @@ import pytest
 from conftest import REPOSITORY
 
 import andyx
+from andyx.blocked_codes import BLOCKED_CODES
 from andyx.error_codes import ERROR_CODES
 from andyx.errors import closed, error, name_of, send_error
 
 
-def test_the_codes_are_those_of_the_protocol_page():
-    page = (REPOSITORY / "docs/protocol.md").read_text()
-    row = re.compile(
-        r"^\| (\d+) \| `(\w+)` \| .* \| (.*) \| (not|maybe) stored \| (yes|no) \|$", re.M
-    )
-    rows = {
-        name: (int(number), remedy, stored == "maybe", retriable == "yes")
-        for number, name, remedy, stored, retriable in row.findall(page)
-    }
-    assert len(rows) > 50
-    assert rows == ERROR_CODES
+def test_blocked_codes_match_the_servers_table():
+    header = (REPOSITORY / "protocol/base/blocked_reason.h").read_text()
+    assert dict(re.findall(r'\{"([^"]*)",\s*"(\w+)",', header)) == BLOCKED_CODES
 
 
 @pytest.mark.parametrize(

@@ -20,9 +20,10 @@ def test_produce_frames_are_those_of_the_generated_code(size):
         expected = frames.write(
             correlation_id,
             "Produce",
-            {"batch": batch, "topic_id": 7, "partition": 3, "main_epoch": 9, "acks": 2},
+            {"batch": batch, "topic_id": 7, "partition": 3, "main_epoch": 9, "acks": 2}
+            | {"acked_epoch": 8, "acked_end": correlation_id},
         )
-        assert writer.write(correlation_id, bytearray(batch)) == expected
+        assert writer.write(correlation_id, bytearray(batch), (8, correlation_id)) == expected
 
 
 @pytest.mark.parametrize("count", [1, 2, 5])

@@ -6,6 +6,7 @@ import pytest
 from conftest import condition, connect, coroutine, opened, when_free
 
 import andyx
+from andyx import frames
 
 
 async def stored(client, topic, partition=0):
@@ -250,3 +251,27 @@ async def test_without_a_server_messages_fail_in_time(own_server, topic):
             await producer.send(b"2")
         assert isinstance(caught.value, (andyx.NotStored, andyx.MaybeStored))
         await producer.close()
+
+
+@coroutine
+async def test_the_default_acks_level_is_quorum(server, topic):
+    async with connect(server) as client:
+        for options, level in (({}, 2), ({"acks": "main"}, 1), ({"acks": "none"}, 0)):
+            async with client.producer(topic, **options) as producer:
+                await producer.send(b"")
+                frame = producer._senders[0]._writer.write(1, bytearray(), (0, 0))
+                assert frames.Reply(frame[4:]).table.Acks() == level
+
+
+@coroutine
+@pytest.mark.parametrize(("window_ms", "warnings"), [("0", 1), ("60000", 0)])
+async def test_ignored_message_ids_cause_one_warning(server, topic, caplog, window_ms, warnings):
+    async with connect(server) as client:
+        info = await client.admin.create_topic(topic)
+        await client.admin.scopes.set_settings(info.topic, {"dedup-window-ms": window_ms})
+        async with client.producer(topic) as producer:
+            await producer.send(b"", key=b"without an id")
+            assert not caplog.records
+            for _ in range(3):
+                await producer.send(b"", message_id="order-1")
+    assert [record.code for record in caplog.records] == ["message_id_ignored"] * warnings

@@ -30,11 +30,14 @@ class Connection:
     def __init__(self):
         self.up = True
         self.sent = []
+        self.acked = []
 
     def new_id(self):
         return len(self.sent) + 1
 
     def submit(self, correlation_id, frame, on_reply):
+        table = frames.Reply(frame[4:]).table
+        self.acked.append((table.AckedEpoch(), table.AckedEnd()))
         self.sent.append((frames.Reply(frame[4:]).bytes(4).tobytes(), on_reply))
 
     def answer(self, at, offset=0, main_epoch=1):
@@ -201,3 +204,36 @@ async def test_without_progress_messages_fail_in_time():
     owner.send(b"1")
     await condition(lambda: len(owner.outcomes) == 2)
     assert owner.outcomes == [(b"0", "maybe_stored"), (b"1", "not_stored")]
+
+
+@coroutine
+async def test_a_lost_acknowledgement_fails_the_next_batch_and_is_then_forgotten():
+    owner = Owner()
+    owner.send(b"0")
+    owner.connection.answer(0, offset=7, main_epoch=2)
+    owner.send(b"1", b"2")
+    owner.connection.refuse(1, "acknowledged_lost")
+    owner.connection.refuse(2, "acknowledged_lost")
+    owner.send(b"3")
+    owner.connection.answer(3, offset=4, main_epoch=3)
+    owner.send(b"4")
+    assert owner.outcomes == [(b"0", 7), (b"1", "not_stored"), (b"2", "not_stored"), (b"3", 4)]
+    assert owner.connection.acked == [(0, 0), (2, 8), (2, 8), (0, 0), (3, 5)]
+
+
+@coroutine
+async def test_the_newest_acknowledgement_never_moves_back_within_one_topic():
+    owner = Owner()
+    for at, offset in enumerate((7, 3, 2**64 - 1)):  # new, duplicate, unknown
+        owner.send(b"x")
+        owner.connection.answer(at, offset, main_epoch=4)
+    owner.send(b"x")
+    assert owner.connection.acked[1:] == [(4, 8)] * 3
+    owner.topic_id = 2
+    owner.sender.begin_topic()
+    owner.connection.answer(3, offset=9, main_epoch=1)  # still of the deleted topic
+    owner.sender.use(owner.connection, 1)
+    owner.send(b"x")
+    assert owner.connection.acked[4] == (0, 0)
+    owner.connection.answer(4, offset=0, main_epoch=1)
+    assert owner.outcomes[-1] == (b"x", 0)

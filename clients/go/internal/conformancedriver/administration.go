@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"time"
 
 	andyx "github.com/andyx/andyx/clients/go"
@@ -28,6 +29,7 @@ func (d *driver) connect(ctx context.Context, r *request) (any, error) {
 	}
 	client, err := andyx.Connect(ctx, andyx.ClientOptions{
 		Servers: options.Servers, FrontDoor: options.FrontDoor, ClusterID: options.ClusterID, RequestTimeout: milliseconds(options.RequestTimeoutMs),
+		Logger:      slog.New(&d.warned),
 		Credentials: andyx.Credentials{User: options.User, Password: options.Password, Token: options.Token},
 		TLS: andyx.TLSOptions{
 			Enabled: options.TLSCA != "", CAFile: options.TLSCA, CertificateFile: options.TLSCertificate, KeyFile: options.TLSKey,

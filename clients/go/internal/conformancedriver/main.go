@@ -44,6 +44,7 @@ type driver struct {
 	clients   map[string]*andyx.Client
 	producers map[string]*producer
 	consumers map[string]*consumer
+	warned    warningCodes
 }
 
 // Errors that are not of the client.

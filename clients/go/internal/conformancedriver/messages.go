@@ -70,7 +70,7 @@ func (d *driver) openProducer(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ack, err := choose(options.Acks, andyx.AcksMain, acks)
+	ack, err := choose(options.Acks, andyx.AcksDefault, acks)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (d *driver) send(ctx context.Context, r *request) (any, error) {
 				*result = object{"error": errorFields(err)}
 				return
 			}
-			*result = object{"partition": delivered.Partition, "offset": delivered.Offset, "duplicate": delivered.Duplicate}
+			*result = object{"partition": delivered.Partition, "offset": delivered.Offset, "duplicate": delivered.Duplicate, "copies": delivered.Copies}
 		})
 		if err != nil {
 			*result = object{"error": errorFields(err)}

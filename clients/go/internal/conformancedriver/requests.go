@@ -99,6 +99,7 @@ var requests = map[string]func(*driver, context.Context, *request) (any, error){
 		return object{"client": "go", "version": andyx.Version, "lacks": []string{}}, nil
 	},
 	"connect":               (*driver).connect,
+	"warnings":              (*driver).warnings,
 	"close":                 (*driver).close,
 	"create_topic":          (*driver).createTopic,
 	"alter_topic":           (*driver).alterTopic,

@@ -263,8 +263,32 @@ func (rcv *ClusterStatusReply) MetadataStore() []byte {
 	return nil
 }
 
+func (rcv *ClusterStatusReply) FeatureLevel() uint32 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(40))
+	if o != 0 {
+		return rcv._tab.GetUint32(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *ClusterStatusReply) MutateFeatureLevel(n uint32) bool {
+	return rcv._tab.MutateUint32Slot(40, n)
+}
+
+func (rcv *ClusterStatusReply) Discarded() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(42))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *ClusterStatusReply) MutateDiscarded(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(42, n)
+}
+
 func ClusterStatusReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(18)
+	builder.StartObject(20)
 }
 func ClusterStatusReplyAddClusterId(builder *flatbuffers.Builder, clusterId flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(clusterId), 0)
@@ -328,6 +352,12 @@ func ClusterStatusReplyStartUnevenVector(builder *flatbuffers.Builder, numElems 
 }
 func ClusterStatusReplyAddMetadataStore(builder *flatbuffers.Builder, metadataStore flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(17, flatbuffers.UOffsetT(metadataStore), 0)
+}
+func ClusterStatusReplyAddFeatureLevel(builder *flatbuffers.Builder, featureLevel uint32) {
+	builder.PrependUint32Slot(18, featureLevel, 0)
+}
+func ClusterStatusReplyAddDiscarded(builder *flatbuffers.Builder, discarded uint64) {
+	builder.PrependUint64Slot(19, discarded, 0)
 }
 func ClusterStatusReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

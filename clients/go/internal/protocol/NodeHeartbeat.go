@@ -294,8 +294,20 @@ func (rcv *NodeHeartbeat) MutateExpired(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(42, n)
 }
 
+func (rcv *NodeHeartbeat) FeatureLevel() uint32 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(44))
+	if o != 0 {
+		return rcv._tab.GetUint32(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *NodeHeartbeat) MutateFeatureLevel(n uint32) bool {
+	return rcv._tab.MutateUint32Slot(44, n)
+}
+
 func NodeHeartbeatStart(builder *flatbuffers.Builder) {
-	builder.StartObject(20)
+	builder.StartObject(21)
 }
 func NodeHeartbeatAddNodeId(builder *flatbuffers.Builder, nodeId uint32) {
 	builder.PrependUint32Slot(0, nodeId, 0)
@@ -362,6 +374,9 @@ func NodeHeartbeatAddStorageProblem(builder *flatbuffers.Builder, storageProblem
 }
 func NodeHeartbeatAddExpired(builder *flatbuffers.Builder, expired uint64) {
 	builder.PrependUint64Slot(19, expired, 0)
+}
+func NodeHeartbeatAddFeatureLevel(builder *flatbuffers.Builder, featureLevel uint32) {
+	builder.PrependUint32Slot(20, featureLevel, 0)
 }
 func NodeHeartbeatEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

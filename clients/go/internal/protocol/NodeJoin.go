@@ -141,8 +141,20 @@ func (rcv *NodeJoin) MutatePeerLife(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(22, n)
 }
 
+func (rcv *NodeJoin) FeatureLevel() uint32 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.GetUint32(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *NodeJoin) MutateFeatureLevel(n uint32) bool {
+	return rcv._tab.MutateUint32Slot(24, n)
+}
+
 func NodeJoinStart(builder *flatbuffers.Builder) {
-	builder.StartObject(10)
+	builder.StartObject(11)
 }
 func NodeJoinAddNodeId(builder *flatbuffers.Builder, nodeId uint32) {
 	builder.PrependUint32Slot(0, nodeId, 0)
@@ -173,6 +185,9 @@ func NodeJoinAddIntact(builder *flatbuffers.Builder, intact bool) {
 }
 func NodeJoinAddPeerLife(builder *flatbuffers.Builder, peerLife uint32) {
 	builder.PrependUint32Slot(9, peerLife, 0)
+}
+func NodeJoinAddFeatureLevel(builder *flatbuffers.Builder, featureLevel uint32) {
+	builder.PrependUint32Slot(10, featureLevel, 0)
 }
 func NodeJoinEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

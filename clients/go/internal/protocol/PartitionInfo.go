@@ -336,8 +336,32 @@ func (rcv *PartitionInfo) MutateDamaged(j int, n uint32) bool {
 	return false
 }
 
+func (rcv *PartitionInfo) Discarded() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(40))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *PartitionInfo) MutateDiscarded(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(40, n)
+}
+
+func (rcv *PartitionInfo) ExpiredDeadLetters() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(42))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *PartitionInfo) MutateExpiredDeadLetters(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(42, n)
+}
+
 func PartitionInfoStart(builder *flatbuffers.Builder) {
-	builder.StartObject(18)
+	builder.StartObject(20)
 }
 func PartitionInfoAddPartition(builder *flatbuffers.Builder, partition uint32) {
 	builder.PrependUint32Slot(0, partition, 0)
@@ -413,6 +437,12 @@ func PartitionInfoAddDamaged(builder *flatbuffers.Builder, damaged flatbuffers.U
 }
 func PartitionInfoStartDamagedVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func PartitionInfoAddDiscarded(builder *flatbuffers.Builder, discarded uint64) {
+	builder.PrependUint64Slot(18, discarded, 0)
+}
+func PartitionInfoAddExpiredDeadLetters(builder *flatbuffers.Builder, expiredDeadLetters uint64) {
+	builder.PrependUint64Slot(19, expiredDeadLetters, 0)
 }
 func PartitionInfoEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

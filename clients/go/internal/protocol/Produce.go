@@ -115,8 +115,32 @@ func (rcv *Produce) MutateBatch(j int, n byte) bool {
 	return false
 }
 
+func (rcv *Produce) AckedEpoch() uint32 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		return rcv._tab.GetUint32(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Produce) MutateAckedEpoch(n uint32) bool {
+	return rcv._tab.MutateUint32Slot(14, n)
+}
+
+func (rcv *Produce) AckedEnd() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Produce) MutateAckedEnd(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(16, n)
+}
+
 func ProduceStart(builder *flatbuffers.Builder) {
-	builder.StartObject(5)
+	builder.StartObject(7)
 }
 func ProduceAddTopicId(builder *flatbuffers.Builder, topicId uint32) {
 	builder.PrependUint32Slot(0, topicId, 0)
@@ -135,6 +159,12 @@ func ProduceAddBatch(builder *flatbuffers.Builder, batch flatbuffers.UOffsetT) {
 }
 func ProduceStartBatchVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(1, numElems, 1)
+}
+func ProduceAddAckedEpoch(builder *flatbuffers.Builder, ackedEpoch uint32) {
+	builder.PrependUint32Slot(5, ackedEpoch, 0)
+}
+func ProduceAddAckedEnd(builder *flatbuffers.Builder, ackedEnd uint64) {
+	builder.PrependUint64Slot(6, ackedEnd, 0)
 }
 func ProduceEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

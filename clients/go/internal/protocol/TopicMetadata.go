@@ -79,8 +79,20 @@ func (rcv *TopicMetadata) MutateMaxMessageBytes(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(10, n)
 }
 
+func (rcv *TopicMetadata) DedupWindowMs() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return -1
+}
+
+func (rcv *TopicMetadata) MutateDedupWindowMs(n int64) bool {
+	return rcv._tab.MutateInt64Slot(12, n)
+}
+
 func TopicMetadataStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func TopicMetadataAddTopic(builder *flatbuffers.Builder, topic flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(topic), 0)
@@ -93,6 +105,9 @@ func TopicMetadataAddError(builder *flatbuffers.Builder, error flatbuffers.UOffs
 }
 func TopicMetadataAddMaxMessageBytes(builder *flatbuffers.Builder, maxMessageBytes uint32) {
 	builder.PrependUint32Slot(3, maxMessageBytes, 0)
+}
+func TopicMetadataAddDedupWindowMs(builder *flatbuffers.Builder, dedupWindowMs int64) {
+	builder.PrependInt64Slot(4, dedupWindowMs, -1)
 }
 func TopicMetadataEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

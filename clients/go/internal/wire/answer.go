@@ -89,6 +89,7 @@ type (
 		TopicID         uint32
 		Partitions      []PartitionMain
 		MaxMessageBytes uint32
+		DedupWindowMs   int64 // 0: message ids are ignored; -1: unknown
 	}
 	MetadataReply struct {
 		Version uint64
@@ -285,7 +286,7 @@ func metadataReply(in *protocol.MetadataReply) *MetadataReply {
 	}
 	var topic protocol.TopicMetadata
 	for i := 0; i < min(in.TopicsLength(), maxTopicsAsked) && in.Topics(&topic, i); i++ {
-		one := TopicMetadata{Error: errorReply(topic.Error(nil)), MaxMessageBytes: topic.MaxMessageBytes()}
+		one := TopicMetadata{Error: errorReply(topic.Error(nil)), MaxMessageBytes: topic.MaxMessageBytes(), DedupWindowMs: topic.DedupWindowMs()}
 		if info := topic.Topic(nil); info != nil && info.PartitionsLength() <= MaxPartitions {
 			one.TopicID = info.TopicId()
 			one.Partitions = make([]PartitionMain, info.PartitionsLength())

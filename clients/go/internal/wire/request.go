@@ -138,15 +138,24 @@ func Start(kind uint8, value int64) Struct {
 // ProduceBytes is what the frame of a Produce has at most beside its batch.
 const ProduceBytes = 128
 
+// Acked is the newest acknowledgement that a producer received for a partition: its main epoch, and the
+// offset after its last message. The zero value means none.
+type Acked struct {
+	Epoch uint32
+	End   uint64
+}
+
 // Produce makes the frame of a Produce around its batch, which is not copied: head, batch and end are
 // sent one after the other. `b` is used again from call to call; the head is the caller's.
-func Produce(b *flatbuffers.Builder, id uint64, topicID, partition, mainEpoch uint32, acks uint8, batch []byte) (head, end []byte) {
+func Produce(b *flatbuffers.Builder, id uint64, topicID, partition, mainEpoch uint32, acks uint8, acked Acked, batch []byte) (head, end []byte) {
 	// The head for N bytes is that for N modulo 8 bytes, but for two lengths.
 	var zeros [8]byte
 	rest := len(batch) % 8
 	b.Reset()
 	vector := b.CreateByteVector(zeros[:rest])
 	protocol.ProduceStart(b)
+	protocol.ProduceAddAckedEnd(b, acked.End)
+	protocol.ProduceAddAckedEpoch(b, acked.Epoch)
 	protocol.ProduceAddTopicId(b, topicID)
 	protocol.ProduceAddPartition(b, partition)
 	protocol.ProduceAddMainEpoch(b, mainEpoch)

@@ -16,12 +16,17 @@ func TestProduceFramesAreWhatABuilderMakesWithACopy(t *testing.T) {
 	b := flatbuffers.NewBuilder(64)
 	for size := 1; size < 70; size++ {
 		batch := bytes.Repeat([]byte{0xab}, size)
-		head, end := Produce(b, 7, 3, 4, 5, 2, batch)
+		head, end := Produce(b, 7, 3, 4, 5, 2, Acked{Epoch: 6, End: 1 << 40}, batch)
+		if len(head)+len(end) > ProduceBytes {
+			t.Fatalf("the frame adds %d bytes to its batch", len(head)+len(end))
+		}
 		got := append(append(append([]byte(nil), head...), batch...), end...)
 
 		plain := flatbuffers.NewBuilder(64)
 		vector := plain.CreateByteVector(batch)
 		protocol.ProduceStart(plain)
+		protocol.ProduceAddAckedEnd(plain, 1<<40)
+		protocol.ProduceAddAckedEpoch(plain, 6)
 		protocol.ProduceAddTopicId(plain, 3)
 		protocol.ProduceAddPartition(plain, 4)
 		protocol.ProduceAddMainEpoch(plain, 5)

@@ -63,8 +63,7 @@ from .values import (
     SubscriptionMode,
     SubscriptionType,
 )
-
-__version__ = "0.3.0"
+from .version import __version__ as __version__
 
 __all__ = [
     "Acks",

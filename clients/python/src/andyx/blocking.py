@@ -18,12 +18,10 @@ logger ``andyx`` names it, and what could not be stored.
 from __future__ import annotations
 
 import asyncio
-import atexit
 import concurrent.futures
 import functools
 import logging
 import threading
-import time
 from collections import deque
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from types import TracebackType
@@ -33,13 +31,14 @@ from . import admin as asking
 from . import client as clients
 from . import consumer as consumers
 from . import out_batch as batches
+from . import process
 from . import producer as producers
 from .consumer import Span
-from .errors import Closed, Error, NotStored, closed
+from .errors import Closed, Error, NotStored, closed, counted, forked, send_error
 from .inbox import MessageBatch
 from .opening import Opening
-from .tasks import call_back
-from .values import AnswerKindLike, Delivered, Headers, Message, StartLike, Time
+from .tasks import call_back, start_attempt
+from .values import AnswerKind, AnswerKindLike, Delivered, Headers, Message, StartLike, Time
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -52,7 +51,6 @@ _log = logging.getLogger("andyx")
 _MOST_WAITING_BYTES = 8 * 1024 * 1024  # of messages that the client's thread has not taken
 _DRAINED_BYTES = 128 * 1024  # of them: from here on drain() waits for it
 _MESSAGE_BYTES = 200  # what each costs beside its payload
-_END_SECONDS = 5.0  # of a program that has left something open
 
 
 class _Thread:
@@ -62,6 +60,7 @@ class _Thread:
         self.loop = asyncio.new_event_loop()
         self._lock = threading.Lock()
         self._ending = False
+        self.is_inherited = False  # through fork: the thread exists only in the parent process
         self._thread = threading.Thread(target=self._run, name="andyx", daemon=True)
         self._thread.start()
 
@@ -89,12 +88,21 @@ class _Thread:
         """Not in a process that was forked from its own."""
         return not self.loop.is_closed() and self._thread.is_alive()
 
+    @property
+    def is_current(self) -> bool:
+        """Whether the caller runs on this thread, as callbacks do."""
+        return threading.current_thread() is self._thread
+
+    def gone(self) -> Error:
+        """Returns the error that explains why the thread is not running."""
+        return forked() if self.is_inherited else closed("client")
+
     def wait_for(self, work: Coroutine[Any, Any, T], seconds: float | None = None) -> T:
         """Runs it there; interrupted, it is cancelled."""
         if not self.is_alive:
             work.close()
-            raise closed("client")
-        if threading.current_thread() is self._thread:
+            raise self.gone()
+        if self.is_current:
             work.close()
             raise Error("bad_argument", "a callback may not wait: the client's thread would stop")
         with self._lock:
@@ -112,6 +120,8 @@ class _Thread:
 
     def post(self, function: Callable[[], object]) -> None:
         """Calls it there, soon. Behind the end of the client nothing is done any more."""
+        if self.is_inherited:
+            raise forked()
         try:
             self.loop.call_soon_threadsafe(function)
         except RuntimeError:
@@ -197,7 +207,7 @@ class Sent:
             return self._thread.wait_for(self._wait())
         if isinstance(self._outcome, batches.Sent):
             return self._outcome.result()
-        raise self._outcome or closed("client")
+        raise self._outcome or self._thread.gone()
 
     def exception(self) -> Error | None:
         """What it failed with, or None; waits for the outcome."""
@@ -263,8 +273,9 @@ class Producer(_Face[producers.Producer]):
 
     def close(self) -> None:
         """`flush`, then no more messages are accepted. Idempotent."""
-        self._thread.wait_for(self._inner.close())
-        self._raise_refused()
+        if not self._thread.is_inherited:
+            self._thread.wait_for(self._inner.close())
+            self._raise_refused()
 
     def _raise_refused(self) -> None:
         while self._refused:
@@ -284,6 +295,8 @@ class Producer(_Face[producers.Producer]):
         partition: int | None = None,
     ) -> Sent:
         """Accepts a message and returns at once; ``overloaded`` when the buffer is full."""
+        if self._thread.is_inherited:
+            raise send_error(forked(), "not_stored")
         if self._thread.loop.is_closed():
             raise closed("client")
         if type(payload) is not bytes:
@@ -376,7 +389,7 @@ class Consumer(_Face[consumers.Consumer]):
     def __init__(self, thread: _Thread, inner: consumers.Consumer) -> None:
         super().__init__(thread, inner)
         self._acknowledged: _Mailbox[Message | Iterable[Message]] = _Mailbox(
-            thread, inner.acknowledge
+            thread, functools.partial(self._finish, inner.acknowledge)
         )
         self._messages: Iterator[Message] = iter(())
         self._iterated: MessageBatch | None = None  # whose they are
@@ -434,6 +447,14 @@ class Consumer(_Face[consumers.Consumer]):
         """This message, or all of these, are done."""
         self._acknowledged.put(self._checked(messages))
 
+    def _finish(self, answer: Callable[[Any], None], messages: Any) -> None:
+        """Runs on the client's thread, where the consumer may have ended since the call."""
+        try:
+            answer(messages)
+        except Error:
+            for message in [messages] if isinstance(messages, Message) else messages:
+                self._inner._inboxes[message.partition].count_refused(AnswerKind.ACKNOWLEDGE, 1)
+
     def _checked(self, messages: Message | Iterable[Message]) -> Message | Iterable[Message]:
         """What is wrong is said here, not to the client's thread."""
         self._inner.check_open()
@@ -447,12 +468,25 @@ class Consumer(_Face[consumers.Consumer]):
 
     def skip(self, messages: Message | Iterable[Message]) -> None:
         """Done, and counted as skipped."""
-        self._on_thread(self._inner.skip, self._checked(messages))
+        self._on_thread(self._finish, self._inner.skip, self._checked(messages))
 
     def unacknowledge(self, messages: Message | Iterable[Message], delay_ms: Span = 0) -> None:
         """To be delivered again, so much later; counts as a failed delivery."""
         delay = consumers.delay_of(delay_ms)
-        self._on_thread(self._inner.unacknowledge, self._checked(messages), delay)
+        self._retry(functools.partial(self._inner.unacknowledge, self._checked(messages), delay))
+
+    def _retry(self, answer: Callable[[], None]) -> None:
+        """With key order, the batch that the caller is reading must end before this returns."""
+
+        async def run() -> None:
+            answer()
+
+        if not self._inner.is_key_ordered:
+            self._thread.post(answer)
+        elif self._thread.is_current:
+            answer()
+        else:
+            self._thread.wait_for(run())
 
     def extend(self, messages: Message | Iterable[Message]) -> None:
         """Still working on it: its ack timeout begins anew."""
@@ -460,7 +494,7 @@ class Consumer(_Face[consumers.Consumer]):
 
     def give_back(self, messages: Message | Iterable[Message]) -> None:
         """Not worked on at all: delivered again, and does not count as a failed delivery."""
-        self._on_thread(self._inner.give_back, self._checked(messages))
+        self._retry(functools.partial(self._inner.give_back, self._checked(messages)))
 
     def answer(
         self, kind: AnswerKindLike, partition: int, first: int, last: int, delay_ms: Span = 0
@@ -476,7 +510,11 @@ class Consumer(_Face[consumers.Consumer]):
         self._thread.post(functools.partial(function, *args, **kwargs))
 
     flush_answers = _waits(consumers.Consumer.flush_answers)
-    close = _waits(consumers.Consumer.close)
+
+    def close(self) -> None:
+        """Calls `flush_answers` and detaches; see `andyx.Consumer.close`."""
+        if not self._thread.is_inherited:
+            self._thread.wait_for(self._inner.close())
 
     @property
     def topic(self) -> str:
@@ -507,7 +545,8 @@ class Consumer(_Face[consumers.Consumer]):
         failure: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        self._thread.wait_for(self._inner.__aexit__(kind, failure, traceback))
+        if not self._thread.is_inherited:
+            self._thread.wait_for(self._inner.__aexit__(kind, failure, traceback))
 
 
 # ---- Administration ----
@@ -616,17 +655,32 @@ class Client(_Face[clients.Client]):
         super().__init__(thread, inner)
         self.admin = Admin(thread, inner.admin)
         """Topics, subscriptions, settings, the cluster; and reading without a subscription."""
-        _left_open.add(self)
+        process.untrack(inner)
+        process.track(self)
 
     producer = _opens(clients.Client.producer, Producer)
     subscribe = _opens(clients.Client.subscribe, Consumer)
 
     def close(self) -> None:
         """Ends everything at once, the thread, too. Idempotent."""
-        _left_open.discard(self)
-        if not self._thread.loop.is_closed():
+        process.untrack(self)
+        if not self._thread.is_inherited and not self._thread.loop.is_closed():
             self._thread.wait_for(self._inner.close())
             self._thread.end()
+
+    def _is_orphaned(self) -> bool:
+        return self._thread.loop.is_closed()
+
+    def _after_fork(self) -> None:
+        self._thread.is_inherited = True
+        self._inner._after_fork()
+
+    def _at_exit(self, seconds: float) -> None:
+        try:
+            self._thread.wait_for(_close_parts(self._inner, seconds), seconds + 1)
+            self.close()
+        except Exception as reason:
+            _log.warning("could not close a client when the program exited: %r", reason)
 
     def __enter__(self) -> Client:
         return self
@@ -640,29 +694,11 @@ class Client(_Face[clients.Client]):
         self.close()
 
 
-_left_open: set[Client] = set()
-
-
-@atexit.register
-def _program_ends() -> None:
-    """Its buffers would be lost with the thread."""
-    deadline = time.monotonic() + _END_SECONDS
-    for client in tuple(_left_open):
-        if not client._thread.is_alive:
-            continue
-        seconds = max(deadline - time.monotonic(), 0.1)
-        try:
-            client._thread.wait_for(_close_parts(client._inner, seconds), seconds + 1)
-            client.close()
-        except Exception as reason:
-            _log.warning("a client could not be closed at the end of the program: %r", reason)
-
-
 async def _close_parts(client: clients.Client, seconds: float) -> None:
     """Flushes and closes producers and consumers, and says what the program has forgotten."""
     parts = tuple(client._parts)
     failed_before = [_failed(part) for part in parts]
-    closing = [asyncio.ensure_future(part.close()) for part in parts]
+    closing = [start_attempt(part.close()) for part in parts]
     if closing:
         await asyncio.wait(closing, timeout=seconds)
     for part, before, task in zip(parts, failed_before, closing):
@@ -676,7 +712,7 @@ async def _close_parts(client: clients.Client, seconds: float) -> None:
         told = f"the program ended without closing its {what} of {part.topic}"
         lost = _failed(part) - before
         if lost:
-            told += f"; {lost} messages may not be stored"
+            told += f"; {counted(lost, 'message')} may not be stored"
         told += f": {reason}" if reason else ""
         _log.warning("%s. Use `with`, or call close()", told.removesuffix("."))
 

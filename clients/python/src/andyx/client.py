@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import dataclasses
+import logging
 import ssl
 from collections.abc import Callable, Sequence
 from types import TracebackType
 
-from . import auth, checks
+from . import auth, checks, process
 from .admin import Admin
 from .cluster import Cluster, ClusterOptions
 from .connection import Address, ConnectionOptions, Slowed
 from .consumer import Consumer, ConsumerOptions
-from .errors import Error, closed
+from .errors import Error, closed, counted
 from .opening import Opening
 from .out_batch import BatchOutcome
 from .producer import Producer, ProducerOptions
@@ -30,6 +31,8 @@ from .values import (
     SubscriptionType,
     SubscriptionTypeLike,
 )
+
+_log = logging.getLogger("andyx")
 
 
 @dataclasses.dataclass
@@ -179,6 +182,7 @@ class Client:
         """Topics, subscriptions, settings, the cluster; and reading without a subscription."""
         self._parts: set[Producer | Consumer] = set()
         self._closed = False
+        process.track(self)
 
     def producer(
         self,
@@ -187,7 +191,7 @@ class Client:
         name: str = "",
         instance: ProducerInstanceLike = ProducerInstance.MULTIPLE,
         session: int = 0,
-        acks: AcksLike = Acks.MAIN,
+        acks: AcksLike = Acks.QUORUM,
         compression: CompressionLike = Compression.NONE,
         linger_ms: float = 2,
         batch_bytes: int = 64 * 1024,
@@ -345,11 +349,36 @@ class Client:
 
         Idempotent. No task and no socket is left behind.
         """
+        if self._cluster.is_inherited:
+            return
+        process.untrack(self)
         self._closed = True
         reason = closed("client")
         for part in tuple(self._parts):
             await part.abandon(reason)
         await self._cluster.close()
+
+    def _is_orphaned(self) -> bool:
+        return self._cluster._loop.is_closed()
+
+    def _after_fork(self) -> None:
+        self._cluster.is_inherited = True
+        for part in self._parts:
+            part._after_fork()
+
+    def _at_exit(self, seconds: float) -> None:
+        """The event loop has stopped, so nothing can be flushed."""
+        for part in tuple(self._parts):
+            if isinstance(part, Producer):
+                stats = part.stats
+                pending = stats.messages_sent - stats.messages_acked - stats.messages_failed
+                if pending:
+                    _log.warning(
+                        "the event loop ended before the producer for %s was closed; %s may not "
+                        "be stored. Use `async with`, or call close().",
+                        part.topic,
+                        counted(pending, "message"),
+                    )
 
     async def __aenter__(self) -> Client:
         return self

@@ -6,14 +6,17 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import logging
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from . import connection as connections
 from .connection import Address, Connection, ConnectionOptions
-from .errors import Error, again, closed, error
+from .errors import Error, again, closed, error, forked
 from .frames import Reply, error_of, numbers_of
-from .tasks import Tasks, backoff_seconds, check_loop, within
+from .tasks import Tasks, backoff_seconds, retrieve_exception, start_attempt, within
+
+_log = logging.getLogger("andyx")
 
 OnTaken = Callable[[Reply, Connection], None]
 
@@ -50,11 +53,6 @@ class TopicMetadata:
     max_message_bytes: int
 
 
-def _look_at(task: asyncio.Task[Any]) -> None:
-    """Its failure may interest nobody any more; asyncio is not to complain."""
-    _ = task.cancelled() or task.exception()
-
-
 class Link:
     """The way to one address: one connection for all who need it, made when somebody does."""
 
@@ -87,7 +85,7 @@ class Link:
             raise again(self.closed)
         if self._attempt is None or self._attempt.done():
             self._attempt = self._tasks.start(self._connect())
-            self._attempt.add_done_callback(_look_at)
+            self._attempt.add_done_callback(retrieve_exception)
             self._waiting = 0
         attempt = self._attempt
         self._waiting += 1
@@ -146,6 +144,9 @@ class Cluster:
         self._refreshes: dict[str, _Refresh] = {}
         self._tasks = Tasks()
         self._closed: Error | None = None
+        self.is_inherited = False  # from the parent process, through fork
+        self._without_deduplication: set[str] = set()  # topics
+        self._warned_of_message_ids: set[str] = set()  # topics
 
     async def start(self, timeout_ms: int) -> None:
         """Connects to the first server that answers."""
@@ -171,8 +172,27 @@ class Cluster:
                 await self._pause(failures)
 
     def check_loop(self) -> None:
-        """`bad_argument` on another event loop."""
-        check_loop(self._loop)
+        """Raises ``bad_argument`` if the caller is in another process or on another event loop."""
+        if self.is_inherited:
+            raise forked()
+        if asyncio.get_running_loop() is not self._loop:
+            raise Error(
+                "bad_argument",
+                "the client belongs to another event loop",
+                remedy="Connect inside each asyncio.run(), or use andyx.blocking.",
+            )
+
+    def warn_if_message_ids_are_ignored(self, path: str) -> None:
+        """Logs a warning if the topic has no deduplication window, once for each topic."""
+        if path in self._without_deduplication and path not in self._warned_of_message_ids:
+            self._warned_of_message_ids.add(path)
+            _log.warning(
+                "message ids have no effect on topic %s because it has no deduplication window, "
+                "so repeated messages are stored again. To enable deduplication, set the topic's "
+                "dedup-window-ms setting.",
+                path,
+                extra={"code": "message_id_ignored"},
+            )
 
     # ---- Requests ----
 
@@ -225,6 +245,10 @@ class Cluster:
             self._learn_nodes(table)
             topic = table.Topics(0)
             if topic.Error() is None:
+                if topic.DedupWindowMs() == 0:
+                    self._without_deduplication.add(path)
+                else:
+                    self._without_deduplication.discard(path)
                 return _topic_of(topic)
             reason = error_of(topic.Error())
             failures += 1
@@ -370,7 +394,7 @@ class Cluster:
         try:
             while waiting or running:
                 if waiting:
-                    running.add(asyncio.ensure_future(waiting.pop(0).connected()))
+                    running.add(start_attempt(waiting.pop(0).connected()))
                 done, running = await asyncio.wait(
                     running,
                     timeout=_NEXT_SERVER_SECONDS if waiting else None,
@@ -391,8 +415,6 @@ class Cluster:
                 task.cancel()
             if running:
                 await asyncio.wait(running)
-                for task in running:
-                    _look_at(task)
         raise refusal or failure or error("unreachable", "no server is known")
 
     def _use(self, connection: Connection) -> Connection:

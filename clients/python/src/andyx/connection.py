@@ -20,9 +20,8 @@ from . import frames
 from .auth import Credentials, Proof
 from .errors import Closed, Error, again, error
 from .frames import Reply
-from .tasks import call_back, within
-
-CLIENT_VERSION = "0.3.0"
+from .tasks import call_back, start_attempt, within
+from .version import __version__
 
 # Under the server's bounds for a connection, at which it stops reading: pings have to pass.
 _MOST_IN_FLIGHT = 1_024 - 64
@@ -415,7 +414,7 @@ class Connection(asyncio.Protocol):
             "min_version": 1,
             "max_version": 2,
             "client_name": options.name,
-            "client_version": CLIENT_VERSION,
+            "client_version": __version__,
             "cluster_id": options.cluster_id,
             "front_door": options.front_door,
         }
@@ -648,7 +647,7 @@ async def _first_of(attempts: list[Any]) -> Connection:
     try:
         while winner is None and (waiting or running):
             if waiting:
-                running.add(asyncio.ensure_future(waiting.popleft()))
+                running.add(start_attempt(waiting.popleft()))
             done, running = await asyncio.wait(
                 running,
                 timeout=_ADDRESS_HEAD_START if waiting else None,

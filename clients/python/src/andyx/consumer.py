@@ -13,13 +13,13 @@ from types import TracebackType
 from . import checks
 from .cluster import Cluster, TopicMetadata
 from .connection import Connection, assignment_in
-from .errors import Closed, Error, again, closed, error
+from .errors import Closed, Error, again, closed, counted, error, forked
 from .frames import Reply, StreamOpenWriter, Struct
-from .inbox import Inbox, MessageBatch
+from .inbox import RETRY_KINDS, Inbox, MessageBatch
 from .offsets import Range, ranges_of
 from .routes import PartitionRoute
 from .stream import PartitionStream
-from .tasks import Tasks, backoff_seconds, call_back, check_loop
+from .tasks import Tasks, backoff_seconds, call_back
 from .topics import topic_path
 from .values import AnswerKind, AnswerKindLike, Message, Start, SubscriptionMode, SubscriptionType
 
@@ -34,7 +34,6 @@ _LOOKS_PER_ACK_TIMEOUT = 4
 _REOPEN_SECONDS = 0.02
 _TURN_SECONDS = 0.001  # of an application that never waits, until others have theirs
 _REFUSALS_BEFORE_ATTACHING = 3  # of one partition, in a row
-_LONGEST_UNACKNOWLEDGE_SECONDS = 1.0  # then the server is away
 
 
 Span = float | datetime.timedelta
@@ -131,7 +130,7 @@ class Consumer:
         self._ended: Error | None = None
         self._due: list[Inbox] = []
         self._settle_waiters: list[asyncio.Future[None]] = []
-        self._settling: tuple[Inbox, int] | None = None
+        self._paused: set[Inbox] = set()  # return to `_ready` when they are no longer paused
         self._turn_until = 0.0
         self._active = False
         self._withholds = False  # credit, since the application stands still
@@ -177,8 +176,6 @@ class Consumer:
 
     async def __anext__(self) -> Message:
         """The next message. The iteration ends when the consumer is closed."""
-        if self._settling is not None:
-            await self._let_keys_settle()
         for message in self._messages:
             return message
         while True:
@@ -194,8 +191,6 @@ class Consumer:
 
     async def receive(self, timeout_ms: float | None = None) -> Message | None:
         """The next message; None when none came in time."""
-        if self._settling is not None:
-            await self._let_keys_settle()
         for message in self._messages:
             return message
         batch = await self._next_batch(timeout_ms)
@@ -212,12 +207,12 @@ class Consumer:
         The fast way: `acknowledge` takes the whole batch, too. Raises when the consumer cannot go
         on: another one has taken over, the topic was deleted.
         """
-        if self._settling is not None:
-            await self._let_keys_settle()
         begun, self._iterated = self._iterated, None
         if begun is not None and begun.reached() < len(begun):
             self._messages = iter(())
-            return begun.rest()
+            rest = begun.rest()
+            self._inboxes[rest.partition].taken.append(rest)
+            return rest
         return await self._next_batch(timeout_ms)
 
     async def batches(self) -> AsyncIterator[MessageBatch]:
@@ -233,7 +228,7 @@ class Consumer:
                 yield batch
 
     async def _next_batch(self, timeout_ms: float | None) -> MessageBatch:
-        check_loop(self._loop)
+        self._cluster.check_loop()
         if self._ready and self._loop.time() >= self._turn_until:
             await asyncio.sleep(0)  # answers are sent, and others have their turn
             self._turn_until = self._loop.time() + _TURN_SECONDS
@@ -243,7 +238,10 @@ class Consumer:
             self._resume()
             while self._ready:
                 inbox = self._ready.popleft()
-                if not inbox.queue:  # it went back meanwhile
+                if inbox.is_paused:
+                    self._paused.add(inbox)
+                    continue
+                if not inbox.queue and not inbox.held:  # it went back meanwhile
                     continue
                 batch = inbox.take()
                 if inbox.is_begun:
@@ -389,20 +387,19 @@ class Consumer:
     ) -> None:
         inbox = self._inboxes[partition]
         inbox.answer(kind, ranges, delay_ms)
-        if kind is AnswerKind.UNACKNOWLEDGE and self._options.key_ordered:
-            self._settling = inbox, inbox.settled + inbox.unconfirmed
+        if kind in RETRY_KINDS and self._options.key_ordered:
+            self._paused.add(inbox)
+            self._unpause()  # if the answer came too late, there is nothing to wait for
         self.work_due(inbox)
 
-    async def _let_keys_settle(self) -> None:
-        """The application must not go on with later messages of the key."""
-        assert self._settling is not None
-        inbox, settled = self._settling
-        deadline = self._loop.time() + _LONGEST_UNACKNOWLEDGE_SECONDS
-        while inbox.settled < settled and self._ended is None:
-            left = deadline - self._loop.time()
-            if left <= 0 or not await self._answers_settle(left):
-                break
-        self._settling = None
+    def _unpause(self) -> None:
+        """Hands out messages again from the partitions whose unacknowledgements have settled."""
+        for inbox in [one for one in self._paused if not one.is_paused]:
+            self._paused.remove(inbox)
+            # At least one waiter wakes up, because it may have to grant withheld credit.
+            for _ in range(max(len(inbox.held) + len(inbox.queue), 1)):
+                self._ready.append(inbox)
+                self._wake_next()
 
     async def _answers_settle(self, seconds: float) -> bool:
         """Waits until some are. False: not in time."""
@@ -417,6 +414,8 @@ class Consumer:
 
     def answers_settled(self) -> None:
         """Of `stream.Owner`."""
+        if self._paused:
+            self._unpause()
         if self._settle_waiters:
             waiters, self._settle_waiters = self._settle_waiters, []
             for waiter in waiters:
@@ -424,6 +423,7 @@ class Consumer:
 
     async def flush_answers(self) -> None:
         """Waits until every answer given so far is durable on the server."""
+        self._cluster.check_loop()
         for inbox in self._inboxes:
             inbox.note()
         self._do_work()
@@ -444,6 +444,21 @@ class Consumer:
                     remedy="Their messages may be delivered again. Call flush_answers() again to "
                     "wait longer.",
                 )
+        self._report_late_acknowledgements()
+
+    def _report_late_acknowledgements(self) -> None:
+        late = 0
+        for inbox in self._inboxes:
+            late += inbox.late_acknowledgements
+            inbox.late_acknowledgements = 0
+        if late:
+            raise error(
+                "not_yours",
+                f"{counted(late, 'acknowledgement')} came too late to count: this consumer no "
+                "longer held the message",
+                remedy="Expect these messages to be redelivered, possibly to another consumer. If "
+                "processing is slow, raise ack_timeout_ms and do not block the event loop.",
+            )
 
     def work_due(self, inbox: Inbox) -> None:
         """Of `stream.Owner`."""
@@ -521,12 +536,18 @@ class Consumer:
         """
         if self._ended is not None and self._ended.code == "shutting_down":
             return
+        if self._cluster.is_inherited:
+            return
         try:
-            if self._ended is None:
-                await self.flush_answers()
+            await self.flush_answers()
         finally:
             await self._detach()
             await self.abandon(closed("consumer"))
+
+    def _after_fork(self) -> None:
+        self._ended = forked()
+        for inbox in self._inboxes:
+            inbox.take_unseen()  # prefetched messages belong to the parent
 
     async def _detach(self) -> None:
         """So that the next consumer finds the subscription free."""
@@ -682,8 +703,9 @@ class Consumer:
                         return
                     pause = self._pause()
                 except Exception as reason:  # whoever opens it would wait for ever
-                    self._stop(error("internal", f"attaching has failed: {reason!r}"))
-                    raise
+                    failure = error("internal", f"could not attach the consumer: {reason!r}")
+                    failure.__cause__ = reason
+                    self._stop(failure)
         finally:
             self._attaching = False
 
@@ -1008,7 +1030,7 @@ class Consumer:
         while len(self._routes) < len(topic.partitions):
             self._routes.append(PartitionRoute())
         while len(self._inboxes) < len(topic.partitions):
-            self._inboxes.append(Inbox(len(self._inboxes)))
+            self._inboxes.append(Inbox(len(self._inboxes), self._options.key_ordered))
         for route, main in zip(self._routes, topic.partitions):
             route.learned(main.main, main.main_epoch, main.version)
 

@@ -174,6 +174,20 @@ def closed(what: str) -> Closed:
     )
 
 
+def counted(count: int, noun: str) -> str:
+    """Returns a count with its noun, such as "1 message" or "2 messages"."""
+    return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
+def forked() -> Error:
+    """Returns the error for a call on a client that was inherited from the parent process."""
+    return Error(
+        "bad_argument",
+        "the client was created in the parent process and cannot be used after fork",
+        remedy="Connect in the child process, for example when the worker starts.",
+    )
+
+
 def send_error(cause: Error, stored: str) -> Error:
     """``cause`` as the outcome of a message that was sent."""
     kind = MaybeStored if stored == "maybe_stored" else NotStored
@@ -207,7 +221,9 @@ __all__ = [
     "Unavailable",
     "again",
     "closed",
+    "counted",
     "error",
+    "forked",
     "name_of",
     "send_error",
 ]

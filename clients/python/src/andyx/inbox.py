@@ -19,6 +19,8 @@ from .offsets import OffsetSet, Range, count_of, join, ranges_of
 from .values import AnswerKind, Message
 
 MOST_RANGES = 10_000  # of one request
+_FINAL_KINDS = AnswerKind.ACKNOWLEDGE, AnswerKind.SKIP
+RETRY_KINDS = AnswerKind.UNACKNOWLEDGE, AnswerKind.GIVE_BACK
 _MOST_READ_BYTES = 4 * 1024 * 1024
 
 
@@ -32,7 +34,7 @@ class MessageBatch(Sequence[Message]):
     then the batch ends earlier. Once it is iterated, only what the iteration has passed is reached.
     """
 
-    __slots__ = ("_columns", "_looked", "_reached", "partition")
+    __slots__ = ("_columns", "_is_outdated", "_looked", "_reached", "partition")
 
     def __init__(self, partition: int, columns: Columns | None = None) -> None:
         self.partition = partition
@@ -40,6 +42,7 @@ class MessageBatch(Sequence[Message]):
         self._columns = columns or Columns()
         self._reached: Iterator[int] | None = None
         self._looked = 0
+        self._is_outdated = False  # the stream that delivered it has ended
 
     @property
     def payloads(self) -> list[bytes]:
@@ -93,6 +96,16 @@ class MessageBatch(Sequence[Message]):
         for column in self._columns.all():
             del column[reached:]
         return gone
+
+    def split(self) -> MessageBatch:
+        """Ends the batch at the application's position, and returns the rest as an unread batch."""
+        reached = self.reached()
+        rest = MessageBatch(self.partition)
+        for column, ours in zip(rest._columns.all(), self._columns.all()):
+            column += ours[reached:]
+            del ours[reached:]
+        rest._reached = iter(rest.offsets)
+        return rest
 
     def drop(self, offsets: OffsetSet) -> None:
         """The application does not get these, if it hasn't yet."""
@@ -159,14 +172,16 @@ class Answers:
 class Inbox:
     """Of one partition."""
 
-    def __init__(self, partition: int) -> None:
+    def __init__(self, partition: int, key_ordered: bool = False) -> None:
         self.partition = partition
+        self.key_ordered = key_ordered
         self.acknowledged: list[int] = []  # one by one, and not looked at yet
         self.is_due = False  # there is something to tell the server
 
         self.queue: deque[Received] = deque()
         self.is_begun = False  # a part of the first one was taken
         self.taken: list[MessageBatch] = []  # which the application has not seen to their ends
+        self.held: deque[MessageBatch] = deque()  # of these: not handed out, see `_hold_unread`
         self.in_hand = OffsetSet()  # taken, and neither answered nor given back
         self.copies = OffsetSet()  # of these: delivered once more meanwhile
         self.answered = OffsetSet()  # and not confirmed when the stream began: may come once more
@@ -178,9 +193,10 @@ class Inbox:
 
         self.answers: deque[Answers] = deque()
         self.unconfirmed = 0  # messages answered
-        self.settled = 0  # messages whose answers were confirmed or refused
+        self.unconfirmed_retries = 0  # of these: unacknowledged or given back
         self.confirmed = 0
         self.refused = 0
+        self.late_acknowledgements = 0  # refused, and not yet reported to the application
 
     # ---- Messages ----
 
@@ -197,6 +213,10 @@ class Inbox:
 
     def take(self) -> MessageBatch:
         """The next ones for the application. The errors are those of `Received.read`."""
+        if self.held:
+            batch = self.held.popleft()
+            batch._reached = None
+            return batch
         received = self.queue.popleft()
         rest: Received | None = None
         self.is_begun = False
@@ -217,6 +237,37 @@ class Inbox:
         self.taken = [one for one in self.taken if one.reached() < len(one)]
         self.taken.append(batch)
         return batch
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether nothing may be handed out because the server has yet to take messages back."""
+        return self.key_ordered and self.unconfirmed_retries > 0
+
+    def _hold_unread(self) -> None:
+        """Ends the batches that the application is reading, and keeps the rest of each for later.
+
+        After an unacknowledgement, only the server knows which of them must wait for the retry.
+        """
+        rests = []
+        for batch in self.taken:
+            if batch._is_outdated:  # the next stream delivers the rest again
+                self._forget_unread(ranges_of(batch.cut()))
+            elif batch.reached() < len(batch):
+                rest = batch.split()
+                answered = OffsetSet()
+                for one in ranges_of(rest.offsets):
+                    for first, last in self.in_hand.others(*one):
+                        answered.add(first, last)
+                if answered:
+                    rest.drop(answered)
+                rests.append(rest)
+        self.held = deque(rests)
+        self.taken = [one for one in self.taken if one._reached is None] + rests
+
+    def _forget_unread(self, ranges: list[Range]) -> None:
+        for first, last in ranges:
+            for only in self.copies.others(first, last):
+                self.in_hand.remove(*only)
 
     def taken_back(self, ranges: list[Range]) -> None:
         """The server delivers them again, behind an earlier message of their key."""
@@ -276,14 +327,16 @@ class Inbox:
         offsets: list[int] = []
         for batch in self.taken:
             offsets += batch.cut()
-        self.taken = []
+        # With key order, a batch whose iteration has not started may still have to be ended.
+        self.taken = [one for one in self.taken if self.key_ordered and one._reached is None]
+        self.held.clear()
         return ranges_of(offsets)
 
     def give_back_unseen(self) -> None:
         """The same, and the server is told. The credit waits until messages are taken again."""
-        for first, last in self._cut_taken():
-            for only in self.copies.others(first, last):
-                self.in_hand.remove(*only)
+        unread = self._cut_taken()
+        self._forget_unread(unread)
+        for first, last in unread:
             self.give_back(first, last)
         for received in self.queue:
             for first, last in received.ranges:
@@ -318,12 +371,14 @@ class Inbox:
         """All answers but those."""
         self.note()
         self._give(kind, delay_ms, ranges)
+        if kind in RETRY_KINDS and self.key_ordered:
+            self._hold_unread()
 
     def _give(self, kind: AnswerKind, delay_ms: int, ranges: list[Range]) -> None:
         if self.given_back:
             asked = count_of(ranges)
             ranges = [ours for one in ranges for ours in self.given_back.others(*one)]
-            self.refused += asked - count_of(ranges)
+            self.count_refused(kind, asked - count_of(ranges))
         if not ranges:
             return
         if kind is not AnswerKind.EXTEND:
@@ -339,6 +394,8 @@ class Inbox:
     def _put(self, kind: AnswerKind, delay_ms: int, ranges: list[Range]) -> None:
         count = count_of(ranges)
         self.unconfirmed += count
+        if kind in RETRY_KINDS:
+            self.unconfirmed_retries += count
         last = self.answers[-1] if self.answers else None
         if last is not None and last.kind is kind and last.delay_ms == delay_ms:
             last.ranges += ranges
@@ -376,7 +433,7 @@ class Inbox:
         if not ours:
             late = answers.given
         answers.given -= late
-        self.refuse(late)
+        self.refuse(answers.kind, late)
 
     def _forget_answered(self, answers: Answers) -> None:
         if self.answered:
@@ -389,14 +446,14 @@ class Inbox:
         if answers.kind is not AnswerKind.GIVE_BACK:
             self._drop_late(answers)
             self.confirmed += answers.given
-        self._settle(answers.given)
+        self._settle(answers.kind, answers.given)
 
     def answers_refused(self, answers: Answers) -> None:
         """Some of the messages are not ours to answer (any more): the others go in two halves."""
         self._forget_answered(answers)
         total = count_of(answers.ranges)
         if total < 2:
-            self.refuse(answers.given)
+            self.refuse(answers.kind, answers.given)
             return
         half = total // 2
         left, right = [], []
@@ -418,20 +475,28 @@ class Inbox:
         self._forget_answered(answers)
         self.answers.appendleft(answers)
 
-    def _settle(self, messages: int) -> None:
+    def _settle(self, kind: AnswerKind, messages: int) -> None:
         self.unconfirmed -= messages
-        self.settled += messages
+        if kind in RETRY_KINDS:
+            self.unconfirmed_retries -= messages
 
-    def refuse(self, messages: int) -> None:
-        """They will not be confirmed."""
+    def count_refused(self, kind: AnswerKind, messages: int) -> None:
+        """Records answers that came too late to count."""
         self.refused += messages
-        self._settle(messages)
+        if kind in _FINAL_KINDS:
+            self.late_acknowledgements += messages
+
+    def refuse(self, kind: AnswerKind, messages: int) -> None:
+        """They will not be confirmed."""
+        self.count_refused(kind, messages)
+        self._settle(kind, messages)
 
     def drop_answers(self) -> None:
         """The partition has gone to somebody else."""
         self.note()
         while self.answers:
-            self.refuse(self.answers.popleft().given)
+            answers = self.answers.popleft()
+            self.refuse(answers.kind, answers.given)
 
     # ---- The stream ----
 
@@ -445,7 +510,7 @@ class Inbox:
         self.note()
         self.answered.clear()
         for answers in self.answers:
-            if answers.kind in (AnswerKind.ACKNOWLEDGE, AnswerKind.SKIP):
+            if answers.kind in _FINAL_KINDS:
                 for first, last in answers.ranges:
                     self.answered.add(first, last)
 
@@ -456,10 +521,15 @@ class Inbox:
         """
         self.note()
         for answers in unconfirmed:
-            if keep and answers.kind in (AnswerKind.ACKNOWLEDGE, AnswerKind.SKIP):
+            if keep and answers.kind in _FINAL_KINDS:
                 self.answers.appendleft(answers)
             else:
-                self.refuse(answers.given)  # the message is delivered again by itself
+                self.refuse(answers.kind, answers.given)  # the message is delivered again by itself
+        if self.key_ordered:
+            # No stream is left that could take these back after an unacknowledgement.
+            self._forget_unread(self._cut_taken())
+            for batch in self.taken:
+                batch._is_outdated = True
         if not keep:
             self._cut_taken()
             self.drop_answers()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 from dataclasses import field
 
+from .blocked_codes import BLOCKED_CODES
 from .inbox import MessageBatch
 from .values import ProducerInstance, SubscriptionMode, SubscriptionType
 
@@ -46,6 +47,10 @@ class PartitionInfo:
     lost_ranges: tuple[OffsetRange, ...]
     damaged: tuple[int, ...]
     """Copies with damage that is not repaired."""
+    discarded: int = 0
+    """An upper bound on the number of acknowledged messages that failovers discarded."""
+    expired_dead_letters: int = 0
+    """In a dead-letter topic, the unhandled dead letters that hard or size retention deleted."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -86,6 +91,14 @@ class SubscriptionPartitionInfo:
     """Age of the oldest unanswered message; 0: there is none."""
     lost: int
     expired: int
+
+    @property
+    def blocked_code(self) -> str:
+        """A stable code for ``blocked``, such as ``"delivering"`` or ``"no_consumer"``.
+
+        It is ``"unavailable"`` if the partition's main could not be queried.
+        """
+        return BLOCKED_CODES.get(self.blocked, "unavailable")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -275,6 +288,10 @@ class ClusterStatus:
     uneven: tuple[NodeUnevenness, ...]
     note: str
     metadata_store: str
+    feature_level: int = 0
+    """The highest feature level that every registered node supports."""
+    discarded: int = 0
+    """The sum of `PartitionInfo.discarded` over all topics."""
 
 
 @dataclasses.dataclass(frozen=True)

@@ -16,13 +16,13 @@ from .batch import MAX_BATCH_BYTES, Extras, encode_headers, hash_key, hash_messa
 from .checks import MOST_TIME_US
 from .cluster import Cluster, TopicMetadata
 from .connection import Connection
-from .errors import Closed, Error, NotStored, closed, error, send_error
+from .errors import Closed, Error, NotStored, closed, error, forked, send_error
 from .frames import Reply
 from .out_batch import BatchOutcome, OutBatch, Outcomes, Sent
 from .routes import PartitionTurns
 from .send_window import SHORTEST_AIM_SECONDS, SMALLEST_COUNTED_BYTES, SendWindow
 from .sender import MOST_IN_FLIGHT, Identity, PartitionSender
-from .tasks import Tasks, call_back, check_loop
+from .tasks import Tasks, call_back
 from .topics import topic_path
 from .values import (
     Acks,
@@ -159,7 +159,7 @@ class Producer:
 
         The arguments are those of `OutMessage`. Raises `NotStored` or `MaybeStored`.
         """
-        check_loop(self._loop)
+        self._cluster.check_loop()
         if self._buffered_bytes >= self._options.buffer_bytes:
             await self._wait_for_buffer()
         sent = self.send_nowait(
@@ -287,7 +287,7 @@ class Producer:
 
     async def drain(self) -> None:
         """Waits until the server needs more to keep busy, and there is room in the buffer."""
-        check_loop(self._loop)
+        self._cluster.check_loop()
         while not self._window.has_room and self._refusal is None:
             waiter: asyncio.Future[None] = self._loop.create_future()
             self._room_waiters.append(waiter)
@@ -298,7 +298,7 @@ class Producer:
 
     async def _wait_for_buffer(self) -> None:
         """Enough for whoever waits for the answers anyway: the window would only move the wait."""
-        check_loop(self._loop)
+        self._cluster.check_loop()
         while self._buffered_bytes >= self._options.buffer_bytes and self._refusal is None:
             waiter: asyncio.Future[None] = self._loop.create_future()
             self._room_waiters.append(waiter)
@@ -316,7 +316,7 @@ class Producer:
 
         Raises the first failure since the last flush() that nobody has seen yet.
         """
-        check_loop(self._loop)
+        self._cluster.check_loop()
         self._seal_all()
         for batch in tuple(self._unanswered.values()):
             await batch.wait()
@@ -377,6 +377,8 @@ class Producer:
     ) -> tuple[Extras, int]:
         """What a message has beside its payload, and its partition."""
         extras = extras_of(key, headers, time_us, deliver_at_us, message_id)
+        if message_id:
+            self._cluster.warn_if_message_ids_are_ignored(self.topic)
         if partition is not None:
             partition = self.check_partition(partition)
         elif key is not None:
@@ -584,12 +586,17 @@ class Producer:
         """`flush`, then no more messages are accepted. Idempotent."""
         if self._refusal is not None and self._refusal.code == "shutting_down":
             return
+        if self._cluster.is_inherited:
+            return
         try:
             await self.flush()
         finally:
             if self._place is not None:
                 await self._place.leave()
             await self.abandon(closed("producer"))
+
+    def _after_fork(self) -> None:
+        self._refusal = forked()
 
     async def abandon(self, reason: Error) -> None:
         """Ends at once: what is not answered fails."""

@@ -26,6 +26,7 @@ MOST_IN_FLIGHT = 10  # as many batches as a partition remembers of a producer
 
 _LOOKS_PER_DOUBT = 4
 _U8, _U32, _U64, _I64 = map(struct.Struct, ("<B", "<I", "<Q", "<q"))
+_NOTHING_ACKED = 0, 0
 _NOT_MINE = ("unknown_producer", "sequence_reused", "out_of_sequence")
 
 
@@ -108,6 +109,9 @@ class PartitionSender:
         self._state = _State.GOOD
         self._unsure = False  # what the partition has seen of the present identity
         self._epoch = 0
+        # The main epoch and the end offset of the newest acknowledgement. The main checks that its
+        # log still holds it.
+        self._acked = _NOTHING_ACKED
         self._not_before = 0.0
         self._last_progress = 0.0
         self._last_answer = 0.0
@@ -196,16 +200,21 @@ class PartitionSender:
         batch.state = IN_FLIGHT
         self._in_flight += 1
 
+        topic_id = self._owner.topic_id
+
         def replied(reply: Reply | None, reason: Error | None) -> None:
             if connection is self.connection and batch.state == IN_FLIGHT:
-                self._replied(batch, reply, reason)
+                self._replied(batch, reply, reason, topic_id)
 
         correlation_id = connection.new_id()
-        connection.submit(correlation_id, self._writer.write(correlation_id, batch.data), replied)
+        frame = self._writer.write(correlation_id, batch.data, self._acked)
+        connection.submit(correlation_id, frame, replied)
 
     # ---- Their answers ----
 
-    def _replied(self, batch: OutBatch, reply: Reply | None, reason: Error | None) -> None:
+    def _replied(
+        self, batch: OutBatch, reply: Reply | None, reason: Error | None, topic_id: int
+    ) -> None:
         if reason is not None and reason.code == "connection_lost":
             return  # connection_lost() follows
         self._last_answer = self._loop.time()
@@ -214,6 +223,8 @@ class PartitionSender:
                 main_epoch = reply.number(2, _U32)
                 self.route.served(self.node, main_epoch)
                 offset, time_us = reply.number(0, _U64), reply.number(1, _I64)
+                if topic_id == self._owner.topic_id and main_epoch >= self._epoch:
+                    self._remember_acknowledgement(main_epoch, offset, batch.count)
                 self._stored(batch, offset, time_us, main_epoch, reply.number(4, _U8))
             else:
                 self._fail(batch, error("internal", f"{reply.body} is no answer to Produce"), True)
@@ -224,6 +235,10 @@ class PartitionSender:
         self._drop_done()
         self._pump()
         self._owner.follow(self)
+
+    def _remember_acknowledgement(self, main_epoch: int, base_offset: int, count: int) -> None:
+        if main_epoch and base_offset != NO_OFFSET and base_offset + count > self._acked[1]:
+            self._acked = main_epoch, base_offset + count
 
     def _stored(
         self, batch: OutBatch, base_offset: int, append_time_us: int, main_epoch: int, copies: int
@@ -271,6 +286,8 @@ class PartitionSender:
         if code == "duplicate_unknown":
             self._stored(batch, NO_OFFSET, 0, 0, 0)
             return
+        if code == "acknowledged_lost":  # reported once; later batches continue without it
+            self._acked = _NOTHING_ACKED
         if code == "not_main":
             self.route.redirected(self.node, reason.node)
         # A gap because of an earlier batch that waits to be sent again is filled by that.
@@ -459,6 +476,8 @@ class PartitionSender:
         """It was made anew: what is known of its mains is outdated."""
         self.route = PartitionRoute()
         self._writer = None
+        self._epoch = 0
+        self._acked = _NOTHING_ACKED
 
     def use(self, connection: Connection | None, node: int) -> None:
         """Sends there from now on, if it is not None."""

@@ -10,7 +10,7 @@ from . import frames
 from .connection import Connection
 from .errors import Error
 from .frames import Reply
-from .inbox import Answers, Inbox, Received
+from .inbox import RETRY_KINDS, Answers, Inbox, Received
 from .offsets import Range, join
 from .values import AnswerKind
 
@@ -211,6 +211,7 @@ class PartitionStream:
         while self.is_open and not self._ended and len(self._unconfirmed) < _MOST_UNCONFIRMED:
             answers = inbox.next_answers()
             if answers is None:
+                self._owner.answers_settled()  # late answers may have been dropped
                 return
             if answers.kind is AnswerKind.GIVE_BACK and not self._gives_back:
                 inbox.answers_confirmed(answers)  # they come again when the stream ends
@@ -245,6 +246,12 @@ class PartitionStream:
             inbox.answers_again(answers)
             loop = asyncio.get_running_loop()
             self._timer = loop.call_later(_ANSWER_AGAIN_SECONDS, self.send_answers)
+            return
+        elif inbox.key_ordered and answers.kind in RETRY_KINDS and reason.code != "not_yours":
+            # The server took nothing back, so only a new stream restores the order.
+            inbox.refuse(answers.kind, answers.given)
+            self.close(keep=True, unseen=inbox.take_unseen())
+            self._owner.stream_lost(inbox.partition, reason)
             return
         else:
             inbox.answers_refused(answers)

@@ -7,8 +7,6 @@ import random
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
-from .errors import Error
-
 T = TypeVar("T")
 
 
@@ -49,14 +47,17 @@ def call_back(function: Callable[..., object], *arguments: object) -> None:
         asyncio.get_running_loop().call_exception_handler(told)
 
 
-def check_loop(loop: asyncio.AbstractEventLoop) -> None:
-    """Elsewhere nobody would ever be woken."""
-    if asyncio.get_running_loop() is not loop:
-        raise Error(
-            "bad_argument",
-            "the client belongs to another event loop",
-            remedy="Connect within each asyncio.run(), or use andyx.blocking.",
-        )
+def retrieve_exception(task: asyncio.Future[Any]) -> None:
+    """Marks the failure of a finished task as seen, so that asyncio does not log it."""
+    if not task.cancelled():
+        task.exception()
+
+
+def start_attempt(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    """Starts a task whose caller may stop waiting for it, in which case its failure is ignored."""
+    task = asyncio.ensure_future(work)
+    task.add_done_callback(retrieve_exception)
+    return task
 
 
 async def within(
@@ -67,7 +68,7 @@ async def within(
     Unlike `asyncio.wait_for`, which may lose a result or a cancellation before Python 3.12, it
     gives what comes after all, though nobody waits any more, to ``orphan``.
     """
-    task = asyncio.ensure_future(work)
+    task = start_attempt(work)
     try:
         done, _ = await asyncio.wait({task}, timeout=seconds)
         if done:

@@ -206,7 +206,21 @@ class ClusterStatusReply(object):
             return self._tab.String(o + self._tab.Pos)
         return None
 
-def ClusterStatusReplyStart(builder): builder.StartObject(18)
+    # ClusterStatusReply
+    def FeatureLevel(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(40))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
+        return 0
+
+    # ClusterStatusReply
+    def Discarded(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(42))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
+        return 0
+
+def ClusterStatusReplyStart(builder): builder.StartObject(20)
 def Start(builder):
     return ClusterStatusReplyStart(builder)
 def ClusterStatusReplyAddClusterId(builder, clusterId): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(clusterId), 0)
@@ -272,6 +286,12 @@ def StartUnevenVector(builder, numElems):
 def ClusterStatusReplyAddMetadataStore(builder, metadataStore): builder.PrependUOffsetTRelativeSlot(17, flatbuffers.number_types.UOffsetTFlags.py_type(metadataStore), 0)
 def AddMetadataStore(builder, metadataStore):
     return ClusterStatusReplyAddMetadataStore(builder, metadataStore)
+def ClusterStatusReplyAddFeatureLevel(builder, featureLevel): builder.PrependUint32Slot(18, featureLevel, 0)
+def AddFeatureLevel(builder, featureLevel):
+    return ClusterStatusReplyAddFeatureLevel(builder, featureLevel)
+def ClusterStatusReplyAddDiscarded(builder, discarded): builder.PrependUint64Slot(19, discarded, 0)
+def AddDiscarded(builder, discarded):
+    return ClusterStatusReplyAddDiscarded(builder, discarded)
 def ClusterStatusReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return ClusterStatusReplyEnd(builder)

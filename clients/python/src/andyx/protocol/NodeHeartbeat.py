@@ -208,7 +208,14 @@ class NodeHeartbeat(object):
             return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
         return 0
 
-def NodeHeartbeatStart(builder): builder.StartObject(20)
+    # NodeHeartbeat
+    def FeatureLevel(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(44))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
+        return 0
+
+def NodeHeartbeatStart(builder): builder.StartObject(21)
 def Start(builder):
     return NodeHeartbeatStart(builder)
 def NodeHeartbeatAddNodeId(builder, nodeId): builder.PrependUint32Slot(0, nodeId, 0)
@@ -277,6 +284,9 @@ def AddStorageProblem(builder, storageProblem):
 def NodeHeartbeatAddExpired(builder, expired): builder.PrependUint64Slot(19, expired, 0)
 def AddExpired(builder, expired):
     return NodeHeartbeatAddExpired(builder, expired)
+def NodeHeartbeatAddFeatureLevel(builder, featureLevel): builder.PrependUint32Slot(20, featureLevel, 0)
+def AddFeatureLevel(builder, featureLevel):
+    return NodeHeartbeatAddFeatureLevel(builder, featureLevel)
 def NodeHeartbeatEnd(builder): return builder.EndObject()
 def End(builder):
     return NodeHeartbeatEnd(builder)

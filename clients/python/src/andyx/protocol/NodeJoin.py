@@ -94,7 +94,14 @@ class NodeJoin(object):
             return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
         return 0
 
-def NodeJoinStart(builder): builder.StartObject(10)
+    # NodeJoin
+    def FeatureLevel(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
+        return 0
+
+def NodeJoinStart(builder): builder.StartObject(11)
 def Start(builder):
     return NodeJoinStart(builder)
 def NodeJoinAddNodeId(builder, nodeId): builder.PrependUint32Slot(0, nodeId, 0)
@@ -127,6 +134,9 @@ def AddIntact(builder, intact):
 def NodeJoinAddPeerLife(builder, peerLife): builder.PrependUint32Slot(9, peerLife, 0)
 def AddPeerLife(builder, peerLife):
     return NodeJoinAddPeerLife(builder, peerLife)
+def NodeJoinAddFeatureLevel(builder, featureLevel): builder.PrependUint32Slot(10, featureLevel, 0)
+def AddFeatureLevel(builder, featureLevel):
+    return NodeJoinAddFeatureLevel(builder, featureLevel)
 def NodeJoinEnd(builder): return builder.EndObject()
 def End(builder):
     return NodeJoinEnd(builder)

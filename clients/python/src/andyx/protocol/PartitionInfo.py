@@ -287,7 +287,21 @@ class PartitionInfo(object):
         o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(38))
         return o == 0
 
-def PartitionInfoStart(builder): builder.StartObject(18)
+    # PartitionInfo
+    def Discarded(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(40))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
+        return 0
+
+    # PartitionInfo
+    def ExpiredDeadLetters(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(42))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
+        return 0
+
+def PartitionInfoStart(builder): builder.StartObject(20)
 def Start(builder):
     return PartitionInfoStart(builder)
 def PartitionInfoAddPartition(builder, partition): builder.PrependUint32Slot(0, partition, 0)
@@ -365,6 +379,12 @@ def AddDamaged(builder, damaged):
 def PartitionInfoStartDamagedVector(builder, numElems): return builder.StartVector(4, numElems, 4)
 def StartDamagedVector(builder, numElems):
     return PartitionInfoStartDamagedVector(builder, numElems)
+def PartitionInfoAddDiscarded(builder, discarded): builder.PrependUint64Slot(18, discarded, 0)
+def AddDiscarded(builder, discarded):
+    return PartitionInfoAddDiscarded(builder, discarded)
+def PartitionInfoAddExpiredDeadLetters(builder, expiredDeadLetters): builder.PrependUint64Slot(19, expiredDeadLetters, 0)
+def AddExpiredDeadLetters(builder, expiredDeadLetters):
+    return PartitionInfoAddExpiredDeadLetters(builder, expiredDeadLetters)
 def PartitionInfoEnd(builder): return builder.EndObject()
 def End(builder):
     return PartitionInfoEnd(builder)

@@ -79,7 +79,21 @@ class Produce(object):
         o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
         return o == 0
 
-def ProduceStart(builder): builder.StartObject(5)
+    # Produce
+    def AckedEpoch(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(14))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
+        return 0
+
+    # Produce
+    def AckedEnd(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(16))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
+        return 0
+
+def ProduceStart(builder): builder.StartObject(7)
 def Start(builder):
     return ProduceStart(builder)
 def ProduceAddTopicId(builder, topicId): builder.PrependUint32Slot(0, topicId, 0)
@@ -100,6 +114,12 @@ def AddBatch(builder, batch):
 def ProduceStartBatchVector(builder, numElems): return builder.StartVector(1, numElems, 1)
 def StartBatchVector(builder, numElems):
     return ProduceStartBatchVector(builder, numElems)
+def ProduceAddAckedEpoch(builder, ackedEpoch): builder.PrependUint32Slot(5, ackedEpoch, 0)
+def AddAckedEpoch(builder, ackedEpoch):
+    return ProduceAddAckedEpoch(builder, ackedEpoch)
+def ProduceAddAckedEnd(builder, ackedEnd): builder.PrependUint64Slot(6, ackedEnd, 0)
+def AddAckedEnd(builder, ackedEnd):
+    return ProduceAddAckedEnd(builder, ackedEnd)
 def ProduceEnd(builder): return builder.EndObject()
 def End(builder):
     return ProduceEnd(builder)

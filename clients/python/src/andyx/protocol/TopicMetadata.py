@@ -60,7 +60,14 @@ class TopicMetadata(object):
             return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
         return 0
 
-def TopicMetadataStart(builder): builder.StartObject(4)
+    # TopicMetadata
+    def DedupWindowMs(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Int64Flags, o + self._tab.Pos)
+        return -1
+
+def TopicMetadataStart(builder): builder.StartObject(5)
 def Start(builder):
     return TopicMetadataStart(builder)
 def TopicMetadataAddTopic(builder, topic): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(topic), 0)
@@ -75,6 +82,9 @@ def AddError(builder, error):
 def TopicMetadataAddMaxMessageBytes(builder, maxMessageBytes): builder.PrependUint32Slot(3, maxMessageBytes, 0)
 def AddMaxMessageBytes(builder, maxMessageBytes):
     return TopicMetadataAddMaxMessageBytes(builder, maxMessageBytes)
+def TopicMetadataAddDedupWindowMs(builder, dedupWindowMs): builder.PrependInt64Slot(4, dedupWindowMs, -1)
+def AddDedupWindowMs(builder, dedupWindowMs):
+    return TopicMetadataAddDedupWindowMs(builder, dedupWindowMs)
 def TopicMetadataEnd(builder): return builder.EndObject()
 def End(builder):
     return TopicMetadataEnd(builder)

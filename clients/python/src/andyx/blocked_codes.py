@@ -1,0 +1,19 @@
+"""The stable code for each value of ``blocked``, as in protocol/base/blocked_reason.h."""
+
+BLOCKED_CODES = {
+    "": "delivering",
+    "nothing to deliver": "caught_up",
+    "waiting for the answer to the message in flight": "awaiting_ack",
+    "waiting for the delay of an unacknowledged message": "retry_delay",
+    "waiting for the consumers that have the keys of what is left": "keys_in_use",
+    "the consumer has given no credit": "no_credit",
+    "the partition changes its consumer": "reassigning",
+    "no consumer is attached": "no_consumer",
+    "waiting for the dead-letter topic": "awaiting_dead_letter_topic",
+    "a message over which consumers have ended is delivered alone": "isolating_message",
+    "the connection of the consumer is congested, or over a quota": "throttled",
+    "look-ahead for key order is full": "key_order_full",
+    "too many unanswered messages: the set of answers above them is full": "too_many_ack_ranges",
+    "waiting for damaged messages to be fetched from another copy": "repairing",
+    "it is not open at its main": "not_open",
+}
