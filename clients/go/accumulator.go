@@ -106,7 +106,7 @@ func (a *accumulator) add(ctx context.Context, m *OutMessage, done func(Delivere
 	}
 	if a.maxBytes > 0 {
 		if size := m.sizeBytes(); size > a.maxBytes {
-			return fail(ErrMessageTooLarge, "the message has %d bytes, its topic takes up to %d", size, a.maxBytes)
+			return fail(ErrMessageTooLarge, "the message has %d bytes, but the topic's limit is %d", size, a.maxBytes)
 		}
 	}
 	partition, err := a.partitionFor(m)
@@ -189,7 +189,8 @@ func (a *accumulator) full() bool {
 func (a *accumulator) admit(ctx context.Context, wait bool) *Error {
 	for a.closed == nil && a.failed == nil && a.full() {
 		if !wait {
-			return fail(ErrOverloaded, "the producer's buffer is full: %d bytes are not answered", a.stats.BufferedBytes)
+			return fail(ErrOverloaded, "the producer's buffer is full: %d bytes await acknowledgement", a.stats.BufferedBytes).
+				withRemedy("Use Send, which waits for space, or increase BufferBytes.")
 		}
 		// Every batch is answered, or fails after its delivery timeout.
 		if err := a.await(ctx, a.options.DeliveryTimeout+time.Second); err != nil {
@@ -226,7 +227,8 @@ func (a *accumulator) await(ctx context.Context, atMost time.Duration) *Error {
 	case <-ctx.Done():
 		err = errorOfContext(ctx)
 	case <-timer.C:
-		err = fail(ErrOverloaded, "nothing was answered for %v. Is it a callback that waits? It should use TrySend", atMost)
+		err = fail(ErrOverloaded, "the producer's buffer has been full for %v", atMost).
+			withRemedy("Check for a callback that blocks. Inside callbacks, use TrySend instead of Send.")
 	}
 	timer.Stop()
 	a.mutex.Lock()
@@ -247,7 +249,7 @@ func (a *accumulator) partitionFor(m *OutMessage) (uint32, *Error) {
 		if index := m.Partition.number - 1; index < count {
 			return index, nil
 		}
-		return 0, fail(ErrUnknownPartition, "%s has the partitions 0 to %d, not %d", a.topic, count-1, m.Partition.number-1)
+		return 0, fail(ErrUnknownPartition, "%s has no partition %d; the last one is %d", a.topic, m.Partition.number-1, count-1)
 	}
 	if m.Key != nil {
 		return batch.PartitionOfKey(m.Key, count), nil

@@ -8,49 +8,50 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-// Admin is administration, and reading without a subscription. Safe for concurrent use. Each call takes at
-// most ClientOptions.RequestTimeout. Errors are the server's, with their remedy, or ErrTimedOut.
+// Admin manages the cluster and its resources, and reads messages without a subscription. It is safe for
+// concurrent use. Each request takes at most ClientOptions.RequestTimeout, and fails with the server's error or
+// with ErrTimedOut.
 type Admin struct{ core *core }
 
-// Admin gives access to topics, subscriptions, producers and the cluster.
+// Admin returns the administration API.
 func (c *Client) Admin() *Admin { return &Admin{c.core} }
 
-// PartitionInfo describes a partition. Offsets and bytes are of DescribeTopic only.
+// PartitionInfo describes a partition. Only DescribeTopic fills in StartOffset and the later fields.
 type PartitionInfo struct {
-	Partition       uint32 // index in the topic
+	Partition       uint32 // the index within the topic
 	PartitionID     uint32
-	Main            uint32 // node id; 0: none
+	Main            uint32 // the node id of the main (leader); 0 if there is none
 	MainEpoch       uint32
-	Version         uint32 // of the partition's record
+	Version         uint32 // the version of the partition's metadata
 	Replicas        []uint32
 	InSync          []uint32
-	Observers       []uint32 // copies that never join the in-sync set
-	Eligible        []uint32 // left the set, and may still be elected without loss
+	Observers       []uint32 // replicas that never join the in-sync set
+	Eligible        []uint32 // replicas that left the in-sync set but can be elected without data loss
 	MinInSync       uint32
 	StartOffset     uint64
-	CommittedOffset uint64
+	CommittedOffset uint64 // the high watermark
 	Bytes           uint64
-	ReplicaOffsets  []uint64      // durable end of each of Replicas, as the main knows it; NoOffset: it doesn't
-	Note            string        // why offsets and bytes are missing; empty: they are not
-	Lost            uint64        // messages that are gone from every copy, damaged on the disk
-	LostRanges      []OffsetRange // where they were; of many, the lowest ones
-	Damaged         []uint32      // copies with damage that is not repaired, as far as the main knows
+	ReplicaOffsets  []uint64      // the durable end offset of each node in Replicas; NoOffset if unknown
+	Note            string        // why the offsets and size are missing; empty if they are present
+	Lost            uint64        // messages that are corrupt on every replica
+	LostRanges      []OffsetRange // their offsets; only the lowest ranges if there are many
+	Damaged         []uint32      // replicas with known corruption that has not been repaired
 
 	Discarded          uint64 // an upper bound on the acknowledged messages that failovers discarded
 	ExpiredDeadLetters uint64 // in a dead-letter topic: unhandled dead letters that hard or size retention deleted
 }
 
-// TopicSpec is what a new topic is to be.
+// TopicSpec describes a topic to create.
 type TopicSpec struct {
-	Partitions        uint32 // 0: 1
-	ReplicationFactor uint32 // copies of each partition; 0: 3, or one on each broker
-	MainOnly          bool   // acknowledged by one copy; the others follow behind, as observers
+	Partitions        uint32 // default: 1
+	ReplicationFactor uint32 // replicas per partition; default: 3, or one per broker if there are fewer
+	MainOnly          bool   // replicate asynchronously: only the main acknowledges, and the others are observers
 }
 
-// TopicChange is what a topic is to be from now on.
+// TopicChange describes a change to a topic. A zero field keeps the current value.
 type TopicChange struct {
-	Partitions        uint32 // in all, never fewer than before; 0: as many as now
-	ReplicationFactor uint32 // 0: as it is
+	Partitions        uint32 // the new total, which cannot be lower than the current one
+	ReplicationFactor uint32 // replicas per partition
 }
 
 // TopicInfo describes a topic.
@@ -61,43 +62,43 @@ type TopicInfo struct {
 	Partitions []PartitionInfo
 }
 
-// SubscriptionPartitionInfo describes what a subscription has of a partition.
+// SubscriptionPartitionInfo describes the progress of a subscription in one partition.
 type SubscriptionPartitionInfo struct {
 	Partition          uint32
 	StartOffset        uint64
 	CommittedOffset    uint64
-	Floor              uint64 // everything below is answered
+	Floor              uint64 // the ack floor: all messages below it are acknowledged
 	AnsweredAboveFloor uint64
 	InFlight           uint64
 	WaitingRedelivery  uint64
 	Skipped            uint64
 	LagMessages        uint64
-	AttachedConsumer   string // who is active here; shared: all, separated by commas
+	AttachedConsumer   string // the active consumer; in a shared subscription, all of them, separated by commas
 	CreditMessages     uint64
 	CreditBytes        uint64
-	Blocked            string // empty, or why nothing is delivered
-	Delayed            uint64 // wait for their deliver-at time
-	DeadLettered       uint64 // since creation
-	LagBytes           uint64 // estimate
-	LagMs              uint64 // age of the oldest unanswered message; 0: there is none
-	Lost               uint64 // damaged on the disk before they were answered; since creation
-	Expired            uint64 // removed by retention before they were answered; since creation
+	Blocked            string // why nothing is being delivered, or empty; programs should use BlockedCode
+	Delayed            uint64 // messages that are waiting for their delivery time
+	DeadLettered       uint64 // messages moved to the dead-letter topic since the subscription was created
+	LagBytes           uint64 // an estimate
+	LagMs              uint64 // the age of the oldest unacknowledged message; 0 if there is none
+	Lost               uint64 // the total of messages lost to corruption before they were acknowledged
+	Expired            uint64 // the total of messages that retention deleted before they were acknowledged
 
 	// BlockedCode is a stable code for Blocked, such as "delivering" or "no_consumer". It is "unavailable" if
 	// the partition's main could not be queried.
 	BlockedCode string
 }
 
-// ConsumerInfo describes a consumer that is attached.
+// ConsumerInfo describes a connected consumer.
 type ConsumerInfo struct {
 	Name       string
 	Address    string
 	Priority   int32
 	AttachedUs int64
-	Active     []uint32 // partitions that are delivered to it
+	Active     []uint32 // the partitions that are being delivered to it
 }
 
-// SubscriptionInfo describes a subscription. Partitions and Consumers are of DescribeSubscription only.
+// SubscriptionInfo describes a subscription. Only DescribeSubscription fills in Partitions and Consumers.
 type SubscriptionInfo struct {
 	Topic          string
 	Name           string
@@ -108,11 +109,11 @@ type SubscriptionInfo struct {
 	KeyOrdered     bool
 	Partitions     []SubscriptionPartitionInfo
 	Consumers      []ConsumerInfo
-	Note           string // why consumers are missing; empty: they are not
+	Note           string // why the consumers are missing; empty if they are present
 }
 
-// LagMessages sums up what is unanswered, over all partitions. Only DescribeSubscription asks these: of
-// subscriptions that were listed it is not known.
+// LagMessages returns the total lag of all partitions. The lag is known only in the result of
+// DescribeSubscription, not in that of ListSubscriptions.
 func (s *SubscriptionInfo) LagMessages() (lag uint64, known bool) {
 	for i := range s.Partitions {
 		lag += s.Partitions[i].LagMessages
@@ -120,39 +121,39 @@ func (s *SubscriptionInfo) LagMessages() (lag uint64, known bool) {
 	return lag, len(s.Partitions) > 0
 }
 
-// SubscriptionSpec is what a new subscription is to be.
+// SubscriptionSpec describes a subscription to create.
 type SubscriptionSpec struct {
 	Type       SubscriptionType
 	Mode       SubscriptionMode
 	Start      Start // default: Latest
-	KeyOrdered bool  // shared only
+	KeyOrdered bool  // requires SubscriptionShared
 }
 
-// ProducerInfo describes a producer with a name.
+// ProducerInfo describes a named producer.
 type ProducerInfo struct {
 	Name          string
 	Instance      ProducerInstance
-	ProducerID    uint64 // single only
-	ProducerEpoch uint32 // single only: raised by each open; 0: never opened
+	ProducerID    uint64 // set only for ProducerSingle
+	ProducerEpoch uint32 // for ProducerSingle, increases with each open; 0 if it was never opened
 	CreatedUs     int64
-	Connected     uint32 // how many are open now
-	Note          string // why Connected is not known; empty: it is
+	Connected     uint32 // the number of instances that are currently open
+	Note          string // why Connected is unknown; empty if it is known
 }
 
-// OffsetInfo is what LookupOffset finds.
+// OffsetInfo is the result of LookupOffset: the offset, and the current bounds of its partition.
 type OffsetInfo struct{ Offset, StartOffset, CommittedOffset uint64 }
 
-// ReadResult is what Read finds.
+// ReadResult is the result of Read.
 type ReadResult struct {
-	Messages        *MessageBatch // from the offset asked for; empty when there is none yet
-	NextOffset      uint64        // where to read on
+	Messages        *MessageBatch // the messages from the requested offset; empty if there are none yet
+	NextOffset      uint64        // the offset for the next Read
 	StartOffset     uint64
 	CommittedOffset uint64
 }
 
 // ---- Topics ----
 
-// CreateTopic fails with ErrTopicExists where there is one of this name.
+// CreateTopic creates a topic. It returns ErrTopicExists if the name is in use.
 func (a *Admin) CreateTopic(ctx context.Context, topic string, spec TopicSpec) (*TopicInfo, error) {
 	path, err := topicPath(topic)
 	if err != nil {
@@ -161,8 +162,8 @@ func (a *Admin) CreateTopic(ctx context.Context, topic string, spec TopicSpec) (
 	return askOne(ctx, a.core, once, readTopics, protocol.BodyTopicCreate, path, orDefault(spec.Partitions, 1), spec.ReplicationFactor, spec.MainOnly)
 }
 
-// AlterTopic adds partitions, or changes the number of copies. Subscriptions that are there take new
-// partitions from their beginning.
+// AlterTopic adds partitions or changes the replication factor. Existing subscriptions consume new partitions from
+// the beginning.
 func (a *Admin) AlterTopic(ctx context.Context, topic string, change TopicChange) (*TopicInfo, error) {
 	path, err := topicPath(topic)
 	if err != nil {
@@ -176,19 +177,19 @@ func (a *Admin) DeleteTopic(ctx context.Context, topic string) error {
 	return a.askOfTopic(ctx, topic, once, protocol.BodyTopicDelete)
 }
 
-// PurgeTopic deletes the messages before a position, answered or not; `partition` -1: of all partitions.
-// Readers see it at once. On the disks, and in the copies, it is done within seconds: a crash or a failover
-// right after this may bring some of them back.
+// PurgeTopic deletes the messages before a position, whether or not they were acknowledged. Partition -1 selects
+// all partitions. Readers see the change immediately. It reaches the disks and the replicas within seconds; a
+// crash or failover during that time can bring some messages back.
 func (a *Admin) PurgeTopic(ctx context.Context, topic string, before Start, partition int32) error {
 	return a.askOfTopic(ctx, topic, again, protocol.BodyTopicPurge, before.field(), partition)
 }
 
-// ListTopics lists the topics whose path begins with `prefix`; empty: all.
+// ListTopics returns the topics whose full path starts with prefix.
 func (a *Admin) ListTopics(ctx context.Context, prefix string) ([]TopicInfo, error) {
 	return askPages(ctx, a.core, readTopics, func(t *TopicInfo) string { return t.Topic }, protocol.BodyTopicList, prefix)
 }
 
-// DescribeTopic tells offsets and bytes of each partition, too.
+// DescribeTopic returns a topic, including the offsets and size of each partition.
 func (a *Admin) DescribeTopic(ctx context.Context, topic string) (*TopicInfo, error) {
 	path, err := topicPath(topic)
 	if err != nil {
@@ -199,7 +200,7 @@ func (a *Admin) DescribeTopic(ctx context.Context, topic string) (*TopicInfo, er
 
 // ---- Subscriptions ----
 
-// CreateSubscription fails with ErrSubscriptionExists where there is one of this name.
+// CreateSubscription creates a subscription. It returns ErrSubscriptionExists if the name is in use.
 func (a *Admin) CreateSubscription(ctx context.Context, topic, name string, spec SubscriptionSpec) (*SubscriptionInfo, error) {
 	path, err := topicPath(topic)
 	if err != nil {
@@ -209,12 +210,12 @@ func (a *Admin) CreateSubscription(ctx context.Context, topic, name string, spec
 		spec.Start.field(), spec.KeyOrdered)
 }
 
-// DeleteSubscription ends its consumers.
+// DeleteSubscription deletes a subscription and disconnects its consumers.
 func (a *Admin) DeleteSubscription(ctx context.Context, topic, name string) error {
 	return a.askOfTopic(ctx, topic, once, protocol.BodySubscriptionDelete, name)
 }
 
-// ListSubscriptions lists those of a topic.
+// ListSubscriptions returns the subscriptions of a topic.
 func (a *Admin) ListSubscriptions(ctx context.Context, topic string) ([]SubscriptionInfo, error) {
 	path, err := topicPath(topic)
 	if err != nil {
@@ -224,7 +225,7 @@ func (a *Admin) ListSubscriptions(ctx context.Context, topic string) ([]Subscrip
 	return page.entries, failed
 }
 
-// DescribeSubscription tells the state of each partition, and who consumes.
+// DescribeSubscription returns a subscription, including its consumers and the state of each partition.
 func (a *Admin) DescribeSubscription(ctx context.Context, topic, name string) (*SubscriptionInfo, error) {
 	path, err := topicPath(topic)
 	if err != nil {
@@ -233,14 +234,15 @@ func (a *Admin) DescribeSubscription(ctx context.Context, topic, name string) (*
 	return askOne(ctx, a.core, again, readSubscriptions, protocol.BodySubscriptionDescribe, path, name)
 }
 
-// ResetSubscription moves the cursor of a partition; -1: of all of them.
+// ResetSubscription moves a subscription to a position. Partition -1 selects all partitions.
 func (a *Admin) ResetSubscription(ctx context.Context, topic, name string, to Start, partition int32) error {
 	return a.askOfTopic(ctx, topic, again, protocol.BodySubscriptionReset, name, to.field(), partition)
 }
 
 // ---- Producers ----
 
-// CreateProducer is idempotent; ErrProducerConflict where it has another instance type.
+// CreateProducer registers a named producer. It is idempotent, but returns ErrProducerConflict if the name is
+// registered with another instance type.
 func (a *Admin) CreateProducer(ctx context.Context, topic, name string, instance ProducerInstance) (*ProducerInfo, error) {
 	path, err := topicPath(topic)
 	if err != nil {
@@ -249,12 +251,12 @@ func (a *Admin) CreateProducer(ctx context.Context, topic, name string, instance
 	return askOne(ctx, a.core, again, readProducers, protocol.BodyProducerCreate, path, name, uint8(instance))
 }
 
-// DeleteProducer fences it.
+// DeleteProducer deletes a named producer and fences its open instances.
 func (a *Admin) DeleteProducer(ctx context.Context, topic, name string) error {
 	return a.askOfTopic(ctx, topic, once, protocol.BodyProducerDelete, name)
 }
 
-// ListProducers lists those with a name.
+// ListProducers returns the named producers of a topic.
 func (a *Admin) ListProducers(ctx context.Context, topic string) ([]ProducerInfo, error) {
 	path, err := topicPath(topic)
 	if err != nil {
@@ -265,9 +267,11 @@ func (a *Admin) ListProducers(ctx context.Context, topic string) ([]ProducerInfo
 
 // ---- Data ----
 
-// Read reads from `offset` on (ErrOffsetOutOfRange below the start or over the end), without a subscription.
-// It waits up to maxWaitMs when nothing is there yet. maxBytes 0: 1 MiB. ErrCorrupt: messages there are
-// damaged on the disk; the error's GoOnAt is the next offset that can be read.
+// Read reads messages from offset without a subscription, and waits up to maxWaitMs if there are none yet. If
+// maxBytes is 0, the limit is 1 MiB.
+//
+// It returns ErrOffsetOutOfRange if the offset is outside the partition. It returns ErrCorrupt if the stored
+// messages are corrupt; the error's GoOnAt is then the next readable offset.
 func (a *Admin) Read(ctx context.Context, topic string, partition uint32, offset uint64, maxBytes, maxWaitMs uint32) (*ReadResult, error) {
 	fields := []any{nil, partition, uint32(0), offset, orDefault(maxBytes, 1<<20), maxWaitMs}
 	body, failed := a.askMain(ctx, topic, partition, int64(maxWaitMs), protocol.BodyRead, fields)
@@ -301,7 +305,7 @@ func (a *Admin) Read(ctx context.Context, topic string, partition uint32, offset
 	return result, nil
 }
 
-// LookupOffset tells the offset that a position means now.
+// LookupOffset returns the offset that a position currently refers to.
 func (a *Admin) LookupOffset(ctx context.Context, topic string, partition uint32, at Start) (OffsetInfo, error) {
 	body, failed := a.askMain(ctx, topic, partition, 0, protocol.BodyLookupOffset, []any{nil, partition, at.field()})
 	if failed != nil {
@@ -325,7 +329,7 @@ func (a *Admin) askMain(ctx context.Context, topic string, partition uint32, ext
 	return await(ctx, a.core, func(done func(any, *Error)) {
 		a.core.cluster.topic(wantedBy(ctx), path, false, func(found *wire.TopicMetadata, err *Error) {
 			if err == nil && int(partition) >= len(found.Partitions) {
-				err = fail(ErrUnknownPartition, "%s has the partitions 0 to %d, not %d", path, len(found.Partitions)-1, partition)
+				err = fail(ErrUnknownPartition, "%s has no partition %d; the last one is %d", path, partition, len(found.Partitions)-1)
 			}
 			if err != nil {
 				done(nil, err)
@@ -383,7 +387,7 @@ func ask[T any](ctx context.Context, c *core, repeat repeat, read readBody[T], k
 		return value, fail(ErrBadFrame, "%v", broken)
 	}
 	if !known {
-		return value, fail(ErrInternal, "the answer has another type: %v", table.Type)
+		return value, fail(ErrInternal, "unexpected response type %v", table.Type)
 	}
 	return value, nil
 }
@@ -394,7 +398,7 @@ func askOne[T any](ctx context.Context, c *core, repeat repeat, read readBody[pa
 		return nil, err
 	}
 	if len(all.entries) != 1 {
-		return nil, fail(ErrInternal, "the answer has %d entries, and should have one", len(all.entries))
+		return nil, fail(ErrInternal, "the response has %d entries instead of one", len(all.entries))
 	}
 	return &all.entries[0], nil
 }
@@ -413,7 +417,7 @@ func askPages[T any](ctx context.Context, c *core, read readBody[page[T]], name 
 			return all, nil
 		}
 		if len(next.entries) == 0 || name(&all[len(all)-1]) == after {
-			return nil, fail(ErrInternal, "the answer has no entries and says that there are more")
+			return nil, fail(ErrInternal, "the response announces more entries but makes no progress")
 		}
 		after = name(&all[len(all)-1])
 	}

@@ -2,16 +2,16 @@ package andyx
 
 import "github.com/andyx/andyx/clients/go/internal/wire"
 
-// AnswerKind is what the application says of a message.
+// AnswerKind is a consumer's response to a message.
 type AnswerKind uint8
 
-// The numbers are on the wire.
+// The kinds of answers. Their values are part of the protocol.
 const (
-	AnswerAcknowledge   AnswerKind = iota // done
-	AnswerSkip                            // done, and counted as skipped
-	AnswerUnacknowledge                   // deliver it again; counts as a failed delivery
-	AnswerExtend                          // still working on it: its ack timeout begins anew
-	AnswerGiveBack                        // not worked on at all: deliver it again, uncounted
+	AnswerAcknowledge   AnswerKind = iota // the message was processed
+	AnswerSkip                            // acknowledge it and count it as skipped
+	AnswerUnacknowledge                   // redeliver it and count a failed delivery
+	AnswerExtend                          // it is still being processed; restart its ack timeout
+	AnswerGiveBack                        // it was not processed; redeliver it without counting a failure
 )
 
 func (k AnswerKind) settles() bool { return k == AnswerAcknowledge || k == AnswerSkip }

@@ -12,71 +12,72 @@ import (
 	"time"
 )
 
-// Version of this client.
+// Version is the version of this client.
 const Version = "0.3.0"
 
-// ClientOptions says where the cluster is and how to talk to it. What is 0 or empty has the default
-// that is named here.
+// ClientOptions configures Connect. Fields with a zero value use their defaults.
 type ClientOptions struct {
-	// HOST:PORT, or several of them separated by commas; any that answer will do. The other nodes of the
-	// cluster are learned from it, and each of them can take its place. DATA_DIR/admin.sock of a node on
-	// this machine: its owner may do everything there. Default: 127.0.0.1:6540.
+	// Servers lists HOST:PORT addresses; an entry can also hold several, separated by commas. The client discovers
+	// the rest of the cluster from the first server that responds. The path DATA_DIR/admin.sock connects to a
+	// local node with full admin permissions. Default: 127.0.0.1:6540.
 	Servers []string
-	// Shown by the server. Default: andyx-go.
+	// Name is the client name that the server displays. Default: andyx-go.
 	Name string
-	// Refuses every other cluster. Empty: all but that of the first hello.
+	// ClusterID makes the client reject any other cluster. If it is empty, the client stays with the cluster that
+	// it first connects to.
 	ClusterID string
-	// Of Connect, over all servers. Default: 5 s.
+	// ConnectTimeout limits Connect, across all servers. Default: 5 s.
 	ConnectTimeout time.Duration
-	// Of one call, reconnects and redirects included. A context can end it earlier. Default: 30 s.
+	// RequestTimeout limits one request, including reconnects and redirects. A context can end the request
+	// earlier. Default: 30 s.
 	RequestTimeout time.Duration
-	// A node that has something to answer and sends nothing for so long, pings in vain, is lost: what it
-	// was asked goes to another one where that is safe. Default: 3 s.
+	// PingTimeout is how long a node that owes a response can stay silent, even when pinged, before the client
+	// disconnects. Requests are then retried on another node if that is safe. Default: 3 s.
 	PingTimeout time.Duration
-	// Before that, after so long, others are asked whether its partitions have moved, and what has moved
-	// is followed. Default: 1 s.
+	// Doubt is how long a node can stay silent before the client asks other nodes whether its partitions have
+	// moved. Default: 1 s.
 	Doubt time.Duration
-	// Between attempts to connect: doubles with each failure, with jitter. Default: 20 ms to 1 s.
+	// BackoffMin and BackoffMax bound the delay between retries, which doubles with each failure and has jitter.
+	// Default: 20 ms and 1 s.
 	BackoffMin, BackoffMax time.Duration
-	// Only Servers can be reached, not the nodes that they name: everything goes through the one that
-	// answers, which passes it on (a balancer, or any node).
+	// FrontDoor sends all requests through Servers as a proxy (a load balancer or any node). Use it if the other
+	// nodes are not directly reachable.
 	FrontDoor bool
-	// Of jitter and round robin. 0: a random one.
+	// Seed initializes the random numbers for jitter and round-robin partitioning. Default: random.
 	Seed        uint64
 	TLS         TLSOptions
 	Credentials Credentials
-	// Called about twice a second while it goes on; must not block.
+	// OnSlowed is called about twice per second while a quota throttles the client. It must not block.
 	OnSlowed func(Slowed)
 	// Logger receives the client's warnings. Default: slog.Default().
 	Logger *slog.Logger
 }
 
-// TLSOptions are about encrypted connections (TLS 1.2 and 1.3), to nodes that have a certificate. Files
-// are PEM.
+// TLSOptions configures encrypted connections (TLS 1.2 and 1.3). All files are in PEM format.
 type TLSOptions struct {
 	Enabled bool
-	// Who signs the nodes' certificates. Empty: the system's.
+	// CAFile holds the CA certificates that verify the servers. Default: the system's CAs.
 	CAFile string
-	// The client's own, where nodes want to see one, with its key.
+	// CertificateFile and KeyFile hold the client certificate and its key, for servers that require one.
 	CertificateFile, KeyFile string
-	// Takes whoever answers for the node: for tests.
+	// SkipVerify accepts any server certificate. Use it only in tests.
 	SkipVerify bool
 }
 
-// Credentials say who speaks, where servers ask for it: a user, or a token. Neither password nor token
-// travels, but for those of an identity provider, which are sent with TLS only.
+// Credentials authenticate the client as a user or with a token. Passwords and token secrets are never sent to the
+// server. A JWT from an identity provider is sent, but only over TLS or to the local machine.
 type Credentials struct {
 	User, Password string
-	PasswordFile   string // in place of Password; read again for each connection, and before it expires
-	Token          string // as it was shown when it was made (KEY:SECRET), or a JWT
-	TokenFile      string // a file with one, read again likewise
+	PasswordFile   string // replaces Password; read for each connection and before the credentials expire
+	Token          string // KEY:SECRET, or a JWT
+	TokenFile      string // replaces Token; read in the same way as PasswordFile
 }
 
-// Slowed says that a node makes the client wait: what its user, or the tenant, may use of it is used up.
-// Nothing is lost by that.
+// Slowed reports that a node throttles the client because its user or tenant has exceeded a quota. No messages are
+// lost.
 type Slowed struct {
 	Node string // HOST:PORT
-	By   string // "quota-bytes-in=1000000 of tenant shop"
+	By   string // the quota, such as "quota-bytes-in=1000000 of tenant shop"
 	For  time.Duration
 }
 
@@ -105,19 +106,22 @@ type core struct {
 	goroutines sync.WaitGroup // added to on the loop
 }
 
+func (c *core) logger() *slog.Logger { return orDefault(c.options.Logger, slog.Default()) }
+
 // A producer or consumer, which ends with its client.
 type part interface{ end(*Error) }
 
-// Client is the connection of a program to Andy X. Producers, consumers and administration share it. It
-// is safe for concurrent use. Lost connections come back by themselves.
+// Client is a connection to a cluster. Its producers, consumers and Admin share its network connections, which
+// reconnect automatically. It is safe for concurrent use.
 type Client struct {
 	core      *core
 	closeOnce sync.Once
 }
 
-// Connect says hello; the first server that answers is used. It fails with ErrUnreachable, ErrTimedOut,
-// ErrBadArgument (an address, a file), ErrNotEncrypted, ErrUnauthorized, ErrWrongCluster or
-// ErrUnsupportedVersion. The context is of this call only.
+// Connect connects to the first server that responds. The context applies only to this call.
+//
+// It can fail with ErrUnreachable, ErrTimedOut, ErrBadArgument (an invalid address or file), ErrNotEncrypted,
+// ErrUnauthorized, ErrWrongCluster or ErrUnsupportedVersion.
 func Connect(ctx context.Context, options ClientOptions) (*Client, error) {
 	c, err := newCore(options)
 	if err != nil {
@@ -146,7 +150,7 @@ func newCore(options ClientOptions) (*core, *Error) {
 		options.ConnectTimeout, options.RequestTimeout, options.PingTimeout, options.Doubt, options.BackoffMin, options.BackoffMax,
 	} {
 		if span < time.Millisecond {
-			return nil, fail(ErrBadArgument, "timeouts and back-offs of a client have at least 1 ms, not %v", span)
+			return nil, fail(ErrBadArgument, "client timeouts and backoff delays must be at least 1 ms, not %v", span)
 		}
 	}
 	if len(options.Servers) == 0 {
@@ -180,25 +184,27 @@ func newCore(options ClientOptions) (*core, *Error) {
 	return c, nil
 }
 
+const checkTLSFiles = "Check that the TLS files exist, are readable and are in PEM format."
+
 func (o TLSOptions) config() (*tls.Config, *Error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"andyx"}, InsecureSkipVerify: o.SkipVerify}
 	if o.CAFile != "" {
 		pem, err := os.ReadFile(o.CAFile)
 		if err != nil {
-			return nil, fail(ErrBadArgument, "%v", err)
+			return nil, fail(ErrBadArgument, "cannot read TLS.CAFile: %v", err).withRemedy(checkTLSFiles)
 		}
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fail(ErrBadArgument, "%s has no certificate", o.CAFile)
+			return nil, fail(ErrBadArgument, "%s contains no certificate", o.CAFile).withRemedy(checkTLSFiles)
 		}
 	}
 	if (o.CertificateFile == "") != (o.KeyFile == "") {
-		return nil, fail(ErrBadArgument, "a certificate and its key are given together")
+		return nil, fail(ErrBadArgument, "only one of TLS.CertificateFile and TLS.KeyFile is set").withRemedy("Set both or neither.")
 	}
 	if o.CertificateFile != "" {
 		pair, err := tls.LoadX509KeyPair(o.CertificateFile, o.KeyFile)
 		if err != nil {
-			return nil, fail(ErrBadArgument, "%s: %v", o.CertificateFile, err)
+			return nil, fail(ErrBadArgument, "cannot load the client certificate %s: %v", o.CertificateFile, err).withRemedy(checkTLSFiles)
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
@@ -211,8 +217,9 @@ func tlsFor(config *tls.Config, address string) *tls.Config {
 	return own
 }
 
-// Close ends everything at once, without flushing: what is not answered fails with ErrShuttingDown. It
-// returns when no goroutine of the client is left; not from a callback. Idempotent.
+// Close closes the client and all its producers and consumers without flushing them. Pending operations fail with
+// ErrShuttingDown. Close returns when all goroutines of the client have exited, so do not call it from a callback.
+// Further calls have no effect.
 func (c *Client) Close() {
 	c.closeOnce.Do(func() {
 		reason := fail(ErrShuttingDown, "the client is closed")
@@ -270,7 +277,7 @@ func await[T any](ctx context.Context, c *core, begin func(done func(T, *Error))
 			select {
 			case trouble := <-last:
 				if trouble != nil {
-					ended.Message += "; last: " + trouble.Code.Error() + ": " + trouble.Message
+					ended.Message += "; last error: " + trouble.Code.Error() + ": " + trouble.Message
 				}
 			case <-c.loop.done:
 			}

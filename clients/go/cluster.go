@@ -121,12 +121,12 @@ func (c *cluster) callFrom(wanted wanted, node uint32, request wire.Request, rep
 	id := c.nextCall
 	call := &clusterCall{
 		node: node, request: request, repeat: repeat, done: done, late: late, wanted: wanted, deadline: c.core.loop.timer(), retry: c.core.loop.timer(),
-		lastError: fail(ErrTimedOut, "no answer"),
+		lastError: fail(ErrTimedOut, "no response"),
 	}
 	c.calls[id] = call
 	timeout := c.core.options.RequestTimeout.Milliseconds() + extraMs
 	call.deadline.start(timeout, func() {
-		err := fail(ErrTimedOut, "no answer within %d ms; last: %s: %s", timeout, call.lastError.Code.Error(), call.lastError.Message)
+		err := fail(ErrTimedOut, "no response within %d ms; last error: %s: %s", timeout, call.lastError.Code.Error(), call.lastError.Message)
 		err.MaybeStored = call.sent
 		c.finish(id, nil, err)
 	})
@@ -136,7 +136,7 @@ func (c *cluster) callFrom(wanted wanted, node uint32, request wire.Request, rep
 // Callers have left: what no connection has yet is never sent, and what was sent is not sent again.
 func (c *cluster) forgetUnwanted() {
 	for _, id := range c.callsWhere(func(call *clusterCall) bool { return call.wanted != nil && !call.wanted() }) {
-		c.finish(id, nil, fail(ErrTimedOut, "nobody waits for the answer"))
+		c.finish(id, nil, fail(ErrTimedOut, "the request was cancelled"))
 	}
 }
 
@@ -262,7 +262,7 @@ func (c *cluster) finishFrom(id uint64, from *link, body any, err *Error) {
 // Why something that was asked has no answer yet.
 func (c *cluster) trouble() *Error {
 	if c.control != nil && c.control.up() {
-		return fail(ErrTimedOut, "no answer")
+		return fail(ErrTimedOut, "no response")
 	}
 	return c.lastError
 }
@@ -309,7 +309,7 @@ func (c *cluster) failures() string {
 		if l := c.links[server]; l != nil && l.lastError != nil {
 			all = append(all, l.lastError.Message)
 		} else {
-			all = append(all, server+": no answer yet")
+			all = append(all, server+": no response yet")
 		}
 	}
 	return strings.Join(all, "; ")
@@ -547,7 +547,7 @@ func (c *cluster) topic(wanted wanted, path string, forProduce bool, done onTopi
 		}
 		metadata, ok := body.(*wire.MetadataReply)
 		if !ok || len(metadata.Topics) != 1 {
-			done(nil, fail(ErrInternal, "the answer to a metadata request is none"))
+			done(nil, fail(ErrInternal, "invalid response to a metadata request"))
 			return
 		}
 		c.learnNodes(metadata)
@@ -556,7 +556,7 @@ func (c *cluster) topic(wanted wanted, path string, forProduce bool, done onTopi
 		case topic.Error != nil:
 			done(nil, errorOf(topic.Error))
 		case len(topic.Partitions) == 0:
-			done(nil, fail(ErrInternal, "the metadata answer holds a topic without partitions"))
+			done(nil, fail(ErrInternal, "the metadata response contains a topic without partitions"))
 		default:
 			done(topic, nil)
 		}

@@ -8,74 +8,75 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-// Bits of ClusterNode.Roles.
+// The bits of ClusterNode.Roles.
 const (
 	RoleBroker   = 1
 	RoleMetadata = 2
 	RoleBalancer = 4
 )
 
-// ClusterNode is a node, as the cluster sees it.
+// ClusterNode describes a node as the cluster sees it.
 type ClusterNode struct {
 	NodeID          uint32
 	Host            string
-	Port            uint16 // for clients and nodes
-	PeerPort        uint16 // for Raft peers; 0: none
+	Port            uint16 // the port for clients and other nodes
+	PeerPort        uint16 // the port for Raft peers; 0 if there is none
 	Roles           uint8
-	Status          string // "online", "offline", "recovering"…
+	Status          string // for example "online", "offline" or "recovering"
 	Alive           bool
 	Draining        bool
 	Controller      bool
-	Voter, Learner  bool // of the metadata's Raft group
+	Voter, Learner  bool // its role in the metadata Raft group
 	Incarnation     uint64
-	Version         uint64 // position of its image of the metadata
-	Mains, Copies   uint32 // partitions that it leads, and that it has at all
-	BytesIn         uint64 // of clients to its mains, since its start
-	BytesOut        uint64 // and from them
-	InRate, OutRate uint64 // the same each second, over the last 30 s
+	Version         uint64 // the metadata version that it has applied
+	Mains, Copies   uint32 // the partitions that it leads, and all replicas that it holds
+	BytesIn         uint64 // bytes received from clients since it started
+	BytesOut        uint64 // bytes sent to clients since it started
+	InRate, OutRate uint64 // bytes per second, averaged over the last 30 s
 	DiskBytes       uint64
 	DiskFreeBytes   uint64
-	StoredBytes     uint64 // live, of its copies
-	Note            string // what is wrong with it; empty: nothing that is known
+	StoredBytes     uint64 // the live data in its replicas
+	Note            string // the node's problem; empty if none is known
 }
 
-// NodeUnevenness is a node that carries clearly more or less than the others, in percent of the average.
+// NodeUnevenness describes a node whose load differs clearly from that of the others. The values are percentages
+// of the average.
 type NodeUnevenness struct {
 	NodeID   uint32
-	Copies   bool   // of copies; else of mains
-	Score    uint32 // what balancing goes by
-	Number   uint32 // how many
-	Measured uint32 // their traffic, or their bytes; where that counts
+	Copies   bool   // true if this is about replicas, false if it is about mains
+	Score    uint32 // the combined value that balancing uses
+	Number   uint32 // the number of replicas or mains
+	Measured uint32 // their size or traffic, if balancing considers it
 }
 
-// ClusterStatus is what a cluster says of itself.
+// ClusterStatus describes a cluster.
 type ClusterStatus struct {
 	ClusterID           string
 	Status              string // "online", "partially-online", "recovering", "offline"
-	Controller          uint32 // 0: none now
+	Controller          uint32 // the controller's node id; 0 if there is none
 	ControllerEpoch     uint64
-	Version             uint64 // tail of the metadata log
+	Version             uint64 // the end of the metadata log
 	Voters              []uint32
 	Nodes               []ClusterNode
 	Partitions          uint32
-	UnderReplicated     uint32 // their in-sync set is smaller than it should be
+	UnderReplicated     uint32 // partitions whose in-sync set is smaller than it should be
 	WithoutMain         uint32
 	BalancingPaused     bool
-	Moves               uint32 // copies that move now
-	ByTraffic, ByDisk   bool   // what balancing goes by beside numbers
+	Moves               uint32 // replicas that are currently moving
+	ByTraffic, ByDisk   bool   // what balancing considers in addition to counts
 	Uneven              []NodeUnevenness
 	Note, MetadataStore string
 	FeatureLevel        uint32 // the highest level that every registered node supports
 	Discarded           uint64 // the sum of PartitionInfo.Discarded over all topics
 }
 
-// LoopStatus is an event loop of a node.
+// LoopStatus describes one event loop of a node.
 type LoopStatus struct {
 	Loop, Connections, Partitions, Mailbox uint32
 	CachedBytes                            uint64
 }
 
-// StorageStatus is a storage shard of a node.
+// StorageStatus describes one storage shard of a node.
 type StorageStatus struct {
 	Shard                uint32
 	State                string
@@ -90,12 +91,12 @@ type StorageStatus struct {
 	CRC32C               string
 	CRC32CCalls          uint64
 	Reads                uint64
-	Problem, Remedy      string // what is wrong, and what to do; empty: nothing that is known
+	Problem, Remedy      string // the shard's problem and what to do; empty if none is known
 	Damaged              uint32
-	ScrubbedUs           int64 // when all that is stored was last read and compared; 0: not yet
+	ScrubbedUs           int64 // when all stored data was last verified; 0 if never
 }
 
-// NodeStatus is what a node says of itself.
+// NodeStatus is the status that a node reports about itself.
 type NodeStatus struct {
 	NodeID          uint32
 	ClusterID       string
@@ -114,38 +115,38 @@ type NodeStatus struct {
 	Storage         []StorageStatus
 }
 
-// StopAdvice says whether a node can be stopped.
+// StopAdvice reports whether a node can be stopped safely.
 type StopAdvice struct {
 	Safe bool
-	Why  string // where it is not: what would be lost, or would stop
+	Why  string // if it is not safe, what would be lost or become unavailable
 }
 
-// NodeStatus is of the node that this client asks.
+// NodeStatus returns the status of the node that handles this client's requests.
 func (a *Admin) NodeStatus(ctx context.Context) (*NodeStatus, error) {
 	return askStatus(ctx, a.core, readNodeStatus, protocol.BodyNodeStatus)
 }
 
-// ClusterStatus is of all nodes.
+// ClusterStatus returns the status of the cluster and all its nodes.
 func (a *Admin) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	return askStatus(ctx, a.core, readClusterStatus, protocol.BodyClusterStatus)
 }
 
-// NodeRemove is refused while the node has the last copy of something.
+// NodeRemove removes a node from the cluster. It fails if the node holds the last in-sync replica of a partition.
 func (a *Admin) NodeRemove(ctx context.Context, node uint32) error {
 	return askDone(ctx, a.core, once, protocol.BodyNodeRemove, node)
 }
 
-// NodeDrain lets the copies of a node move away; `on` false: it takes some again.
+// NodeDrain moves all replicas off a node. If on is false, the node accepts replicas again.
 func (a *Admin) NodeDrain(ctx context.Context, node uint32, on bool) error {
 	return askDone(ctx, a.core, again, protocol.BodyNodeDrain, node, on)
 }
 
-// BalancePause stops or continues balancing.
+// BalancePause pauses or resumes automatic balancing.
 func (a *Admin) BalancePause(ctx context.Context, paused bool) error {
 	return askDone(ctx, a.core, again, protocol.BodyBalancePause, paused)
 }
 
-// SafeToStop asks whether a node can be stopped.
+// SafeToStop reports whether a node can be stopped now without loss of data or availability.
 func (a *Admin) SafeToStop(ctx context.Context, node uint32) (*StopAdvice, error) {
 	return askStatus(ctx, a.core, func(t *wire.Other) (*StopAdvice, bool) {
 		var in protocol.SafeToStopReply
@@ -154,18 +155,19 @@ func (a *Admin) SafeToStop(ctx context.Context, node uint32) (*StopAdvice, error
 	}, protocol.BodySafeToStop, node)
 }
 
-// PartitionMove returns when the move has begun. `from` 0: the main's copy moves.
+// PartitionMove starts to move a replica between two nodes, and returns. If from is 0, the main's replica moves.
 func (a *Admin) PartitionMove(ctx context.Context, topic string, partition, to, from uint32) error {
 	return a.askOfTopic(ctx, topic, once, protocol.BodyPartitionMove, partition, to, from)
 }
 
-// PartitionElect makes `to` the main. With acceptDataLoss also where it may lack what was acknowledged.
+// PartitionElect makes the given node the main (leader) of a partition. With acceptDataLoss, it does so even if
+// the node may lack acknowledged messages.
 func (a *Admin) PartitionElect(ctx context.Context, topic string, partition, to uint32, acceptDataLoss bool) error {
 	return a.askOfTopic(ctx, topic, once, protocol.BodyPartitionElect, partition, to, acceptDataLoss)
 }
 
-// MetadataBackup gives the metadata as a backup file (docs/protocol.md), not older than what the controller
-// had when it was asked; without a controller, what a node has.
+// MetadataBackup returns the contents of a metadata backup file. The backup is at least as recent as the
+// controller's metadata at the time of the call. If there is no controller, it has the metadata of one node.
 func (a *Admin) MetadataBackup(ctx context.Context) ([]byte, error) {
 	const attempts = 10 // another backup may come in between, or another node answer
 	status, err := a.ClusterStatus(ctx)

@@ -60,7 +60,7 @@ func (c *conn) readFrame() (wire.Frame, error) {
 	}
 	size := binary.LittleEndian.Uint32(head)
 	if size < wire.MinFrameBytes || size > c.maxFrame {
-		return wire.Frame{}, fmt.Errorf("%w: its length is %d", wire.ErrBadFrame, size)
+		return wire.Frame{}, fmt.Errorf("%w: invalid length %d", wire.ErrBadFrame, size)
 	}
 	if _, err := c.reader.Discard(frameLengthBytes); err != nil {
 		return wire.Frame{}, err
@@ -199,18 +199,24 @@ func parseAddress(text string) (string, *Error) {
 	if isPath(text) {
 		return text, nil
 	}
+	if strings.Contains(text, "://") {
+		return "", fail(ErrBadArgument, "%q is a URL, but the client needs a HOST:PORT address", text).
+			withRemedy("Remove the scheme and use the server's client port (6540 by default), not its HTTP port. To encrypt the connection, set TLS.Enabled.")
+	}
+	invalid := fail(ErrBadArgument, "%q is not a valid server address", text).
+		withRemedy("Use HOST:PORT, or [ADDRESS]:PORT for IPv6, with a port from 1 to 65535. The default port is 6540.")
 	if text == "" || strings.ContainsAny(text, "/ ") {
-		return "", fail(ErrBadArgument, "%q is no address: HOST:PORT is", text)
+		return "", invalid
 	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		if strings.HasSuffix(text, ":") || strings.Count(text, ":") == 1 {
-			return "", fail(ErrBadArgument, "%q is no address: %v", text, err)
+			return "", invalid
 		}
 		host, port = strings.Trim(text, "[]"), defaultPort
 	}
 	if number, err := net.LookupPort("tcp", port); err != nil || number == 0 || host == "" {
-		return "", fail(ErrBadArgument, "%q is no address: HOST:PORT is, with a port from 1 to 65535", text)
+		return "", invalid
 	}
 	return net.JoinHostPort(host, port), nil
 }

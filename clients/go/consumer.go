@@ -2,6 +2,7 @@ package andyx
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,21 +10,21 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-// SubscriptionType says how several consumers share the work.
+// SubscriptionType specifies how a subscription distributes messages among its consumers.
 type SubscriptionType uint8
 
 const (
-	SubscriptionUnique   SubscriptionType = iota // one consumer at a time has everything
-	SubscriptionFailover                         // each partition goes to one of them, the others stand by
-	SubscriptionShared                           // each message goes to one of them
+	SubscriptionUnique   SubscriptionType = iota // one consumer at a time receives all partitions
+	SubscriptionFailover                         // each partition has one active consumer, and the others stand by
+	SubscriptionShared                           // each message goes to one of the consumers
 )
 
-// SubscriptionMode says how many messages are outstanding at a time.
+// SubscriptionMode specifies how many messages a subscription keeps in flight.
 type SubscriptionMode uint8
 
 const (
-	SubscriptionResilient    SubscriptionMode = iota // one of each partition; much slower
-	SubscriptionNonresilient                         // many; acknowledgements come in ranges
+	SubscriptionResilient    SubscriptionMode = iota // one per partition, which is much slower
+	SubscriptionNonresilient                         // as many as the prefetch limits allow
 )
 
 func (m SubscriptionMode) number() uint8 { return uint8(m) }
@@ -34,16 +35,16 @@ type Start struct {
 	value int64
 }
 
-// Latest is behind the last message.
+// Latest returns the position after the newest message.
 func Latest() Start { return Start{} }
 
-// Earliest is the first message that is there.
+// Earliest returns the position of the oldest stored message.
 func Earliest() Start { return Start{kind: 1} }
 
-// AtOffset is a message, or the nearest one that is there.
+// AtOffset returns the position of an offset, or the nearest position within the partition.
 func AtOffset(offset uint64) Start { return Start{kind: 2, value: int64(offset)} }
 
-// AtTime is the first message that was appended at or after a time.
+// AtTime returns the position of the first message appended at or after a time.
 func AtTime(at time.Time) Start { return Start{kind: 3, value: at.UnixMicro()} }
 
 func (s Start) field() wire.Struct {
@@ -54,43 +55,47 @@ func (s Start) field() wire.Struct {
 	return wire.Start(kind, s.value)
 }
 
-// ConsumerOptions are those of Client.Subscribe. What is 0 or empty has the default that is named here.
+// ConsumerOptions configures Client.Subscribe. Fields with a zero value use their defaults.
 type ConsumerOptions struct {
 	Topic        string
 	Subscription string
-	// Of this consumer, unique among those that are attached. Default: a random one.
+	// Name identifies the consumer and must be unique within the subscription. Default: a random name.
 	Name string
 	Type SubscriptionType // default: SubscriptionUnique
 	Mode SubscriptionMode // default: SubscriptionResilient
-	// For a subscription that this call creates. Default: Latest.
+	// Start is where the subscription starts if this call creates it. Default: Latest.
 	Start Start
-	// Fails with ErrUnknownSubscription where there is none, instead of creating it.
+	// NoCreate makes Subscribe fail with ErrUnknownSubscription instead of creating the subscription.
 	NoCreate bool
-	// Shared: messages of one key stay in order.
+	// KeyOrdered makes a shared subscription deliver the messages of each key in order.
 	KeyOrdered bool
-	// Failover: partitions go to the highest.
+	// Priority applies to failover subscriptions: the consumers with the highest value get the partitions.
 	Priority int32
-	// Detaches who is in the way: the consumer of a unique subscription, or the one of the same name; it
-	// ends with ErrStaleAttach.
+	// TakeOver disconnects the current consumer of a unique subscription, or the consumer with the same name. That
+	// consumer stops with ErrStaleAttach.
 	TakeOver bool
-	// Unanswered for so long since the application got it from its batch: delivered again. 0: never.
+	// AckTimeout is how long you have to acknowledge a message after you read it from its batch. After that, it is
+	// redelivered. Default: no timeout.
 	AckTimeout time.Duration
-	// Failed so often: to the dead-letter topic. 0: never.
+	// MaxDeliveries is the number of failed deliveries after which a message moves to the dead-letter topic.
+	// Default: no limit.
 	MaxDeliveries uint32
-	// Received and not yet taken, over all partitions. Default: 16 MiB and 1,000,000 messages.
+	// CreditBytes and CreditMessages limit prefetching, across all partitions. Default: 16 MiB and 1,000,000
+	// messages.
 	CreditBytes    int
 	CreditMessages int
-	// Of FlushAnswers, without any progress. Default: 30 s.
+	// AnswerTimeout is how long FlushAnswers waits without progress. Default: 30 s.
 	AnswerTimeout time.Duration
-	// Called for each batch, one at a time, on a goroutine of the consumer; it may wait, and may answer from
-	// inside or later. Poll fails then.
+	// Handler receives the batches one at a time on a goroutine of the consumer, in place of Poll. It can block,
+	// and it can acknowledge messages immediately or later.
 	Handler func(*Consumer, *MessageBatch)
-	// With a Handler: the consumer can't go on, for the reasons that Poll names. Without it nobody is told.
+	// OnError is called if a consumer with a Handler cannot continue; see Consumer.Poll for the errors. If it is
+	// nil, the error is logged to ClientOptions.Logger.
 	OnError func(error)
-	// The partitions that this consumer has from now on, at first and after each change. Must not wait.
+	// OnAssigned is called with the consumer's partitions, initially and after each change. It must not block.
 	OnAssigned func([]uint32)
-	// Poll has messages now, or an error: for programs that wait for other things, too. Must not wait, nor
-	// call the consumer.
+	// OnReceived is called when Poll has messages or an error to return, for programs that wait on several
+	// sources. It must not block or call the consumer.
 	OnReceived func()
 }
 
@@ -104,40 +109,41 @@ func (o *ConsumerOptions) complete() *Error {
 	}
 	switch {
 	case o.CreditBytes < 1 || o.CreditBytes > maxCreditBytes:
-		return fail(ErrBadArgument, "CreditBytes must be 1 to %d", maxCreditBytes)
+		return fail(ErrBadArgument, "CreditBytes must be from 1 to %d", maxCreditBytes)
 	case o.CreditMessages < 1 || o.CreditMessages > maxCreditMessages:
-		return fail(ErrBadArgument, "CreditMessages must be 1 to %d", maxCreditMessages)
+		return fail(ErrBadArgument, "CreditMessages must be from 1 to %d", maxCreditMessages)
 	case o.AckTimeout < 0 || o.AckTimeout > maxAckTimeout || (o.AckTimeout > 0 && o.AckTimeout < time.Millisecond):
-		return fail(ErrBadArgument, "AckTimeout must be 1 ms to %v, or 0", maxAckTimeout)
+		return fail(ErrBadArgument, "AckTimeout must be 0, or from 1 ms to %v", maxAckTimeout)
 	case o.KeyOrdered && o.Type != SubscriptionShared:
-		return fail(ErrBadArgument, "only a shared subscription can be key-ordered")
+		return fail(ErrBadArgument, "KeyOrdered requires a shared subscription").withRemedy("Set Type to SubscriptionShared, or remove KeyOrdered.")
 	case o.Type > SubscriptionShared || o.Mode > SubscriptionNonresilient:
-		return fail(ErrBadArgument, "Type or Mode has a value that is unknown")
+		return fail(ErrBadArgument, "Type or Mode has an unknown value")
 	}
 	return nil
 }
 
-// ConsumerStats counts what a consumer has done.
+// ConsumerStats holds the counters of a consumer.
 type ConsumerStats struct {
 	MessagesReceived uint64
 	BytesReceived    uint64
-	AnswersConfirmed uint64 // messages
-	// Messages whose answer came too late: their partition, or they themselves, had gone to another consumer.
-	// They may be delivered again, there.
+	AnswersConfirmed uint64 // messages whose answer the server has confirmed
+	// AnswersRefused counts messages whose answer did not count, for example because they had moved to another
+	// consumer. These messages may be redelivered.
 	AnswersRefused uint64
-	Reconnects     uint64 // how often, after a loss, everything assigned was open again
+	Reconnects     uint64 // how often the consumer has reopened all its partitions after losing one
 	BufferedBytes  int
 }
 
-// Consumer receives the messages of one subscription. It is safe for concurrent use. The server pushes,
-// within credits; messages wait here until Poll takes them or the handler gets them. Every message is
-// answered: acknowledged, skipped, or unacknowledged (delivered again). After a reconnect, what was not
-// confirmed may be delivered again: at least once.
+// Consumer receives the messages of one subscription. It is safe for concurrent use. The server pushes messages up
+// to the prefetch limits, and they wait in the client for Poll or the Handler.
+//
+// Call Acknowledge, Skip or Unacknowledge for every message. The API calls these responses "answers". Delivery is
+// at least once: a message whose acknowledgement was not confirmed may be redelivered.
 type Consumer struct{ impl *consumerImpl }
 
-// Subscribe attaches to the subscription; it creates it with options.Start where it is missing. That takes at
-// most ClientOptions.RequestTimeout. Once attached, the consumer comes back by itself, however long servers
-// are away.
+// Subscribe opens a consumer, and creates the subscription at options.Start if it does not exist. The call takes
+// at most ClientOptions.RequestTimeout. After it has returned, the consumer reconnects automatically, however long
+// the servers are offline.
 func (c *Client) Subscribe(ctx context.Context, options ConsumerOptions) (*Consumer, error) {
 	if err := options.complete(); err != nil {
 		return nil, err
@@ -200,27 +206,32 @@ func (c *Consumer) handle() {
 		if h.context.Err() != nil {
 			return
 		}
-		if e, ok := err.(*Error); c.impl.options.OnError != nil && (!ok || e.Code != ErrShuttingDown) {
+		switch {
+		case errors.Is(err, ErrShuttingDown):
+		case c.impl.options.OnError != nil:
 			c.impl.options.OnError(err)
+		default:
+			c.impl.core.logger().Error("andyx: the consumer has stopped", "topic", c.impl.topic, "subscription", c.impl.options.Subscription, "error", err)
 		}
 		return
 	}
 }
 
-// Poll gives the next received messages, all of one partition. It waits for some until the context ends,
-// and fails as that does then, also where messages wait: they stay for the next Poll, or go back to the
-// server with Close. Any other error says that the consumer can't go on: ErrSubscriptionBusy, ErrUnknownSubscription, ErrUnknownTopic, ErrStaleAttach (another one has taken over), ErrShuttingDown; or
-// ErrBadBatch, ErrBadChecksum and ErrDecompressionFailed, with the offset at which nothing can be read.
+// Poll waits for messages and returns a batch from one partition. If the context has ended, Poll returns its error
+// even if messages are waiting. They remain for the next Poll, or return to the server on Close.
 //
-// When the application takes no message and gives no answer for AckTimeout, what it has not looked at goes
-// back to the server, for others; the batch ends there. Unless the subscription is shared, only of partitions
-// that have unanswered messages.
+// Any other error means that the consumer cannot continue: ErrSubscriptionBusy, ErrUnknownSubscription,
+// ErrUnknownTopic, ErrStaleAttach (another consumer has taken over) or ErrShuttingDown. ErrBadBatch,
+// ErrBadChecksum and ErrDecompressionFailed also report the offset that cannot be read.
+//
+// If you neither read nor answer a message for AckTimeout, the unread messages return to the server and the batch
+// ends early. Unless the subscription is shared, this applies only to partitions with unacknowledged messages.
 func (c *Consumer) Poll(ctx context.Context) (*MessageBatch, error) {
 	if c.impl.options.Handler == nil || c.impl.buffer.hasFailed() {
 		return c.poll(ctx)
 	}
-	err := fail(ErrBadArgument, "the consumer has a Handler, which gets all messages")
-	err.Remedy = "Use the batch that the Handler is given, or subscribe without one."
+	err := fail(ErrBadArgument, "Poll cannot be used on a consumer that has a Handler")
+	err.Remedy = "Process the messages in the Handler, or subscribe without one."
 	return nil, err
 }
 
@@ -251,21 +262,24 @@ func (c *Consumer) leave(ctx context.Context, unreadable *Error) error {
 	return unreadable
 }
 
-// Acknowledge says that the message is done. Like the other answers it is queued and sent with its
-// neighbours: FlushAnswers waits for all of them.
+// Acknowledge marks a message as processed. Like all answers, it is queued and sent in a batch. FlushAnswers waits
+// for the server's confirmation.
 func (c *Consumer) Acknowledge(m *Message) { c.impl.buffer.answerMessage(AnswerAcknowledge, m, 0) }
 
-// Skip says that the message is done, and counted as skipped.
+// Skip acknowledges a message and counts it as skipped.
 func (c *Consumer) Skip(m *Message) { c.impl.buffer.answerMessage(AnswerSkip, m, 0) }
 
-// Unacknowledge says that the message is to be delivered again, after `delay`: at most 7 days, which longer
-// ones are taken for. That counts as a failed delivery. Where keys are in order it waits for the server (for a second at most), which takes later
-// messages of the key back: MessageBatch.Next passes over them.
+// Unacknowledge requests redelivery (a nack) after delay, which is capped at 7 days. This counts as a failed
+// delivery.
+//
+// In a key-ordered subscription, later messages with the same key are not handed out before the retry, even during
+// an outage. The partition's current batches end here, and their unread messages arrive in later batches.
+// AnswerGiveBack has the same effect.
 func (c *Consumer) Unacknowledge(m *Message, delay time.Duration) {
 	c.impl.buffer.answerMessage(AnswerUnacknowledge, m, delayMs(delay))
 }
 
-// Extend says that the application still works on the message: its ack timeout begins anew.
+// Extend restarts the ack timeout of a message that you are still processing.
 func (c *Consumer) Extend(m *Message) { c.impl.buffer.answerMessage(AnswerExtend, m, 0) }
 
 const longestDelay = 7 * 24 * time.Hour // that the server takes
@@ -274,13 +288,13 @@ func delayMs(delay time.Duration) uint32 {
 	return uint32(min(max(delay, 0), longestDelay).Milliseconds())
 }
 
-// Answer is for any messages of a partition. Offsets that were never delivered, or were answered before, are
-// ignored by the server. `delay` is for AnswerUnacknowledge.
+// Answer applies an answer to a range of offsets in one partition. If a message was already answered, the first
+// answer stands. The delay applies only to AnswerUnacknowledge.
 func (c *Consumer) Answer(kind AnswerKind, partition uint32, offsets OffsetRange, delay time.Duration) {
 	c.impl.buffer.answerRanges(kind, partition, func() []wire.Range { return []wire.Range{wire.Range(offsets)} }, delayMs(delay), nil)
 }
 
-// AnswerBatch answers every message of the batch, but for those that have gone back to the server unseen.
+// AnswerBatch applies an answer to all messages of a batch, except unread ones that were withdrawn from it.
 func (c *Consumer) AnswerBatch(kind AnswerKind, batch *MessageBatch, delay time.Duration) {
 	c.impl.buffer.answerRanges(kind, batch.partition, batch.answerable, delayMs(delay), &batch.life)
 	if late := batch.returnedButReadable(); late > 0 {
@@ -290,18 +304,24 @@ func (c *Consumer) AnswerBatch(kind AnswerKind, batch *MessageBatch, delay time.
 	}
 }
 
-// AcknowledgeBatch says that every message of the batch is done.
+// AcknowledgeBatch marks all messages of a batch as processed; see AnswerBatch.
 func (c *Consumer) AcknowledgeBatch(batch *MessageBatch) { c.AnswerBatch(AnswerAcknowledge, batch, 0) }
 
-// FlushAnswers waits until every answer given so far is durable on the server.
+// FlushAnswers waits until the server has durably stored all answers given so far.
+//
+// It returns ErrNotYours if an acknowledgement or skip since the previous flush came too late to count. The
+// message may then be redelivered, and the consumer remains usable. It returns ErrTimedOut if the server confirms
+// nothing for AnswerTimeout.
 func (c *Consumer) FlushAnswers(ctx context.Context) error {
 	return c.impl.buffer.flushAnswers(ctx).orNil()
 }
 
-// Close flushes the answers, then detaches: the next consumer finds the subscription free. A Handler gets no
-// more messages, and is waited for until the context ends, unless it is the one who calls this. Where another
-// goroutine works on polled messages let it finish first: answers given after Close are dropped, and the
-// messages come again. Idempotent.
+// Close calls FlushAnswers, disconnects from the subscription and returns the error of the flush. Further calls
+// have no effect.
+//
+// A Handler receives no more messages. Close waits for it until the context ends, unless the Handler itself is the
+// caller. If other goroutines are processing messages, wait for them first: answers after Close are dropped, and
+// their messages are redelivered.
 func (c *Consumer) Close(ctx context.Context) error {
 	impl := c.impl
 	impl.buffer.mutex.Lock()
@@ -342,7 +362,7 @@ func (c *Consumer) close(ctx context.Context, reason *Error) error {
 	return err.orNil()
 }
 
-// Assigned gives the partitions that the consumer has now.
+// Assigned returns the partitions that are currently assigned to the consumer.
 func (c *Consumer) Assigned() []uint32 {
 	partitions, _ := await(context.Background(), c.impl.core, func(done func([]uint32, *Error)) {
 		done(c.impl.assignedPartitions(), nil)
@@ -350,7 +370,7 @@ func (c *Consumer) Assigned() []uint32 {
 	return partitions
 }
 
-// Stats counts since the consumer was attached.
+// Stats returns the counters since the consumer was opened.
 func (c *Consumer) Stats() ConsumerStats {
 	c.impl.buffer.mutex.Lock()
 	defer c.impl.buffer.mutex.Unlock()
@@ -406,7 +426,7 @@ func (c *consumerImpl) begin(done func(*Error)) {
 	timeout := c.core.options.RequestTimeout.Milliseconds()
 	c.attachTimer.start(timeout, func() {
 		last := orDefault(c.lastError, c.core.cluster.trouble())
-		c.end(fail(ErrTimedOut, "not attached within %d ms; last: %s: %s", timeout, last.Code.Error(), last.Message))
+		c.end(fail(ErrTimedOut, "could not subscribe within %d ms; last error: %s: %s", timeout, last.Code.Error(), last.Message))
 	})
 	if c.options.AckTimeout > 0 {
 		c.unseenTimer.startEvery(max(c.options.AckTimeout.Milliseconds()/looksPerAckTimeout, 1), c.extendUnseen)
@@ -599,7 +619,7 @@ func (c *consumerImpl) learnPartitions() {
 			c.applyAssignment()
 			return
 		}
-		c.startOver(orDefault(err, fail(ErrUnknownPartition, "a partition was assigned that is not known")), true)
+		c.startOver(orDefault(err, fail(ErrUnknownPartition, "the server assigned an unknown partition")), true)
 	})
 }
 

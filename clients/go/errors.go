@@ -10,20 +10,21 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-// Error is what every call of this package fails with. Use errors.Is with a code (ErrUnknownTopic and
-// the others), or with context.Canceled and context.DeadlineExceeded; errors.As gives the rest.
+// Error is the type of all errors that this package returns. Use errors.Is to compare it with a code such as
+// ErrUnknownTopic, or with context.Canceled and context.DeadlineExceeded. Use errors.As to read its fields.
 type Error struct {
 	Code    Code
-	Message string // what happened, with the values
-	Remedy  string // what to do about it
+	Message string // what failed and why; the wording can change between versions
+	Remedy  string // what you can do about it
 
-	// Of a message that was sent: it may be stored. Else it is not, and never will be.
+	// MaybeStored reports that a failed send may have stored the message. If it is false, the message was not
+	// stored and never will be.
 	MaybeStored bool
-	// The same may succeed later. The client tries again by itself where it can; what is told here has
-	// taken too long.
+	// Retriable reports that the same call may succeed later. The client has already retried where it safely
+	// could.
 	Retriable  bool
-	RetryAfter time.Duration // as the server asks; 0: it doesn't
-	// Of ErrCorrupt while reading: the next offset that can be read; 0: not known.
+	RetryAfter time.Duration // how long the server asks you to wait; 0 if unspecified
+	// GoOnAt is the next readable offset after an ErrCorrupt from Admin.Read, or 0 if it is unknown.
 	GoOnAt uint64
 
 	node       uint32 // to ask instead
@@ -32,7 +33,7 @@ type Error struct {
 	cause      error
 }
 
-// Error gives the code, what happened and what to do.
+// Error returns the code, the message and the remedy.
 func (e *Error) Error() string {
 	text := e.Code.Error()
 	if e.Message != "" {
@@ -44,16 +45,16 @@ func (e *Error) Error() string {
 	return text
 }
 
-// Is makes errors.Is(err, andyx.ErrUnknownTopic) work.
+// Is reports whether target is the error's Code.
 func (e *Error) Is(target error) bool {
 	code, ok := target.(Code)
 	return ok && code == e.Code
 }
 
-// Unwrap gives the cause, as that of a context.
+// Unwrap returns the underlying error, such as that of a context.
 func (e *Error) Unwrap() error { return e.cause }
 
-// Error gives the code's name: "unknown_topic".
+// Error returns the name of the code, such as "unknown_topic".
 func (c Code) Error() string {
 	if text, ok := codes[c]; ok {
 		return text.name
@@ -61,37 +62,41 @@ func (c Code) Error() string {
 	return fmt.Sprintf("code_%d", uint16(c))
 }
 
-// Meaning says in words what a code stands for.
+// Meaning returns a short description of the code.
 func (c Code) Meaning() string { return codes[c].meaning }
 
 func fail(code Code, format string, args ...any) *Error {
 	text := codes[code]
 	e := &Error{Code: code, Message: fmt.Sprintf(format, args...), Remedy: remedyOf(code, text.remedy), Retriable: text.retriable}
 	if code == ErrShuttingDown { // not a node, but a part of this client
-		e.Remedy, e.Retriable = "This program has closed it: open a new one to go on.", false
+		e.Remedy, e.Retriable = "Your program has closed it. Open a new one to continue.", false
 	}
 	return e
 }
 
-const readToSee = "send it again if a duplicate does no harm, or read to see."
-
-// Where the protocol's remedy is for authors of clients: this one has done that already.
-func remedyOf(code Code, ofProtocol string) string {
-	switch code {
-	case ErrTimedOut:
-		return "The client has tried for so long. What was sent may be stored: " + readToSee
-	case ErrConnectionLost:
-		return "What was sent may be stored: " + readToSee
+// remedyOf returns the remedy to show for a code. A specific remedy from the server is kept. Generic ones
+// that describe retries are replaced, because this client has already made those retries.
+func remedyOf(code Code, remedy string) string {
+	if remedy != "" && remedy != codes[code].remedy {
+		return remedy
 	}
-	return ofProtocol
+	switch code {
+	case ErrOutOfSequence, ErrSequenceReused, ErrNotMain:
+		return "Check that the cluster is healthy, then try again."
+	}
+	return codes[code].remedy
 }
 
 // As it is told of a message.
 func (e *Error) ofMessage(maybeStored bool) *Error {
 	told := *e
 	told.MaybeStored = maybeStored
-	if !maybeStored && (e.Code == ErrTimedOut || e.Code == ErrConnectionLost) {
-		told.Remedy = "The message is not stored: send it again."
+	if (e.Code == ErrTimedOut || e.Code == ErrConnectionLost) && e.Remedy == codes[e.Code].remedy {
+		told.Remedy = "Check that the cluster is healthy and reachable. The message was not stored, so you can send it again."
+		if maybeStored {
+			told.Remedy = "Check that the cluster is healthy and reachable. The message may be stored: " +
+				"send it again if a duplicate is acceptable, or read the topic to check."
+		}
 	}
 	return &told
 }
@@ -138,7 +143,7 @@ func (e *Error) withRemedy(remedy string) *Error {
 }
 
 func errorOfContext(ctx context.Context) *Error {
-	return &Error{Code: ErrTimedOut, Message: "the caller's context has ended: " + context.Cause(ctx).Error(), cause: ctx.Err()}
+	return &Error{Code: ErrTimedOut, Message: "the context has ended: " + context.Cause(ctx).Error(), cause: ctx.Err()}
 }
 
 func errorOfBatch(err error) *Error {

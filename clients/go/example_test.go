@@ -17,7 +17,7 @@ var (
 	consumer *andyx.Consumer
 )
 
-// Stores a message, and gets it through a subscription.
+// This example stores a message and receives it through a subscription.
 func Example() {
 	ctx := context.Background()
 	client, err := andyx.Connect(ctx, andyx.ClientOptions{Servers: []string{"127.0.0.1:6540"}})
@@ -52,7 +52,7 @@ func Example() {
 	}
 }
 
-// Many messages: they travel together, and Flush says whether all are stored.
+// Send collects messages in batches, and Flush reports whether all of them were stored.
 func ExampleProducer_Send() {
 	for i := 0; i < 1_000_000; i++ {
 		if err := producer.Send(ctx, andyx.OutMessage{Payload: fmt.Appendf(nil, "order %d", i)}, nil); err != nil {
@@ -64,7 +64,7 @@ func ExampleProducer_Send() {
 	}
 }
 
-// A callback tells what has become of each message.
+// A callback receives the outcome of each message.
 func ExampleProducer_Send_callback() {
 	err := producer.Send(ctx, andyx.OutMessage{Payload: []byte("one book")}, func(delivered andyx.Delivered, err error) {
 		var failed *andyx.Error
@@ -75,11 +75,11 @@ func ExampleProducer_Send_callback() {
 		fmt.Println("stored at", delivered.Partition, delivered.Offset)
 	})
 	if err != nil {
-		log.Fatal(err) // it was not accepted
+		log.Fatal(err) // the message was not accepted
 	}
 }
 
-// A consumer that works until its context ends.
+// This consumer processes messages until its context is cancelled.
 func ExampleConsumer_Poll() {
 	for {
 		batch, err := consumer.Poll(ctx)
@@ -87,12 +87,12 @@ func ExampleConsumer_Poll() {
 			break
 		}
 		if err != nil {
-			log.Fatal(err) // it can't go on
+			log.Fatal(err) // the consumer cannot continue
 		}
 		var message andyx.Message
 		for batch.Next(&message) {
 			if err := handle(&message); err != nil {
-				consumer.Unacknowledge(&message, 5*time.Second) // again, in five seconds
+				consumer.Unacknowledge(&message, 5*time.Second) // retry in five seconds
 				continue
 			}
 			consumer.Acknowledge(&message)
@@ -102,12 +102,12 @@ func ExampleConsumer_Poll() {
 
 func handle(*andyx.Message) error { return nil }
 
-// Work is shared by several consumers, and each key has its order.
+// Several consumers share the work, and the messages of each key stay in order.
 func ExampleClient_Subscribe() {
 	consumer, err := client.Subscribe(ctx, andyx.ConsumerOptions{
 		Topic: "orders", Subscription: "billing",
 		Type: andyx.SubscriptionShared, Mode: andyx.SubscriptionNonresilient, KeyOrdered: true,
-		MaxDeliveries: 5, // then to the topic orders.dead
+		MaxDeliveries: 5, // after five failures, a message moves to orders.dead
 		Handler: func(consumer *andyx.Consumer, batch *andyx.MessageBatch) {
 			var message andyx.Message
 			for batch.Next(&message) {
@@ -122,7 +122,7 @@ func ExampleClient_Subscribe() {
 	defer func() { _ = consumer.Close(ctx) }()
 }
 
-// Everything of a partition, without a subscription.
+// This example reads a whole partition without a subscription.
 func ExampleAdmin_Read() {
 	admin := client.Admin()
 	for offset := uint64(0); ; {

@@ -218,7 +218,7 @@ func (l *link) open(ctx context.Context, clusterID string) (*conn, *wire.HelloRe
 		encrypted := tls.Client(socket, tlsFor(l.core.tls, l.address))
 		if err := encrypted.HandshakeContext(ctx); err != nil {
 			_ = socket.Close()
-			return nil, nil, fail(ErrNotEncrypted, "%s: the handshake of TLS has failed: %v", l.address, err)
+			return nil, nil, fail(ErrNotEncrypted, "%s: the TLS handshake failed: %v", l.address, err)
 		}
 		socket = encrypted
 	}
@@ -232,13 +232,14 @@ func (l *link) open(ctx context.Context, clusterID string) (*conn, *wire.HelloRe
 			return nil, nil, &told
 		}
 		if errors.Is(err, wire.ErrBadFrame) {
-			return nil, nil, fail(ErrUnsupportedVersion, "%s doesn't answer as a server of Andy X: %v", l.address, err)
+			return nil, nil, fail(ErrUnsupportedVersion, "%s does not respond like an Andy X server: %v", l.address, err).
+				withRemedy("Check that the address is the server's client port (6540 by default) and not its HTTP port, and that both sides agree on TLS.")
 		}
 		var alert tls.AlertError
 		if errors.As(err, &alert) { // with TLS 1.3 a server says only now that it wants a certificate
 			return nil, nil, fail(ErrNotEncrypted, "%s: %v", l.address, err)
 		}
-		return nil, nil, fail(ErrUnreachable, "%s: no answer to hello: %v", l.address, err)
+		return nil, nil, fail(ErrUnreachable, "%s: no response to the handshake: %v", l.address, err)
 	}
 	id := uint64(0)
 	ask := func(request wire.Request) (any, error) {
@@ -255,7 +256,7 @@ func (l *link) open(ctx context.Context, clusterID string) (*conn, *wire.HelloRe
 		if refused, is := reply.(*wire.ErrorReply); is {
 			return refuse(errorOf(refused))
 		}
-		return refuse(fail(ErrUnsupportedVersion, "the answer to hello is none"))
+		return refuse(fail(ErrUnsupportedVersion, "invalid handshake response"))
 	}
 	// At the path of a socket its owner speaks. Servers of version 1 know no users, and serve everybody.
 	if hello.Version >= 2 && !isPath(l.address) {
@@ -280,7 +281,7 @@ func (l *link) prove(ask func(wire.Request) (any, error)) (expiresUs int64, err 
 		return 0, nil
 	}
 	if proof.bearer != "" && l.core.tls == nil && !isLoopback(l.address) {
-		return 0, fail(ErrNotEncrypted, "a token of an identity provider is sent with TLS only")
+		return 0, fail(ErrNotEncrypted, "a JWT can only be sent over TLS").withRemedy("Set TLS.Enabled in ClientOptions.")
 	}
 	return proof.prove(ask)
 }
@@ -326,7 +327,7 @@ func (l *link) cameUp(attempt uint64, c *conn, hello *wire.HelloReply) {
 	// The server looks at the pinned id, too; but it may have been pinned after our hello was sent.
 	if pinned := l.core.clusterID; pinned != "" && hello.ClusterID != "" && hello.ClusterID != pinned {
 		c.close()
-		l.lost(attempt, fail(ErrWrongCluster, "%s is of the cluster %s, this client is of %s", l.address, hello.ClusterID, pinned))
+		l.lost(attempt, fail(ErrWrongCluster, "%s belongs to cluster %s, but the client expects %s", l.address, hello.ClusterID, pinned))
 		return
 	}
 	if len(l.users) == 0 { // nobody waits any more
@@ -593,7 +594,7 @@ func (l *link) pushed(body any) {
 			return
 		}
 		delete(l.streams, body.Stream)
-		reason := fail(ErrUnknownStream, "the server has ended the stream")
+		reason := fail(ErrUnknownStream, "the server closed the stream")
 		if body.Error != nil {
 			reason = errorOf(body.Error)
 		}

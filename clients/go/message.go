@@ -11,30 +11,31 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-// Message is one that was received. Key, Payload and the values of Headers are parts of the batch, which
-// stays as it is: the message may be copied and kept, and keeps the whole batch then.
+// Message is a received message. Key, Payload and the header values point into the memory of its batch, which is
+// never reused. You can copy and keep a Message, but that keeps the whole batch in memory.
 type Message struct {
 	Partition        uint32
 	Offset           uint64
-	TimeUs           int64  // the producer's clock, in microseconds since 1970
-	AppendTimeUs     int64  // the server's clock
-	DeliverAtUs      int64  // 0: at once
-	Key              []byte // nil: none
+	TimeUs           int64  // the producer's timestamp, in microseconds since the Unix epoch
+	AppendTimeUs     int64  // when the server appended the message
+	DeliverAtUs      int64  // the earliest delivery time; 0 if the message was not delayed
+	Key              []byte // nil if the message has no key
 	Payload          []byte
 	Headers          []Header
-	DeliveryCount    uint32 // over 1: redelivered
-	FirstDeliveredUs int64  // of a redelivered one, by the server's clock; else 0
+	DeliveryCount    uint32 // 1 plus the number of failed deliveries
+	FirstDeliveredUs int64  // the server's time of the first delivery; 0 unless redelivered
 
 	life uint32 // of the partition at this consumer, when it was taken
 }
 
-// Time gives TimeUs as a time.
+// Time returns TimeUs as a time.Time.
 func (m *Message) Time() time.Time { return time.UnixMicro(m.TimeUs) }
 
-// OffsetRange has the offsets First to Last, both included.
+// OffsetRange is the range of offsets from First to Last, inclusive.
 type OffsetRange struct{ First, Last uint64 }
 
-// MessageBatch has received messages of one partition, which are read in place. One goroutine at a time.
+// MessageBatch holds received messages of one partition and decodes them in place. It is not safe for concurrent
+// use.
 type MessageBatch struct {
 	partition    uint32
 	sizeBytes    int
@@ -104,7 +105,7 @@ func openMessages(partition uint32, bytes []byte, ranges []wire.Range, redeliver
 		found += piece.last - piece.first + 1
 	}
 	if found != b.count {
-		return nil, fail(ErrBadBatch, "%d messages were announced, and %d came", b.count, found)
+		return nil, fail(ErrBadBatch, "the frame announces %d messages but contains %d", b.count, found)
 	}
 	b.Rewind()
 	return b, nil
@@ -116,16 +117,16 @@ func (b *MessageBatch) errorAt(offset uint64, err error) *Error {
 	return told
 }
 
-// Partition gives the partition that all of them are of.
+// Partition returns the partition that all the messages belong to.
 func (b *MessageBatch) Partition() uint32 { return b.partition }
 
-// Count gives the number of messages.
+// Count returns the number of messages that the batch had when it was returned.
 func (b *MessageBatch) Count() int { return int(b.count) }
 
-// SizeBytes gives what the batch has of memory.
+// SizeBytes returns the size of the received data that the batch holds.
 func (b *MessageBatch) SizeBytes() int { return b.sizeBytes }
 
-// Ranges gives the offsets of its messages.
+// Ranges returns the offsets of the batch's messages.
 func (b *MessageBatch) Ranges() []OffsetRange {
 	out := make([]OffsetRange, len(b.ranges))
 	for i, r := range b.ranges {
@@ -134,9 +135,11 @@ func (b *MessageBatch) Ranges() []OffsetRange {
 	return out
 }
 
-// Next reads the next message into `m`, without allocation or copy. False at the end, where a record is
-// damaged (Err says so then, and the next Poll), and when the consumer gave back what was left: see Consumer.Poll. It passes
-// over what waits, since Poll, for an earlier message of its key that comes again.
+// Next reads the next message into m without copying its data. It skips messages that the server has taken back to
+// preserve key order.
+//
+// Next returns false at the end of the batch, if the rest was withdrawn (see Consumer.Poll and
+// Consumer.Unacknowledge), or at a corrupt record. Err and the next Poll report a corrupt record.
 func (b *MessageBatch) Next(m *Message) bool {
 	for {
 		if b.piece == len(b.pieces) || b.err != nil {
@@ -217,11 +220,11 @@ func (b *MessageBatch) step() {
 	}
 }
 
-// Messages goes over the messages that are left, from Go 1.23 on in a range clause:
+// Messages returns an iterator over the remaining messages. From Go 1.23, you can range over it:
 //
 //	for message := range batch.Messages() { … }
 //
-// The message that is pointed to is the same one each time.
+// Every iteration yields the same pointer, so copy the Message if you keep it.
 func (b *MessageBatch) Messages() func(yield func(*Message) bool) {
 	return func(yield func(*Message) bool) {
 		var m Message
@@ -230,10 +233,10 @@ func (b *MessageBatch) Messages() func(yield func(*Message) bool) {
 	}
 }
 
-// Err says what is wrong with the record at which Next has stopped; nil: nothing is.
+// Err returns the error of the record at which Next stopped, or nil.
 func (b *MessageBatch) Err() error { return b.err.orNil() }
 
-// Rewind begins with the first message again.
+// Rewind restarts the iteration at the first message.
 func (b *MessageBatch) Rewind() {
 	b.index, b.piece = 0, 0
 	if len(b.pieces) > 0 {

@@ -12,7 +12,7 @@ func checkName(name, what string) *Error {
 		return fail(ErrBadName, "%s is empty", what)
 	}
 	if len(name) > maxNameBytes {
-		return fail(ErrBadName, "%s has %d bytes, the limit is %d", what, len(name), maxNameBytes)
+		return fail(ErrBadName, "%s has %d bytes, but the limit is %d", what, len(name), maxNameBytes)
 	}
 	if name[0] == '.' {
 		return fail(ErrBadName, "%s %q starts with a dot", what, name)
@@ -22,7 +22,7 @@ func checkName(name, what string) *Error {
 		case letter >= 'a' && letter <= 'z', letter >= 'A' && letter <= 'Z', letter >= '0' && letter <= '9',
 			letter == '.', letter == '_', letter == '-':
 		default:
-			return fail(ErrBadName, "%s %q holds a character other than A-Z a-z 0-9 . _ -", what, name)
+			return fail(ErrBadName, "%s %q contains a character other than A-Z a-z 0-9 . _ -", what, name)
 		}
 	}
 	return nil
@@ -39,7 +39,7 @@ func topicPath(topic string) (string, *Error) {
 		return "default/default/default/" + text, nil
 	}
 	if len(parts) != 4 {
-		return "", fail(ErrBadName, "the topic name %.160q has %d parts; it is NAME or [andyx://]tenant/product/component/topic", topic, len(parts))
+		return "", fail(ErrBadName, "the topic name %.160q has %s instead of 4", topic, counted(uint64(len(parts)), "part"))
 	}
 	for i, level := range []string{"tenant", "product", "component", "topic"} {
 		if err := checkName(parts[i], "the "+level+" of a topic name"); err != nil {

@@ -3,7 +3,6 @@ package andyx
 import (
 	"bytes"
 	"context"
-	"log/slog"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,7 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-// NoOffset is an offset that is not known.
+// NoOffset stands for an unknown offset.
 const NoOffset = ^uint64(0)
 
 // Acks specifies when the server acknowledges a message. The topic's min-acks setting can raise the level.
@@ -35,7 +34,7 @@ func (a Acks) number() uint8 {
 	return [...]uint8{AcksDefault: 2, AcksQuorum: 2, AcksNone: 0, AcksMain: 1}[a]
 }
 
-// Compression of batches.
+// Compression is the compression algorithm for a producer's batches.
 type Compression uint8
 
 const (
@@ -44,38 +43,42 @@ const (
 	CompressionZstd
 )
 
-// ProducerInstance says how many producers of one name there may be at a time.
+// ProducerInstance specifies how many producers with the same name can be open at a time.
 type ProducerInstance uint8
 
 const (
-	ProducerMultiple ProducerInstance = iota // any number
-	ProducerSingle                           // one, which fences those before it
+	ProducerMultiple ProducerInstance = iota // any number of instances
+	ProducerSingle                           // one instance, which fences the earlier ones
 )
 
-// ProducerOptions are those of Client.Producer. What is 0 or empty has the default that is named here.
+// ProducerOptions configures Client.Producer. Fields with a zero value use their defaults.
 type ProducerOptions struct {
-	Topic string // andyx://tenant/product/component/topic, or a bare name
-	// With a name the topic keeps a record of the producer.
-	Name     string
-	Instance ProducerInstance // of a producer with a name
-	// Of a producer with a name: who says the same session again takes its own place. 0: a random one.
-	Session     uint64
-	Acks        Acks // default: AcksQuorum
+	// Topic is a topic name, or andyx://tenant/product/component/topic.
+	Topic string
+	// Name registers the producer with the topic. If it is empty, the producer is anonymous.
+	Name string
+	// Instance applies to a named producer. Default: ProducerMultiple.
+	Instance ProducerInstance
+	// Session is an id that lets a named producer replace its own earlier instance. Default: random.
+	Session uint64
+	// Acks specifies when the server acknowledges a message. Default: AcksQuorum.
+	Acks        Acks
 	Compression Compression
-	// How long a batch waits for more messages. Default: 2 ms; negative: not at all.
+	// Linger is how long a batch waits for more messages. A negative value disables the wait. Default: 2 ms.
 	Linger time.Duration
-	// A batch of this size is sent at once, unless it would wait behind others. Default: 64 KiB.
+	// BatchBytes is the size at which a batch is sent immediately, unless it would only queue behind other
+	// batches. Default: 64 KiB.
 	BatchBytes int
-	// For each partition, 1 to 10. Default: 10.
+	// MaxInFlightBatches limits the batches in flight per partition, from 1 to 10. Default: 10.
 	MaxInFlightBatches int
-	// Not yet answered; over it Send waits. Default: 32 MiB.
+	// BufferBytes limits the unacknowledged data. At the limit, Send waits. Default: 32 MiB.
 	BufferBytes int
-	// Without any progress of the partition. Default: 30 s.
+	// DeliveryTimeout is how long a partition can make no progress before its messages fail. Default: 30 s.
 	DeliveryTimeout time.Duration
-	// After a lost connection messages fail as maybe stored, instead of being sent again.
+	// NotIdempotent makes messages in flight on a lost connection fail with MaybeStored instead of being retried.
 	NotIdempotent bool
-	// Called for each answered batch, in the place of callbacks for each message or beside them. The same
-	// rules hold for it.
+	// OnBatch is called with the outcome of each batch. You can use it instead of, or in addition to, the
+	// callbacks of Send. The same rules apply to it.
 	OnBatch func(BatchOutcome)
 }
 
@@ -94,42 +97,44 @@ func (o *ProducerOptions) complete() *Error {
 	o.DeliveryTimeout = orDefault(o.DeliveryTimeout, 30*time.Second)
 	switch {
 	case o.MaxInFlightBatches < 1 || o.MaxInFlightBatches > 10:
-		return fail(ErrBadArgument, "MaxInFlightBatches must be 1 to 10")
+		return fail(ErrBadArgument, "MaxInFlightBatches must be from 1 to 10")
 	case o.BatchBytes < 1 || o.BatchBytes > batch.MaxBatchBytes:
-		return fail(ErrBadArgument, "BatchBytes must be 1 to %d", batch.MaxBatchBytes)
+		return fail(ErrBadArgument, "BatchBytes must be from 1 to %d", batch.MaxBatchBytes)
 	case o.BufferBytes < 1 || o.DeliveryTimeout < time.Millisecond:
-		return fail(ErrBadArgument, "BufferBytes must be over 0, and DeliveryTimeout at least 1 ms")
+		return fail(ErrBadArgument, "BufferBytes must be positive, and DeliveryTimeout must be at least 1 ms")
 	case o.Name != "" && o.NotIdempotent:
-		return fail(ErrBadArgument, "a producer with a name is idempotent")
+		return fail(ErrBadArgument, "a named producer must be idempotent").withRemedy("Remove either Name or NotIdempotent.")
 	case o.Acks > AcksMain || o.Compression > CompressionZstd || o.Instance > ProducerSingle:
-		return fail(ErrBadArgument, "Acks, Compression or Instance has a value that is unknown")
+		return fail(ErrBadArgument, "Acks, Compression or Instance has an unknown value")
 	}
 	return nil
 }
 
-// Header is a name with a value, of a message. Names may come more than once, and keep their order.
+// Header is a name and a value attached to a message. Headers keep their order, and names can repeat.
 type Header struct {
 	Name  string
 	Value []byte
 }
 
-// FixedPartition is a partition that the caller chooses, made by ToPartition. The zero value: none.
+// FixedPartition is an explicit choice of partition; see ToPartition. The zero value makes no choice.
 type FixedPartition struct{ number uint32 } // from 1 on
 
-// ToPartition makes the value of OutMessage.Partition; partitions count from 0.
+// ToPartition returns a value for OutMessage.Partition. Partitions are numbered from 0.
 func ToPartition(index uint32) FixedPartition { return FixedPartition{index + 1} }
 
-// OutMessage is a message to be sent. Its bytes are copied before Send returns.
+// OutMessage is a message to send. Its bytes are copied before Send returns.
 type OutMessage struct {
-	// Equal keys go to the same partition, in order. Nil: none; an empty one is a key.
+	// Key selects the partition: messages with the same key go to the same partition, in order. Nil means no key;
+	// an empty slice is a key.
 	Key         []byte
 	Payload     []byte
 	Headers     []Header
-	TimeUs      int64 // producer time, in microseconds since 1970; 0: now
-	DeliverAtUs int64 // not delivered before; 0: at once. At most 366 days ahead
-	// The server takes one of each within its window, where the topic has one. Nil: none.
+	TimeUs      int64 // the timestamp in microseconds since the Unix epoch; 0 means now
+	DeliverAtUs int64 // the earliest delivery time, at most 366 days ahead; 0 means no delay
+	// MessageID makes the server store the message only once within the topic's deduplication window. If the topic
+	// has no window, the id is ignored and the producer logs a warning. Nil means no id.
 	MessageID []byte
-	// Left out: by key, else in turn.
+	// Partition overrides the default choice, which is by key, or round-robin if there is no key.
 	Partition FixedPartition
 }
 
@@ -141,44 +146,44 @@ func (m *OutMessage) sizeBytes() int {
 	return size
 }
 
-// Delivered says where a message is stored.
+// Delivered is the location of a stored message.
 type Delivered struct {
 	Partition    uint32
-	Offset       uint64 // NoOffset with AcksNone, and for a duplicate of long ago
+	Offset       uint64 // NoOffset with AcksNone, or for a retried batch whose offset is no longer known
 	AppendTimeUs int64
-	Copies       uint32 // nodes known to hold it; AcksMain: 1; 0: not known
-	Duplicate    bool   // its message id was stored before: Offset is of that one
+	Copies       uint32 // the replicas known to hold the message (1 with AcksMain); 0 if unknown
+	Duplicate    bool   // the message id was already stored, and Offset is that of the original
 }
 
-// BatchOutcome tells of one answered batch: cheaper than a callback for each message.
+// BatchOutcome is the outcome of one batch. Handling it is cheaper than a callback for each message.
 type BatchOutcome struct {
 	Partition    uint32
 	Count        uint32
 	SizeBytes    int
-	FirstTimeUs  int64  // producer time of its first message
-	BaseOffset   uint64 // see Delivered
+	FirstTimeUs  int64  // the timestamp of the first message
+	BaseOffset   uint64 // the offset of the first message; see Delivered
 	AppendTimeUs int64
 	Copies       uint32 // see Delivered
-	Err          *Error // nil: stored
+	Err          *Error // nil if the batch was stored
 }
 
-// ProducerStats counts what a producer has done.
+// ProducerStats holds the counters of a producer.
 type ProducerStats struct {
 	MessagesSent   uint64 // accepted by Send
 	MessagesAcked  uint64
 	MessagesFailed uint64
-	BytesAcked     uint64 // of batches
+	BytesAcked     uint64 // the total size of the acknowledged batches
 	BatchesAcked   uint64
 	BatchesResent  uint64
 	BufferedBytes  int
 }
 
-// Producer sends messages to one topic. It is safe for concurrent use: Send appends to a batch under a
-// short lock, and the client does the rest. Unless NotIdempotent is set, retries never store a message
-// twice, and messages of one partition keep their order.
+// Producer sends messages to one topic. It is safe for concurrent use: Send appends to a batch under a short lock,
+// and the client sends batches in the background. Unless NotIdempotent is set, retries never store a message
+// twice, and the messages of a partition keep their order.
 type Producer struct{ impl *producerImpl }
 
-// Producer finds the topic (the server creates it where its settings allow) and opens a producer.
+// Producer opens a producer. The server creates the topic if it does not exist and its settings allow that.
 func (c *Client) Producer(ctx context.Context, options ProducerOptions) (*Producer, error) {
 	if err := options.complete(); err != nil {
 		return nil, err
@@ -205,25 +210,27 @@ func (c *Client) Producer(ctx context.Context, options ProducerOptions) (*Produc
 	return &Producer{p}, nil
 }
 
-// Partitions gives their number. Those added to the topic are followed while messages are sent.
+// Partitions returns the number of partitions. The producer discovers new ones while it sends.
 func (p *Producer) Partitions() uint32 {
 	p.impl.accumulator.mutex.Lock()
 	defer p.impl.accumulator.mutex.Unlock()
 	return uint32(len(p.impl.accumulator.slots))
 }
 
-// Send appends a message to a batch and returns. It waits while the buffer is full: until messages are
-// answered, or the context ends; with one that has ended it fails. An error means that the message was not accepted, and that `done` is not
-// called: ErrMessageTooLarge, ErrBadArgument, ErrUnknownPartition, ErrShuttingDown, or ErrProducerFenced,
-// which is for good.
+// Send adds a message to a batch and returns without waiting for the acknowledgement. If the buffer is full, it
+// waits for space or for the end of the context. It fails if the context has already ended.
 //
-// Outside callbacks it also waits while the server has enough to do, so that messages don't queue. A context
-// that ends cuts this wait short, and the message is accepted if the buffer has room.
+// An error means that the message was not accepted and that done will not be called. Typical errors are
+// ErrMessageTooLarge, ErrBadArgument, ErrUnknownPartition, ErrShuttingDown and ErrProducerFenced, which is
+// permanent.
 //
-// `done` may be nil. Callbacks of a partition are called in the order of its messages, on a goroutine of
-// the producer: they hold each other up. What would wait for them (SendAndWait, Flush, Close) fails in a
-// callback with ErrBadArgument: use TrySend there. The error that they get is an *Error, whose MaybeStored
-// says what may be believed of the message.
+// Outside callbacks, Send also waits while the server has enough data in flight, which keeps latency low. If the
+// context ends during that wait, the message is still accepted if the buffer has space.
+//
+// The callback done receives the outcome and can be nil. Its error is an *Error whose MaybeStored field reports
+// whether the message may have been stored. Callbacks run one at a time on a goroutine of the producer, in message
+// order within each partition. Use TrySend inside a callback: SendAndWait, Flush and Close would deadlock, so they
+// fail with ErrBadArgument.
 func (p *Producer) Send(ctx context.Context, message OutMessage, done func(Delivered, error)) error {
 	if ctx.Err() != nil {
 		return errorOfContext(ctx)
@@ -231,13 +238,13 @@ func (p *Producer) Send(ctx context.Context, message OutMessage, done func(Deliv
 	return p.impl.add(ctx, &message, done, false, true).orNil()
 }
 
-// TrySend never waits: ErrOverloaded when the buffer is full.
+// TrySend is like Send but never waits. It returns ErrOverloaded if the buffer is full.
 func (p *Producer) TrySend(message OutMessage, done func(Delivered, error)) error {
 	return p.impl.add(context.Background(), &message, done, false, false).orNil()
 }
 
-// SendAndWait sends a message at once, with what waits to be sent, and waits until it is answered. When the
-// context ends before, the message may be stored.
+// SendAndWait sends a message immediately, together with any buffered ones, and waits for its acknowledgement. If
+// the context ends first, the message may still be stored.
 func (p *Producer) SendAndWait(ctx context.Context, message OutMessage) (Delivered, error) {
 	type result struct {
 		delivered Delivered
@@ -263,8 +270,8 @@ func (p *Producer) SendAndWait(ctx context.Context, message OutMessage) (Deliver
 	}
 }
 
-// Flush sends everything now and waits until it is answered, and callbacks have returned. It gives the
-// first error since the last Flush, if there was one.
+// Flush sends all buffered messages and waits until each is acknowledged or has failed and its callback has
+// returned. It returns the first error since the previous Flush.
 func (p *Producer) Flush(ctx context.Context) error {
 	if err := p.impl.mayWait("Flush"); err != nil {
 		return err
@@ -272,8 +279,8 @@ func (p *Producer) Flush(ctx context.Context) error {
 	return p.impl.accumulator.flush(ctx).orNil()
 }
 
-// Close flushes, and ends the producer: where the context ends before, without waiting for what is not
-// answered. Idempotent.
+// Close flushes and closes the producer. If the context ends first, Close stops waiting for the remaining
+// acknowledgements. Further calls have no effect.
 func (p *Producer) Close(ctx context.Context) error {
 	a := &p.impl.accumulator
 	a.mutex.Lock()
@@ -300,7 +307,7 @@ func (p *Producer) Close(ctx context.Context) error {
 	return err.orNil()
 }
 
-// Stats counts since the producer was opened.
+// Stats returns the counters since the producer was opened.
 func (p *Producer) Stats() ProducerStats {
 	p.impl.accumulator.mutex.Lock()
 	defer p.impl.accumulator.mutex.Unlock()
@@ -405,7 +412,7 @@ func (p *producerImpl) openAnonymous(done func(batch.Stamp, *Error)) {
 func expect[T any](body any, err *Error) (T, *Error) {
 	expected, ok := body.(T)
 	if err == nil && !ok {
-		err = fail(ErrInternal, "the answer has another type: %T", body)
+		err = fail(ErrInternal, "unexpected response type %T", body)
 	}
 	return expected, err
 }
@@ -467,7 +474,7 @@ func (p *producerImpl) failForGood(reason *Error) {
 // add passes a message to the accumulator, on the caller's goroutine.
 func (p *producerImpl) add(ctx context.Context, m *OutMessage, done func(Delivered, error), own, wait bool) *Error {
 	if m.MessageID != nil && p.ignoresIDs.Load() && p.warnedOfIDs.CompareAndSwap(false, true) {
-		orDefault(p.core.options.Logger, slog.Default()).Warn(
+		p.core.logger().Warn(
 			"andyx: message ids have no effect because the topic has no deduplication window, so repeated messages are stored again. "+
 				"To enable deduplication, set the topic's dedup-window-ms setting.", "code", "message_id_ignored", "topic", p.topic)
 	}
@@ -622,8 +629,8 @@ func (p *producerImpl) mayWait(call string) *Error {
 	if !p.inCallback() {
 		return nil
 	}
-	err := fail(ErrBadArgument, "%s was called in a callback of the producer, and would wait for that to return", call)
-	err.Remedy = "Use TrySend in callbacks, or wait on another goroutine."
+	err := fail(ErrBadArgument, "%s was called in a callback of the same producer and would deadlock", call)
+	err.Remedy = "Use TrySend in callbacks, or make the call on another goroutine."
 	return err
 }
 
@@ -837,7 +844,7 @@ func (p *producerPlace) take(node uint32, done func(batch.Stamp, *Error)) {
 			p.identity = identity
 		}
 		if identity != p.identity {
-			done(identity, fail(ErrProducerFenced, "producer %s was deleted and made anew", options.Name))
+			done(identity, fail(ErrProducerFenced, "producer %s was deleted and created again", options.Name))
 			return
 		}
 		done(identity, nil)
@@ -874,7 +881,8 @@ func (p *producerPlace) renumber(stamp batch.Stamp, sequenceKnown bool) (batch.S
 		stamp.ProducerEpoch++
 	}
 	if p.producer.options.Instance == ProducerSingle && stamp.ProducerEpoch-p.identity.ProducerEpoch >= epochsPerOpen {
-		return stamp, fail(ErrLimitReached, "producer %s has begun a partition anew too often since it was opened", p.producer.options.Name)
+		return stamp, fail(ErrLimitReached, "producer %s has restarted its sequence numbers too often since it was opened", p.producer.options.Name).
+			withRemedy("Close the producer and open it again.")
 	}
 	return stamp, nil
 }

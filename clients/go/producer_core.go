@@ -94,7 +94,7 @@ type producerCore struct {
 }
 
 func newProducerCore(config coreConfig) *producerCore {
-	return &producerCore{config: config, random: config.seed, lastError: fail(ErrTimedOut, "no answer")}
+	return &producerCore{config: config, random: config.seed, lastError: fail(ErrTimedOut, "no response")}
 }
 
 func (c *producerCore) act(a action) { c.actions = append(c.actions, a) }
@@ -177,7 +177,7 @@ func (c *producerCore) stored(id uint64, reply wire.ProduceReply, now int64) {
 			c.sendAgain(entry)
 			c.backOff(now, 0)
 		} else {
-			c.fail(id, fail(ErrNotMain, "answered by a main of an earlier epoch"), true)
+			c.fail(id, fail(ErrNotMain, "the response came from a main that has been replaced"), true)
 		}
 		c.act(action{kind: actRefresh})
 		return
@@ -340,7 +340,7 @@ func (c *producerCore) tick(now int64) {
 		if c.lastError.Code == ErrDiskFull {
 			code = ErrDiskFull
 		}
-		c.giveUp(fail(code, "not delivered within %d ms; last: %s: %s", c.config.deliveryTimeoutMs,
+		c.giveUp(fail(code, "the message was not acknowledged within %d ms; last error: %s: %s", c.config.deliveryTimeoutMs,
 			c.lastError.Code.Error(), c.lastError.Message), false)
 		return
 	}

@@ -246,3 +246,20 @@ func TestRoutesNeverGoBackToAnEarlierMain(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestASpecificRemedyFromTheServerIsShown(t *testing.T) {
+	for _, code := range []Code{ErrTimedOut, ErrNotMain, ErrUnauthorized} {
+		err := errorOf(&wire.ErrorReply{Code: uint16(code), Remedy: "Do this."})
+		if !strings.HasSuffix(err.Error(), "Do this.") || err.ofMessage(false).Remedy != "Do this." {
+			t.Errorf("%v", err)
+		}
+	}
+}
+
+func TestAURLIsRejectedAsAURL(t *testing.T) {
+	for _, address := range []string{"http://localhost:8540", "https://[::1]", "andyx://host:6540"} {
+		if _, err := parseAddress(address); err == nil || err.Code != ErrBadArgument || !strings.Contains(err.Message, "URL") {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}

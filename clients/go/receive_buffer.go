@@ -579,7 +579,8 @@ func (b *receiveBuffer) flushAnswers(ctx context.Context) *Error {
 		for b.failed == nil && b.unconfirmed > 0 && b.confirmed == before {
 			left := time.Until(until)
 			if left <= 0 {
-				return fail(ErrTimedOut, "%d answers are not confirmed within %v", b.unconfirmed, b.options.AnswerTimeout)
+				return fail(ErrTimedOut, "the server did not confirm the acknowledgements of %s within %v", counted(b.unconfirmed, "message"), b.options.AnswerTimeout).
+					withRemedy("These messages may be redelivered. Call FlushAnswers again to wait longer.")
 			}
 			if _, err := b.await(ctx, left); err != nil {
 				return err

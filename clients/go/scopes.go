@@ -9,88 +9,90 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-// Setting is a setting that is in force.
+// Setting is a setting and its effective value.
 type Setting struct {
 	Key    string
 	Value  string
-	Origin string // the path that says it; empty: the default
+	Origin string // the path of the scope that sets the value; empty for the default
 }
 
-// RetentionPolicy is judged by append time, in each partition. -1: not set.
+// RetentionPolicy specifies how long each partition keeps messages, measured from their append time. A value of -1
+// means not set.
 type RetentionPolicy struct {
-	SoftMs    int64 // deleted when older and answered by every subscription
-	HardMs    int64 // deleted when older; at least SoftMs
-	SizeBytes int64 // over this the oldest are deleted, answered or not
+	SoftMs    int64 // delete messages at this age if every subscription has acknowledged them
+	HardMs    int64 // delete messages at this age in any case; at least SoftMs
+	SizeBytes int64 // above this size, delete the oldest messages even if they are not acknowledged
 }
 
 // ScopeInfo describes a tenant, product or component.
 type ScopeInfo struct {
 	Path            string
 	Description     string
-	Active          bool // its tenant
+	Active          bool // whether its tenant is active
 	CreatedUs       int64
-	Children        uint32           // products, components or topics in it
-	Settings        []Setting        // in force; of Describe and Settings only
-	Retention       *RetentionPolicy // in force; of Describe and Retention only; nil: none
+	Children        uint32           // the number of products, components or topics in it
+	Settings        []Setting        // the effective settings; only from Describe and Settings
+	Retention       *RetentionPolicy // the effective policy, or nil; only from Describe and Retention
 	RetentionOrigin string
 }
 
-// Scopes are tenants, products and components, the settings of every level and retention. A path is
-// "tenant", "tenant/product", "tenant/product/component" and, for settings and retention,
-// "tenant/product/component/topic"; with or without andyx://.
+// Scopes manages tenants, products and components, and the settings and retention of each scope. A path is
+// "tenant", "tenant/product" or "tenant/product/component", with or without andyx://. Settings and retention also
+// accept "tenant/product/component/topic".
 type Scopes struct{ core *core }
 
-// Scopes gives access to them.
+// Scopes returns the API for tenants, products, components, settings and retention.
 func (a *Admin) Scopes() *Scopes { return &Scopes{a.core} }
 
-// Create fails with ErrScopeExists, or with ErrUnknownScope when the level above is missing.
+// Create creates a scope. It returns ErrScopeExists, or ErrUnknownScope if the parent does not exist.
 func (s *Scopes) Create(ctx context.Context, path, description string) (*ScopeInfo, error) {
 	return askOne(ctx, s.core, once, readScopes, protocol.BodyScopeCreate, path, description)
 }
 
-// Delete fails with ErrNotEmpty while something is in it.
+// Delete deletes a scope. It returns ErrNotEmpty if the scope still contains anything.
 func (s *Scopes) Delete(ctx context.Context, path string) error {
 	return askDone(ctx, s.core, once, protocol.BodyScopeDelete, path)
 }
 
-// List lists what is in `parent`, a tenant or a product; empty: the tenants.
+// List returns the children of a tenant or product, or all tenants if parent is empty.
 func (s *Scopes) List(ctx context.Context, parent string) ([]ScopeInfo, error) {
 	return askPages(ctx, s.core, readScopes, func(one *ScopeInfo) string { return one.Path }, protocol.BodyScopeList, parent)
 }
 
-// Describe tells settings and retention, too.
+// Describe returns a scope, including its effective settings and retention policy.
 func (s *Scopes) Describe(ctx context.Context, path string) (*ScopeInfo, error) {
 	return askOne(ctx, s.core, again, readScopes, protocol.BodyScopeDescribe, path)
 }
 
-// Activate: while a tenant is not active, nobody produces to it or consumes from it (ErrTenantInactive).
+// Activate activates or deactivates a tenant. In an inactive tenant, producing and consuming fail with
+// ErrTenantInactive.
 func (s *Scopes) Activate(ctx context.Context, tenant string, active bool) error {
 	return askDone(ctx, s.core, again, protocol.BodyTenantActivate, tenant, active)
 }
 
-// Settings tells those that are in force at any level, topics included.
+// Settings returns the effective settings of a scope or topic.
 func (s *Scopes) Settings(ctx context.Context, path string) (*ScopeInfo, error) {
 	return askOne(ctx, s.core, again, readScopes, protocol.BodySettingsShow, path)
 }
 
-// SetSettings changes what this level says, all of it or nothing. An empty value removes it.
+// SetSettings changes settings atomically. An empty value removes this scope's override.
 func (s *Scopes) SetSettings(ctx context.Context, path string, settings []Setting) (*ScopeInfo, error) {
 	return askOne(ctx, s.core, again, readScopes, protocol.BodySettingsSet, path, settingsPart(settings))
 }
 
-// Retention tells the policy that is in force.
+// Retention returns the effective retention policy of a scope or topic.
 func (s *Scopes) Retention(ctx context.Context, path string) (*ScopeInfo, error) {
 	return askOne(ctx, s.core, again, readScopes, protocol.BodyRetentionShow, path)
 }
 
-// SetRetention sets the policy of this level.
+// SetRetention sets the retention policy of a scope or topic. It replaces the inherited policy as a whole.
 func (s *Scopes) SetRetention(ctx context.Context, path string, policy RetentionPolicy) (*ScopeInfo, error) {
 	return askOne(ctx, s.core, again, readScopes, protocol.BodyRetentionSet, path, wire.Struct(func(b *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return protocol.CreateRetention(b, policy.SoftMs, policy.HardMs, policy.SizeBytes)
 	}))
 }
 
-// DeleteRetention lets the level above decide again.
+// DeleteRetention removes the retention policy, so that the parent's policy applies again.
 func (s *Scopes) DeleteRetention(ctx context.Context, path string) (*ScopeInfo, error) {
 	return askOne(ctx, s.core, again, readScopes, protocol.BodyRetentionDelete, path)
 }

@@ -40,7 +40,7 @@ func (c Credentials) read() (*proofOf, *Error) {
 		return nil, nil
 	}
 	if hasToken && c.User != "" {
-		return nil, fail(ErrBadArgument, "there is a user and a token: one of them can speak")
+		return nil, fail(ErrBadArgument, "both a user and a token were specified").withRemedy("Set only one of them in Credentials.")
 	}
 	secret, file := c.Password, c.PasswordFile
 	if hasToken {
@@ -54,7 +54,7 @@ func (c Credentials) read() (*proofOf, *Error) {
 	}
 	if !hasToken {
 		if c.User == "" || secret == "" {
-			return nil, fail(ErrBadArgument, "of a user both the name and the password are needed")
+			return nil, fail(ErrBadArgument, "the user name or the password is missing").withRemedy("Set User together with Password or PasswordFile.")
 		}
 		return &proofOf{name: c.User, secret: secret}, nil
 	}
@@ -64,21 +64,22 @@ func (c Credentials) read() (*proofOf, *Error) {
 	if strings.Count(secret, ".") == 2 {
 		return &proofOf{bearer: secret}, nil
 	}
-	return nil, fail(ErrBadArgument, "a token is KEY:SECRET, as it was shown when it was made, or that of an identity provider (a JWT)")
+	return nil, fail(ErrBadArgument, "the token has an invalid format").
+		withRemedy("Use the complete KEY:SECRET token, or a JWT from your identity provider.")
 }
 
 // The first line of it.
 func readSecretFile(path string) (string, *Error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
-		return "", fail(ErrBadArgument, "%v", err)
+		return "", fail(ErrBadArgument, "cannot read the credentials: %v", err).withRemedy("Check the path and the permissions of the file.")
 	}
 	line := string(content)
 	if end := strings.IndexAny(line, "\r\n"); end >= 0 {
 		line = line[:end]
 	}
 	if line == "" || len(line) > mostSecretBytes {
-		return "", fail(ErrBadArgument, "%s has no secret in its first line", path)
+		return "", fail(ErrBadArgument, "the first line of %s is empty", path).withRemedy("Put the password or token on the first line of the file.")
 	}
 	return line, nil
 }
@@ -97,7 +98,7 @@ func (p *proofOf) prove(ask func(wire.Request) (any, error)) (expiresUs int64, e
 		case *wire.ErrorReply:
 			return nil, errorOf(body)
 		default:
-			return nil, fail(ErrUnauthorized, "the answer to a proof of who speaks is none")
+			return nil, fail(ErrUnauthorized, "invalid authentication response")
 		}
 	}
 	if p.bearer != "" {
@@ -106,7 +107,7 @@ func (p *proofOf) prove(ask func(wire.Request) (any, error)) (expiresUs int64, e
 			return 0, err
 		}
 		if !reply.Done {
-			return 0, fail(ErrUnauthorized, "the token was neither taken nor refused")
+			return 0, fail(ErrUnauthorized, "the server neither accepted nor rejected the token")
 		}
 		return reply.ExpiresUs, nil
 	}
@@ -124,7 +125,7 @@ func (p *proofOf) prove(ask func(wire.Request) (any, error)) (expiresUs int64, e
 		return 0, err
 	}
 	if !last.Done || subtle.ConstantTimeCompare(last.Data, []byte(client.expected)) != 1 {
-		return 0, fail(ErrUnauthorized, "the server does not know the secret itself: it is not the one that it says")
+		return 0, untrusted("it could not prove that it knows the secret")
 	}
 	return last.ExpiresUs, nil
 }
@@ -155,11 +156,11 @@ func (c *scramClient) answer(challenge string) (string, *Error) {
 	iterations, wrong := strconv.Atoi(fields['i'])
 	switch {
 	case err != nil || wrong != nil || len(salt) == 0:
-		return "", fail(ErrUnauthorized, "the proof of a secret went wrong: the server has sent no challenge")
+		return "", untrusted("it sent an invalid SCRAM challenge")
 	case len(nonce) <= len(c.nonce) || !strings.HasPrefix(nonce, c.nonce):
-		return "", fail(ErrUnauthorized, "the proof of a secret went wrong: the server has answered somebody else")
+		return "", untrusted("its SCRAM challenge has the wrong nonce")
 	case iterations < leastIterations || iterations > mostIterations:
-		return "", fail(ErrUnauthorized, "the proof of a secret went wrong: the server wants %d rounds", iterations)
+		return "", untrusted("it requested an unsupported SCRAM iteration count, %d", iterations)
 	}
 	keys := saltedKeys(c.secret, salt, iterations)
 	stored := sha256.Sum256(keys.client)
@@ -256,4 +257,9 @@ func keptSecret(secret string) wire.Part {
 	return func(b *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return wire.Table(b, salt, uint32(leastIterations), stored[:], keys.server)
 	}
+}
+
+// untrusted returns the error for a server that does not follow the authentication exchange.
+func untrusted(format string, args ...any) *Error {
+	return fail(ErrUnauthorized, "cannot authenticate the server: "+format, args...).withRemedy("Check that the address is that of your Andy X server.")
 }

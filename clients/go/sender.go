@@ -126,7 +126,7 @@ func (s *partitionSender) send(id uint64) {
 	unanswered := &s.batches[id-s.firstID]
 	// It was filled before a node said that it takes less.
 	if most := s.link.hello.MaxFrameBytes; most > 0 && len(unanswered.bytes)+wire.ProduceBytes > int(most) {
-		refused := fail(ErrFrameTooLarge, "the batch has %d bytes, and %s takes frames of %d", len(unanswered.bytes), s.link.address, most)
+		refused := fail(ErrFrameTooLarge, "the batch has %d bytes, but the frame limit of %s is %d", len(unanswered.bytes), s.link.address, most)
 		s.core.answered(id, nil, refused, nil, s.now())
 		return
 	}
@@ -164,7 +164,7 @@ func (s *partitionSender) replied(id uint64, body any, err *Error) {
 			s.route.served(s.node, stored.MainEpoch)
 			s.core.answered(id, stored, nil, nil, s.now())
 		} else {
-			s.core.answered(id, nil, fail(ErrInternal, "the answer to produce is none").unsure(), nil, s.now())
+			s.core.answered(id, nil, fail(ErrInternal, "unexpected response to a produce request").unsure(), nil, s.now())
 		}
 	case err.Code == ErrProducerFenced:
 		s.producer.failForGood(err)
@@ -209,7 +209,7 @@ type outcome struct {
 func readBuilt(bytes []byte) batch.Reader {
 	reader, err := batch.Open(bytes)
 	if err != nil {
-		panic("a batch that was built here can't be read: " + err.Error())
+		panic("andyx: cannot decode a batch that this client encoded: " + err.Error())
 	}
 	return reader
 }
@@ -225,7 +225,7 @@ func tooLarge(bytes []byte, refusal *Error) map[uint32]outcome {
 		}
 		record := recordOf(&decoded)
 		if size := record.SizeBytes(); uint64(size) > refusal.limitBytes {
-			outcomes[i] = outcome{err: fail(ErrMessageTooLarge, "the message has %d bytes, its topic takes up to %d", size, refusal.limitBytes)}
+			outcomes[i] = outcome{err: fail(ErrMessageTooLarge, "the message has %d bytes, but the topic's limit is %d", size, refusal.limitBytes)}
 		}
 	}
 	if len(outcomes) == 0 { // its limit is another than it says

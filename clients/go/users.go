@@ -9,48 +9,48 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-// Grant says what may be done in a place. A place is "*" (the cluster), "tenant" to
-// "tenant/product/component/topic" with all below it, or the beginning of names with a * at its end. The
-// nearest place decides. With none of the three nothing is allowed there.
+// Grant gives permissions on a resource. Place is "*" (the cluster), a path from "tenant" to
+// "tenant/product/component/topic" that includes everything below it, or a name prefix followed by "*". The most
+// specific grant applies. A grant with no permission denies access.
 type Grant struct {
 	Place      string
-	Administer bool // and all the rest
+	Administer bool // includes the other two permissions
 	Produce    bool
 	Consume    bool
 }
 
 // UserInfo describes a user or a token.
 type UserInfo struct {
-	Name         string // of a token its key
+	Name         string // the user name, or the key of a token
 	Token        bool
-	HasSecret    bool // else it is known by its certificate
+	HasSecret    bool // false if the user authenticates with a client certificate
 	Grants       []Grant
 	Description  string
 	CreatedUs    int64
-	ExpiresUs    int64     // 0: never
-	Producer     string    // the only one that it may use; empty: any
-	Subscription string    // likewise
-	Quotas       []Setting // those that are set, as a tenant's settings have them
+	ExpiresUs    int64     // microseconds since the Unix epoch; 0 if it never expires
+	Producer     string    // the only named producer that it can use; empty means any
+	Subscription string    // the only subscription that it can use; empty means any
+	Quotas       []Setting // the quotas that are set, with the same keys as a tenant's settings
 }
 
-// UserChange is what has become of a user or token.
+// UserChange is the result of a change to a user or token.
 type UserChange struct {
 	User UserInfo
-	// Nodes that have not said yet that they know it: there the rights of before still count.
+	// Unconfirmed lists the nodes that have not confirmed the change yet and may still apply the old permissions.
 	Unconfirmed []uint32
 }
 
-// NewUser is a user to be.
+// NewUser describes a user to create.
 type NewUser struct {
 	Name        string
-	Password    string // empty: known by a certificate that names it
+	Password    string // if empty, the user authenticates with a client certificate
 	Grants      []Grant
 	Description string
 	ExpiresUs   int64
 	Quotas      []Setting
 }
 
-// NewToken is a token to be.
+// NewToken describes a token to create. See UserInfo for the fields.
 type NewToken struct {
 	Grant                  Grant
 	Description            string
@@ -59,29 +59,30 @@ type NewToken struct {
 	Quotas                 []Setting
 }
 
-// UserAlteration says what is to be another.
+// UserAlteration describes a change to a user or token.
 type UserAlteration struct {
-	Password  string    // empty: as it is
-	Grants    []Grant   // of these places; others stay
-	Remove    []string  // places that are not mentioned any more
-	ExpiresUs *int64    // nil: as it is; 0: never
-	Quotas    []Setting // these; others stay. An empty value: no bound any more
+	Password  string    // empty keeps the password
+	Grants    []Grant   // replaces the grants on these resources and keeps the others
+	Remove    []string  // the resources (Grant.Place) whose grants are deleted
+	ExpiresUs *int64    // nil keeps the expiry time; 0 means never
+	Quotas    []Setting // replaces these quotas and keeps the others; an empty value removes the limit
 }
 
-// Users are users and tokens, and what they may do where. Passwords and the secrets of tokens stay here: the
-// server gets what it needs to check them.
+// Users manages users, tokens and their permissions. Passwords and token secrets never leave the client. The
+// server receives only what it needs to verify them.
 type Users struct{ core *core }
 
-// Users gives access to them.
+// Users returns the API for users and tokens.
 func (a *Admin) Users() *Users { return &Users{a.core} }
 
-// Create fails with ErrIdentityExists where there is one of this name.
+// Create creates a user. It returns ErrIdentityExists if the name is in use.
 func (u *Users) Create(ctx context.Context, user NewUser) (*UserChange, error) {
 	return u.change(ctx, user.Name, once, protocol.BodyIdentityCreate, user.Name, false, secretPart(user.Password),
 		grantsPart(user.Grants, nil), user.Description, user.ExpiresUs, nil, nil, settingsPart(user.Quotas))
 }
 
-// CreateToken gives the token, KEY:SECRET, for Credentials.Token: nobody can show it again.
+// CreateToken creates a token and returns it as KEY:SECRET, for use in Credentials.Token. The secret cannot be
+// retrieved later.
 func (u *Users) CreateToken(ctx context.Context, token NewToken) (string, *UserChange, error) {
 	key, secret := "token-"+randomText(16), randomText(40)
 	change, err := u.change(ctx, key, once, protocol.BodyIdentityCreate, key, true, keptSecret(secret),
@@ -92,7 +93,7 @@ func (u *Users) CreateToken(ctx context.Context, token NewToken) (string, *UserC
 	return key + ":" + secret, change, nil
 }
 
-// Alter changes a user or token. ErrUnknownIdentity.
+// Alter changes a user or token. It returns ErrUnknownIdentity if there is none with this name.
 func (u *Users) Alter(ctx context.Context, name string, change UserAlteration) (*UserChange, error) {
 	expires := int64(-1)
 	if change.ExpiresUs != nil {
@@ -102,15 +103,15 @@ func (u *Users) Alter(ctx context.Context, name string, change UserAlteration) (
 		expires, settingsPart(change.Quotas))
 }
 
-// Delete deletes a user or token. What it has open ends.
+// Delete deletes a user or token and closes its connections.
 func (u *Users) Delete(ctx context.Context, name string) (*UserChange, error) {
 	return u.change(ctx, name, once, protocol.BodyIdentityDelete, name)
 }
 
-// List lists users.
+// List returns all users.
 func (u *Users) List(ctx context.Context) ([]UserInfo, error) { return u.list(ctx, false) }
 
-// ListTokens lists tokens.
+// ListTokens returns all tokens, without their secrets.
 func (u *Users) ListTokens(ctx context.Context) ([]UserInfo, error) { return u.list(ctx, true) }
 
 func (u *Users) list(ctx context.Context, tokens bool) ([]UserInfo, error) {

@@ -96,7 +96,7 @@ def public(kind):
     """What a class has for programs, not for other classes of the package."""
     for name, member in vars(kind).items():
         text = getattr(member, "__doc__", "") or ""
-        if not name.startswith("_") and not text.startswith("Of `"):
+        if not name.startswith("_") and not text.startswith("For internal use"):
             yield name
 
 
@@ -104,7 +104,7 @@ def public(kind):
     "name", ["Admin", "Client", "Consumer", "Producer", "Scopes", "Sent", "Users"]
 )
 def test_names_are_those_of_the_asyncio_classes(name):
-    inside = {"abandon", "open", "refresh", "follow", "is_full", "is_key_ordered"}
+    inside = {"is_full", "is_key_ordered"}
     missing = set(public(getattr(andyx, name))) - set(dir(getattr(blocking, name)))
     assert missing - inside == set()
 

@@ -59,11 +59,23 @@ def test_remedies_are_for_users_not_for_authors_of_clients():
         from_server = error(code, "", remedy=known.remedy)
         outcomes = [send_error(from_server, stored) for stored in ("maybe_stored", "not_stored")]
         for made in (from_server, *outcomes):
-            assert "sequence" not in made.remedy and made.remedy
+            assert made.remedy and not re.search("sequence|--[a-z]|andyx-cli", made.remedy)
     maybe, never = (
         send_error(error("timed_out", ""), one) for one in ("maybe_stored", "not_stored")
     )
-    assert "if a duplicate does no harm" in maybe.remedy
-    assert "is not stored: send it again" in never.remedy
+    assert maybe.remedy != never.remedy
     assert send_error(maybe, "maybe_stored").remedy == maybe.remedy
     assert send_error(closed("producer"), "not_stored").remedy == closed("producer").remedy
+
+
+@pytest.mark.parametrize("code", ["timed_out", "unauthorized"])
+def test_a_specific_remedy_from_the_server_is_shown(code):
+    from_server = error(code, "why", remedy="Do this.")
+    assert str(from_server).endswith("Do this.")
+    assert send_error(from_server, "maybe_stored").remedy == "Do this."
+
+
+@pytest.mark.parametrize("address", ["http://localhost:8540", "https://[::1]", "andyx://host:6540"])
+def test_a_url_is_rejected_as_a_url(address):
+    with pytest.raises(andyx.Error, match=r"bad_argument: .* URL"):
+        andyx.connect(address)

@@ -146,5 +146,5 @@ def test_a_frame_that_states_more_than_its_batch_is_not_decompressed():
     batch = bytearray(compressed_batch(0, bytes(1_000)))
     struct.pack_into("<I", batch, 44, 500)
     batches.stamp(batch, 0, 0, 0)
-    with pytest.raises(Error, match="decompression_failed: 4012 bytes in place of 500"):
+    with pytest.raises(Error, match=r"decompression_failed: .*4012.*500"):
         batches.RecordBatch(memoryview(batch))

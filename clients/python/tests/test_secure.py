@@ -127,9 +127,9 @@ async def test_tokens_of_an_identity_provider_are_sent_and_renewed_from_their_fi
 async def test_a_connection_that_is_not_as_it_should_be_is_refused(secure, server, certificates):
     with pytest.raises(andyx.Unauthorized, match="not_encrypted"):
         await andyx.connect(secure.address)
-    with pytest.raises(andyx.Unauthorized, match="certificate is refused"):
+    with pytest.raises(andyx.Unauthorized, match=r"not_encrypted.*certificate"):
         await andyx.connect(f"localhost:{secure.port}", tls=True)
-    with pytest.raises(andyx.Unauthorized, match="speaks no TLS"):
+    with pytest.raises(andyx.Unauthorized, match="not_encrypted"):
         await connect(server, certificates)
     with pytest.raises(andyx.Unauthorized):
         async with connect(secure, certificates) as client:  # nobody

@@ -58,15 +58,15 @@ func (b *Builder) maxBytes() int {
 // CheckRecord says whether a record is within the limits of every batch.
 func CheckRecord(r *Record) error {
 	if len(r.Headers) > MaxHeaders {
-		return fmt.Errorf("%w: a message has %d headers, the limit is %d", ErrBadArgument, len(r.Headers), MaxHeaders)
+		return fmt.Errorf("%w: the message has %d headers, but the limit is %d", ErrBadArgument, len(r.Headers), MaxHeaders)
 	}
 	for i := range r.Headers {
 		if n := len(r.Headers[i].Name); n == 0 || n > MaxHeaderName {
-			return fmt.Errorf("%w: the name of a header has %d bytes; 1 to %d are allowed", ErrBadArgument, n, MaxHeaderName)
+			return fmt.Errorf("%w: a header name has %d bytes, but must have 1 to %d", ErrBadArgument, n, MaxHeaderName)
 		}
 	}
 	if size := r.SizeBytes(); size > MaxMessageBytes {
-		return fmt.Errorf("%w: a message of %d bytes (key, headers and payload), the limit is %d", ErrTooLarge, size, MaxMessageBytes)
+		return fmt.Errorf("%w: the message has %d bytes (key, headers and payload), but the limit is %d", ErrTooLarge, size, MaxMessageBytes)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (b *Builder) Add(r *Record) error {
 		entry += messageIDEntry
 	}
 	if count == 0 && HeaderBytes+entry+most > b.maxBytes() {
-		return fmt.Errorf("%w: a message of %d bytes (key, headers and payload), and batches have at most %d", ErrTooLarge, r.SizeBytes(), b.maxBytes())
+		return fmt.Errorf("%w: the message has %d bytes (key, headers and payload), but the batch size limit is %d", ErrTooLarge, r.SizeBytes(), b.maxBytes())
 	}
 	if count == MaxRecords || HeaderBytes+(count+1)*entry+len(b.body)+most > b.maxBytes() {
 		return fmt.Errorf("%w: the batch is full: %d messages, %d bytes", ErrFull, count, b.SizeBytes())

@@ -70,7 +70,7 @@ func decompress(kind Compression, in []byte, size int) ([]byte, error) {
 		return out, nil
 	case Zstd:
 		if len(in) < 4 || binary.LittleEndian.Uint32(in) != 0xfd2fb528 {
-			return nil, fmt.Errorf("%w: the body is no Zstd frame", ErrDecompression)
+			return nil, fmt.Errorf("%w: the body is not a Zstd frame", ErrDecompression)
 		}
 		out, err := zstdDecoder().DecodeAll(in, make([]byte, 0, size))
 		if err != nil || len(out) != size {

@@ -41,11 +41,11 @@ func (r *Reader) LastOffset() uint64 { return r.BaseOffset + uint64(r.Count) - 1
 // SizeOf tells how long the batch is that `bytes` begins with.
 func SizeOf(bytes []byte) (int, error) {
 	if len(bytes) < HeaderBytes {
-		return 0, bad("%d bytes are no header", len(bytes))
+		return 0, bad("%d bytes are too few for a header", len(bytes))
 	}
 	size := int(binary.LittleEndian.Uint32(bytes[atSizeBytes:]))
 	if size < HeaderBytes || size > len(bytes) || size > MaxBatchBytes {
-		return 0, bad("size_bytes is %d, there are %d", size, len(bytes))
+		return 0, bad("size_bytes is %d, but the data has %d bytes", size, len(bytes))
 	}
 	return size, nil
 }
@@ -68,7 +68,7 @@ func OpenPacked(b []byte) (Reader, error) {
 		return r, err
 	}
 	if size != len(b) {
-		return r, bad("size_bytes is %d, there are %d", size, len(b))
+		return r, bad("size_bytes is %d, but the data has %d bytes", size, len(b))
 	}
 	flags := b[atFlags]
 	switch {
@@ -79,9 +79,9 @@ func OpenPacked(b []byte) (Reader, error) {
 	case flags&^(flagDeliverAt|flagMessageIDs|flagNoKeys|flagLost) != 0:
 		return r, bad("flags %#x are unknown", flags)
 	case flags&flagLost != 0:
-		return r, bad("flag bit 3 says that its messages are lost, which only servers say to each other")
+		return r, bad("flag bit 3 (lost messages) is valid only between servers")
 	case checksum(b) != binary.LittleEndian.Uint64(b[atChecksum:]):
-		return r, fmt.Errorf("%w: record batch: checksum %016x is written there, its bytes have %016x", ErrBadChecksum,
+		return r, fmt.Errorf("%w: record batch: the stored checksum is %016x, but the computed one is %016x", ErrBadChecksum,
 			binary.LittleEndian.Uint64(b[atChecksum:]), checksum(b))
 	}
 	r = Reader{
@@ -110,7 +110,7 @@ func OpenPacked(b []byte) (Reader, error) {
 	rest := b[HeaderBytes:]
 	take := func(bytes uint32) []byte {
 		if uint64(bytes)*uint64(r.Count) > uint64(len(rest)) {
-			err = bad("its table is longer than it is")
+			err = bad("its record table extends beyond its end")
 			return nil
 		}
 		column := rest[:bytes*r.Count]
@@ -128,7 +128,7 @@ func OpenPacked(b []byte) (Reader, error) {
 		return r, err
 	}
 	if r.Compression == None && len(rest) != int(r.bodyBytes) {
-		return r, bad("body_bytes is %d, there are %d", r.bodyBytes, len(rest))
+		return r, bad("body_bytes is %d, but the body has %d bytes", r.bodyBytes, len(rest))
 	}
 	r.packed = rest
 	return r, nil
@@ -166,7 +166,7 @@ func (r *Reader) Read(index uint32, out *Decoded) error {
 		end = r.position(index + 1)
 	}
 	if end <= begin || end > r.bodyBytes || (index == 0 && begin != 0) {
-		return bad("record %d of %d: positions do not rise, or lead out of the body", index, r.Count)
+		return bad("record %d of %d: its position is out of order or outside the body", index, r.Count)
 	}
 	rest := r.body[begin:end:end]
 	var time uint64
@@ -174,7 +174,7 @@ func (r *Reader) Read(index uint32, out *Decoded) error {
 	if len(rest) > 1 && rest[1] < 0x80 && rest[0] >= 0x80 { // the most frequent ones
 		time, rest = uint64(rest[0]&0x7f)|uint64(rest[1])<<7, rest[2:]
 	} else if time, rest, ok = uvarint(rest); !ok {
-		return r.badRecord(index, "its time does not end")
+		return r.badRecord(index, "its timestamp is truncated")
 	}
 	out.TimeUs = r.firstTimeUs + unzigzag(time)
 	if len(rest) > 1 && rest[0]|rest[1] == 0 { // neither key nor headers
@@ -184,7 +184,7 @@ func (r *Reader) Read(index uint32, out *Decoded) error {
 	}
 	keyBytes, rest, ok := uvarint(rest)
 	if !ok || keyBytes > uint64(len(rest))+1 {
-		return r.badRecord(index, "its key does not end")
+		return r.badRecord(index, "its key is truncated")
 	}
 	out.Key = nil
 	if keyBytes > 0 {
@@ -193,16 +193,16 @@ func (r *Reader) Read(index uint32, out *Decoded) error {
 	}
 	headers, rest, ok := uvarint(rest)
 	if !ok || headers > MaxHeaders {
-		return r.badRecord(index, "its headers do not end, or are too many")
+		return r.badRecord(index, "its header count is truncated or too large")
 	}
 	out.Headers = out.Headers[:0]
 	for ; headers > 0; headers-- {
 		var name, value []byte
 		if name, rest, ok = sized(rest); !ok || len(name) == 0 || len(name) > MaxHeaderName {
-			return r.badRecord(index, "the name of a header has an impossible length")
+			return r.badRecord(index, "a header name has an invalid length")
 		}
 		if value, rest, ok = sized(rest); !ok {
-			return r.badRecord(index, "the value of a header does not end")
+			return r.badRecord(index, "a header value is truncated")
 		}
 		out.Headers = append(out.Headers, RecordHeader{Name: string(name), Value: value})
 	}
@@ -242,12 +242,12 @@ func (r *Reader) Verify() error {
 			return err
 		}
 		if i == 0 && record.TimeUs != r.firstTimeUs {
-			return r.badRecord(i, "first_time_us is not its time")
+			return r.badRecord(i, "its timestamp differs from first_time_us")
 		}
 		last = max(last, record.TimeUs)
 		if r.keyless {
 			if record.Key != nil {
-				return r.badRecord(i, "it has a key, flag bit 2 says none has")
+				return r.badRecord(i, "it has a key although flag bit 2 (no keys) is set")
 			}
 			continue
 		}
@@ -256,7 +256,7 @@ func (r *Reader) Verify() error {
 			hash = KeyHash(record.Key)
 		}
 		if binary.LittleEndian.Uint32(r.table[i*r.entry+4:]) != hash {
-			return r.badRecord(i, "its key_hash in the table is not its key's")
+			return r.badRecord(i, "its key_hash does not match its key")
 		}
 	}
 	if last != r.lastTimeUs {

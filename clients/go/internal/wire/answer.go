@@ -173,20 +173,20 @@ func Guard(read func()) (err error) {
 // copied.
 func Decode(bytes []byte) (frame Frame, err error) {
 	if len(bytes) < MinFrameBytes || len(bytes) > MaxFrameBytes {
-		return frame, fmt.Errorf("%w: it has %d bytes", ErrBadFrame, len(bytes))
+		return frame, fmt.Errorf("%w: invalid length %d", ErrBadFrame, len(bytes))
 	}
 	err = Guard(func() {
 		root := protocol.GetRootAsFrame(bytes, 0)
 		frame.ID = root.CorrelationId()
 		var table flatbuffers.Table
 		if !root.Body(&table) {
-			err = fmt.Errorf("%w: it has no body", ErrBadFrame)
+			err = fmt.Errorf("%w: the frame has no body", ErrBadFrame)
 			return
 		}
 		frame.Body = body(root.BodyType(), table)
 	})
 	if err == nil && frame.Body == nil {
-		err = fmt.Errorf("%w: it has no body", ErrBadFrame)
+		err = fmt.Errorf("%w: the frame has no body", ErrBadFrame)
 	}
 	return frame, err
 }

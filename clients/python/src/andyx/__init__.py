@@ -1,4 +1,4 @@
-"""Client of Andy X, a distributed streaming platform.
+"""The Python client for Andy X, a distributed streaming platform.
 
     async with andyx.connect("127.0.0.1:6540") as client:
         async with client.producer("orders") as producer:
@@ -8,7 +8,8 @@
                 print(message.payload)
                 consumer.acknowledge(message)
 
-`connect` begins, `Client` leads to everything else. `andyx.blocking` has the same without asyncio.
+`connect` returns a `Client`, which creates producers and consumers and provides the administration
+API. `andyx.blocking` offers the same API without asyncio.
 """
 
 from .admin import Admin, Scopes, Users

@@ -1,4 +1,4 @@
-"""Administration, and reading without a subscription."""
+"""Manages the cluster and its resources, and reads messages without a subscription."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class _Asking:
     ) -> Reply:
         reply = await self._cluster.call(body, fields, repeat=repeat)
         if reply.body != answer:
-            raise error("internal", f"{reply.body} is no answer to {body}")
+            raise error("internal", f"unexpected response to {body}: {reply.body}")
         return reply
 
     async def _pages(
@@ -85,7 +85,10 @@ class _Asking:
 
 
 class Admin(_Asking):
-    """`Client.admin`. Each call takes at most `request_timeout_ms`; errors are the server's."""
+    """The administration API, available as `Client.admin`.
+
+    Each request takes at most ``request_timeout_ms`` and raises the server's error if it fails.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
@@ -104,13 +107,15 @@ class Admin(_Asking):
         replication_factor: int = 0,
         main_only: bool = False,
     ) -> TopicInfo:
-        """Creates a topic.
+        """Creates a topic, or raises `AlreadyExists`.
 
         Args:
-            topic: ``andyx://tenant/product/component/topic``, or a bare name.
-            partitions: 1 to 10,000.
-            replication_factor: Copies of each partition; 0: three, or one on each broker.
-            main_only: Acknowledged by one copy; the others follow behind, as observers.
+            topic: A topic name, or ``andyx://tenant/product/component/topic``.
+            partitions: The number of partitions, from 1 to 10,000.
+            replication_factor: The number of replicas of each partition. 0 means three, or one per
+                broker if there are fewer.
+            main_only: Replicates asynchronously. Only the main (leader) acknowledges messages, and
+                the other replicas follow as observers.
         """
         fields = {
             "topic": topic_path(topic),
@@ -123,9 +128,10 @@ class Admin(_Asking):
     async def alter_topic(
         self, topic: str, partitions: int = 0, *, replication_factor: int = 0
     ) -> TopicInfo:
-        """More partitions (in all, never fewer than before), or other copies; 0: as it is.
+        """Changes the total number of partitions or the replication factor. 0 keeps a value.
 
-        Subscriptions that are there take new partitions from their beginning.
+        The number of partitions cannot decrease. Existing subscriptions consume new partitions from
+        the beginning.
         """
         fields = {
             "topic": topic_path(topic),
@@ -135,15 +141,16 @@ class Admin(_Asking):
         return _topic_in(await self._ask("TopicAlter", fields, "TopicReply"))
 
     async def delete_topic(self, topic: str) -> None:
-        """Its messages and subscriptions are gone, too."""
+        """Deletes a topic with its messages and subscriptions."""
         await self._cluster.done("TopicDelete", {"topic": topic_path(topic)}, repeat=False)
 
     async def purge_topic(
         self, topic: str, before: StartLike = "latest", partition: int = -1
     ) -> None:
-        """Deletes the messages before a position, answered or not; of all partitions with -1.
+        """Deletes the messages before a position, whether or not they were acknowledged.
 
-        Readers see it at once. On the disks, and in the copies, it is done within seconds.
+        ``partition=-1`` selects all partitions. Readers see the change immediately. It reaches the
+        disks and the replicas within seconds.
         """
         fields = {
             "topic": topic_path(topic),
@@ -153,7 +160,7 @@ class Admin(_Asking):
         await self._cluster.done("TopicPurge", fields)
 
     async def list_topics(self, prefix: str = "") -> list[TopicInfo]:
-        """Topics whose whole path begins with ``prefix``; without offsets."""
+        """Returns the topics whose full path starts with ``prefix``, without their offsets."""
         return await self._pages(
             "TopicList",
             {"prefix": prefix.removeprefix("andyx://")},
@@ -164,7 +171,7 @@ class Admin(_Asking):
         )
 
     async def describe_topic(self, topic: str) -> TopicInfo:
-        """With the offsets and bytes of each partition."""
+        """Returns a topic, including the offsets and size of each partition."""
         reply = await self._ask("TopicDescribe", {"topic": topic_path(topic)}, "TopicReply")
         return _topic_in(reply)
 
@@ -180,7 +187,7 @@ class Admin(_Asking):
         start: StartLike = "latest",
         key_ordered: bool = False,
     ) -> SubscriptionInfo:
-        """Creates a subscription, which then is fixed but for its position."""
+        """Creates a subscription. Its type, mode and key order cannot be changed later."""
         fields = {
             "topic": topic_path(topic),
             "name": name,
@@ -193,19 +200,19 @@ class Admin(_Asking):
         return _subscription_in(reply)
 
     async def delete_subscription(self, topic: str, name: str) -> None:
-        """Its consumers are detached."""
+        """Deletes a subscription and disconnects its consumers."""
         fields = {"topic": topic_path(topic), "name": name}
         await self._cluster.done("SubscriptionDelete", fields, repeat=False)
 
     async def list_subscriptions(self, topic: str) -> list[SubscriptionInfo]:
-        """Without partitions."""
+        """Returns the subscriptions of a topic, without their partitions and consumers."""
         fields = {"topic": topic_path(topic)}
         table = (await self._ask("SubscriptionList", fields, "SubscriptionReply")).table
         count = table.SubscriptionsLength()
         return [read(SubscriptionInfo, table.Subscriptions(i)) for i in range(count)]
 
     async def describe_subscription(self, topic: str, name: str) -> SubscriptionInfo:
-        """With the state of each partition, its lag among them, and the consumers."""
+        """Returns a subscription, including its consumers and each partition's state and lag."""
         fields = {"topic": topic_path(topic), "name": name}
         return _subscription_in(
             await self._ask("SubscriptionDescribe", fields, "SubscriptionReply")
@@ -214,7 +221,10 @@ class Admin(_Asking):
     async def reset_subscription(
         self, topic: str, name: str, to: StartLike, partition: int = -1
     ) -> None:
-        """Moves the cursor of one partition, or of all of them (-1). Consumers go on from there."""
+        """Moves a subscription to a position. ``partition=-1`` selects all partitions.
+
+        Connected consumers continue from the new position.
+        """
         fields = {
             "topic": topic_path(topic),
             "name": name,
@@ -228,7 +238,10 @@ class Admin(_Asking):
     async def create_producer(
         self, topic: str, name: str, instance: ProducerInstanceLike = ProducerInstance.MULTIPLE
     ) -> ProducerInfo:
-        """Idempotent; ``producer_conflict`` where it has another instance type."""
+        """Registers a named producer. The call is idempotent.
+
+        Raises ``producer_conflict`` if the name is registered with another instance type.
+        """
         fields = {
             "topic": topic_path(topic),
             "name": name,
@@ -238,12 +251,12 @@ class Admin(_Asking):
         return read(ProducerInfo, table.Producers(0))
 
     async def delete_producer(self, topic: str, name: str) -> None:
-        """Whoever has it open can produce no longer."""
+        """Deletes a named producer. Its open instances can no longer send."""
         fields = {"topic": topic_path(topic), "name": name}
         await self._cluster.done("ProducerDelete", fields, repeat=False)
 
     async def list_producers(self, topic: str) -> list[ProducerInfo]:
-        """Those that the topic keeps a record of."""
+        """Returns the named producers of a topic."""
         return await self._pages(
             "ProducerList",
             {"topic": topic_path(topic)},
@@ -264,10 +277,10 @@ class Admin(_Asking):
         max_bytes: int = 1_048_576,
         max_wait_ms: int = 0,
     ) -> ReadResult:
-        """Messages from ``offset`` on; waits up to ``max_wait_ms`` when nothing is there yet.
+        """Reads messages from ``offset``, and waits up to ``max_wait_ms`` if there are none yet.
 
-        ``offset_out_of_range`` below the start or over the end. ``corrupt``: messages there are
-        damaged on the disk; the error's ``go_on_at`` is the next offset that can be read.
+        Raises ``offset_out_of_range`` if the offset is outside the partition. Raises ``corrupt`` if
+        the stored messages are corrupt; the error's ``go_on_at`` is the next readable offset.
         """
         topic_id, main = await self._find(topic, partition)
         fields = {
@@ -279,7 +292,7 @@ class Admin(_Asking):
         }
         reply = await self._cluster.call("Read", fields, node=main, extra_ms=max_wait_ms)
         if reply.body != "ReadReply":
-            raise error("internal", f"{reply.body} is no answer to Read")
+            raise error("internal", f"unexpected response to Read: {reply.body}")
         columns = Columns()
         next_offset = offset
         body_bytes = 0
@@ -300,9 +313,9 @@ class Admin(_Asking):
     async def messages(
         self, topic: str, partition: int = 0, start: StartLike = "earliest", *, follow: bool = False
     ) -> AsyncIterator[Message]:
-        """``async for message in client.admin.messages("orders")``: all of a partition.
+        """Yields the messages of a partition from ``start``, without a subscription.
 
-        Up to the last one that is there at the end, or for ever with ``follow``.
+        Iteration stops at the end of the partition. With ``follow``, it waits for new messages.
         """
         offset = (await self.lookup_offset(topic, partition, start)).offset
         while True:
@@ -314,7 +327,7 @@ class Admin(_Asking):
                 return
 
     async def lookup_offset(self, topic: str, partition: int, at: StartLike) -> OffsetInfo:
-        """What offset a position means now."""
+        """Returns the offset that a position currently refers to."""
         topic_id, main = await self._find(topic, partition)
         fields = {
             "topic_id": topic_id,
@@ -329,40 +342,42 @@ class Admin(_Asking):
         found = await self._cluster.topic(path)
         if not 0 <= partition < len(found.partitions):
             last = len(found.partitions) - 1
-            raise error("unknown_partition", f"{path} has the partitions 0 to {last}")
+            raise error(
+                "unknown_partition", f"{path} has no partition {partition}; the last one is {last}"
+            )
         return found.topic_id, found.partitions[partition].main
 
     # ---- The cluster ----
 
     async def node_status(self) -> NodeStatus:
-        """Of the node that this client asks."""
+        """Returns the status of the node that handles this client's requests."""
         return (await self._ask("NodeStatus", {}, "NodeStatusReply")).read(NodeStatus)
 
     async def cluster_status(self) -> ClusterStatus:
-        """The nodes, the controller, what is under-replicated."""
+        """Returns the status of the cluster, including its nodes and its replication health."""
         return (await self._ask("ClusterStatus", {}, "ClusterStatusReply")).read(ClusterStatus)
 
     async def node_remove(self, node: int) -> None:
-        """Refused while it has the last copy of something."""
+        """Removes a node. This is rejected if it holds the last in-sync replica of a partition."""
         await self._cluster.done("NodeRemove", {"node_id": node}, repeat=False)
 
     async def node_drain(self, node: int, on: bool = True) -> None:
-        """Its copies move away; off: it takes some again."""
+        """Moves all replicas off a node. With ``on=False``, the node accepts replicas again."""
         await self._cluster.done("NodeDrain", {"node_id": node, "on": on})
 
     async def balance_pause(self, paused: bool = True) -> None:
-        """Nothing is moved to spread the load."""
+        """Pauses automatic balancing, or resumes it with ``paused=False``."""
         await self._cluster.done("BalancePause", {"paused": paused})
 
     async def safe_to_stop(self, node: int) -> StopAdvice:
-        """Whether a node may be stopped now."""
+        """Returns whether a node can be stopped now without loss of data or availability."""
         reply = await self._ask("SafeToStop", {"node_id": node}, "SafeToStopReply")
         return reply.read(StopAdvice)
 
     async def metadata_backup(self) -> bytes:
-        """The metadata as a backup file, as ``andyx-cli metadata restore`` reads it.
+        """Returns the contents of a metadata backup file.
 
-        Not older than what the controller had when it was asked.
+        The backup is at least as recent as the controller's metadata at the time of the call.
         """
         at_least = (await self.cluster_status()).version
         for _ in range(_BACKUP_ATTEMPTS - 1):
@@ -381,21 +396,27 @@ class Admin(_Asking):
             reply = await self._ask("MetadataBackup", fields, "MetadataSnapshotPart")
             part = reply.bytes(3)
             if not part:
-                raise error("internal", "the answer to MetadataBackup is empty")
+                raise error("internal", "the response to MetadataBackup is empty")
             found += part
             version = reply.table.Version()
             if len(found) >= reply.table.TotalBytes():
                 return bytes(found)
 
     async def partition_move(self, topic: str, partition: int, to: int, source: int = 0) -> None:
-        """Returns when the move has begun. ``source`` 0: the main's copy moves."""
+        """Starts to move a replica from node ``source`` to node ``to``, and returns.
+
+        If ``source`` is 0, the main's replica moves.
+        """
         fields = {"topic": topic_path(topic), "partition": partition, "to": to, "from": source}
         await self._cluster.done("PartitionMove", fields, repeat=False)
 
     async def partition_elect(
         self, topic: str, partition: int, to: int, *, accept_data_loss: bool = False
     ) -> None:
-        """Makes ``to`` the main; with ``accept_data_loss`` also where it may lack messages."""
+        """Makes node ``to`` the main (leader) of a partition.
+
+        ``accept_data_loss`` allows this even if the node may lack acknowledged messages.
+        """
         fields = {
             "topic": topic_path(topic),
             "partition": partition,
@@ -408,40 +429,40 @@ class Admin(_Asking):
 def _topic_in(reply: Reply) -> TopicInfo:
     table = reply.table
     if table.TopicsLength() != 1:
-        raise error("internal", "the answer does not hold exactly one topic")
+        raise error("internal", "the response does not contain exactly one topic")
     return read(TopicInfo, table.Topics(0))
 
 
 def _subscription_in(reply: Reply) -> SubscriptionInfo:
     table = reply.table
     if table.SubscriptionsLength() != 1:
-        raise error("internal", "the answer does not hold exactly one subscription")
+        raise error("internal", "the response does not contain exactly one subscription")
     return read(SubscriptionInfo, table.Subscriptions(0))
 
 
 class Scopes(_Asking):
-    """Tenants, products and components, the settings of every level and retention.
+    """Manages tenants, products and components, and the settings and retention of each scope.
 
-    A path is ``tenant``, ``tenant/product``, ``tenant/product/component`` and, for settings and
-    retention, ``tenant/product/component/topic``; with or without ``andyx://``.
+    A path is ``tenant``, ``tenant/product`` or ``tenant/product/component``, with or without
+    ``andyx://``. Settings and retention also accept ``tenant/product/component/topic``.
     """
 
     async def _scope(self, body: str, fields: Mapping[str, Any], repeat: bool = True) -> ScopeInfo:
         table = (await self._ask(body, fields, "ScopeReply", repeat=repeat)).table
         if table.ScopesLength() != 1:
-            raise error("internal", "the answer does not hold exactly one entry")
+            raise error("internal", "the response does not contain exactly one entry")
         return read(ScopeInfo, table.Scopes(0))
 
     async def create(self, path: str, description: str = "") -> ScopeInfo:
-        """``scope_exists``; ``unknown_scope`` when the level above is missing."""
+        """Creates a scope. Raises ``scope_exists``, or ``unknown_scope`` if it has no parent."""
         return await self._scope("ScopeCreate", {"path": path, "description": description}, False)
 
     async def remove(self, path: str) -> None:
-        """``not_empty`` while something is in it."""
+        """Deletes a scope. Raises ``not_empty`` if it still contains anything."""
         await self._cluster.done("ScopeDelete", {"path": path}, repeat=False)
 
     async def list(self, parent: str = "") -> list[ScopeInfo]:
-        """What is in a tenant or a product; empty: the tenants."""
+        """Returns the children of a tenant or product, or all tenants if ``parent`` is empty."""
         return await self._pages(
             "ScopeList",
             {"parent": parent},
@@ -452,33 +473,33 @@ class Scopes(_Asking):
         )
 
     async def describe(self, path: str) -> ScopeInfo:
-        """With settings and retention."""
+        """Returns a scope, including its effective settings and retention policy."""
         return await self._scope("ScopeDescribe", {"path": path})
 
     async def activate(self, tenant: str, active: bool = True) -> None:
-        """While a tenant is not active, nobody produces to it or consumes from it."""
+        """Activates or deactivates a tenant. An inactive one rejects producers and consumers."""
         await self._cluster.done("TenantActivate", {"tenant": tenant, "active": active})
 
     async def settings(self, path: str) -> ScopeInfo:
-        """What is in force there."""
+        """Returns the effective settings of a scope or topic."""
         return await self._scope("SettingsShow", {"path": path})
 
     async def set_settings(self, path: str, settings: Mapping[str, str]) -> ScopeInfo:
-        """All or nothing. An empty value removes what this level says."""
+        """Changes settings atomically. An empty value removes this scope's override."""
         return await self._scope("SettingsSet", {"path": path, "settings": _settings(settings)})
 
     async def retention(self, path: str) -> ScopeInfo:
-        """What is in force there."""
+        """Returns the effective retention policy of a scope or topic."""
         return await self._scope("RetentionShow", {"path": path})
 
     async def set_retention(self, path: str, policy: RetentionPolicy) -> ScopeInfo:
-        """The policy of a level stands as a whole."""
+        """Sets the retention policy. It replaces the inherited policy as a whole."""
         values = policy.soft_ms, policy.hard_ms, policy.size_bytes
         fields = {"path": path, "retention": Struct("Retention", values)}
         return await self._scope("RetentionSet", fields)
 
     async def delete_retention(self, path: str) -> ScopeInfo:
-        """The level above decides again."""
+        """Removes the retention policy, so that the parent's policy applies again."""
         return await self._scope("RetentionDelete", {"path": path})
 
 
@@ -487,9 +508,10 @@ def _settings(values: Mapping[str, str]) -> list[Table]:
 
 
 class Users(_Asking):
-    """Users and tokens, and what they may do where.
+    """Manages users, tokens and their permissions.
 
-    Passwords and the secrets of tokens stay here: the server gets what it needs to check them.
+    Passwords and token secrets never leave the client. The server receives only what it needs to
+    verify them.
     """
 
     async def create(
@@ -502,7 +524,7 @@ class Users(_Asking):
         expires_us: int = 0,
         quotas: Mapping[str, str] | None = None,
     ) -> UserChange:
-        """A user; without a password it is known by a certificate that names it."""
+        """Creates a user. A user without a password authenticates with a client certificate."""
         fields = {
             "name": name,
             "secret": _secret(password),
@@ -523,7 +545,11 @@ class Users(_Asking):
         subscription: str = "",
         quotas: Mapping[str, str] | None = None,
     ) -> tuple[str, UserChange]:
-        """The token, KEY:SECRET, which nobody can show again, and what the server says of it."""
+        """Creates a token, and returns it as KEY:SECRET together with its description.
+
+        The secret cannot be retrieved later. ``producer`` and ``subscription`` restrict the token
+        to one named producer or one subscription.
+        """
         key = "token-" + _random_text(12)
         secret = _random_text(32)
         fields = {
@@ -549,7 +575,10 @@ class Users(_Asking):
         expires_us: int | None = None,
         quotas: Mapping[str, str] | None = None,
     ) -> UserChange:
-        """Of a user or token: what is named; the rest stays. ``remove``: places of grants."""
+        """Changes the specified attributes of a user or token, and keeps the others.
+
+        ``remove`` lists the resources (`Grant.place`) whose grants are deleted.
+        """
         fields = {
             "name": name,
             "secret": _secret(password),
@@ -560,15 +589,15 @@ class Users(_Asking):
         return await self._change("IdentityAlter", fields, True)
 
     async def remove(self, name: str) -> UserChange:
-        """What it has open ends."""
+        """Deletes a user or token and closes its connections."""
         return await self._change("IdentityDelete", {"name": name}, False)
 
     async def list(self) -> UserInfos:
-        """All users."""
+        """Returns all users."""
         return await self._list(False)
 
     async def list_tokens(self) -> UserInfos:
-        """All tokens."""
+        """Returns all tokens, without their secrets."""
         return await self._list(True)
 
     async def _list(self, tokens: bool) -> UserInfos:

@@ -34,14 +34,22 @@ def reader_of(
     if not (user or password or password_file or token or token_file):
         return None
     if (token or token_file) and user:
-        raise Error("bad_argument", "there is a user and a token: one of them can speak")
+        raise Error(
+            "bad_argument",
+            "both a user and a token were specified",
+            remedy="Pass only one of them.",
+        )
 
     def read() -> Credentials:
         if token or token_file:
             return _token_credentials(_read_secret(token_file) if token_file else token)
         secret = _read_secret(password_file) if password_file else password
         if not user or not secret:
-            raise Error("bad_argument", "of a user both the name and the password are needed")
+            raise Error(
+                "bad_argument",
+                "the user name or the password is missing",
+                remedy="Pass user together with password or password_file.",
+            )
         return Credentials("SCRAM-SHA-256", user, secret)
 
     read()  # what is wrong with them is said at once
@@ -56,8 +64,8 @@ def _token_credentials(token: str) -> Credentials:
         return Credentials("OAUTHBEARER", "", token)
     raise Error(
         "bad_argument",
-        "a token is KEY:SECRET, as it was shown when it was made, or that of an identity provider "
-        "(a JWT)",
+        "the token has an invalid format",
+        remedy="Pass the complete KEY:SECRET token, or a JWT from your identity provider.",
     )
 
 
@@ -66,9 +74,17 @@ def _read_secret(path: str) -> str:
         with open(path, encoding="utf-8") as file:
             text = file.read(_MOST_SECRET_BYTES).splitlines()
     except (OSError, UnicodeDecodeError) as reason:
-        raise Error("bad_argument", f"{path} cannot be read: {reason}") from None
+        raise Error(
+            "bad_argument",
+            f"cannot read {path}: {reason}",
+            remedy="Check the path and the permissions of the credentials file.",
+        ) from None
     if not text or not text[0]:
-        raise Error("bad_argument", f"{path} has an empty first line")
+        raise Error(
+            "bad_argument",
+            f"the first line of {path} is empty",
+            remedy="Put the password or token on the first line of the file.",
+        )
     return text[0]
 
 
@@ -93,14 +109,14 @@ class Proof:
         """What to send next; None when it is over. `unauthorized` where the server is no good."""
         if self.mechanism == "OAUTHBEARER":
             if not done:
-                raise error("unauthorized", "the server does not take the token")
+                raise error("unauthorized", "the server did not accept the token")
             return None
         text = data.decode("utf-8", "replace")
         fields = dict(part.partition("=")[::2] for part in text.split(","))
         if not self._signature:
             return self._prove(text, fields)
         if not done or not hmac.compare_digest(_decoded(fields.get("v", "")), self._signature):
-            raise error("unauthorized", "the server does not know the secret")
+            raise _untrusted("it could not prove that it knows the secret")
         return None
 
     def _prove(self, challenge: str, fields: dict[str, str]) -> bytes:
@@ -109,9 +125,9 @@ class Proof:
         count = fields.get("i", "")
         iterations = int(count) if count.isdecimal() and len(count) < 10 else 0
         if not nonce.startswith(self._nonce) or nonce == self._nonce or not salt:
-            raise error("unauthorized", "the server has sent no challenge")
+            raise _untrusted("it sent an invalid SCRAM challenge")
         if not _LEAST_ITERATIONS <= iterations <= _MOST_ITERATIONS:
-            raise error("unauthorized", f"the server wants {count} rounds of calculation")
+            raise _untrusted(f"it requested an unsupported SCRAM iteration count, {count}")
         salted = hashlib.pbkdf2_hmac("sha256", self._secret.encode(), salt, iterations)
         client_key = _hmac(salted, b"Client Key")
         stored_key = hashlib.sha256(client_key).digest()
@@ -120,6 +136,14 @@ class Proof:
         self._signature = _hmac(_hmac(salted, b"Server Key"), text)
         proof = bytes(a ^ b for a, b in zip(client_key, _hmac(stored_key, text)))
         return f"{without_proof},p={base64.b64encode(proof).decode()}".encode()
+
+
+def _untrusted(why: str) -> Error:
+    return error(
+        "unauthorized",
+        f"cannot authenticate the server: {why}",
+        remedy="Check that the address is that of your Andy X server.",
+    )
 
 
 def kept_secret(secret: str, iterations: int = _LEAST_ITERATIONS) -> dict[str, bytes | int]:

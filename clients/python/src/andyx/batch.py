@@ -78,7 +78,7 @@ def hash_key(key: bytes) -> int:
 
 
 def partition_of(key: bytes, partitions: int) -> int:
-    """The partition that messages with this key go to, of so many."""
+    """Returns the partition for a key in a topic with the given number of partitions."""
     return hash_key(key) % partitions
 
 
@@ -111,16 +111,21 @@ def _zigzag(difference: int) -> int:
 def encode_headers(headers: Sequence[Header]) -> bytes:
     """The headers of one message as they are in its record; `bad_argument` for impossible ones."""
     if len(headers) > MAX_HEADERS:
-        raise Error("bad_argument", f"{len(headers)} headers: at most {MAX_HEADERS} are possible")
+        raise Error(
+            "bad_argument",
+            f"the message has {len(headers)} headers, but the limit is {MAX_HEADERS}",
+        )
     parts = [varint(len(headers))]
     for name, value in headers:
         try:
             encoded = name.encode("utf-8", "surrogateescape")
         except UnicodeEncodeError as reason:
-            raise Error("bad_argument", f"the header {name!r}: {reason}") from None
+            raise Error(
+                "bad_argument", f"cannot encode the header name {name!r}: {reason}"
+            ) from None
         if not 0 < len(encoded) <= MAX_HEADER_NAME_BYTES:
             raise Error(
-                "bad_argument", f"the name of a header has 1 to 1024 bytes, not {len(encoded)}"
+                "bad_argument", f"a header name must have 1 to 1024 bytes, not {len(encoded)}"
             )
         parts += varint(len(encoded)), encoded, varint(len(value)), value
     return b"".join(parts)
@@ -263,10 +268,10 @@ def _decompress(body: bytes, compression: int, size: int) -> bytes:
     else:
         stated = zstandard.frame_content_size(body)  # which it would take without asking
         if stated not in (-1, size):
-            raise ValueError(f"{stated} bytes in place of {size}")
+            raise ValueError(f"the body has {stated} bytes instead of {size}")
         out = zstandard.ZstdDecompressor().decompress(body, max_output_size=size)
     if len(out) != size:
-        raise ValueError(f"{len(out)} bytes in place of {size}")
+        raise ValueError(f"the body has {len(out)} bytes instead of {size}")
     return out
 
 
@@ -329,39 +334,40 @@ class RecordBatch:
     def __init__(self, data: memoryview) -> None:
         """``data`` begins with the batch. `bad_batch`, `bad_checksum`, `decompression_failed`."""
         if len(data) < HEADER_BYTES:
-            raise Error("bad_batch", f"{len(data)} bytes are no batch")
+            raise Error("bad_batch", f"{len(data)} bytes are too few for a batch header")
         (
             version, _, self.base_offset, self.append_time_us, checksum, size_bytes, count,
             compression, flags, _, body_bytes, _, _, _, _, self.first_time_us, _,
         ) = _HEADER.unpack_from(data)  # fmt: skip
         if version != 1:
-            raise Error("bad_batch", f"a batch of version {version}: this client knows version 1")
+            raise Error("bad_batch", f"unsupported batch version {version}; this client supports 1")
         columns = 1 if flags & _HAS_NO_KEYS else 2
         columns_end = HEADER_BYTES + 4 * columns * count
         body_at = columns_end + 8 * count * ((flags & 1) + (flags >> 1 & 1))
         if flags > 7 or not 0 < count <= MAX_COUNT or not body_at <= size_bytes <= len(data):
-            raise Error("bad_batch", f"a batch of {size_bytes} bytes with {count} messages")
+            raise Error("bad_batch", f"invalid batch header (size {size_bytes}, count {count})")
         if xxh3_64_intdigest(data[_CHECKSUM_FROM:size_bytes]) != checksum:
             raise Error(
-                "bad_checksum", f"the batch at offset {self.base_offset} is not what was stored"
+                "bad_checksum",
+                f"the batch at offset {self.base_offset} does not match its checksum",
             )
         self.size_bytes = size_bytes
         self.body_bytes = body_bytes
         self.count = count
         body = bytes(data[body_at:size_bytes])
         if compression > Compression.ZSTD:
-            raise Error("bad_batch", f"a compression that is not known here: {compression}")
+            raise Error("bad_batch", f"unknown compression type {compression}")
         if compression:
             try:
                 if body_bytes > MAX_BATCH_BYTES:
-                    raise ValueError(f"a body of {body_bytes} bytes")
+                    raise ValueError(f"a body of {body_bytes} bytes exceeds the limit")
                 body = _decompress(body, compression, body_bytes)
             except Exception as reason:  # each library has its own
                 raise Error("decompression_failed", str(reason)) from None
         self._body = body
         positions = _column("I", data[HEADER_BYTES:columns_end])[::columns]
         if positions[0] != 0 or positions[-1] >= len(body) or len(body) != body_bytes:
-            raise Error("bad_batch", "its messages lie outside of its body")
+            raise Error("bad_batch", "the batch has message positions outside its body")
         self._positions = positions
         self._deliver_at: array[int] | None = None
         if flags & _HAS_DELIVER_AT:
@@ -388,7 +394,7 @@ class RecordBatch:
                 columns.headers += repeat((), count)
                 columns.times_us += repeat(self.first_time_us, count)
         except (IndexError, ValueError, OverflowError, struct.error):
-            raise Error("bad_batch", "a message does not lie where the batch says") from None
+            raise Error("bad_batch", "a message extends beyond its space in the batch") from None
         columns.offsets += range(self.base_offset + begin, self.base_offset + end)
         columns.append_times_us += repeat(self.append_time_us, count)
         if self._deliver_at is None:

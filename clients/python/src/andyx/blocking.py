@@ -1,4 +1,4 @@
-"""The same without asyncio: plain calls that wait, from any thread.
+"""The Andy X client without asyncio. Calls block, and any thread can make them.
 
     with andyx.blocking.connect("127.0.0.1:6540") as client:
         with client.producer("orders") as producer:
@@ -8,11 +8,11 @@
                 print(message.payload)
                 consumer.acknowledge(message)
 
-A client runs on a thread of its own, which `Client.close` ends. Names, arguments and errors are
-those of the asyncio classes, where they are explained.
+Each client runs on a dedicated thread until you call `Client.close`. Names, arguments and errors
+match those of the asyncio classes. A client cannot be used after fork; connect in the child.
 
-What is still open when the program ends is closed then, within a few seconds; a warning of the
-logger ``andyx`` names it, and what could not be stored.
+When the program exits, producers and consumers that are still open get five seconds to flush. A
+warning on the ``andyx`` logger names each of them and reports messages that may not be stored.
 """
 
 from __future__ import annotations
@@ -104,7 +104,11 @@ class _Thread:
             raise self.gone()
         if self.is_current:
             work.close()
-            raise Error("bad_argument", "a callback may not wait: the client's thread would stop")
+            raise Error(
+                "bad_argument",
+                "a blocking call in a callback would deadlock the client's thread",
+                remedy="Use send_nowait() in callbacks, or make the call on another thread.",
+            )
         with self._lock:
             if self._ending:
                 work.close()
@@ -183,7 +187,7 @@ class _Mailbox(Generic[T]):
 
 
 class Sent:
-    """A message that `Producer.send_nowait` has taken; see `andyx.Sent`."""
+    """A message that `Producer.send_nowait` has accepted; see `andyx.Sent`."""
 
     __slots__ = ("_message", "_outcome", "_seen", "_thread")
 
@@ -194,14 +198,14 @@ class Sent:
         self._outcome: batches.Sent | Error | None = None
 
     def done(self) -> bool:
-        """Whether the outcome is known."""
+        """Returns whether the outcome is known."""
         outcome = self._outcome
         if outcome is None:
             return not self._thread.is_alive  # it was never taken
         return isinstance(outcome, Error) or outcome.done()
 
     def result(self) -> Delivered:
-        """Waits for the outcome; raises `andyx.NotStored` or `andyx.MaybeStored`."""
+        """Waits and returns where the message is stored, or raises the error of the send."""
         self._seen = True
         if not self.done():
             return self._thread.wait_for(self._wait())
@@ -210,7 +214,7 @@ class Sent:
         raise self._outcome or self._thread.gone()
 
     def exception(self) -> Error | None:
-        """What it failed with, or None; waits for the outcome."""
+        """Waits and returns the error, or None if the message was stored."""
         try:
             self.result()
         except Error as reason:
@@ -218,8 +222,11 @@ class Sent:
         return None
 
     def add_done_callback(self, callback: Callable[[Sent], object]) -> None:
-        """Calls ``callback(sent)`` when it is `done`: now, or on the client's thread, where it must
-        not block."""
+        """Calls ``callback(sent)`` when the outcome is known.
+
+        If it is already known, the callback runs immediately. Otherwise it runs on the client's
+        thread and must not block.
+        """
         self._seen = True
         if self.done():
             callback(self)
@@ -240,7 +247,7 @@ class Sent:
 
 
 class Producer(_Face[producers.Producer]):
-    """Sends messages to one topic; see `andyx.Producer`. Threads may share it."""
+    """Sends messages to one topic; see `andyx.Producer`. It is thread-safe."""
 
     def __init__(self, thread: _Thread, inner: producers.Producer) -> None:
         super().__init__(thread, inner)
@@ -254,25 +261,25 @@ class Producer(_Face[producers.Producer]):
 
     @property
     def has_room(self) -> bool:
-        """Whether drain() would return at once, and well."""
+        """Whether `drain` would return immediately and without an error."""
         return self._waiting_bytes < _DRAINED_BYTES and self._inner.has_room
 
     def drain(self) -> None:
-        """Waits until the server needs more to keep busy, and there is room in the buffer."""
+        """Waits until the buffer has space and the server is ready for more messages."""
         # Asking the client's thread would cost each message two wake-ups.
         if not self.has_room or self._thread.loop.is_closed():
             self._thread.wait_for(self._inner.drain())
 
     def flush(self) -> None:
-        """Sends everything now and waits until it is answered.
+        """Sends all buffered messages and waits until each is acknowledged or has failed.
 
-        Raises the first failure since the last flush() that nobody has seen yet.
+        Raises the first failure since the previous flush that you have not already seen.
         """
         self._thread.wait_for(self._inner.flush())
         self._raise_refused()
 
     def close(self) -> None:
-        """`flush`, then no more messages are accepted. Idempotent."""
+        """Calls `flush` and closes the producer. Further calls have no effect."""
         if not self._thread.is_inherited:
             self._thread.wait_for(self._inner.close())
             self._raise_refused()
@@ -294,7 +301,7 @@ class Producer(_Face[producers.Producer]):
         message_id: bytes | str | None = None,
         partition: int | None = None,
     ) -> Sent:
-        """Accepts a message and returns at once; ``overloaded`` when the buffer is full."""
+        """Queues a message and returns immediately. Raises ``overloaded`` if the buffer is full."""
         if self._thread.is_inherited:
             raise send_error(forked(), "not_stored")
         if self._thread.loop.is_closed():
@@ -318,7 +325,7 @@ class Producer(_Face[producers.Producer]):
             raise NotStored(
                 "overloaded",
                 "the producer's buffer is full",
-                remedy="Wait for producer.drain(), or raise buffer_bytes.",
+                remedy="Call producer.drain() before you send, or increase buffer_bytes.",
             )
         options = (time_us, deliver_at_us, message_id, partition)
         sent = Sent(self._thread, (payload, key, headers, *options))
@@ -348,17 +355,17 @@ class Producer(_Face[producers.Producer]):
 
     @property
     def topic(self) -> str:
-        """The whole path of the topic."""
+        """The full path of the topic."""
         return self._inner.topic
 
     @property
     def partitions(self) -> int:
-        """How many the topic has."""
+        """The number of partitions."""
         return self._inner.partitions
 
     @property
     def stats(self) -> producers.ProducerStats:
-        """What has been done so far."""
+        """A snapshot of the producer's counters."""
         return self._inner.stats
 
     def __enter__(self) -> Producer:
@@ -383,7 +390,7 @@ class Producer(_Face[producers.Producer]):
 class Consumer(_Face[consumers.Consumer]):
     """Receives the messages of one subscription; see `andyx.Consumer`.
 
-    Threads may share it, and answer what another one has received.
+    Threads can share a consumer, and one thread can acknowledge messages that another received.
     """
 
     def __init__(self, thread: _Thread, inner: consumers.Consumer) -> None:
@@ -395,7 +402,7 @@ class Consumer(_Face[consumers.Consumer]):
         self._iterated: MessageBatch | None = None  # whose they are
 
     def poll(self, timeout_ms: float | None = None) -> MessageBatch:
-        """The next received messages, all of one partition; empty when none came in time."""
+        """Returns a batch of messages from one partition. The batch is empty after a timeout."""
         begun, self._iterated = self._iterated, None
         if begun is not None and begun.reached() < len(begun):
             self._messages = iter(())
@@ -403,7 +410,7 @@ class Consumer(_Face[consumers.Consumer]):
         return self._thread.wait_for(self._inner.poll(timeout_ms))
 
     def receive(self, timeout_ms: float | None = None) -> Message | None:
-        """The next message; None when none came in time."""
+        """Returns the next message, or None if none arrives within ``timeout_ms``."""
         for message in self._messages:
             return message
         return self._thread.wait_for(self._inner.receive(timeout_ms))
@@ -412,7 +419,7 @@ class Consumer(_Face[consumers.Consumer]):
         return self
 
     def __next__(self) -> Message:
-        """The next message. The iteration ends when the consumer is closed."""
+        """Returns the next message. Iteration ends when the consumer is closed."""
         for message in self._messages:
             return message
         while True:
@@ -432,7 +439,7 @@ class Consumer(_Face[consumers.Consumer]):
                 return message
 
     def batches(self) -> Iterator[MessageBatch]:
-        """`poll` until the consumer is closed."""
+        """Yields non-empty batches from `poll` until the consumer is closed."""
         while True:
             try:
                 batch = self.poll()
@@ -444,7 +451,7 @@ class Consumer(_Face[consumers.Consumer]):
                 yield batch
 
     def acknowledge(self, messages: Message | Iterable[Message]) -> None:
-        """This message, or all of these, are done."""
+        """Marks a message, a batch or any iterable of messages as processed."""
         self._acknowledged.put(self._checked(messages))
 
     def _finish(self, answer: Callable[[Any], None], messages: Any) -> None:
@@ -463,15 +470,15 @@ class Consumer(_Face[consumers.Consumer]):
         messages = list(messages)
         for one in messages:
             if not isinstance(one, Message):
-                raise TypeError(f"messages are answered, not {type(one).__name__}")
+                raise TypeError(f"expected a Message, not {type(one).__name__}")
         return messages
 
     def skip(self, messages: Message | Iterable[Message]) -> None:
-        """Done, and counted as skipped."""
+        """Acknowledges messages and counts them as skipped."""
         self._on_thread(self._finish, self._inner.skip, self._checked(messages))
 
     def unacknowledge(self, messages: Message | Iterable[Message], delay_ms: Span = 0) -> None:
-        """To be delivered again, so much later; counts as a failed delivery."""
+        """Requests redelivery after ``delay_ms``; see `andyx.Consumer.unacknowledge`."""
         delay = consumers.delay_of(delay_ms)
         self._retry(functools.partial(self._inner.unacknowledge, self._checked(messages), delay))
 
@@ -489,17 +496,17 @@ class Consumer(_Face[consumers.Consumer]):
             self._thread.wait_for(run())
 
     def extend(self, messages: Message | Iterable[Message]) -> None:
-        """Still working on it: its ack timeout begins anew."""
+        """Restarts the ack timeout of messages that you are still processing."""
         self._on_thread(self._inner.extend, self._checked(messages))
 
     def give_back(self, messages: Message | Iterable[Message]) -> None:
-        """Not worked on at all: delivered again, and does not count as a failed delivery."""
+        """Returns unprocessed messages for redelivery without counting a failed delivery."""
         self._retry(functools.partial(self._inner.give_back, self._checked(messages)))
 
     def answer(
         self, kind: AnswerKindLike, partition: int, first: int, last: int, delay_ms: Span = 0
     ) -> None:
-        """Answers a range of offsets of one partition, both ends included."""
+        """Applies an `AnswerKind` to the offsets ``first`` to ``last``, inclusive."""
 
         async def answer() -> None:
             self._inner.answer(kind, partition, first, last, delay_ms)
@@ -518,22 +525,22 @@ class Consumer(_Face[consumers.Consumer]):
 
     @property
     def topic(self) -> str:
-        """The whole path of the topic."""
+        """The full path of the topic."""
         return self._inner.topic
 
     @property
     def name(self) -> str:
-        """Of this consumer, as others see it."""
+        """The consumer's name, as shown in subscription descriptions."""
         return self._inner.name
 
     @property
     def assigned(self) -> list[int]:
-        """The partitions that this consumer has now."""
+        """The partitions that are currently assigned to this consumer."""
         return self._inner.assigned
 
     @property
     def stats(self) -> consumers.ConsumerStats:
-        """What has been done so far."""
+        """A snapshot of the consumer's counters."""
         return self._inner.stats
 
     def __enter__(self) -> Consumer:
@@ -553,7 +560,7 @@ class Consumer(_Face[consumers.Consumer]):
 
 
 class Scopes(_Face[asking.Scopes]):
-    """See `andyx.Scopes`."""
+    """Manages tenants, products, components, settings and retention; see `andyx.Scopes`."""
 
     create = _waits(asking.Scopes.create)
     remove = _waits(asking.Scopes.remove)
@@ -568,7 +575,7 @@ class Scopes(_Face[asking.Scopes]):
 
 
 class Users(_Face[asking.Users]):
-    """See `andyx.Users`."""
+    """Manages users and tokens; see `andyx.Users`."""
 
     create = _waits(asking.Users.create)
     create_token = _waits(asking.Users.create_token)
@@ -579,7 +586,7 @@ class Users(_Face[asking.Users]):
 
 
 class Admin(_Face[asking.Admin]):
-    """See `andyx.Admin`."""
+    """Manages topics, subscriptions and the cluster; see `andyx.Admin`."""
 
     def __init__(self, thread: _Thread, inner: asking.Admin) -> None:
         super().__init__(thread, inner)
@@ -607,9 +614,9 @@ class Admin(_Face[asking.Admin]):
     def messages(
         self, topic: str, partition: int = 0, start: StartLike = "earliest", *, follow: bool = False
     ) -> Iterator[Message]:
-        """``for message in client.admin.messages("orders")``: all of a partition.
+        """Yields the messages of a partition from ``start``, without a subscription.
 
-        Up to the last one that is there at the end, or for ever with ``follow``.
+        Iteration stops at the end of the partition. With ``follow``, it waits for new messages.
         """
         offset = self.lookup_offset(topic, partition, start).offset
         while True:
@@ -649,12 +656,12 @@ def _opens(
 
 
 class Client(_Face[clients.Client]):
-    """Made by `connect`; see `andyx.Client`. Threads may share it."""
+    """A connection to a cluster, returned by `connect`; see `andyx.Client`. It is thread-safe."""
 
     def __init__(self, thread: _Thread, inner: clients.Client) -> None:
         super().__init__(thread, inner)
         self.admin = Admin(thread, inner.admin)
-        """Topics, subscriptions, settings, the cluster; and reading without a subscription."""
+        """Manages topics, subscriptions and the cluster, and reads without a subscription."""
         process.untrack(inner)
         process.track(self)
 
@@ -662,7 +669,7 @@ class Client(_Face[clients.Client]):
     subscribe = _opens(clients.Client.subscribe, Consumer)
 
     def close(self) -> None:
-        """Ends everything at once, the thread, too. Idempotent."""
+        """Closes the client without flushing and stops its thread. Further calls have no effect."""
         process.untrack(self)
         if not self._thread.is_inherited and not self._thread.loop.is_closed():
             self._thread.wait_for(self._inner.close())
@@ -702,14 +709,14 @@ async def _close_parts(client: clients.Client, seconds: float) -> None:
     if closing:
         await asyncio.wait(closing, timeout=seconds)
     for part, before, task in zip(parts, failed_before, closing):
-        reason: object = f"not answered within {seconds:.0f} s"
+        reason: object = f"the server did not respond within {seconds:.0f} s"
         if task.done():
             reason = task.exception()
         else:
             task.cancel()
             await part.abandon(closed("client"))
         what = "producer" if isinstance(part, producers.Producer) else "consumer"
-        told = f"the program ended without closing its {what} of {part.topic}"
+        told = f"the program exited without closing its {what} for {part.topic}"
         lost = _failed(part) - before
         if lost:
             told += f"; {counted(lost, 'message')} may not be stored"

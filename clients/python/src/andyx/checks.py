@@ -61,8 +61,8 @@ def options(given: Any, limits: Mapping[str, tuple[int, int]]) -> None:
         elif kind == "float":
             whole(name, value, *limits.get(name, (0, MOST_MS)))
         elif kind == "str" and not isinstance(value, str):
-            raise Error("bad_argument", f"{name} must be a text, not {value!r}")
+            raise Error("bad_argument", f"{name} must be a string, not {value!r}")
         elif kind == "bool" and not isinstance(value, bool):
             raise Error("bad_argument", f"{name} must be True or False, not {value!r}")
         elif kind.startswith("Callable") and value is not None and not callable(value):
-            raise Error("bad_argument", f"{name} must be a function, not {value!r}")
+            raise Error("bad_argument", f"{name} must be callable, not {value!r}")

@@ -1,4 +1,4 @@
-"""The connection of a program to Andy X."""
+"""Connects to Andy X, and creates producers and consumers."""
 
 from __future__ import annotations
 
@@ -37,25 +37,30 @@ _log = logging.getLogger("andyx")
 
 @dataclasses.dataclass
 class Tls:
-    """Encrypted connections, to nodes that have a certificate. Files are PEM."""
+    """TLS settings for `connect`. All files are in PEM format."""
 
     ca_file: str = ""
-    """Who signs the nodes' certificates; empty: the system's."""
+    """The CA certificates that verify the servers. If empty, the system's CAs are used."""
     certificate_file: str = ""
-    """The client's own, where nodes want to see one, with its key."""
+    """The client certificate, for servers that require one."""
     key_file: str = ""
+    """The private key of the client certificate."""
     verify: bool = True
-    """False: takes whoever answers for the node; for tests."""
+    """If false, any server certificate is accepted. Use this only in tests."""
 
     def context(self) -> ssl.SSLContext:
-        """As the standard library has it."""
+        """Returns an `ssl.SSLContext` with these settings."""
         try:
             context = ssl.create_default_context(cafile=self.ca_file or None)
             if self.certificate_file:
                 context.load_cert_chain(self.certificate_file, self.key_file or None)
         except (OSError, ssl.SSLError) as reason:
             named = self.certificate_file or self.ca_file
-            raise Error("bad_argument", f"{named} cannot be used: {reason}") from None
+            raise Error(
+                "bad_argument",
+                f"cannot load the TLS file {named}: {reason}",
+                remedy="Check that the TLS files exist, are readable and are in PEM format.",
+            ) from None
         if not self.verify:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE
@@ -82,41 +87,48 @@ def connect(
     token_file: str = "",
     on_slowed: Callable[[Slowed], object] | None = None,
 ) -> Opening[Client]:
-    """Connects to Andy X: ``async with andyx.connect("HOST:6540") as client``, or ``await``.
+    """Connects to Andy X: ``async with andyx.connect("HOST:6540") as client``.
+
+    In the asyncio API, you can also ``await`` the result and call `Client.close` yourself.
 
     Args:
-        servers: HOST:PORT, or several, as a sequence or separated by commas; any that answers will
-            do. The other nodes of the cluster are learned from it, and each can take its place.
-            DATA_DIR/admin.sock of a node on this machine: its owner may do everything there.
-        name: Shown by the server.
-        cluster_id: Refuses every other cluster; empty: all but that of the first connection.
-        connect_timeout_ms: Of this call, over all servers.
-        request_timeout_ms: Of one call, reconnects and redirects included.
-        ping_timeout_ms: A node that has something to answer and sends nothing for so long, pings in
-            vain, is lost: what it was asked goes to another one where that is safe.
-        doubt_ms: Before that, after so long, others are asked whether its partitions have moved.
-        backoff_min_ms: Of the pause after a failure; doubles with each, with jitter.
-        backoff_max_ms: The longest pause.
-        front_door: Only ``servers`` can be reached, not the nodes that they name: everything goes
-            through the one that answers, which passes it on (a balancer, or any node).
-        tls: True, `Tls` with the names of files, or an `ssl.SSLContext` of your own.
-        user: Who speaks, where servers ask for it, with its password. That does not travel.
-        password: See ``user``.
-        password_file: In place of ``password``; read again for each connection.
-        token: In place of a user: KEY:SECRET as it was shown when it was made, or that of an
-            identity provider (a JWT), which is sent with TLS only.
-        token_file: A file with one, read again for each connection.
-        on_slowed: Called about twice a second while a quota makes this client wait.
+        servers: One or more HOST:PORT addresses, as a sequence or separated by commas. The client
+            discovers the rest of the cluster from the first server that responds. The path
+            DATA_DIR/admin.sock connects to a local node with full admin permissions.
+        name: The client name that the server displays.
+        cluster_id: The client rejects any other cluster. If empty, it stays with the cluster that
+            it first connects to.
+        connect_timeout_ms: The time limit for this call, across all servers.
+        request_timeout_ms: The time limit for one request, including reconnects and redirects.
+        ping_timeout_ms: If a node owes a response and sends nothing for this long, even when
+            pinged, the client disconnects. It retries requests on another node if that is safe.
+        doubt_ms: If a node is silent for this long, the client asks other nodes whether its
+            partitions have moved.
+        backoff_min_ms: The delay after the first failure. It doubles with each failure, with
+            jitter.
+        backoff_max_ms: The maximum delay between retries.
+        front_door: Sends all requests through ``servers`` as a proxy (a load balancer or any node).
+            Use this if the other nodes are not directly reachable.
+        tls: True to use the system's CAs, a `Tls` object, or your own `ssl.SSLContext`.
+        user: The user to authenticate as.
+        password: The user's password. It is never sent to the server.
+        password_file: A file whose first line is the password. It is read for each connection.
+        token: A token to use instead of a user: either KEY:SECRET, or a JWT from an identity
+            provider. A JWT is sent only over TLS or to the local machine.
+        token_file: A file whose first line is the token. It is read for each connection.
+        on_slowed: Called about twice per second while a quota throttles this client.
 
     Raises:
-        Unavailable: No server answers.
-        Unauthorized: The user or token is not taken, or TLS is needed.
-        Error: ``bad_argument``, ``wrong_cluster``, ``unsupported_version``.
+        Unavailable: No server responded in time.
+        Unauthorized: The credentials were rejected, or TLS is required or failed.
+        Error: The code is ``bad_argument``, ``wrong_cluster`` or ``unsupported_version``.
     """
     texts = [servers] if isinstance(servers, str) else list(servers)
     addresses = [Address.parse(part.strip()) for text in texts for part in text.split(",")]
     if not addresses:
-        raise Error("bad_argument", "no server is named")
+        raise Error(
+            "bad_argument", "no server was specified", remedy="Pass at least one HOST:PORT."
+        )
     speaks = {
         "user": user,
         "password": password,
@@ -126,7 +138,7 @@ def connect(
     }
     for argument, value in speaks.items():
         if not isinstance(value, str):
-            raise Error("bad_argument", f"{argument} must be a text, not {type(value).__name__}")
+            raise Error("bad_argument", f"{argument} must be a string, not {type(value).__name__}")
     if tls is True:
         tls = Tls()
     if isinstance(tls, Tls):
@@ -170,16 +182,17 @@ async def _connect(options: ClusterOptions, timeout_ms: int) -> Client:
 
 
 class Client:
-    """Made by `connect`. Producers, consumers and administration share its connections.
+    """A connection to a cluster, returned by `connect`.
 
-    Lost connections come back by themselves. To be used on the event loop that it was made on.
+    Its producers, consumers and `admin` share its connections, which reconnect automatically. Use a
+    client only on the event loop and in the process that created it.
     """
 
     def __init__(self, options: ClusterOptions) -> None:
         self._options = options
         self._cluster = Cluster(options)
         self.admin = Admin(self._cluster)
-        """Topics, subscriptions, settings, the cluster; and reading without a subscription."""
+        """Manages topics, subscriptions and the cluster, and reads without a subscription."""
         self._parts: set[Producer | Consumer] = set()
         self._closed = False
         process.track(self)
@@ -201,25 +214,29 @@ class Client:
         idempotent: bool = True,
         on_batch: Callable[[BatchOutcome], object] | None = None,
     ) -> Opening[Producer]:
-        """Opens a producer: ``async with client.producer("orders") as producer``, or ``await``.
+        """Opens a producer: ``async with client.producer("orders") as producer``.
 
-        The server creates the topic where its settings allow that.
+        The server creates the topic if it does not exist and its settings allow that.
 
         Args:
-            topic: ``andyx://tenant/product/component/topic``, or a bare name.
-            name: Empty: anonymous. With one the topic keeps a record of the producer.
-            instance: Of a producer with a name: ``"multiple"`` at a time, or a ``"single"`` one.
-            session: Of a producer with a name: who says the same session again takes its own place.
-                0: a random one.
-            acks: When a message counts as stored: ``"main"``, ``"quorum"``, or ``"none"``.
+            topic: A topic name, or ``andyx://tenant/product/component/topic``.
+            name: Registers the producer with the topic under this name. If empty, it is anonymous.
+            instance: For a named producer, whether ``"multiple"`` instances or only a ``"single"``
+                instance can be open at a time.
+            session: For a named producer, an id that lets it replace its own earlier instance. If
+                0, a random id is used.
+            acks: When the server acknowledges a message: ``"quorum"``, ``"main"`` or ``"none"``.
+                See `Acks`.
             compression: ``"none"``, ``"lz4"`` or ``"zstd"``.
-            linger_ms: How long a batch waits for more messages that nobody waits for.
-            batch_bytes: A batch of this size is sent at once.
-            max_in_flight_batches: For each partition, 1 to 10.
-            buffer_bytes: Not yet answered; over it `Producer.send` waits.
-            delivery_timeout_ms: Messages fail after so long without any progress of the partition.
-            idempotent: False: after a lost connection messages fail as maybe stored.
-            on_batch: Called with each answered batch, on the event loop; must not block.
+            linger_ms: How long a batch from `Producer.send_nowait` waits for more messages.
+            batch_bytes: A batch is sent immediately when it reaches this size.
+            max_in_flight_batches: The maximum number of batches in flight per partition, from 1 to
+                10.
+            buffer_bytes: The limit on unacknowledged data. At the limit, `Producer.send` waits.
+            delivery_timeout_ms: Messages fail if their partition makes no progress for this long.
+            idempotent: If false, messages in flight on a lost connection fail with `MaybeStored`
+                instead of being retried.
+            on_batch: Called on the event loop with the outcome of each batch. It must not block.
         """
         timing = self._options
         options = ProducerOptions(
@@ -274,34 +291,38 @@ class Client:
         answer_timeout_ms: int = 30_000,
         on_assigned: Callable[[list[int]], object] | None = None,
     ) -> Opening[Consumer]:
-        """Attaches to a subscription: ``async with client.subscribe("orders", "billing")``.
+        """Opens a consumer: ``async with client.subscribe("orders", "billing") as consumer``.
 
         Args:
-            topic: ``andyx://tenant/product/component/topic``, or a bare name.
-            subscription: Its name.
-            name: Of this consumer, unique among those attached; empty: a random one.
-            type: ``"unique"``, ``"failover"`` or ``"shared"``: see `SubscriptionType`.
-            mode: ``"resilient"``: one message of each partition at a time; ``"nonresilient"``: as
-                many as the credit allows, which is much faster.
-            start: Where a subscription begins that this call creates: ``"earliest"``,
-                ``"latest"``, a datetime, or a `Start`.
-            create: Whether a missing one is created; else that is ``unknown_subscription``.
-            key_ordered: Of a shared one: messages of one key stay in order.
-            priority: Of a failover one: partitions go to the highest.
-            take_over: Detaches who is in the way: the consumer of a unique subscription, or the one
-                of the same name.
-            ack_timeout_ms: Unanswered for so long since the application got it, a message is
-                delivered again; 0: never.
-            max_deliveries: A message that failed so often goes to the dead-letter topic; 0: never.
-            credit_bytes: Received and not yet taken, over all partitions.
-            credit_messages: The same in messages.
-            answer_timeout_ms: Of `Consumer.flush_answers`, without any progress.
-            on_assigned: Called with the partitions that this consumer has from now on, at first and
-                after each change; must not block.
+            topic: A topic name, or ``andyx://tenant/product/component/topic``.
+            subscription: The name of the subscription.
+            name: The consumer's name, which must be unique within the subscription. If empty, a
+                random name is used.
+            type: ``"unique"``, ``"failover"`` or ``"shared"``. See `SubscriptionType`.
+            mode: ``"resilient"`` delivers one message per partition at a time. ``"nonresilient"``
+                delivers up to the prefetch limits, which is much faster.
+            start: Where the subscription starts if this call creates it: ``"earliest"``,
+                ``"latest"``, a datetime or a `Start`.
+            create: Whether to create the subscription if it does not exist.
+            key_ordered: In a shared subscription, delivers the messages of each key in order.
+            priority: In a failover subscription, the consumers with the highest priority get the
+                partitions.
+            take_over: Disconnects the current consumer of a unique subscription, or the consumer
+                with the same name, instead of raising `Busy`.
+            ack_timeout_ms: A message is redelivered if you do not acknowledge it within this time
+                after it was handed to you. 0 disables the timeout.
+            max_deliveries: A message moves to the dead-letter topic after this many failed
+                deliveries. 0 means no limit.
+            credit_bytes: The prefetch limit in bytes, across all partitions.
+            credit_messages: The prefetch limit in messages, across all partitions.
+            answer_timeout_ms: How long `Consumer.flush_answers` waits without progress.
+            on_assigned: Called with this consumer's partitions, initially and after each change. It
+                must not block.
 
         Raises:
-            Busy: Another consumer is attached to the unique subscription, or has this name.
-            NotFound: There is no such topic, or no such subscription and ``create`` is false.
+            Busy: Another consumer is connected to the unique subscription, or has the same name.
+            NotFound: The topic does not exist, or the subscription does not exist and ``create`` is
+                false.
         """
         timing = self._options
         options = ConsumerOptions(
@@ -345,9 +366,10 @@ class Client:
             raise closed("client")
 
     async def close(self) -> None:
-        """Ends everything at once, without flushing: close producers and consumers before.
+        """Closes the client and all its producers and consumers, without flushing them.
 
-        Idempotent. No task and no socket is left behind.
+        Close producers and consumers first. No task or socket remains afterwards. The call has no
+        effect if the client is already closed or was inherited through fork.
         """
         if self._cluster.is_inherited:
             return

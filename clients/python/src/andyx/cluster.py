@@ -156,7 +156,7 @@ class Cluster:
             told = []
             for server in self.options.servers:
                 failure = self._link_at(server).failure
-                told.append(failure.message if failure else f"{server}: no answer yet")
+                told.append(failure.message if failure else f"{server}: no response yet")
             raise error("unreachable", "; ".join(told)) from None
 
     async def _start(self) -> None:
@@ -220,10 +220,10 @@ class Cluster:
             return await within(timeout_ms / 1000, attempt.run())
         except asyncio.TimeoutError:
             last = attempt.last_error
-            told = f"; last: {last.code}: {last.message}" if last else ""
+            told = f"; last error: {last.code}: {last.message}" if last else ""
             raise error(
                 "timed_out",
-                f"no answer within {timeout_ms} ms{told}",
+                f"no response within {timeout_ms} ms{told}",
                 stored="maybe_stored" if attempt.sent else "not_stored",
             ) from None
 
@@ -231,7 +231,7 @@ class Cluster:
         """A request that is answered by Done."""
         reply = await self.call(body, fields, repeat=repeat)
         if reply.body != "Done":
-            raise error("internal", f"{reply.body} is no answer to {body}")
+            raise error("internal", f"unexpected response to {body}: {reply.body}")
 
     async def topic(self, path: str, for_produce: bool = False) -> TopicMetadata:
         """Where the mains of a topic are."""
@@ -241,7 +241,7 @@ class Cluster:
             reply = await self.call("MetadataRequest", fields)
             table = reply.table
             if reply.body != "MetadataReply" or table.TopicsLength() != 1:
-                raise error("internal", "the answer to a question for metadata is none")
+                raise error("internal", "invalid response to a metadata request")
             self._learn_nodes(table)
             topic = table.Topics(0)
             if topic.Error() is None:
@@ -415,7 +415,7 @@ class Cluster:
                 task.cancel()
             if running:
                 await asyncio.wait(running)
-        raise refusal or failure or error("unreachable", "no server is known")
+        raise refusal or failure or error("unreachable", "no server address is known")
 
     def _use(self, connection: Connection) -> Connection:
         self._control = connection
@@ -536,7 +536,9 @@ class _Call:
                 if done:
                     return answer.result()
                 if connection.silent and not cluster.front_door and cluster.has_others(connection):
-                    raise error("connection_lost", f"{connection.address}: silent for {doubt} s")
+                    raise error(
+                        "connection_lost", f"{connection.address}: no response for {doubt} s"
+                    )
         finally:
             answer.cancel()
 

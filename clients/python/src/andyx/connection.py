@@ -41,13 +41,14 @@ OnReply = Callable[["Reply | None", "Error | None"], None]
 
 @dataclasses.dataclass
 class Slowed:
-    """A node makes the client wait: what its user or tenant may use is used up. Nothing is lost."""
+    """Reports that a node throttles the client because of a quota. No messages are lost."""
 
     node: str
-    """HOST:PORT."""
+    """The HOST:PORT address of the node."""
     by: str
-    """As ``quota-bytes-in=1000000 of tenant shop``."""
+    """The exceeded quota, such as ``quota-bytes-in=1000000 of tenant shop``."""
     for_ms: int
+    """How long the client is throttled."""
 
 
 @dataclasses.dataclass
@@ -125,13 +126,24 @@ class Address:
         """`bad_argument` for what is none."""
         if "/" in text and ":" not in text:
             return cls(text, 0)
+        if "://" in text:
+            raise Error(
+                "bad_argument",
+                f"{text!r} is a URL, but the client needs a HOST:PORT address",
+                remedy="Remove the scheme and use the server's client port (6540 by default), not "
+                "its HTTP port. To encrypt the connection, pass tls=True.",
+            )
         host, colon, port = text.rpartition(":")
         bracketed = host.startswith("[") and host.endswith("]")
         if bracketed:
             host = host[1:-1]
         good = colon and port.isdecimal() and int(port) < 65536 and 0 < len(host) < 256
         if not good or (":" in host) != bracketed or any(c in " \t\r\n/[]" for c in host):
-            raise Error("bad_argument", f"address {text!r} is none; write HOST:PORT or [IPv6]:PORT")
+            raise Error(
+                "bad_argument",
+                f"{text!r} is not a valid server address",
+                remedy="Use HOST:PORT, or [ADDRESS]:PORT for IPv6. The default port is 6540.",
+            )
         return cls(host, int(port))
 
     @property
@@ -263,7 +275,7 @@ class Connection(asyncio.Protocol):
         while end - at >= 4:
             size = _U32.unpack_from(buffer, at)[0]
             if not 8 <= size <= frames.MAX_FRAME_BYTES:
-                return self._broken(error("bad_frame", f"a frame of {size} bytes was received"))
+                return self._broken(error("bad_frame", f"invalid frame length {size}"))
             if end - at - 4 < size:
                 break
             with memoryview(buffer) as view:
@@ -274,7 +286,7 @@ class Connection(asyncio.Protocol):
             except Error as reason:
                 return self._broken(reason)
             except Exception as reason:  # the generated code checks nothing
-                return self._broken(error("bad_frame", f"a frame cannot be read: {reason!r}"))
+                return self._broken(error("bad_frame", f"cannot decode a frame: {reason!r}"))
             if self._reason is not None:
                 return None
         if at:
@@ -420,13 +432,13 @@ class Connection(asyncio.Protocol):
         }
         reply = await self.ask("Hello", fields)
         if reply.body != "HelloReply":
-            raise error("unsupported_version", f"{self.address}: the answer to hello is none")
+            raise error("unsupported_version", f"{self.address}: invalid handshake response")
         self.hello = reply.read(Hello)
         if options.cluster_id and self.hello.cluster_id != options.cluster_id:
             raise error(
                 "wrong_cluster",
-                f"{self.address} is of the cluster {self.hello.cluster_id}, this client is of "
-                f"{options.cluster_id}",
+                f"{self.address} belongs to cluster {self.hello.cluster_id}, but the client "
+                f"expects {options.cluster_id}",
             )
         if options.credentials is not None and not self.address.is_path:
             if self.hello.version >= 2:
@@ -439,14 +451,15 @@ class Connection(asyncio.Protocol):
         if credentials.mechanism == "OAUTHBEARER" and not encrypted:
             raise error(
                 "not_encrypted",
-                f"{self.address}: a token of an identity provider is sent with TLS only",
+                f"{self.address}: a JWT can only be sent over TLS",
+                remedy="Pass tls=True or an andyx.Tls object to connect().",
             )
         proof = Proof(credentials)
         fields: dict[str, Any] = {"mechanism": proof.mechanism, "data": proof.first()}
         while True:
             reply = await self.ask("Authenticate", fields)
             if reply.body != "AuthenticateReply":
-                raise error("unauthorized", f"{self.address}: that is no answer to a proof")
+                raise error("unauthorized", f"{self.address}: invalid authentication response")
             table = reply.table
             data = proof.answer(bytes(reply.bytes(0)), table.Done())
             if data is None:
@@ -532,7 +545,7 @@ def _lost(reason: Error, stored: str) -> Error:
 
 def _reason_in(table: Any, code: str) -> Error:
     found = table.Error()
-    return error(code, "the server has ended it") if found is None else frames.error_of(found)
+    return error(code, "closed by the server") if found is None else frames.error_of(found)
 
 
 def assignment_in(table: Any) -> dict[int, int]:
@@ -568,7 +581,7 @@ async def connect(address: Address, options: ConnectionOptions) -> Connection:
         await within(seconds, connection.greet())
         return connection
     except asyncio.TimeoutError:
-        reason = error("unreachable", f"{address}: no answer within {seconds:g} s")
+        reason = error("unreachable", f"{address}: no response within {seconds:g} s")
     except ssl.SSLError as why:
         reason = _no_tls(address, why)
     except OSError as why:
@@ -577,7 +590,7 @@ async def connect(address: Address, options: ConnectionOptions) -> Connection:
         reason = (connection and connection.refusal) or why
     except BaseException:
         if connection is not None:
-            connection.abort(error("connection_lost", f"{address}: given up"))
+            connection.abort(error("connection_lost", f"{address}: the attempt was cancelled"))
         raise
     if connection is not None:
         connection.abort(reason)
@@ -588,16 +601,20 @@ async def connect(address: Address, options: ConnectionOptions) -> Connection:
 
 def _no_tls(address: Address, why: ssl.SSLError) -> Error:
     if isinstance(why, ssl.SSLCertVerificationError):
-        text = f"its certificate is refused: {why.verify_message}"
+        text = f"cannot verify the server's certificate: {why.verify_message}"
+        remedy = "Check that Tls.ca_file has the CA of the certificate and that the host matches."
     elif why.reason == "WRONG_VERSION_NUMBER":
-        text = "the server speaks no TLS"
+        text = "the server does not use TLS on this port"
+        remedy = "Check the port, connect without tls, or enable TLS on the server."
     else:
-        text = str(why)
-    return error("not_encrypted", f"{address}: {text}")
+        text, remedy = f"the TLS handshake failed: {why}", ""
+    return error("not_encrypted", f"{address}: {text}", remedy=remedy)
 
 
 def _drop(connection: Connection) -> None:
-    connection.abort(error("connection_lost", f"{connection.address}: not needed"))
+    connection.abort(
+        error("connection_lost", f"{connection.address}: the connection is not needed")
+    )
 
 
 async def _dial(address: Address, options: ConnectionOptions) -> Connection:
@@ -643,7 +660,7 @@ async def _first_of(attempts: list[Any]) -> Connection:
     waiting = deque(attempts)
     running: set[asyncio.Task[Connection]] = set()
     winner: Connection | None = None
-    failure: BaseException = OSError("the name has no address")
+    failure: BaseException = OSError("the host name has no address")
     try:
         while winner is None and (waiting or running):
             if waiting:

@@ -1,4 +1,4 @@
-"""Receiving the messages of one subscription."""
+"""Receives the messages of one subscription."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _REFUSALS_BEFORE_ATTACHING = 3  # of one partition, in a row
 
 
 Span = float | datetime.timedelta
-"""Milliseconds, or a timedelta."""
+"""A duration in milliseconds, or a timedelta."""
 
 
 @dataclasses.dataclass
@@ -76,23 +76,29 @@ class ConsumerOptions:
         }
         checks.options(self, limits)
         if self.key_ordered and self.type is not SubscriptionType.SHARED:
-            raise Error("bad_argument", "only a shared subscription can be key-ordered")
+            raise Error(
+                "bad_argument",
+                "key_ordered requires a shared subscription",
+                remedy='Pass type="shared", or remove key_ordered.',
+            )
 
 
 @dataclasses.dataclass
 class ConsumerStats:
-    """What a consumer has done so far."""
+    """The counters of a consumer since it was opened."""
 
     messages_received: int = 0
     bytes_received: int = 0
     answers_confirmed: int = 0
-    """Messages."""
+    """The number of messages whose answer the server has confirmed."""
     answers_refused: int = 0
-    """Messages whose answer came too late: they, or their partition, had gone to another consumer.
-    They may be delivered again, there."""
+    """The number of messages whose answer did not count, for example because they had moved to
+    another consumer. These messages may be redelivered.
+    """
     reconnects: int = 0
-    """How often, after a loss, everything assigned was open again."""
+    """How often the consumer has reopened all its partitions after losing one."""
     buffered_messages: int = 0
+    """The number of prefetched messages that are waiting in the client."""
 
 
 @dataclasses.dataclass
@@ -102,18 +108,19 @@ class _Retry:
 
 
 class Consumer:
-    """Receives the messages of one subscription; made by `Client.subscribe`.
+    """Receives the messages of one subscription. Create it with `Client.subscribe`.
 
-    Every message is to be answered: acknowledged, skipped, or unacknowledged (delivered again).
-    Answers are queued and sent together. After a lost connection, what was not confirmed may be
-    delivered again: at least once. To be used on its event loop only; whoever waits here may be
-    cancelled without losing a message.
+    Call `acknowledge`, `skip` or `unacknowledge` for every message. The API calls these responses
+    "answers". They are queued and sent in batches; `flush_answers` waits for their confirmation.
+    Delivery is at least once: a message whose acknowledgement was not confirmed may be redelivered.
+
+    Use a consumer only on its event loop. Cancelling a task that waits for a message loses nothing.
     """
 
     def __init__(self, cluster: Cluster, options: ConsumerOptions) -> None:
         options.check()
         self.topic = topic_path(options.topic)
-        """The whole path of the topic."""
+        """The full path of the topic."""
         self.on_end: Callable[[], object] = lambda: None
         self._cluster = cluster
         self._options = options
@@ -167,7 +174,7 @@ class Consumer:
         self._reopen_timer: asyncio.TimerHandle | None = None
         self._connecting: set[int] = set()
         self._refreshing = False
-        self._last_error = error("timed_out", "a partition could not be opened")
+        self._last_error = error("timed_out", "could not open a partition")
 
     # ---- Receiving ----
 
@@ -175,7 +182,7 @@ class Consumer:
         return self
 
     async def __anext__(self) -> Message:
-        """The next message. The iteration ends when the consumer is closed."""
+        """Returns the next message. Iteration ends when the consumer is closed."""
         for message in self._messages:
             return message
         while True:
@@ -190,7 +197,7 @@ class Consumer:
                 return message
 
     async def receive(self, timeout_ms: float | None = None) -> Message | None:
-        """The next message; None when none came in time."""
+        """Returns the next message, or None if none arrives within ``timeout_ms``."""
         for message in self._messages:
             return message
         batch = await self._next_batch(timeout_ms)
@@ -202,10 +209,11 @@ class Consumer:
         self._messages = iter(batch)
 
     async def poll(self, timeout_ms: float | None = None) -> MessageBatch:
-        """The next received messages, all of one partition; an empty batch when none came in time.
+        """Returns a batch of messages from one partition. The batch is empty after a timeout.
 
-        The fast way: `acknowledge` takes the whole batch, too. Raises when the consumer cannot go
-        on: another one has taken over, the topic was deleted.
+        This is the fastest way to consume, because `acknowledge` also accepts a whole batch. Raises
+        `Error` if the consumer cannot continue, for example because another consumer has taken over
+        or the topic was deleted.
         """
         begun, self._iterated = self._iterated, None
         if begun is not None and begun.reached() < len(begun):
@@ -216,7 +224,7 @@ class Consumer:
         return await self._next_batch(timeout_ms)
 
     async def batches(self) -> AsyncIterator[MessageBatch]:
-        """``async for batch in consumer.batches()``: `poll` until the consumer is closed."""
+        """Yields non-empty batches from `poll` until the consumer is closed."""
         while True:
             try:
                 batch = await self.poll()
@@ -312,7 +320,10 @@ class Consumer:
     # ---- Answering ----
 
     def acknowledge(self, messages: Message | Iterable[Message]) -> None:
-        """This message, or all of these, are done. `Closed` behind the end of the consumer."""
+        """Marks a message, a batch or any iterable of messages as processed.
+
+        Raises an error if the consumer is closed or has stopped.
+        """
         if self._ended is not None:
             raise again(self._ended)
         if type(messages) is Message:
@@ -324,23 +335,28 @@ class Consumer:
             self._answer(AnswerKind.ACKNOWLEDGE, messages, 0)
 
     def skip(self, messages: Message | Iterable[Message]) -> None:
-        """Done, and counted as skipped."""
+        """Acknowledges messages and counts them as skipped."""
         self._answer(AnswerKind.SKIP, messages, 0)
 
     def unacknowledge(self, messages: Message | Iterable[Message], delay_ms: Span = 0) -> None:
-        """To be delivered again, so much later, up to 7 days; counts as a failed delivery.
+        """Requests redelivery (a nack) after ``delay_ms``, which can be up to 7 days.
 
-        Where keys are in order, the server takes later messages of the key back: the next message
-        is waited for until it has.
+        This counts as a failed delivery. In a key-ordered subscription, later messages with the
+        same key are not handed out before the retry, even during an outage. A batch of that
+        partition that you are iterating over ends here; its remaining messages arrive in later
+        batches.
         """
         self._answer(AnswerKind.UNACKNOWLEDGE, messages, delay_of(delay_ms))
 
     def extend(self, messages: Message | Iterable[Message]) -> None:
-        """Still working on it: its ack timeout begins anew."""
+        """Restarts the ack timeout of messages that you are still processing."""
         self._answer(AnswerKind.EXTEND, messages, 0)
 
     def give_back(self, messages: Message | Iterable[Message]) -> None:
-        """Not worked on at all: delivered again, and does not count as a failed delivery."""
+        """Returns unprocessed messages for redelivery without counting a failed delivery.
+
+        Key order is preserved in the same way as by `unacknowledge`.
+        """
         self._answer(AnswerKind.GIVE_BACK, messages, 0)
 
     def answer(
@@ -351,7 +367,7 @@ class Consumer:
         last: int,
         delay_ms: Span = 0,
     ) -> None:
-        """Answers a range of offsets of one partition, both ends included."""
+        """Applies an `AnswerKind` to the offsets ``first`` to ``last``, inclusive."""
         self.check_open()
         first = checks.whole("first", first, 0, checks.MOST_TIME_US)
         last = checks.whole("last", last, 0, checks.MOST_TIME_US)
@@ -361,7 +377,7 @@ class Consumer:
             self._answer_ranges(kind, partition, [(first, last)], delay)
 
     def check_open(self) -> None:
-        """Of `blocking`: answers are of no use any more when it has ended."""
+        """For internal use."""
         if self._ended is not None:
             raise again(self._ended)
 
@@ -413,7 +429,7 @@ class Consumer:
                 self._settle_waiters.remove(waiter)
 
     def answers_settled(self) -> None:
-        """Of `stream.Owner`."""
+        """For internal use."""
         if self._paused:
             self._unpause()
         if self._settle_waiters:
@@ -422,7 +438,14 @@ class Consumer:
                 _wake(waiter)
 
     async def flush_answers(self) -> None:
-        """Waits until every answer given so far is durable on the server."""
+        """Waits until the server has durably stored all answers given so far.
+
+        Raises:
+            Error: The code is ``not_yours`` if an acknowledgement or skip since the previous flush
+                came too late to count. The message may be redelivered, and the consumer remains
+                usable.
+            Unavailable: The server confirmed nothing for ``answer_timeout_ms``.
+        """
         self._cluster.check_loop()
         for inbox in self._inboxes:
             inbox.note()
@@ -437,11 +460,12 @@ class Consumer:
             elif not await self._answers_settle(seconds):
                 count = sum(inbox.unconfirmed for inbox in left)
                 last = self._cluster.why_away(0) or self._last_error
-                away = "" if self._complete else f"; last: {last.code}: {last.message}"
+                away = "" if self._complete else f"; last error: {last.code}: {last.message}"
                 raise error(
                     "timed_out",
-                    f"{count} answers are not confirmed within {seconds:g} s{away}",
-                    remedy="Their messages may be delivered again. Call flush_answers() again to "
+                    f"the server did not confirm the acknowledgements of "
+                    f"{counted(count, 'message')} within {seconds:g} s{away}",
+                    remedy="These messages may be redelivered. Call flush_answers() again to "
                     "wait longer.",
                 )
         self._report_late_acknowledgements()
@@ -461,7 +485,7 @@ class Consumer:
             )
 
     def work_due(self, inbox: Inbox) -> None:
-        """Of `stream.Owner`."""
+        """For internal use."""
         if not inbox.is_due:
             inbox.is_due = True
             self._due.append(inbox)
@@ -519,7 +543,7 @@ class Consumer:
     # ---- Opening and ending ----
 
     async def open(self) -> None:
-        """Attaches, and opens what is assigned."""
+        """For internal use. Attaches to the subscription and opens the assigned partitions."""
         if self._options.ack_timeout_ms:
             self._look_after_unseen()
         self._attach()
@@ -530,9 +554,10 @@ class Consumer:
             raise reason
 
     async def close(self) -> None:
-        """`flush_answers`, then detaches. What the application never got goes to others at once.
+        """Calls `flush_answers` and disconnects from the subscription, even if the flush fails.
 
-        Idempotent.
+        Prefetched messages become available to other consumers immediately. Further calls have no
+        effect.
         """
         if self._ended is not None and self._ended.code == "shutting_down":
             return
@@ -570,7 +595,7 @@ class Consumer:
         }
 
     async def abandon(self, reason: Error) -> None:
-        """Ends at once, without waiting for answers."""
+        """For internal use. Closes the consumer without waiting for confirmations."""
         if self._ended is None:
             coordinator = self._coordinator
             self._drop_streams()
@@ -634,22 +659,22 @@ class Consumer:
 
     @property
     def is_key_ordered(self) -> bool:
-        """Whether messages of one key stay in order."""
+        """Whether the messages of each key are delivered in order."""
         return self._options.key_ordered
 
     @property
     def assigned(self) -> list[int]:
-        """The partitions that this consumer has now."""
+        """The partitions that are currently assigned to this consumer."""
         return sorted(self._assignment)
 
     @property
     def name(self) -> str:
-        """Of this consumer, as others see it."""
+        """The consumer's name, as shown in subscription descriptions."""
         return self._name
 
     @property
     def stats(self) -> ConsumerStats:
-        """What has been done so far."""
+        """A snapshot of the consumer's counters."""
         return dataclasses.replace(
             self._stats,
             answers_confirmed=sum(inbox.confirmed for inbox in self._inboxes),
@@ -727,7 +752,7 @@ class Consumer:
             return
         table = reply.table
         if reply.body != "SubscribeReply":
-            self._stop(error("internal", f"{reply.body} is no answer to Subscribe"))
+            self._stop(error("internal", f"unexpected response to Subscribe: {reply.body}"))
             return
         if table.TopicId() != self._topic_id:  # it was made anew
             self._routes = [PartitionRoute() for _ in self._routes]
@@ -776,7 +801,7 @@ class Consumer:
             self._attach(self._pause())
 
     def detached(self, reason: Error) -> None:
-        """Of `connection.AttachmentSink`."""
+        """For internal use."""
         if reason.code in ("not_main", "shutting_down"):
             self._lost(reason)
         else:
@@ -796,7 +821,7 @@ class Consumer:
     # ---- The partitions that are ours ----
 
     def assigned_now(self, partitions: dict[int, int]) -> None:
-        """Of `connection.AttachmentSink`."""
+        """For internal use."""
         self._assignment = partitions
         self._stream_opens = None
         streams = self._streams
@@ -917,7 +942,7 @@ class Consumer:
             self._attached.set_result(None)
 
     def received(self, inbox: Inbox) -> None:
-        """Of `stream.Owner`."""
+        """For internal use."""
         newest = inbox.queue[-1]
         self._stats.messages_received += newest.credit_messages
         self._stats.bytes_received += len(newest.batches)
@@ -926,7 +951,7 @@ class Consumer:
             self._wake_next()
 
     def stream_opened(self, partition: int) -> None:
-        """Of `stream.Owner`."""
+        """For internal use."""
         self._refused.pop(partition, None)
         self._retries.pop(partition, None)
         if self._streams[partition].serves(self._assignment.get(partition)):
@@ -939,7 +964,7 @@ class Consumer:
         return self._streams.pop(partition)
 
     def stream_refused(self, partition: int, reason: Error) -> None:
-        """Of `stream.Owner`.
+        """For internal use.
 
         The subscription was reset, or the partition is being taken away and Assigned says so soon:
         the same again, if it is still ours then. Who is refused again and again attaches anew.
@@ -958,7 +983,7 @@ class Consumer:
         self._open_soon()
 
     def stream_lost(self, partition: int, reason: Error) -> None:
-        """Of `stream.Owner`.
+        """For internal use.
 
         The partition is still ours: it goes on where its main is now, the others are not disturbed.
         A first redirect is followed at once, later ones with a back-off.
@@ -986,11 +1011,11 @@ class Consumer:
         self._open_soon()
 
     def stream_failed(self, reason: Error) -> None:
-        """Of `stream.Owner`."""
+        """For internal use."""
         self._start_over(reason, False)
 
     def stream_retired(self, partition: int) -> None:
-        """Of `stream.Owner`."""
+        """For internal use."""
         self._streams.pop(partition, None)
         self._open_soon()
 
@@ -1016,7 +1041,7 @@ class Consumer:
             self._apply_assignment()
         elif self._assignment and max(self._assignment) >= len(self._routes):
             self._start_over(
-                error("unknown_partition", "a partition was assigned that is not known"), True
+                error("unknown_partition", "the server assigned an unknown partition"), True
             )
         else:
             self._open_missing()
@@ -1052,13 +1077,13 @@ class Consumer:
                 self._lost(error("not_main", "the coordinator has moved"))
 
     def connection_silent(self, connection: Connection) -> None:
-        """Of `connection.User`."""
+        """For internal use."""
         if not self._refreshing:
             self._cluster.avoid(connection)
             self._refresh()
 
     def connection_lost(self, connection: Connection, reason: Error) -> None:
-        """Of `connection.User`: only what was on it is lost."""
+        """For internal use."""
         if self._ended is not None:
             return
         if connection is self._coordinator:
@@ -1069,7 +1094,7 @@ class Consumer:
                 self.stream_lost(partition, gone)
 
     def connection_slowed(self, connection: Connection) -> None:
-        """Of `connection.User`."""
+        """For internal use."""
 
 
 def delay_of(delay_ms: Span) -> int:

@@ -1,4 +1,4 @@
-"""The exceptions of this package: one family, with what a program needs to decide what to do."""
+"""The exceptions that this package raises."""
 
 from __future__ import annotations
 
@@ -6,39 +6,40 @@ from .error_codes import ERROR_CODES, ERROR_NAMES, ErrorCode
 
 _UNKNOWN = ERROR_CODES["internal"]
 
-# What the protocol says of these is for authors of clients: this one has done it, as far as it may.
+# The generic remedies of these codes describe retries that this client has already made. It shows
+# this advice instead, followed by what to do about the outcome of the call.
 _DONE_BY_CLIENT = {
-    "connection_lost": "",
-    "idle_timeout": "",
-    "not_main": "",
+    "connection_lost": "Check that the servers are running and reachable. ",
+    "idle_timeout": "Check for long pauses in this process or in the network. ",
+    "not_main": "Check that the cluster is healthy. ",
     "out_of_sequence": "",
     "sequence_reused": "",
-    "shutting_down": "",
-    "storage_failed": "Check the node's log and its disk, then restart the node. ",
-    "timed_out": "The client has tried for so long. ",
-    "unknown_producer": "",
+    "shutting_down": "Wait until the node has restarted. ",
+    "storage_failed": "Check the node's log and its disk. ",
+    "timed_out": "Check that the cluster is healthy and reachable, or increase the timeout. ",
+    "unknown_producer": "Check the producer's name. ",
 }
 
 
 class Error(Exception):
-    """Something that Andy X refused, or that could not be done.
+    """The base class of all Andy X errors.
 
-    The subclasses are for ``except``; ``code`` says exactly what it was, by its name in the list of
-    docs/protocol.md (``"unknown_topic"``, ``"disk_full"``).
+    Catch a subclass to handle a category of errors, or compare ``code`` to handle one error. The
+    codes are listed in docs/reference/errors.md.
     """
 
     code: str
-    """The name of the error, as ``"unknown_topic"``."""
+    """The error code, such as ``"unknown_topic"``."""
     message: str
-    """What happened, with the values."""
+    """What failed and why. The wording can change between versions."""
     remedy: str
-    """What to do about it."""
+    """What you can do about the error."""
     retriable: bool
     """Whether the same call may succeed later."""
     stored: str
-    """Of messages that were sent: ``"not_stored"`` or ``"maybe_stored"``."""
+    """Whether a failed send took effect: ``"not_stored"`` or ``"maybe_stored"``."""
     retry_after_ms: int
-    """How long the server asks to wait before that; 0: it does not say."""
+    """How long the server asks you to wait before a retry, or 0 if it does not specify this."""
 
     def __init__(
         self,
@@ -70,8 +71,8 @@ class Error(Exception):
             return ERROR_CODES.get(self.code, _UNKNOWN).remedy
         return begin + (self._if_maybe if self.stored == "maybe_stored" else self._if_not)
 
-    _if_maybe = "What was asked for may be done: look before you ask again."
-    _if_not = "Check that the servers run, and try again."
+    _if_maybe = "The request may have taken effect, so check before you repeat it."
+    _if_not = "The request had no effect, so you can repeat it."
 
     def __str__(self) -> str:
         text = f"{self.code}: {self.message}" if self.message else self.code
@@ -82,42 +83,42 @@ class Error(Exception):
 
 
 class NotStored(Error):
-    """A message was not stored and never will be: it may be sent again."""
+    """The message was not stored and never will be, so you can safely send it again."""
 
-    _if_not = "The message is not stored: send it again when the servers are back."
+    _if_not = "The message was not stored, so you can send it again."
 
 
 class MaybeStored(Error):
-    """A message may be stored or not; nobody could tell in time. Sent again, it may be doubled."""
+    """It is unknown whether the message was stored. Sending it again may create a duplicate."""
 
     _if_maybe = (
-        "The message may be stored: send it again if a duplicate does no harm, or read the topic "
-        "to see."
+        "The message may have been stored. Send it again if a duplicate is acceptable, or read the "
+        "topic to check."
     )
 
 
 class NotFound(Error):
-    """There is no such topic, subscription, user…: the codes that begin with ``unknown_``."""
+    """The resource does not exist. This covers the codes that start with ``unknown_``."""
 
 
 class AlreadyExists(Error):
-    """There is one of this name: the codes that end in ``_exists``."""
+    """The name is already in use. This covers the codes that end with ``_exists``."""
 
 
 class Unauthorized(Error):
-    """The user or token may not do this, or there is none, or TLS is needed."""
+    """Authentication failed, a permission is missing, or TLS is required or failed."""
 
 
 class Busy(Error):
-    """Somebody else has the place: another consumer, or another producer of this name."""
+    """Another consumer or producer has exclusive use of the subscription or the name."""
 
 
 class Unavailable(Error):
-    """No server could do it in time: unreachable, stopping, without an answer. Try again later."""
+    """No server could handle the request in time. You can try again later."""
 
 
 class Closed(Error):
-    """The client, producer or consumer was closed by the program, or another one has taken over."""
+    """The client, producer or consumer was closed, or another instance has taken over from it."""
 
 
 _CLASSES: dict[str, type[Error]] = {
@@ -169,7 +170,7 @@ def closed(what: str) -> Closed:
     return Closed(
         "shutting_down",
         f"the {what} is closed",
-        remedy=f"Use the {what} only inside of its `with`, or before close().",
+        remedy=f"Use the {what} only inside its `with` block or before you call close().",
         retriable=False,
     )
 

@@ -110,7 +110,7 @@ def _write_table(builder: Any, table: Table) -> int:
             add(builder, value)
         except (TypeError, ValueError, struct.error, OverflowError):
             given = table.fields[field]
-            raise Error("bad_argument", f"{field} cannot be {given!r}") from None
+            raise Error("bad_argument", f"{field} has an invalid value: {given!r}") from None
     end: int = _function(name, f"{name}End")(builder)
     return end
 
@@ -258,7 +258,7 @@ class Reply:
             if body_at == 0 or self._vtable < 0 or self.body == "NONE":
                 raise ValueError("it has no body")
         except (struct.error, IndexError, KeyError, ValueError) as why:
-            raise error("bad_frame", f"the frame cannot be read: {why}") from None
+            raise error("bad_frame", f"cannot decode the frame: {why}") from None
         self.data = data
 
     @property
@@ -273,7 +273,7 @@ class Reply:
         try:
             return read(kind, self.table)
         except (struct.error, IndexError, TypeError, ValueError) as why:
-            raise error("bad_frame", f"the frame cannot be read: {why}") from None
+            raise error("bad_frame", f"cannot decode the frame: {why}") from None
 
     def _place(self, field: int) -> int:
         place = 4 + 2 * field
@@ -302,7 +302,7 @@ class Reply:
         at += _U32.unpack_from(self.data, at)[0]
         size = _U32.unpack_from(self.data, at)[0] * item_bytes
         if at + 4 + size > len(self.data):
-            raise error("bad_frame", "a vector of the frame is longer than the frame")
+            raise error("bad_frame", "a vector extends beyond the end of its frame")
         return memoryview(self.data)[at + 4 : at + 4 + size]
 
 

@@ -28,17 +28,18 @@ _make_message: Any = Message  # of its values, in order
 
 
 class MessageBatch(Sequence[Message]):
-    """Messages of one partition, as they were received together.
+    """A sequence of messages from one partition that were received together.
 
-    Each is made when it is looked at. What has not been reached may still go back to the server;
-    then the batch ends earlier. Once it is iterated, only what the iteration has passed is reached.
+    Message objects are created on access. While you iterate, the consumer can withdraw messages
+    that you have not reached yet, and the batch then becomes shorter. If you do not iterate, the
+    whole batch counts as handed to you.
     """
 
     __slots__ = ("_columns", "_is_outdated", "_looked", "_reached", "partition")
 
     def __init__(self, partition: int, columns: Columns | None = None) -> None:
         self.partition = partition
-        """All of them are from there."""
+        """The partition that all the messages belong to."""
         self._columns = columns or Columns()
         self._reached: Iterator[int] | None = None
         self._looked = 0
@@ -46,12 +47,12 @@ class MessageBatch(Sequence[Message]):
 
     @property
     def payloads(self) -> list[bytes]:
-        """Of all messages: the fastest way to them."""
+        """The payloads of all messages. This is the fastest way to access them."""
         return self._columns.payloads
 
     @property
     def offsets(self) -> list[int]:
-        """Of all messages."""
+        """The offsets of all messages."""
         return self._columns.offsets
 
     def __len__(self) -> int:
@@ -75,13 +76,13 @@ class MessageBatch(Sequence[Message]):
         return f"<{len(self)} messages of partition {self.partition}>"
 
     def reached(self) -> int:
-        """How many the application has got."""
+        """For internal use. Returns how many messages were handed to the application."""
         if self._reached is None:  # it has the whole batch
             return len(self)
         return len(self) - length_hint(self._reached)
 
     def rest(self) -> MessageBatch:
-        """What has not been reached, for somebody who takes whole batches."""
+        """For internal use. Returns the unread messages as a new batch."""
         reached = self.reached()
         columns = Columns()
         for column, ours in zip(columns.all(), self._columns.all()):
@@ -90,7 +91,7 @@ class MessageBatch(Sequence[Message]):
         return MessageBatch(self.partition, columns)
 
     def cut(self) -> list[int]:
-        """Ends it where the application is; returns the offsets that it does not get."""
+        """For internal use. Removes the unread messages and returns their offsets."""
         reached = self.reached()
         gone = self.offsets[reached:]
         for column in self._columns.all():
@@ -98,7 +99,7 @@ class MessageBatch(Sequence[Message]):
         return gone
 
     def split(self) -> MessageBatch:
-        """Ends the batch at the application's position, and returns the rest as an unread batch."""
+        """For internal use. Moves the unread messages to a new batch that counts as unread."""
         reached = self.reached()
         rest = MessageBatch(self.partition)
         for column, ours in zip(rest._columns.all(), self._columns.all()):
@@ -108,7 +109,7 @@ class MessageBatch(Sequence[Message]):
         return rest
 
     def drop(self, offsets: OffsetSet) -> None:
-        """The application does not get these, if it hasn't yet."""
+        """For internal use. Removes these offsets if they are unread."""
         reached = self.reached()
         keep = [offset not in offsets for offset in self.offsets[reached:]]
         for column in self._columns.all():

@@ -1,4 +1,4 @@
-"""What administration tells: values, with the names that the server's answers have."""
+"""The results of administration requests."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .values import ProducerInstance, SubscriptionMode, SubscriptionType
 
 @dataclasses.dataclass(frozen=True)
 class OffsetRange:
-    """Offsets from ``first`` to ``last``, both included."""
+    """The offsets from ``first`` to ``last``, inclusive."""
 
     first: int
     last: int
@@ -20,33 +20,34 @@ class OffsetRange:
 
 @dataclasses.dataclass(frozen=True)
 class PartitionInfo:
-    """A partition of a topic. From ``start_offset`` on: of `Admin.describe_topic` only."""
+    """A partition. Only `Admin.describe_topic` fills in ``start_offset`` and the later fields."""
 
     partition: int
     partition_id: int
     main: int
-    """The node that takes its writes and serves its reads; 0: none."""
+    """The id of the main (leader), which handles reads and writes, or 0 if there is none."""
     main_epoch: int
     version: int
     replicas: tuple[int, ...]
     in_sync: tuple[int, ...]
     observers: tuple[int, ...]
-    """Copies that never join the in-sync set."""
+    """The replicas that never join the in-sync set."""
     eligible: tuple[int, ...]
-    """Copies that left the set, and may still be elected without loss."""
+    """The replicas that have left the in-sync set but can still be elected without data loss."""
     min_in_sync: int
     start_offset: int
     committed_offset: int
+    """The offset after the last committed message (the high watermark)."""
     bytes: int
     replica_offsets: tuple[int, ...]
-    """The durable end of each of ``replicas``; 2^64 - 1: not known."""
+    """The durable end offset of each node in ``replicas``, or 2**64 - 1 if it is unknown."""
     note: str
-    """Why offsets and bytes are missing; empty: they are not."""
+    """Why the offsets and size are missing, or empty if they are present."""
     lost: int
-    """Messages that are gone from every copy, damaged on the disk."""
+    """The number of messages that are corrupt on every replica."""
     lost_ranges: tuple[OffsetRange, ...]
     damaged: tuple[int, ...]
-    """Copies with damage that is not repaired."""
+    """The replicas with corruption that has not been repaired yet."""
     discarded: int = 0
     """An upper bound on the number of acknowledged messages that failovers discarded."""
     expired_dead_letters: int = 0
@@ -55,10 +56,10 @@ class PartitionInfo:
 
 @dataclasses.dataclass(frozen=True)
 class TopicInfo:
-    """A topic."""
+    """A topic and its partitions."""
 
     topic: str
-    """tenant/product/component/topic"""
+    """The full path, ``tenant/product/component/topic``."""
     topic_id: int
     created_us: int
     partitions: tuple[PartitionInfo, ...]
@@ -66,31 +67,34 @@ class TopicInfo:
 
 @dataclasses.dataclass(frozen=True)
 class SubscriptionPartitionInfo:
-    """How far a subscription is in one partition."""
+    """The progress of a subscription in one partition."""
 
     partition: int
     start_offset: int
     committed_offset: int
     floor: int
-    """Everything below is answered."""
+    """The ack floor. All messages below this offset are acknowledged."""
     answered_above_floor: int
     in_flight: int
     waiting_redelivery: int
     skipped: int
     lag_messages: int
-    """Not answered yet."""
+    """The number of messages that are due and not yet acknowledged."""
     attached_consumer: str
     credit_messages: int
     credit_bytes: int
     blocked: str
-    """Why nothing is delivered; empty: nothing is in the way."""
+    """Why nothing is being delivered, or empty. Programs should use `blocked_code`."""
     delayed: int
+    """The number of messages that are waiting for their delivery time."""
     dead_lettered: int
     lag_bytes: int
     lag_ms: int
-    """Age of the oldest unanswered message; 0: there is none."""
+    """The age of the oldest unacknowledged message, or 0 if there is none."""
     lost: int
+    """The number of messages that were lost to corruption before they were acknowledged."""
     expired: int
+    """The number of messages that retention deleted before they were acknowledged."""
 
     @property
     def blocked_code(self) -> str:
@@ -103,19 +107,19 @@ class SubscriptionPartitionInfo:
 
 @dataclasses.dataclass(frozen=True)
 class ConsumerInfo:
-    """A consumer that is attached."""
+    """A connected consumer."""
 
     name: str
     address: str
     priority: int
     attached_us: int
     active: tuple[int, ...]
-    """The partitions that are delivered to it."""
+    """The partitions that are being delivered to this consumer."""
 
 
 @dataclasses.dataclass(frozen=True)
 class SubscriptionInfo:
-    """A subscription. Partitions and consumers: of `Admin.describe_subscription` only."""
+    """A subscription. Only `Admin.describe_subscription` fills in partitions and consumers."""
 
     topic: str
     name: str
@@ -127,17 +131,17 @@ class SubscriptionInfo:
     key_ordered: bool
     consumers: tuple[ConsumerInfo, ...]
     note: str
-    """Why consumers are missing; empty: they are not."""
+    """Why the consumers are missing, or empty if they are present."""
 
     @property
     def lag_messages(self) -> int | None:
-        """Not answered yet, in all; None in lists, which do not tell it."""
+        """The total lag of all partitions, or None in the results of `list_subscriptions`."""
         return sum(one.lag_messages for one in self.partitions) if self.partitions else None
 
 
 @dataclasses.dataclass(frozen=True)
 class ProducerInfo:
-    """A producer with a name."""
+    """A named producer."""
 
     name: str
     instance: ProducerInstance
@@ -145,12 +149,12 @@ class ProducerInfo:
     producer_epoch: int
     created_us: int
     connected: int
-    """How many are open now."""
+    """The number of instances that are currently open."""
 
 
 @dataclasses.dataclass(frozen=True)
 class OffsetInfo:
-    """What a position means now."""
+    """The offset of a position, and the current bounds of its partition."""
 
     offset: int
     start_offset: int
@@ -159,19 +163,19 @@ class OffsetInfo:
 
 @dataclasses.dataclass(frozen=True)
 class ReadResult:
-    """Messages that were read without a subscription."""
+    """The result of `Admin.read`."""
 
     messages: MessageBatch
-    """From the offset asked for; empty when there is none yet."""
+    """The messages from the requested offset. The batch is empty if there are none yet."""
     next_offset: int
-    """Where to read on."""
+    """The offset for the next read."""
     start_offset: int
     committed_offset: int
 
 
 @dataclasses.dataclass(frozen=True)
 class LoopStatus:
-    """An event loop of a node."""
+    """The status of one event loop of a node."""
 
     loop: int
     connections: int
@@ -182,7 +186,7 @@ class LoopStatus:
 
 @dataclasses.dataclass(frozen=True)
 class StorageStatus:
-    """A shard of a node's storage."""
+    """The status of one storage shard of a node."""
 
     shard: int
     state: str
@@ -198,7 +202,7 @@ class StorageStatus:
     crc32c_calls: int
     reads: int
     problem: str
-    """What is wrong; empty: nothing that is known."""
+    """The shard's problem, or empty if none is known."""
     remedy: str
     damaged: int
     scrubbed_us: int
@@ -206,7 +210,7 @@ class StorageStatus:
 
 @dataclasses.dataclass(frozen=True)
 class NodeStatus:
-    """What a node says of itself."""
+    """The status that a node reports about itself."""
 
     node_id: int
     cluster_id: str
@@ -227,14 +231,14 @@ class NodeStatus:
 
 @dataclasses.dataclass(frozen=True)
 class ClusterNode:
-    """A node, as the cluster knows it."""
+    """A node as the cluster sees it."""
 
     node_id: int
     host: str
     port: int
     peer_port: int
     roles: int
-    """Bits: 1 broker, 2 metadata, 4 balancer."""
+    """A bit mask: 1 is broker, 2 is metadata and 4 is balancer."""
     status: str
     alive: bool
     draining: bool
@@ -257,7 +261,7 @@ class ClusterNode:
 
 @dataclasses.dataclass(frozen=True)
 class NodeUnevenness:
-    """A node that carries clearly more or less than the others, in percent of the average."""
+    """A node whose load differs clearly from that of the others, in percent of the average."""
 
     node_id: int
     copies: bool
@@ -268,11 +272,11 @@ class NodeUnevenness:
 
 @dataclasses.dataclass(frozen=True)
 class ClusterStatus:
-    """What a cluster says of itself."""
+    """The status of a cluster."""
 
     cluster_id: str
     status: str
-    """online, partially-online, recovering, offline"""
+    """``"online"``, ``"partially-online"``, ``"recovering"`` or ``"offline"``."""
     controller: int
     controller_epoch: int
     version: int
@@ -296,38 +300,38 @@ class ClusterStatus:
 
 @dataclasses.dataclass(frozen=True)
 class StopAdvice:
-    """Whether a node may be stopped."""
+    """Whether a node can be stopped safely."""
 
     safe: bool
     why: str
-    """Where it may not: what would be lost, or would stop."""
+    """If it is not safe, what would be lost or become unavailable."""
 
 
 @dataclasses.dataclass(frozen=True)
 class Setting:
-    """What is in force at a level."""
+    """The effective value of a setting."""
 
     key: str
     value: str
     origin: str
-    """The path that says it; empty: the default."""
+    """The path of the scope that sets the value, or empty for the default."""
 
 
 @dataclasses.dataclass(frozen=True)
 class RetentionPolicy:
-    """How long messages are kept, judged by append time, in each partition. -1: not set."""
+    """How long each partition keeps messages, measured from their append time. -1 means not set."""
 
     soft_ms: int = -1
-    """Deleted when older and answered by every subscription."""
+    """Messages are deleted at this age if every subscription has acknowledged them."""
     hard_ms: int = -1
-    """Deleted when older; at least ``soft_ms``."""
+    """Messages are deleted at this age in any case. It must be at least ``soft_ms``."""
     size_bytes: int = -1
-    """Over this the oldest are deleted, answered or not."""
+    """Above this size, the oldest messages are deleted even if they are not acknowledged."""
 
 
 @dataclasses.dataclass(frozen=True)
 class ScopeInfo:
-    """A tenant, product or component; or a topic, of settings and retention."""
+    """A tenant, product or component. For settings and retention, it can also be a topic."""
 
     path: str
     description: str
@@ -341,15 +345,16 @@ class ScopeInfo:
 
 @dataclasses.dataclass(frozen=True)
 class Grant:
-    """What somebody may do in a place: none of the three: nothing.
+    """The permissions of a user or token on a resource. A grant with no permission denies access.
 
-    A place is ``*`` (the cluster), ``tenant`` to ``tenant/product/component/topic`` with all below
-    it, or the beginning of names with a ``*`` at its end. The nearest place decides.
+    ``place`` is ``*`` (the cluster), a path from ``tenant`` to ``tenant/product/component/topic``
+    that includes everything below it, or a name prefix followed by ``*``. The most specific grant
+    applies.
     """
 
     place: str
     administer: bool = False
-    """And all the rest."""
+    """The admin permission, which includes the other two."""
     produce: bool = False
     consume: bool = False
 
@@ -359,15 +364,15 @@ class UserInfo:
     """A user or a token."""
 
     name: str
-    """Of a token its key."""
+    """The user name, or the key of a token."""
     token: bool
     has_secret: bool
-    """False: it is known by its certificate."""
+    """False if the user authenticates with a client certificate."""
     grants: tuple[Grant, ...]
     description: str
     created_us: int
     expires_us: int
-    """0: never."""
+    """The expiry time in microseconds since the Unix epoch, or 0 if it never expires."""
     producer: str
     subscription: str
     quotas: dict[str, str] = field(default_factory=dict)
@@ -375,8 +380,8 @@ class UserInfo:
 
 @dataclasses.dataclass(frozen=True)
 class UserChange:
-    """What a change has led to."""
+    """The result of a change to a user or token."""
 
     user: UserInfo | None
     unconfirmed: tuple[int, ...]
-    """Nodes that have not said yet that they know it: there the rights of before still count."""
+    """The nodes that have not confirmed the change yet and may still apply the old permissions."""

@@ -23,7 +23,10 @@ T = TypeVar("T", bound=Closable)
 
 
 class Opening(Generic[T]):
-    """The result of `connect`, `Client.producer` and `Client.subscribe`."""
+    """The result of `connect`, `Client.producer` and `Client.subscribe`.
+
+    Use it with ``async with``, which also closes the object, or ``await`` it.
+    """
 
     def __init__(self, work: Coroutine[Any, Any, T]) -> None:
         self._work = work

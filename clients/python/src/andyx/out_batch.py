@@ -24,18 +24,18 @@ _make_delivered: Any = Delivered  # of its values, in order
 
 @dataclasses.dataclass(frozen=True)
 class BatchOutcome:
-    """One answered batch: cheaper than a look at each message."""
+    """The outcome of one batch. Handling it is cheaper than handling each message."""
 
     partition: int
     count: int
-    """Of messages."""
+    """The number of messages in the batch."""
     size_bytes: int
     base_offset: int | None
-    """Of its first message; see `Delivered`."""
+    """The offset of the first message, or None if it is unknown; see `Delivered`."""
     append_time_us: int
     copies: int
     error: Error | None
-    """None: it is stored."""
+    """Why the batch failed, or None if it was stored."""
 
 
 class OutBatch:
@@ -265,7 +265,7 @@ else:
 
 
 class Sent(_SentBase):
-    """A message that `Producer.send_nowait` has taken. ``await`` it for its outcome, or don't."""
+    """A message that `Producer.send_nowait` has accepted. You can ``await`` it for its outcome."""
 
     __slots__ = ()
     __hash__ = object.__hash__
@@ -284,17 +284,20 @@ class Sent(_SentBase):
         return batch.outcome(self.place)
 
     def done(self) -> bool:
-        """Whether the outcome is known."""
+        """Returns whether the outcome is known."""
         return self.batch.state == DONE
 
     def result(self) -> Delivered:
-        """The outcome, when it is `done`; raises `NotStored` or `MaybeStored`."""
+        """Returns where the message is stored, or raises `NotStored` or `MaybeStored`.
+
+        Raises `asyncio.InvalidStateError` if the outcome is not known yet.
+        """
         if self.batch.state != DONE:
-            raise asyncio.InvalidStateError("the message is not answered yet")
+            raise asyncio.InvalidStateError("the outcome of the message is not known yet")
         return self.batch.outcome(self.place)
 
     def exception(self) -> Error | None:
-        """What it failed with, when it is `done`."""
+        """Returns the error, or None if the message was stored. The outcome must be known."""
         try:
             self.result()
         except Error as reason:
@@ -302,7 +305,10 @@ class Sent(_SentBase):
         return None
 
     def add_done_callback(self, callback: Callable[[Sent], object]) -> None:
-        """Calls ``callback(sent)`` on the event loop when it is `done`; it must not block."""
+        """Calls ``callback(sent)`` on the event loop when the outcome is known.
+
+        The callback must not block.
+        """
         if self.done():
             asyncio.get_running_loop().call_soon(callback, self)
         else:

@@ -1,4 +1,4 @@
-"""Sending messages to one topic."""
+"""Sends messages to one topic."""
 
 from __future__ import annotations
 
@@ -79,37 +79,42 @@ class ProducerOptions:
         }
         checks.options(self, limits)
         if self.name and not self.idempotent:
-            raise Error("bad_argument", "a producer with a name is idempotent")
+            raise Error(
+                "bad_argument",
+                "a named producer must be idempotent",
+                remedy="Remove either name or idempotent=False.",
+            )
 
 
 @dataclasses.dataclass
 class ProducerStats:
-    """What a producer has done so far."""
+    """The counters of a producer since it was opened."""
 
     messages_sent: int = 0
-    """Accepted."""
+    """The number of messages that the producer has accepted."""
     messages_acked: int = 0
     messages_failed: int = 0
     bytes_acked: int = 0
-    """Of batches."""
+    """The total size of the acknowledged batches."""
     batches_acked: int = 0
     batches_resent: int = 0
     buffered_bytes: int = 0
+    """The amount of buffer space that is currently in use."""
 
 
 class Producer:
-    """Sends messages to one topic; made by `Client.producer`.
+    """Sends messages to one topic. Create it with `Client.producer`.
 
-    Idempotent by default: retries never store a message twice, and messages of one partition keep
-    their order. To be used on its event loop only; any number of tasks may send at a time, and each
-    of them may be cancelled: what was accepted is sent all the same.
+    A producer is idempotent by default: retries never store a message twice, and the messages of a
+    partition keep their order. Use it only on its event loop. Any number of tasks can send
+    concurrently. If a task is cancelled, the messages that were already accepted are still sent.
     """
 
     def __init__(self, cluster: Cluster, options: ProducerOptions) -> None:
         # At most 29 attributes: with more, CPython reads each of them more slowly.
         options.check()
         self.topic = topic_path(options.topic)
-        """The whole path of the topic."""
+        """The full path of the topic."""
         self.topic_id = 0
         self._cluster = cluster
         self._options = options
@@ -155,9 +160,9 @@ class Producer:
         message_id: bytes | str | None = None,
         partition: int | None = None,
     ) -> Delivered:
-        """Sends a message and waits until it is stored, as `acks` asks.
+        """Sends a message, waits for its acknowledgement, and returns where it is stored.
 
-        The arguments are those of `OutMessage`. Raises `NotStored` or `MaybeStored`.
+        See `OutMessage` for the arguments. Raises `NotStored` or `MaybeStored` if the send fails.
         """
         self._cluster.check_loop()
         if self._buffered_bytes >= self._options.buffer_bytes:
@@ -185,11 +190,12 @@ class Producer:
         partition: int | None = None,
         over_limit: bool = False,
     ) -> Sent:
-        """Accepts a message and returns at once: the fast way to send many.
+        """Queues a message and returns immediately. This is the fast way to send a stream.
 
-        ``await`` the result for the outcome, give it a callback, or leave it: `flush` raises what
-        nobody has asked for. Raises ``overloaded`` when the buffer is full, but ``over_limit``;
-        `drain` waits for room. The arguments are those of `OutMessage`.
+        You can ``await`` the result, add a callback to it, or ignore it; `flush` raises failures
+        that you have not seen. If the buffer is full, this raises `NotStored` with the code
+        ``overloaded`` unless ``over_limit`` is true. Call `drain` first to wait for space. See
+        `OutMessage` for the other arguments.
         """
         if self._refusal is not None or (
             self._buffered_bytes >= self._buffer_bytes and not over_limit
@@ -240,11 +246,11 @@ class Producer:
     async def send_many(
         self, messages: Iterable[bytes | OutMessage], *, return_exceptions: bool = False
     ) -> Sequence[Delivered]:
-        """Sends messages, waits until each is stored, and returns where, in their order.
+        """Sends messages, waits for all of them, and returns their locations in the same order.
 
-        The fastest way where many are there at once. If some are not stored, the others are all the
-        same: the first failure is raised when all have an outcome; with ``return_exceptions`` the
-        failures stand in the list instead, so that exactly these can be sent again.
+        This is the fastest way to send a list of messages. If some fail, the others are still
+        stored, and the first failure is raised when all have finished. With ``return_exceptions``,
+        failures appear in the result instead, so that you can resend exactly those messages.
         """
         items = messages if isinstance(messages, list) else list(messages)
         outcomes = Outcomes(len(items))
@@ -286,7 +292,7 @@ class Producer:
         return len(messages)
 
     async def drain(self) -> None:
-        """Waits until the server needs more to keep busy, and there is room in the buffer."""
+        """Waits until the buffer has space and the server is ready for more messages."""
         self._cluster.check_loop()
         while not self._window.has_room and self._refusal is None:
             waiter: asyncio.Future[None] = self._loop.create_future()
@@ -312,9 +318,9 @@ class Producer:
             self._refuse()
 
     async def flush(self) -> None:
-        """Sends everything now and waits until it is answered.
+        """Sends all buffered messages and waits until each is acknowledged or has failed.
 
-        Raises the first failure since the last flush() that nobody has seen yet.
+        Raises the first failure since the previous flush that you have not already seen.
         """
         self._cluster.check_loop()
         self._seal_all()
@@ -328,22 +334,22 @@ class Producer:
 
     @property
     def has_room(self) -> bool:
-        """Whether drain() would return at once, and well."""
+        """Whether `drain` would return immediately and without an error."""
         return self._window.has_room and not self.is_full and self._refusal is None
 
     @property
     def is_full(self) -> bool:
-        """Whether the buffer has no room."""
+        """Whether the buffer is full."""
         return self._buffered_bytes >= self._buffer_bytes
 
     @property
     def partitions(self) -> int:
-        """How many the topic has; those that are added are followed while messages are sent."""
+        """The number of partitions. The producer discovers new ones while it sends."""
         return len(self._senders)
 
     @property
     def stats(self) -> ProducerStats:
-        """What has been done so far."""
+        """A snapshot of the producer's counters."""
         resent = sum(sender.resent for sender in self._senders)
         return dataclasses.replace(
             self._stats,
@@ -362,8 +368,8 @@ class Producer:
             raise send_error(self._refusal, "not_stored")
         raise NotStored(
             "overloaded",
-            f"the producer's buffer is full: {self._buffered_bytes} bytes are not answered",
-            remedy="Wait for `await producer.drain()`, or raise buffer_bytes.",
+            f"the producer's buffer is full: {self._buffered_bytes} bytes await acknowledgement",
+            remedy="Call `await producer.drain()` before you send, or increase buffer_bytes.",
         )
 
     def _extras(
@@ -389,17 +395,17 @@ class Producer:
         return extras, partition
 
     def check_size(self, size: int) -> None:
-        """Of `blocking`: that of a message with its key and headers."""
+        """For internal use."""
         if size + _MESSAGE_BYTES > self._most_message_bytes:
             raise _too_large(size, self._most_message_bytes - _MESSAGE_BYTES)
 
     def check_partition(self, partition: int) -> int:
-        """Of `blocking`: one that a program has chosen."""
+        """For internal use."""
         last = len(self._senders) - 1
         try:
             return checks.whole("partition", partition, 0, last)
         except Error:
-            told = f"{self.topic} has the partitions 0 to {last}, not {partition!r}"
+            told = f"{self.topic} has no partition {partition!r}; the last one is {last}"
             raise NotStored("unknown_partition", told) from None
 
     def _next_in_turn(self) -> int:
@@ -528,7 +534,7 @@ class Producer:
     # ---- Answers, for the senders ----
 
     def answered(self, batch: OutBatch) -> None:
-        """Of `sender.Owner`."""
+        """For internal use."""
         del self._unanswered[id(batch)]
         if batch.flight is not None:
             self._window.answered(batch.flight, batch.error is None, self._loop.time())
@@ -565,7 +571,7 @@ class Producer:
     # ---- Opening and ending ----
 
     async def open(self) -> None:
-        """Finds the topic and gets an identity."""
+        """For internal use. Looks up the topic and obtains a producer id."""
         topic = await self._cluster.topic(self.topic, for_produce=True)
         if self._options.name:
             self._place = _Place(self._cluster, self._options, self.topic)
@@ -579,11 +585,11 @@ class Producer:
     async def _new_identity(self) -> Identity:
         reply = await self._cluster.call("ProducerOpen", {})
         if reply.body != "ProducerOpenReply":
-            raise error("internal", f"{reply.body} is no answer to ProducerOpen")
+            raise error("internal", f"unexpected response to ProducerOpen: {reply.body}")
         return Identity(reply.table.ProducerId(), reply.table.ProducerEpoch())
 
     async def close(self) -> None:
-        """`flush`, then no more messages are accepted. Idempotent."""
+        """Calls `flush` and closes the producer. Further calls have no effect."""
         if self._refusal is not None and self._refusal.code == "shutting_down":
             return
         if self._cluster.is_inherited:
@@ -599,7 +605,7 @@ class Producer:
         self._refusal = forked()
 
     async def abandon(self, reason: Error) -> None:
-        """Ends at once: what is not answered fails."""
+        """For internal use. Closes the producer immediately; pending messages fail."""
         self._refusal = reason
         if self._place is not None:
             self._place.abandon()
@@ -632,7 +638,7 @@ class Producer:
                 raise
 
     def fail_for_good(self, reason: Error) -> None:
-        """Of `sender.Owner`."""
+        """For internal use."""
         if self._refusal is None:
             self._refusal = Closed(reason.code, reason.message, remedy=reason.remedy)
         for sender in self._senders:
@@ -640,7 +646,7 @@ class Producer:
         self._wake_waiters()
 
     def renew_identity(self, sender: PartitionSender, sequence_known: bool) -> None:
-        """Of `sender.Owner`."""
+        """For internal use."""
         if self._place is not None:
             old = sender.identity
             following = Identity(old.producer_id, old.epoch, old.sequence)
@@ -650,8 +656,9 @@ class Producer:
                 self.fail_for_good(
                     error(
                         "limit_reached",
-                        f"producer {self._options.name} has begun a partition anew too often since "
-                        "it was opened",
+                        f"producer {self._options.name} has restarted its sequence numbers too "
+                        "often since it was opened",
+                        remedy="Close the producer and open it again.",
                     )
                 )
                 return
@@ -669,7 +676,7 @@ class Producer:
     # ---- The mains ----
 
     def refresh(self, doubted: Connection | None) -> None:
-        """Of `sender.Owner`."""
+        """For internal use."""
         if self._refreshing or self._is_closed:
             return
         self._refreshing = True
@@ -738,7 +745,7 @@ class Producer:
         return None
 
     def follow(self, sender: PartitionSender) -> None:
-        """Of `sender.Owner`."""
+        """For internal use."""
         node = sender.route.node
         connection = sender.connection
         if connection is not None and connection.up and sender.node == node and sender.is_up:
@@ -774,11 +781,11 @@ class Producer:
                 self.follow(sender)
 
     def why_away(self, sender: PartitionSender) -> Error | None:
-        """Of `sender.Owner`."""
+        """For internal use."""
         return self._cluster.why_away(sender.route.node) if sender.connection is None else None
 
     def connection_lost(self, connection: Connection, reason: Error) -> None:
-        """Of `connection.User`."""
+        """For internal use."""
         for sender in self._senders:
             if sender.connection is connection:
                 sender.link_down(reason)
@@ -792,10 +799,10 @@ class Producer:
         self.refresh(None)
 
     def connection_silent(self, connection: Connection) -> None:
-        """Of `connection.User`: the senders look for themselves."""
+        """For internal use."""
 
     def connection_slowed(self, connection: Connection) -> None:
-        """Of `connection.User`."""
+        """For internal use."""
         for sender in self._senders:
             if sender.connection is connection:
                 sender.wait_longer()
@@ -860,11 +867,11 @@ class _Place:
             "ProducerOpen", fields, node=node, taken=self._given, late=self._given_late
         )
         if reply.body != "ProducerOpenReply":
-            raise error("internal", f"{reply.body} is no answer to ProducerOpen")
+            raise error("internal", f"unexpected response to ProducerOpen: {reply.body}")
         given = self._identity
         if producer_id and given != (producer_id, epoch):
             name = self._fields["name"]
-            raise error("producer_fenced", f"producer {name} was deleted and made anew")
+            raise error("producer_fenced", f"producer {name} was deleted and created again")
         return Identity(*given)
 
     def _given(self, reply: Reply, connection: Connection) -> None:
@@ -945,7 +952,7 @@ def _pairs_of(headers: Headers) -> list[Header]:
     pairs = []
     for pair in headers.items() if isinstance(headers, Mapping) else headers:
         if not isinstance(pair, (tuple, list)) or len(pair) != 2 or not isinstance(pair[0], str):
-            raise TypeError(f"headers are pairs of a text and bytes, not {pair!r}")
+            raise TypeError(f"each header must be a (str, bytes) pair, not {pair!r}")
         pairs.append((pair[0], bytes_of(f"header {pair[0]!r}", pair[1])))
     return pairs
 
@@ -955,11 +962,11 @@ def bytes_of(name: str, value: Any) -> bytes:
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)
     kind = type(value).__name__
-    hint = "; encode it" if isinstance(value, str) else ""
+    hint = "; call encode() on it" if isinstance(value, str) else ""
     raise TypeError(f"{name} must be bytes, not {kind}{hint}")
 
 
 def _too_large(size: int, most: int) -> Error:
     return NotStored(
-        "message_too_large", f"the message has {size} bytes, its topic takes up to {most}"
+        "message_too_large", f"the message has {size} bytes, but the topic's limit is {most}"
     )

@@ -116,7 +116,7 @@ class PartitionSender:
         self._last_progress = 0.0
         self._last_answer = 0.0
         self._failures = 0
-        self._last_error = error("timed_out", "no answer")
+        self._last_error = error("timed_out", "no response")
         self._dead: Error | None = None
         self._timer: asyncio.TimerHandle | None = None
         self.resent = 0
@@ -150,7 +150,7 @@ class PartitionSender:
         try:
             self._encode(batch)
         except Exception as reason:  # of one message; the others must not wait behind it
-            self._fail(batch, error("internal", f"a batch cannot be encoded: {reason!r}"), False)
+            self._fail(batch, error("internal", f"cannot encode a batch: {reason!r}"), False)
             self._drop_done()
             return
         self._pump()
@@ -227,7 +227,9 @@ class PartitionSender:
                     self._remember_acknowledgement(main_epoch, offset, batch.count)
                 self._stored(batch, offset, time_us, main_epoch, reply.number(4, _U8))
             else:
-                self._fail(batch, error("internal", f"{reply.body} is no answer to Produce"), True)
+                self._fail(
+                    batch, error("internal", f"unexpected response to Produce: {reply.body}"), True
+                )
                 self._want_identity()
         else:
             assert reason is not None
@@ -245,7 +247,7 @@ class PartitionSender:
     ) -> None:
         if main_epoch and main_epoch < self._epoch:
             # From a main that has been replaced: what it stored may be gone.
-            reason = error("not_main", "answered by a main of an earlier epoch")
+            reason = error("not_main", "the response came from a main that has been replaced")
             if self._options.idempotent:
                 batch.maybe_stored = True
                 self._send_again(batch)
@@ -438,8 +440,8 @@ class PartitionSender:
             last = self._owner.why_away(self) or self._last_error
             # A server that answers all the time, and has no room, is no matter of time.
             code = "disk_full" if last.code == "disk_full" else "timed_out"
-            text = f"not delivered within {options.delivery_timeout_ms} ms"
-            self.give_up(error(code, f"{text}; last: {last.code}: {last.message}"), False)
+            text = f"the message was not acknowledged within {options.delivery_timeout_ms} ms"
+            self.give_up(error(code, f"{text}; last error: {last.code}: {last.message}"), False)
         elif self._in_flight and now >= self._last_answer + options.doubt_ms / 1000:
             self._last_answer += options.doubt_ms / 1000 / _LOOKS_PER_DOUBT
             self._owner.refresh(self.connection)

@@ -15,5 +15,5 @@ def topic_path(name: str) -> str:
     if len(parts) == 1 and not name.startswith("andyx://"):
         parts = ["default", "default", "default", *parts]
     if len(parts) != 4 or not all(_PART.fullmatch(part) for part in parts):
-        raise Error("bad_name", f"{name!r} is no name of a topic")
+        raise Error("bad_name", f"{name!r} is not a valid topic name")
     return "/".join(parts)

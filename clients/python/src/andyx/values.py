@@ -14,36 +14,36 @@ Word = TypeVar("Word", bound="Words")
 
 
 class Words(IntEnum):
-    """An enumeration whose members may also be given as their lower-case words."""
+    """An enumeration whose members can also be specified by their lowercase names."""
 
     @classmethod
     def of(cls: type[Word], value: Word | str | int) -> Word:
-        """The member that ``value`` means."""
+        """Returns the member for ``value``, or raises ``bad_argument``."""
         try:
             return cls[value.upper()] if isinstance(value, str) else cls(value)
         except (KeyError, ValueError):
             words = ", ".join(repr(one.word) for one in cls)
-            raise Error("bad_argument", f"{value!r} is none of {words}") from None
+            raise Error("bad_argument", f"{value!r} is not one of {words}") from None
 
     @property
     def word(self) -> str:
-        """As the documentation writes it."""
+        """The lowercase name of the member."""
         return self.name.lower()
 
 
 class Acks(Words):
-    """When a message is answered."""
+    """When the server acknowledges a message. A topic's min-acks setting can raise the level."""
 
     NONE = 0
-    """On receipt; it may be lost still."""
+    """When the server has received the message, which can still be lost."""
     MAIN = 1
-    """Durable on the disk of its main."""
+    """When the message is durable on the partition's main (leader). A failover can discard it."""
     QUORUM = 2
-    """Committed: durable on the whole in-sync set."""
+    """When the message is durable on every in-sync replica. This is the default."""
 
 
 class Compression(Words):
-    """Of the batches that a producer sends."""
+    """The compression algorithm for a producer's batches."""
 
     NONE = 0
     LZ4 = 1
@@ -51,49 +51,51 @@ class Compression(Words):
 
 
 class ProducerInstance(Words):
-    """Of producers with one name: any number at a time, or one, which fences those before."""
+    """How many producers with the same name can be open at a time."""
 
     MULTIPLE = 0
+    """Any number of instances."""
     SINGLE = 1
+    """One instance, which fences the earlier ones."""
 
 
 class SubscriptionType(Words):
-    """Who gets what."""
+    """How a subscription distributes messages among its consumers."""
 
     UNIQUE = 0
-    """One consumer at a time has all partitions."""
+    """One consumer at a time receives all partitions."""
     FAILOVER = 1
-    """Each partition has one active consumer; the others stand by."""
+    """Each partition has one active consumer, and the others stand by."""
     SHARED = 2
-    """Every consumer has every partition; each message goes to one of them."""
+    """All consumers share all partitions, and each message goes to one of them."""
 
 
 class SubscriptionMode(Words):
-    """How many messages are on their way."""
+    """How many messages a subscription keeps in flight."""
 
     RESILIENT = 0
-    """One of each partition at a time: the next one comes after it is answered."""
+    """One per partition. The next message is delivered after the previous one is acknowledged."""
     NONRESILIENT = 1
-    """As many as the credit allows."""
+    """As many as the consumer's prefetch limits allow."""
 
 
 class AnswerKind(Words):
-    """What is said of a message that was received."""
+    """A consumer's response to a message."""
 
     ACKNOWLEDGE = 0
-    """Done."""
+    """The message was processed."""
     SKIP = 1
-    """Done, and counted as skipped."""
+    """The message is acknowledged and counted as skipped."""
     UNACKNOWLEDGE = 2
-    """To be delivered again; counts as a failed delivery."""
+    """The message must be redelivered. This counts as a failed delivery."""
     EXTEND = 3
-    """Still working on it; its ack timeout begins anew."""
+    """The message is still being processed, and its ack timeout restarts."""
     GIVE_BACK = 4
-    """Not worked on at all: delivered again, and does not count as failed."""
+    """The message was not processed and must be redelivered. This does not count as a failure."""
 
 
 class StartKind(Words):
-    """Which kind of position a `Start` is."""
+    """The kind of position that a `Start` describes."""
 
     EARLIEST = 0
     LATEST = 1
@@ -104,8 +106,8 @@ class StartKind(Words):
 class Start(NamedTuple):
     """A position in a topic.
 
-    Where one is asked for, ``"earliest"`` and ``"latest"`` do as well, and a `datetime` for the
-    first message that was appended at or after it.
+    Arguments that take a position also accept ``"earliest"``, ``"latest"`` or a `datetime`, which
+    selects the first message appended at or after that time.
     """
 
     kind: StartKind
@@ -113,27 +115,30 @@ class Start(NamedTuple):
 
     @classmethod
     def earliest(cls) -> Start:
-        """The first message that is there."""
+        """Returns the position of the oldest stored message."""
         return cls(StartKind.EARLIEST)
 
     @classmethod
     def latest(cls) -> Start:
-        """Behind the last message."""
+        """Returns the position after the newest message."""
         return cls(StartKind.LATEST)
 
     @classmethod
     def offset(cls, offset: int) -> Start:
-        """This offset, in each partition."""
+        """Returns the position of this offset in each partition."""
         return cls(StartKind.OFFSET, offset)
 
     @classmethod
     def time(cls, at: datetime.datetime | int) -> Start:
-        """The first message that was appended at or after a time (or microseconds since 1970)."""
+        """Returns the position of the first message appended at or after a time.
+
+        ``at`` is a datetime, or microseconds since the Unix epoch.
+        """
         return cls(StartKind.TIME, microseconds("the time", at))
 
     @classmethod
     def of(cls, value: StartLike) -> Start:
-        """The position that ``value`` means."""
+        """Converts ``value`` to a position, or raises ``bad_argument``."""
         if isinstance(value, Start):
             return value._replace(value=whole("the position", value.value, 0, MOST_TIME_US))
         if isinstance(value, datetime.datetime):
@@ -144,8 +149,8 @@ class Start(NamedTuple):
             return cls.latest()
         raise Error(
             "bad_argument",
-            f"{value!r} is no position: it is 'earliest', 'latest', a datetime, "
-            "Start.offset(…) or Start.time(…)",
+            f"{value!r} is not a position; use 'earliest', 'latest', a datetime, "
+            "Start.offset() or Start.time()",
         )
 
 
@@ -160,7 +165,7 @@ SubscriptionTypeLike = SubscriptionType | Literal["unique", "failover", "shared"
 
 
 Time = float | datetime.datetime
-"""Microseconds since 1970, or a datetime."""
+"""A time in microseconds since the Unix epoch, or a datetime."""
 
 Header = tuple[str, bytes]
 Headers = Mapping[str, bytes] | Iterable[Header]
@@ -180,21 +185,21 @@ def quickly_made(fields: Any) -> Any:
 class _MessageFields(NamedTuple):
     partition: int
     offset: int
-    """Its position in the partition, from 0, never given twice."""
+    """The position in the partition, counted from 0."""
     payload: bytes
     key: bytes | None = None
     headers: Sequence[Header] = ()
-    """Names and values, in the order in which they were sent; names may repeat."""
+    """The (name, value) pairs in the order in which they were sent. Names can repeat."""
     time_us: int = 0
-    """The producer's clock, in microseconds since 1970."""
+    """The producer's timestamp, in microseconds since the Unix epoch."""
     append_time_us: int = 0
-    """The server's clock."""
+    """When the server appended the message, by the server's clock."""
     deliver_at_us: int = 0
-    """It was not to be delivered before; 0: at once."""
+    """The earliest delivery time, or 0 if the message was not delayed."""
     delivery_count: int = 1
-    """Over 1: earlier deliveries have failed."""
+    """1 plus the number of failed deliveries."""
     first_delivered_us: int = 0
-    """Of one that was delivered before, by the server's clock; else 0."""
+    """For a redelivered message, the server's time of the first delivery; otherwise 0."""
 
 
 if TYPE_CHECKING:
@@ -204,18 +209,23 @@ else:
 
 
 class Message(_MessageBase):
-    """A message that was received. Its fields are those of a named tuple."""
+    """A received message. It behaves like a named tuple.
+
+    Its fields are partition, offset, payload, key, headers, time_us (the producer's timestamp),
+    append_time_us (the server's timestamp), deliver_at_us, delivery_count (1 plus the number of
+    failed deliveries) and first_delivered_us (0 unless redelivered).
+    """
 
     __slots__ = ()
 
     @classmethod
     def of(cls, *values: Any, **named: Any) -> Message:
-        """One with these fields, for tests of programs that receive messages."""
+        """Creates a message from field values, for example to test your message handlers."""
         made: Message = _new_message(_MessageFields(*values, **named))
         return made
 
     def header(self, name: str, default: Any = None) -> Any:
-        """The value of the first header of this name."""
+        """Returns the value of the first header with this name, or ``default``."""
         return next((value for key, value in self.headers if key == name), default)
 
     def __repr__(self) -> str:
@@ -228,12 +238,12 @@ _new_message: Any = Message
 class _DeliveredFields(NamedTuple):
     partition: int
     offset: int | None
-    """None with ``acks="none"``, and for a duplicate of long ago."""
+    """None with ``acks="none"``, or for a retried batch whose offset is no longer known."""
     append_time_us: int = 0
     copies: int = 0
-    """Nodes that are known to hold it; 0: not known."""
+    """The number of replicas that are known to hold the message, or 0 if unknown."""
     duplicate: bool = False
-    """Its message id was stored before, and ``offset`` is that of the first one."""
+    """Whether the message id was already stored. If so, ``offset`` is that of the original."""
 
 
 if TYPE_CHECKING:
@@ -243,13 +253,17 @@ else:
 
 
 class Delivered(_DeliveredBase):
-    """A message that is stored. Its fields are those of a named tuple."""
+    """The location of a stored message. It behaves like a named tuple.
+
+    Its fields are partition, offset (None if unknown, as with ``acks="none"``), append_time_us,
+    copies (the replicas known to hold it) and duplicate (its message id was already stored).
+    """
 
     __slots__ = ()
 
     @classmethod
     def of(cls, *values: Any, **named: Any) -> Delivered:
-        """One with these fields."""
+        """Creates an instance from field values."""
         made: Delivered = _new_delivered(_DeliveredFields(*values, **named))
         return made
 
@@ -261,17 +275,21 @@ _new_delivered: Any = Delivered
 
 
 class OutMessage(NamedTuple):
-    """A message to be sent, for `Producer.send_many` and `Producer.send_nowait`."""
+    """A message to send with `Producer.send_many`. The other send methods take the same fields."""
 
     payload: bytes
     key: bytes | None = None
-    """Messages of equal keys go to the same partition, in order."""
+    """Messages with the same key go to the same partition, in order."""
     headers: Headers | None = None
+    """A mapping from names to bytes, or a sequence of pairs if names repeat."""
     time_us: Time = 0
-    """The producer's time, in microseconds since 1970, or a datetime; 0: now."""
+    """The timestamp, as a datetime or in microseconds since the Unix epoch. 0 means now."""
     deliver_at_us: Time = 0
-    """The same: not delivered before; 0: at once. At most 366 days ahead."""
+    """The earliest delivery time, at most 366 days ahead. 0 means no delay."""
     message_id: bytes | str | None = None
-    """The server takes one of each within its window, where the topic has one."""
+    """The server stores each id only once within the topic's deduplication window.
+
+    If the topic has no window, the id is ignored and the client logs a warning.
+    """
     partition: int | None = None
-    """Fixed by the caller; else by key; else in turn."""
+    """The target partition. By default it is chosen by key, or round-robin if there is no key."""
