@@ -67,7 +67,8 @@ void check_error_text(const std::string& text, ErrorCode code) {
   const ErrorInfo& info = error_info(code);
   INFO("stderr: ", text);
   CHECK_MESSAGE(text.find(info.name) != std::string::npos, "no ", info.name);
-  CHECK_MESSAGE(text.find(info.remedy) != std::string::npos, "no remedy");
+  // An error may carry a remedy for its specific cause in place of the remedy of its code.
+  CHECK_MESSAGE((text.contains(info.remedy) || text.contains("\nremedy: ")), "no remedy");
 }
 
 }  // namespace andyx::test
