@@ -4,10 +4,13 @@
 
 #include "protocol/batch/batch_builder.h"
 #include "protocol/batch/batch_reader.h"
+#include "protocol/batch/lost_batch.h"
 
 namespace andyx::batch {
+namespace {
 
-Result<SharedBytes> slice_batch(ByteSpan batch, std::uint32_t first, std::uint32_t count) {
+Result<SharedBytes> stamped_slice(ByteSpan batch, std::uint32_t first, std::uint32_t count,
+                                  const ProducerStamp& stamp) {
   auto reader = BatchReader::open(batch);
   if (!reader) return std::unexpected(reader.error());
   const Header& header = reader->header();
@@ -24,9 +27,34 @@ Result<SharedBytes> slice_batch(ByteSpan batch, std::uint32_t first, std::uint32
                            .message_id_hash = record.message_id_hash};
     if (auto added = builder.add(copy); !added) return std::unexpected(added.error());
   }
-  SharedBytes slice = builder.build({});
+  SharedBytes slice = builder.build(stamp);
   patch_server_fields(slice.mutable_data(), header.main_epoch, header.base_offset + first,
                       header.append_time_us);
+  return slice;
+}
+
+}  // namespace
+
+Result<SharedBytes> slice_batch(ByteSpan batch, std::uint32_t first, std::uint32_t count) {
+  return stamped_slice(batch, first, count, {});
+}
+
+Result<SharedBytes> batch_from(ByteSpan batch, Offset from) {
+  const auto header = read_header(batch);
+  if (!header) return std::unexpected(header.error());
+  assert(header->base_offset <= from && from < header->end_offset());
+  if (header->lost()) {
+    return make_lost_batches(from, header->end_offset(), header->main_epoch, header->append_time_us)
+        .front();
+  }
+  const auto first = static_cast<std::uint32_t>(from - header->base_offset);
+  std::uint32_t count = header->count - first;
+  auto slice = stamped_slice(batch, first, count,
+                             {header->producer_id, header->producer_epoch, header->sequence});
+  while (!slice && slice.error().code == ErrorCode::kLimitReached && count > 1) {
+    count /= 2;
+    slice = slice_batch(batch, first, count);
+  }
   return slice;
 }
 

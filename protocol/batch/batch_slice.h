@@ -3,6 +3,7 @@
 #pragma once
 
 #include "protocol/base/error.h"
+#include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
 
 namespace andyx::batch {
@@ -11,5 +12,11 @@ namespace andyx::batch {
 // the producer's times of the original, and no producer stamp (it is not what the producer sent).
 // Asserts the range. kDecompressionFailed when the body is damaged.
 Result<SharedBytes> slice_batch(ByteSpan batch, std::uint32_t first, std::uint32_t count);
+
+// Returns the records of a verified batch from offset `from` on, which must be inside it, or fewer
+// if they do not fit into one batch without compression. If the result reaches the end of the batch
+// it keeps the producer stamp, so that a replica that stores it expects the producer's next
+// sequence.
+Result<SharedBytes> batch_from(ByteSpan batch, Offset from);
 
 }  // namespace andyx::batch

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "frame_generated.h"
+#include "protocol/batch/batch_slice.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/replicated_log.h"
@@ -13,6 +14,19 @@ namespace andyx::server {
 namespace {
 
 constexpr std::uint64_t kPullHealsWithinMs = 1'000;
+
+// Reads the batches that a replica lacks. After a purge or soft retention the log can start inside
+// a batch; a new replica then gets only the rest of that batch.
+Result<std::vector<SharedBytes>> read_for_replica(storage::StorageShard& shard, storage::LogId log,
+                                                  Offset from, std::size_t max_bytes) {
+  auto batches = shard.read(log, from, max_bytes);
+  if (!batches || batches->empty()) return batches;
+  const ByteSpan first = batches->front().span();
+  if (batch::read_header(first)->base_offset == from) return batches;
+  const auto rest = batch::batch_from(first, from);
+  if (!rest) return std::unexpected(rest.error());
+  return std::vector{*rest};  // alone, because it is uncompressed and may fill the frame
+}
 
 }  // namespace
 
@@ -160,8 +174,8 @@ void MainLog::read_for(const AnswerFetch& action, Puller& known) {
   auto begin = [this, keep = log_.owner_.keep(), action, puller, grown](
                    std::size_t max_bytes, PullSessions::ReadEnded ended) mutable {
     auto job = [this, keep, action, puller, grown, max_bytes, ended = std::move(ended)]() mutable {
-      auto read = loop_.node().shard->read(log_.id(), action.answer.from,
-                                           std::min(max_bytes, puller.max_bytes));
+      auto read = read_for_replica(*loop_.node().shard, log_.id(), action.answer.from,
+                                   std::min(max_bytes, puller.max_bytes));
       auto& loop = loop_.net_loop();
       loop.post([this, keep = std::move(keep), action, puller, grown, read = std::move(read),
                  ended = std::move(ended)]() mutable {

@@ -6,6 +6,7 @@
 
 #include "protocol/batch/batch_builder.h"
 #include "protocol/batch/batch_reader.h"
+#include "protocol/batch/lost_batch.h"
 
 using namespace andyx;
 
@@ -77,4 +78,20 @@ TEST_CASE("a damaged batch is not sliced") {
   auto slice = batch::slice_batch(whole.span(), 0, 1);
   REQUIRE_FALSE(slice);
   CHECK(slice.error().code == ErrorCode::kBadChecksum);
+}
+
+TEST_CASE("the rest of a batch keeps the producer stamp, and the rest of a lost batch stays lost") {
+  const SharedBytes whole = ten_keyed_and_ten_not(batch::Compression::kLz4);
+  const auto rest = batch::batch_from(whole.span(), 107);
+  REQUIRE(rest);
+  const auto header = batch::read_header(rest->span());
+  CHECK(header->base_offset == 107);
+  CHECK(header->end_offset() == 100 + kCount);
+  CHECK(header->producer_id == 9);
+  CHECK(header->sequence == 4);
+
+  const auto lost = batch::batch_from(batch::make_lost_batches(10, 20, 3, 1).front().span(), 15);
+  REQUIRE(lost);
+  CHECK(batch::read_header(lost->span())->lost());
+  CHECK(batch::read_header(lost->span())->count == 5);
 }

@@ -10,6 +10,22 @@ Offset end_of(const Batch& batch) { return batch.header.end_offset(); }
 
 }  // namespace
 
+Batch Batch::from(Offset offset) const {
+  Batch rest = *this;
+  const auto dropped = static_cast<std::uint32_t>(offset - header.base_offset);
+  rest.header.base_offset = offset;
+  rest.header.count -= dropped;
+  rest.skipped += dropped;
+  return rest;
+}
+
+Batch Batch::below(Offset offset) const {
+  Batch removed = *this;
+  removed.header.count = static_cast<std::uint32_t>(offset - header.base_offset);
+  removed.header.producer_id = 0;
+  return removed;
+}
+
 std::vector<Batch> SimLog::range(Offset from, Offset to) const {
   const auto first = std::ranges::upper_bound(batches_, from, {}, end_of);
   const auto last = std::ranges::upper_bound(batches_, to, {}, end_of);
@@ -23,7 +39,8 @@ const Batch* SimLog::holder(Offset offset) const {
 
 std::uint64_t SimLog::record(Offset offset) const {
   const Batch* batch = holder(offset);
-  return batch == nullptr ? 0 : batch->operation << 8 | (offset - batch->header.base_offset);
+  if (batch == nullptr) return 0;
+  return batch->operation << 8U | (offset - batch->header.base_offset + batch->skipped);
 }
 
 }  // namespace andyx::server::sim

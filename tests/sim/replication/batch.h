@@ -18,8 +18,13 @@ struct Batch {
   batch::Header header;  // epoch, offsets, producer, sequence
   // Of a record of the internal log: its bytes (cursor_record.h).
   std::shared_ptr<const std::vector<std::uint8_t>> payload = {};
+  std::uint32_t skipped = 0;  // records of the operation before the first one of this batch
 
   BatchSpan span() const { return {header.main_epoch, header.base_offset, header.end_offset()}; }
+  // Returns the records from `offset` on, as batch::batch_from does.
+  [[nodiscard]] Batch from(Offset offset) const;
+  // Returns the records below `offset`, which the checks need. They belong to no producer.
+  [[nodiscard]] Batch below(Offset offset) const;
 };
 
 // A log from offset 0 on without gaps; what retention has removed is kept for the checks.

@@ -240,8 +240,8 @@ void Nemesis::operate() {
 void Nemesis::retain(const PartitionRecord& record) {
   Copy& main = world_.node(record.main).copy(record.index);
   const LocalCopy& copy = main.log(false).copy();
-  const auto batches = main.log(false).log().range(copy.start, copy.committed);
-  if (!batches.empty()) main.retain(rng_.pick(batches).header.base_offset);
+  // A purge or soft retention can move the start to any offset, also into a batch.
+  if (copy.start < copy.committed) main.retain(rng_.between(copy.start, copy.committed - 1));
 }
 
 }  // namespace andyx::server::sim

@@ -241,9 +241,15 @@ void ReplicaLog::answer_fetch(const AnswerFetch& action) {
   std::vector<Batch> batches;
   if (answer.kind == FetchAnswer::Kind::kMatched) batches = log_.range(answer.from, answer.to);
   if (batches.size() > 20) batches.resize(20);
+  if (!batches.empty()) batches.front() = batches.front().from(answer.from);
   const bool differs =
       answer.kind == FetchAnswer::Kind::kReset || answer.kind == FetchAnswer::Kind::kDiverged;
-  if (differs) batches = log_.range(0, answer.start);
+  if (differs) {
+    batches = log_.range(0, answer.start);
+    const Batch* first = log_.holder(answer.start);
+    if (first != nullptr && first->header.base_offset < answer.start)
+      batches.push_back(first->below(answer.start));
+  }
   node_.send(action.replica,
              [answer, batches = std::move(batches), at = owner_.partition(), internal = internal_](
                  Node& to) { to.copy(at).log(internal).fetched(answer, batches); });
