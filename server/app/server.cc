@@ -202,7 +202,8 @@ Status Server::start_controller(std::shared_ptr<rocksdb::FileSystem> file_system
                   .port = node_.advertise.port,
                   .peer_port = 0,
                   .roles = node_.config.roles,
-                  .intact = ends_proved_};
+                  .intact = ends_proved_,
+                  .feature_level = kSupportedFeatureLevel};
   known_ = read_known_nodes(node_.config.data_dir);
   parts_ = std::make_unique<ClusterParts>(node_, *control_loop_, known_addresses());
   options.peer = &parts_->controller_peer();
@@ -350,7 +351,20 @@ Status Server::register_node() {
   if (node_.raft != nullptr) {
     if (auto confirmed = confirm_metadata_log(*node_.shard); !confirmed) return confirmed;
   }
+  raise_feature_level_if_alone();
   return ends_proved_ ? Status{} : forget_unproved_ends(*node_.shard);
+}
+
+// Lets a single node offer all features from its first request on. If this fails, the controller
+// raises the level after the next heartbeat.
+void Server::raise_feature_level_if_alone() {
+  const auto image = controller_->image();
+  if (image->nodes.size() != 1 || image->feature_level >= kSupportedFeatureLevel) return;
+  auto done = std::make_shared<std::promise<void>>();
+  controller_->propose(
+      RaiseFeatureLevelCommand{kSupportedFeatureLevel, {{node_.config.node_id, node_.incarnation}}},
+      [done](const Status&) { done->set_value(); });
+  done->get_future().wait_for(kAloneAfter);
 }
 
 // That has this node as it is, but for its life; null: there is none.

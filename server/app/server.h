@@ -58,6 +58,7 @@ class Server {
   static Result<std::unique_ptr<Server>> start_once(
       Config config, std::shared_ptr<rocksdb::FileSystem> file_system);
   Status register_node();
+  void raise_feature_level_if_alone();
   std::shared_ptr<const Image> last_image();
   void registered_late(const Status& status);
   Status start_loops();

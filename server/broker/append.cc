@@ -68,7 +68,7 @@ void append(Session& session, AppendRequest request, AppendDone done) {
       [request = std::move(request), done = std::move(done)](Result<Partition*> found) mutable {
         if (!found) return done(std::unexpected(AppendRefusal{found.error()}));
         (*found)->produce_queue().produce(request.header, std::move(request.batch), request.epoch,
-                                          request.acks, std::move(done));
+                                          request.acks, std::move(done), request.newest_ack);
       });
 }
 

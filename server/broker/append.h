@@ -36,13 +36,20 @@ struct AppendRefusal {
 using AppendAnswer = std::expected<Appended, AppendRefusal>;
 using AppendDone = std::move_only_function<void(AppendAnswer)>;
 
+// The acknowledgement of a batch: the main's epoch, and the offset after the batch.
+struct Acknowledged {
+  MainEpoch epoch = 0;  // 0: there is none
+  Offset end = 0;
+};
+
 struct AppendRequest {
   TopicId topic = 0;
   std::uint32_t partition = 0;
   MainEpoch epoch = 0;  // as the client knows it; 0: any
   protocol::Acks acks = protocol::Acks::quorum;
-  batch::Header header;  // as batch::verify_batch gave it
-  SharedBytes batch;     // this is the only use of these bytes: they are patched in place
+  batch::Header header;          // as batch::verify_batch gave it
+  SharedBytes batch;             // this is the only use of these bytes: they are patched in place
+  Acknowledged newest_ack = {};  // that this producer has received for this partition
 };
 
 // `done` when it is as durable as asked, on the partition's loop as a rule.

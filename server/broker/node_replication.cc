@@ -41,6 +41,10 @@ void NodeReplication::ask_new_epoch(TopicId topic, std::uint32_t index, MainEpoc
                       [](const Status&) {});
 }
 
+void NodeReplication::report_discarded(TopicId topic, std::uint32_t index, DiscardedRange range) {
+  controller_.propose(ReportDiscardedCommand{topic, index, range}, [](const Status&) {});
+}
+
 void NodeReplication::pulls_failing(PartitionId partition, bool failing) {
   note(failing_, partition, failing);
 }

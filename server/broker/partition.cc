@@ -47,7 +47,7 @@ std::vector<storage::StatePut> rows_to_delete(PartitionId id) {
   std::vector<storage::StatePut> puts;
   for (std::string key : {producer_snapshot_key(id), cursor_snapshot_key(id), due_removed_key(id),
                           epochs_row_key(id, false), epochs_row_key(id, true), cut_note_key(id),
-                          lost_messages_key(id), sole_copy_key(id)})
+                          lost_messages_key(id), sole_copy_key(id), DiscardWatch::row_key(id)})
     puts.push_back({storage::Table::kCursor, std::move(key), std::nullopt});
   return puts;
 }
@@ -67,6 +67,7 @@ Partition::Partition(CoreLoop& loop, std::shared_ptr<const Topic> topic,
       core_(std::move(core)),
       log_(loop, *this, id_, false, {}),
       sole_copy_(loop, id_),
+      discards_(*this, log_.copy()),
       cache_(loop.cache_budget()),
       produce_queue_(*this, core_, log_),
       reader_(loop, *this, core_, cache_, traffic_),
@@ -94,6 +95,7 @@ Result<std::shared_ptr<Partition>> Partition::open(CoreLoop& loop,
   if (auto status = partition->log_.recover(); !status) return std::unexpected(status.error());
   if (auto status = partition->sole_copy_.recover(); !status)
     return std::unexpected(status.error());
+  if (auto status = partition->discards_.recover(); !status) return std::unexpected(status.error());
   const bool alone = replication.replicas.size() <= 1;  // it serves when it is open
   if (auto status = partition->cursor_log_.recover(alone); !status)
     return std::unexpected(status.error());
@@ -143,6 +145,10 @@ void Partition::append(const PartitionCore::Produced& produced, const batch::Hea
                 pins_much ? SharedBytes::copy_of(batch.span()) : batch);
   std::vector<storage::StatePut> puts;
   if (auto row = log_.appended(stored, batch, acks, token)) puts.push_back(std::move(*row));
+  const bool unreplicated = acks == protocol::Acks::main ||
+                            (acks == protocol::Acks::quorum && record_.in_sync.size() == 1);
+  if (unreplicated && replicated())
+    puts.push_back(discards_.unreplicated_ack({produced.epoch, produced.end_offset}));
   write(stored, std::move(batch), std::move(puts), Awaited::kYes);
   log_.act();
 }
@@ -509,6 +515,7 @@ std::vector<std::uint8_t> Partition::state_below(Offset start) {
 
 // The note makes an interrupted cut whole at the next start: rows of delayed messages go with them.
 ReplicatedLog::CutWork Partition::cut_work(const CutLog& cut, ByteSpan state) {
+  discards_.truncating(cut);
   ReplicatedLog::CutWork work;
   auto& shard = *loop_.node().shard;
   work.before = [&shard, id = id_, cut] { return note_cut(shard, id, cut); };

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "server/broker/cursor_log.h"
+#include "server/broker/discard_watch.h"
 #include "server/broker/due_index.h"
 #include "server/broker/partition_reader.h"
 #include "server/broker/partition_subscriptions.h"
@@ -60,6 +61,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   TrafficMeter& traffic() { return traffic_; }
 
   ProduceQueue& produce_queue() { return produce_queue_; }
+  DiscardWatch& discards() { return discards_; }
   PartitionReader& reader() { return reader_; }
   PartitionSubscriptions& subscriptions() { return subscriptions_; }
   CursorLog& cursor_log() { return cursor_log_; }
@@ -179,6 +181,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   Role role_ = Role::kNone;
   std::shared_ptr<TakeOver> take_over_;  // before it leads
   SoleCopy sole_copy_;
+  DiscardWatch discards_;
   bool serving_ = false;
   TailCache cache_;
   TrafficMeter traffic_;

@@ -26,11 +26,13 @@ std::string why_refused(ErrorCode error) {
 }  // namespace
 
 void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch,
-                           protocol::Acks acks, AppendDone done) {
+                           protocol::Acks acks, AppendDone done, Acknowledged newest_ack) {
+  acks = std::max(acks, static_cast<protocol::Acks>(partition_.topic().effective.min_acks));
   Waiter waiter{std::move(done), acks, {}};
   if (!partition_.is_main()) return waiter.fail(partition_.not_main());
   if (auto open = check_fence(partition_.topic().fences, header); !open)
     return waiter.fail({open.error().code, partition_.describe() + ": " + open.error().message});
+  if (auto held = partition_.discards().check(newest_ack); !held) return waiter.fail(held.error());
   if (auto may = may_take(header, acks); !may) return waiter.fail(may.error());
   std::vector<std::uint64_t> ids;
   if (core_.dedup().on()) ids = message_ids(batch.span(), header);

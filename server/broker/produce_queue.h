@@ -24,7 +24,7 @@ class ProduceQueue {
   // `batch` is verified and is the caller's only use of those bytes: they are patched in place.
   // `epoch`: as the client knows it; 0: any.
   void produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch, protocol::Acks acks,
-               AppendDone done);
+               AppendDone done, Acknowledged newest_ack = {});
   // A batch of the server's own (producer id from kInternalProducers on); `stored` on this loop
   // when it is committed, also when it was stored before.
   void append_internal(SharedBytes batch, StatusDone stored);

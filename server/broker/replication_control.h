@@ -5,6 +5,7 @@
 #pragma once
 
 #include "protocol/base/ids.h"
+#include "server/core/metadata/discarded.h"
 #include "server/core/replication/replication_record.h"
 
 namespace andyx::server {
@@ -15,6 +16,8 @@ class ReplicationControl {
   virtual void propose_in_sync(TopicId topic, std::uint32_t index, const SetProposal& proposal) = 0;
   // The main of this epoch cannot go on in it.
   virtual void ask_new_epoch(TopicId topic, std::uint32_t index, MainEpoch epoch) = 0;
+  // Records a loss in the metadata. The report may be lost; repeat it until the image shows it.
+  virtual void report_discarded(TopicId topic, std::uint32_t index, DiscardedRange range) = 0;
   // For the next heartbeat: this node cannot pull the partition from its main, or can again.
   virtual void pulls_failing(PartitionId partition, bool failing) = 0;
   // The same: this node's copy of it has damage that is not repaired, or has no more.

@@ -26,7 +26,8 @@ NodeHealth health_of(const NodeReport& report) {
           .damaged = report.damaged,
           .stopping = report.stopping,
           .metadata_stopped = !report.metadata_stopped.empty(),
-          .load = report.load};
+          .load = report.load,
+          .feature_level = report.feature_level};
 }
 
 raft::ConfChange conf_change(const VoterChange& change) {

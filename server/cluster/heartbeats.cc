@@ -54,6 +54,7 @@ NodeLinks::Fill heartbeat_of(const HeartbeatsOptions& options, NodeReport report
     body.add_damaged(damaged);
     body.add_storage_problem(problem);
     body.add_expired(report.expired);
+    body.add_feature_level(std::to_underlying(report.feature_level));
     if (!load.IsNull()) body.add_load(load);
     return frame::Body{static_cast<std::uint8_t>(protocol::Body::NodeHeartbeat),
                        body.Finish().Union()};

@@ -112,9 +112,9 @@ class Join {
     const auto host = builder.CreateString(node.host);
     const auto cluster = builder.CreateString(
         request_.cluster_id.is_zero() ? std::string{} : request_.cluster_id.text());
-    const auto join =
-        protocol::CreateNodeJoin(builder, node.node_id, disk, node.incarnation, host, node.port,
-                                 node.peer_port, node.roles, cluster, node.intact, node.peer_life);
+    const auto join = protocol::CreateNodeJoin(
+        builder, node.node_id, disk, node.incarnation, host, node.port, node.peer_port, node.roles,
+        cluster, node.intact, node.peer_life, std::to_underlying(node.feature_level));
     return {static_cast<std::uint8_t>(protocol::Body::NodeJoin), join.Union()};
   }
 

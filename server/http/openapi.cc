@@ -98,6 +98,9 @@ Json settings_schema(Level level) {
       case SettingKey::Type::kChecks:
         values.insert(values.end(), {true, "report", false});
         break;
+      case SettingKey::Type::kAcks:
+        values.insert(values.end(), {"none", "main", "quorum"});
+        break;
       case SettingKey::Type::kOff:
         values.push_back(false);
         break;

@@ -11,9 +11,15 @@
 namespace andyx::server {
 namespace {
 
-constexpr std::uint32_t kSnapshotVersion = 5;
-// Still written where there are no users and tokens, so that the released version reads it.
+constexpr std::uint32_t kSnapshotVersion = 6;
+constexpr std::uint32_t kWithoutFeatureLevel = 5;
 constexpr std::uint32_t kWithoutIdentities = 4;
+
+// Returns the oldest format that can hold the image, so that older nodes can read it.
+std::uint32_t format_for(const Image& image) {
+  if (image.feature_level != FeatureLevel::kInitial) return kSnapshotVersion;
+  return image.identities.empty() ? kWithoutIdentities : kWithoutFeatureLevel;
+}
 
 using flatbuffers::FlatBufferBuilder;
 using flatbuffers::Offset;
@@ -62,6 +68,18 @@ PartitionVectors write(FlatBufferBuilder& out, const PartitionList& records) {
           out.CreateVectorOfStructs(replication), out.CreateVector(replication_nodes)};
 }
 
+// Writes nothing if there are none, as in the formats before 6.
+Offset<flatbuffers::Vector<const wire::DiscardedSnapshot*>> write_discarded(
+    FlatBufferBuilder& out, const PartitionList& records) {
+  std::vector<wire::DiscardedSnapshot> all;
+  for (const PartitionRecord& p : records) {
+    for (const DiscardedRange& range : p.discarded.ranges())
+      all.emplace_back(p.index, range.epoch, range.from, range.to);
+  }
+  if (all.empty()) return {};
+  return out.CreateVectorOfStructs(all);
+}
+
 Offset<wire::TopicSnapshot> write(FlatBufferBuilder& out, const Topic& topic) {
   std::vector<Offset<wire::SubscriptionSnapshot>> subscriptions;
   for (const SubscriptionRecord& s : topic.subscriptions) subscriptions.push_back(write(out, s));
@@ -75,15 +93,17 @@ Offset<wire::TopicSnapshot> write(FlatBufferBuilder& out, const Topic& topic) {
   const auto component = out.CreateString(topic.name.component);
   const auto name = out.CreateString(topic.name.topic);
   const PartitionVectors of = write(out, topic.partitions());
+  const auto discarded = write_discarded(out, topic.partitions());
   const auto subscription_vector = out.CreateVector(subscriptions);
   const auto producer_vector = out.CreateVector(producers);
   const auto fence_vector = out.CreateVectorOfStructs(fences);
   const auto settings = write_settings(out, topic.own.values);
   const auto policy = to_wire(topic.own.retention.value_or(RetentionPolicy{}));
-  return wire::CreateTopicSnapshot(
-      out, topic.id, tenant, product, component, name, topic.created_us, of.partitions, of.nodes,
-      subscription_vector, settings, topic.own.retention ? &policy : nullptr, producer_vector,
-      fence_vector, topic.replication_factor, topic.async, of.replication, of.replication_nodes);
+  return wire::CreateTopicSnapshot(out, topic.id, tenant, product, component, name,
+                                   topic.created_us, of.partitions, of.nodes, subscription_vector,
+                                   settings, topic.own.retention ? &policy : nullptr,
+                                   producer_vector, fence_vector, topic.replication_factor,
+                                   topic.async, of.replication, of.replication_nodes, discarded);
 }
 
 Offset<wire::ScopeSnapshot> write(FlatBufferBuilder& out, const Scope& scope) {
@@ -195,6 +215,20 @@ bool read_replication(const wire::TopicSnapshot& from, std::vector<PartitionReco
   return ids.at_end();
 }
 
+bool read_discarded(const wire::TopicSnapshot& from, std::vector<PartitionRecord>& partitions) {
+  if (from.discarded() == nullptr) return true;
+  if (!is_aligned(from.discarded())) return false;
+  for (const wire::DiscardedSnapshot* range : *from.discarded()) {
+    if (range->partition() >= partitions.size()) return false;
+    DiscardedRanges& discarded = partitions[range->partition()].discarded;
+    std::vector<DiscardedRange> ranges = discarded.ranges();
+    if (ranges.size() == DiscardedRanges::kMaxRanges) return false;
+    ranges.push_back({range->epoch(), range->from(), range->to()});
+    discarded = DiscardedRanges(std::move(ranges));
+  }
+  return true;
+}
+
 // False when the counts of copies do not add up to the ids that are there.
 bool read_partitions(const wire::TopicSnapshot& from, Topic& topic) {
   IdReader ids(from.nodes());
@@ -212,7 +246,8 @@ bool read_partitions(const wire::TopicSnapshot& from, Topic& topic) {
     }
     partitions.push_back(std::move(record));
   }
-  if (!ids.at_end() || !read_replication(from, partitions)) return false;
+  if (!ids.at_end() || !read_replication(from, partitions) || !read_discarded(from, partitions))
+    return false;
   topic.replication_factor = from.replication_factor();
   topic.async = from.async();
   topic.set_partitions(std::move(partitions));
@@ -305,6 +340,7 @@ bool read_image(flatbuffers::Verifier& verifier, const wire::ImageSnapshot& from
   image.next_producer_id = from.next_producer_id();
   image.balancing_paused = from.balancing_paused();
   image.group = from.group();
+  image.feature_level = static_cast<FeatureLevel>(from.feature_level());
   std::vector<std::shared_ptr<const NodeRecord>> nodes;
   for (const wire::NodeSnapshot* n : *from.nodes()) nodes.push_back(read(*n));
   std::vector<std::shared_ptr<const AppliedCommand>> commands;
@@ -343,10 +379,10 @@ EntryBytes encode_snapshot(const Image& image) {
   const auto scope_vector = out.CreateVector(scopes);
   const wire::Id128 cluster_id = to_wire(image.cluster_id);
   out.Finish(wire::CreateImageSnapshot(
-      out, identities.empty() ? kWithoutIdentities : kSnapshotVersion, &cluster_id, image.position,
-      image.chain_hash, image.next_topic_id, image.next_partition_id, image.next_subscription_id,
-      image.next_producer_id, node_vector, topic_vector, command_vector, image.hash(), scope_vector,
-      image.balancing_paused, image.group, identity_vector));
+      out, format_for(image), &cluster_id, image.position, image.chain_hash, image.next_topic_id,
+      image.next_partition_id, image.next_subscription_id, image.next_producer_id, node_vector,
+      topic_vector, command_vector, image.hash(), scope_vector, image.balancing_paused, image.group,
+      identity_vector, static_cast<std::uint32_t>(image.feature_level)));
   return {out.GetBufferPointer(), out.GetBufferPointer() + out.GetSize()};
 }
 
@@ -359,7 +395,7 @@ Result<std::shared_ptr<const Image>> decode_snapshot(ByteSpan bytes) {
                                  static_cast<flatbuffers::uoffset_t>(bytes.size() / 8 + 1));
   if (!verifier.VerifyBuffer<wire::ImageSnapshot>()) return damaged();
   const auto& snapshot = *flatbuffers::GetRoot<wire::ImageSnapshot>(bytes.data());
-  if (snapshot.version() != kWithoutIdentities && snapshot.version() != kSnapshotVersion) {
+  if (snapshot.version() < kWithoutIdentities || snapshot.version() > kSnapshotVersion) {
     return fail(ErrorCode::kUnsupportedVersion,
                 "the snapshot of the metadata has version " + std::to_string(snapshot.version()) +
                     ", this program knows " + std::to_string(kSnapshotVersion));

@@ -85,7 +85,8 @@ void send_status(const ClusterOverview& view, Reply reply) {
         builder, cluster_id, status, view.facts.controller, view.epoch, image.position, voters,
         node_vector, summary.partitions, summary.under_replicated, summary.without_main,
         image.balancing_paused, view.moving, note, image.group, view.evenness.by_traffic,
-        view.evenness.by_disk, uneven, store);
+        view.evenness.by_disk, uneven, store, static_cast<std::uint32_t>(image.feature_level),
+        summary.discarded);
   });
 }
 

@@ -50,7 +50,8 @@ NodeReport report_of(const protocol::NodeHeartbeat& body) {
                     .metadata_stopped = {},
                     .storage_problem = {},
                     .expired = body.expired(),
-                    .load = {}};
+                    .load = {},
+                    .feature_level = static_cast<FeatureLevel>(body.feature_level())};
   if (const auto* stopped = body.metadata_stopped()) report.metadata_stopped = stopped->str();
   if (const auto* problem = body.storage_problem()) report.storage_problem = problem->str();
   if (const auto* failing = body.failing_pulls())

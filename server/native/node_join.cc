@@ -25,7 +25,8 @@ Result<NodeSpec> spec_of(const Session& session, const protocol::NodeJoin& body)
                   .peer_port = body.peer_port(),
                   .roles = body.roles(),
                   .intact = body.intact(),
-                  .peer_life = body.peer_life()};
+                  .peer_life = body.peer_life(),
+                  .feature_level = static_cast<FeatureLevel>(body.feature_level())};
 }
 
 void welcome(const Image& image, NodeId id, Reply reply) {

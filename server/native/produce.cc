@@ -56,7 +56,8 @@ void handle(Session& session, const protocol::Produce& body, SharedBytes frame, 
                         .epoch = body.main_epoch(),
                         .acks = body.acks(),
                         .header = *header,
-                        .batch = batch_of(body, frame)};
+                        .batch = batch_of(body, frame),
+                        .newest_ack = {body.acked_epoch(), body.acked_end()}};
   frame = {};  // the batch is the only use of its bytes
   append(session, std::move(request),
          [reply = std::move(reply)](const AppendAnswer& given) mutable {

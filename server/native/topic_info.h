@@ -40,6 +40,7 @@ flatbuffers::Offset<protocol::TopicInfo> make_topic_info(
     partition.add_observers(observers);
     partition.add_eligible(eligible);
     partition.add_min_in_sync(record.min_in_sync);
+    partition.add_discarded(record.discarded.count());
     if (!offsets.IsNull()) partition.add_replica_offsets(offsets);
     fill(record.index, partition);
     partitions.push_back(partition.Finish());

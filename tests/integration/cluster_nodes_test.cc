@@ -38,7 +38,8 @@ struct Fixture {
                      .disk_id = disk,
                      .incarnation = incarnation,
                      .host = "127.0.0.1",
-                     .port = 9},
+                     .port = 9,
+                     .feature_level = kSupportedFeatureLevel},
             .cluster_id = {},
             .addresses = {node->address()}};
   }

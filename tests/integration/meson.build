@@ -50,6 +50,7 @@ programs = {
   'ANDYX_CLI_BIN': andyx_cli.full_path(),
   'ANDYX_BENCH_BIN': andyx_bench.full_path(),
   'ANDYX_TOOL_CLUSTER': meson.project_source_root() / 'tools' / 'cluster',
+  'ANDYX_RELEASED_PROGRAMS': meson.project_source_root() / '..' / 'shared' / 'released',
   'ANDYX_BUILD_DIR': meson.project_build_root(),
   'ANDYX_HOLDER_BIN': holding_consumer.full_path(),
   'ANDYX_CLOCK_SHIM': clock_shim.full_path(),

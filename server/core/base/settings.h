@@ -32,7 +32,9 @@ struct EffectiveSettings {
   std::uint32_t max_message_bytes = 0;  // 0: the node's
   RetentionPolicy retention;
   Authorization authorization{};
-  bool encryption = false;  // of its clients' connections
+  bool encryption = false;        // of its clients' connections
+  std::uint8_t min_acks = 0;      // a protocol::Acks; weaker requests are treated as this level
+  std::uint32_t min_in_sync = 0;  // 0: the default for the topic's replication factor
 
   bool operator==(const EffectiveSettings&) const = default;
 };

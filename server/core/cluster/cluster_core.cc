@@ -34,6 +34,8 @@ std::string tag_of(const Wish& wish) {
           return "main of " + text(w.topic_id) + "/" + text(w.partition);
         } else if constexpr (std::is_same_v<W, ChangeReplicasCommand>) {
           return "copies of " + text(w.topic_id) + "/" + text(w.partition);
+        } else if constexpr (std::is_same_v<W, RaiseFeatureLevelCommand>) {
+          return "feature level " + text(std::to_underlying(w.level));
         } else {
           return "other";  // the core wishes for nothing else
         }
@@ -211,7 +213,22 @@ void ClusterCore::tick(std::int64_t now_ms) {
   expire_sessions(now_ms);
   move_mains_from_ailing(now_ms);
   replace_unreachable_mains(now_ms);
+  raise_feature_level(now_ms);
   arrange(now_ms);
+}
+
+// A session holds what the node's present incarnation has reported. An offline node has none, so it
+// keeps the level where it is: it may come back with an older version.
+void ClusterCore::raise_feature_level(std::int64_t now_ms) {
+  RaiseFeatureLevelCommand raise{.level = kSupportedFeatureLevel, .nodes = {}};
+  for (const NodeRecord& node : image_->nodes) {
+    const auto session = sessions_.find(node.id);
+    if (session == sessions_.end()) return;
+    raise.level = std::min(raise.level, session->second.health.feature_level);
+    if (raise.level <= image_->feature_level) return;
+    raise.nodes.push_back({node.id, node.incarnation});
+  }
+  if (!raise.nodes.empty()) propose(std::move(raise), now_ms);
 }
 
 void ClusterCore::expire_sessions(std::int64_t now_ms) {

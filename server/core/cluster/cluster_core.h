@@ -30,6 +30,7 @@ struct NodeHealth {
   bool stopping = false;                   // it goes, and waits until it counts as lost
   bool metadata_stopped = false;           // follows no more
   std::optional<MeasuredLoad> load;
+  FeatureLevel feature_level = FeatureLevel::kInitial;  // the highest that it supports
 };
 
 struct ClusterOptions {
@@ -103,6 +104,7 @@ class ClusterCore {
   void forget_health(NodeId node);
   void compare(NodeId node, const NodeHealth& health);
   void judge(NodeId node, const NodeHealth& health, std::int64_t now_ms);
+  void raise_feature_level(std::int64_t now_ms);
   void expire_sessions(std::int64_t now_ms);
   void move_mains_from_ailing(std::int64_t now_ms);
   void follow_damage(NodeId node, const std::vector<PartitionId>& damaged, std::int64_t now_ms);

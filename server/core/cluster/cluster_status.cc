@@ -149,6 +149,7 @@ PartitionCounts count_partitions(const Image& image) {
   for (const Topic& topic : image.topics_by_id) {
     for (const PartitionRecord& partition : topic.partitions()) {
       ++counts.partitions;
+      counts.discarded += partition.discarded.count();
       if (partition.main == 0) ++counts.without_main;
       if (is_under_replicated(topic, partition, brokers)) ++counts.under_replicated;
     }

@@ -27,6 +27,7 @@ struct PartitionCounts {
   std::uint32_t under_replicated =
       0;  // fewer copies in sync than wanted, or than there is room for
   std::uint32_t without_main = 0;
+  std::uint64_t discarded = 0;  // acknowledged messages that failovers discarded
 };
 PartitionCounts count_partitions(const Image& image);
 

@@ -31,6 +31,7 @@ struct NodeReport {
   std::string storage_problem;   // why it stores nothing, and what to do; empty: it does
   std::uint64_t expired = 0;
   std::optional<MeasuredLoad> load;
+  FeatureLevel feature_level = kSupportedFeatureLevel;
 };
 
 class NodeSessions {

@@ -19,6 +19,12 @@ void put_topic(Image& image, Topic topic);
 // The same for any number of topics that are there already.
 void put_topics(Image& image, std::vector<std::shared_ptr<const Topic>> topics);
 
+// Gives an existing topic these effective settings, and its partitions the min-in-sync among them.
+void set_effective(const Image& image, Topic& topic, const EffectiveSettings& effective);
+
+// Returns kUnsupportedVersion if the cluster has not reached the feature level that `what` needs.
+Status require_feature_level(const Image& image, FeatureLevel needed, std::string_view what);
+
 // Whether the levels of a new topic are there or may be made (kCreationNotAllowed names what
 // refuses, kTenantInactive); and makes them.
 Status check_levels(const Image& image, const TopicName& topic, bool automatic);

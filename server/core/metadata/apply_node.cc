@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <utility>
 
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
@@ -78,6 +79,15 @@ Status check_node(const Image& image, const RegisterNodeCommand& command) {
   return check_room(image);
 }
 
+Status check_feature_level(const Image& image, const RegisterNodeCommand& command) {
+  if (command.feature_level >= image.feature_level) return {};
+  return fail(ErrorCode::kUnsupportedVersion,
+              "node " + std::to_string(command.node_id) +
+                  " runs a version that is too old for this cluster, which uses feature level " +
+                  std::to_string(std::to_underlying(image.feature_level)),
+              "Upgrade this node to the version that the other nodes run.");
+}
+
 Status check_change_of(const Image& image, NodeId node) {
   if (image.find_node(node)) return {};
   return unknown_node(image, node);
@@ -97,6 +107,7 @@ Outcome BootstrapCommand::apply(Image& image, TimeUs) const {
 
 Outcome RegisterNodeCommand::apply(Image& image, TimeUs time_us) const {
   if (auto status = check_node(image, *this); !status) return {.status = status};
+  if (auto status = check_feature_level(image, *this); !status) return {.status = status};
   const auto known = image.nodes.find(node_id);
   NodeRecord node;
   node.id = node_id;

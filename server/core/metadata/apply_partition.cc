@@ -90,6 +90,22 @@ Outcome ChangeInSyncCommand::apply(Image& image, TimeUs) const {
   return {};
 }
 
+Outcome ReportDiscardedCommand::apply(Image& image, TimeUs) const {
+  if (auto status = require_feature_level(image, FeatureLevel::kSafeDefaults,
+                                          "a report of discarded messages");
+      !status)
+    return {.status = status};
+  const auto found = find_partition(image, topic_id, partition);
+  if (!found) return {.status = std::unexpected(found.error())};
+  if (range.epoch == 0 || range.from >= range.to)
+    return refused(ErrorCode::kBadArgument,
+                   "a report of discarded messages needs an epoch and at least one offset");
+  PartitionRecord changed = *found->record;
+  changed.discarded.add(range);
+  put_partition(image, *found->topic, std::move(changed));
+  return {};
+}
+
 Outcome ElectMainCommand::apply(Image& image, TimeUs) const {
   const auto found = find_partition(image, topic_id, partition);
   if (!found) return {.status = std::unexpected(found.error())};

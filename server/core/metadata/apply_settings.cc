@@ -7,11 +7,15 @@ namespace andyx::server {
 namespace {
 
 // All of them, or none.
-Result<OwnSettings> with_settings(OwnSettings own, const SetSettingsCommand& command, Level level) {
+Result<OwnSettings> with_settings(const Image& image, OwnSettings own,
+                                  const SetSettingsCommand& command, Level level) {
   for (const auto& [asked, wanted] : command.settings) {
     const auto key = find_setting(asked, level);
     if (!key) return std::unexpected(key.error());
     const std::string name((*key)->key);
+    if (auto usable = require_feature_level(image, (*key)->feature_level, "the setting " + name);
+        !usable)
+      return std::unexpected(usable.error());
     if (wanted.empty()) {
       own.values.erase(name);
       continue;
@@ -60,7 +64,7 @@ void put_own(Image& image, const LevelPath& path, OwnSettings own) {
   if (path.level == Level::kTopic) {
     Topic changed = *image.find_topic(path.topic_name());
     changed.own = std::move(own);
-    changed.effective = effective_settings(image, changed);
+    set_effective(image, changed, effective_settings(image, changed));
     put_topic(image, std::move(changed));
     return;
   }
@@ -82,7 +86,7 @@ Result<LevelPath> existing(const Image& image, const std::string& text) {
 Outcome SetSettingsCommand::apply(Image& image, TimeUs) const {
   const auto where = existing(image, path);
   if (!where) return {.status = std::unexpected(where.error())};
-  auto own = with_settings(own_of(image, *where), *this, where->level);
+  auto own = with_settings(image, own_of(image, *where), *this, where->level);
   if (!own) return {.status = std::unexpected(own.error())};
   put_own(image, *where, std::move(*own));
   return {};

@@ -189,6 +189,13 @@ void put_topic(Image& image, Topic topic) {
   put_shared(image, std::make_shared<const Topic>(std::move(topic)));
 }
 
+void set_effective(const Image& image, Topic& topic, const EffectiveSettings& effective) {
+  // Other settings must leave the partitions unchanged, as they do on older nodes.
+  const bool min_in_sync_changes = effective.min_in_sync != topic.effective.min_in_sync;
+  topic.effective = effective;
+  if (min_in_sync_changes) change_min_in_sync(image, topic);
+}
+
 Outcome CreateTopicCommand::apply(Image& image, TimeUs time_us) const {
   if (auto status = check_create(image, *this); !status) return {.status = status};
 
@@ -199,8 +206,8 @@ Outcome CreateTopicCommand::apply(Image& image, TimeUs time_us) const {
   topic.created_us = time_us;
   topic.replication_factor = std::max(wanted_factor, replication_factor);
   topic.async = async;
-  add_partitions(image, topic, partitions, replication_factor, placement);
   topic.effective = effective_settings(image, topic);
+  add_partitions(image, topic, partitions, replication_factor, placement);
   const TopicId id = topic.id;
   put_topic(image, std::move(topic));
   return {.status = {}, .result = id};

@@ -5,7 +5,8 @@
 // Append-only, because old logs are read for ever, and nodes of two versions understand each other:
 // members are added at the end of a struct, structs at the end of Command and Wish. A new command
 // is a struct here with its place in both, and its apply() in one of apply_*.cc. Where it is asked
-// for by names, the proposal is a struct of its own, resolved in proposal.cc.
+// for by names, the proposal is a struct of its own, resolved in proposal.cc. Its apply() calls
+// require_feature_level(), so that it is never written while an older node could read it.
 //
 // Values; any thread.
 #pragma once
@@ -44,7 +45,8 @@ struct RegisterNodeCommand {
   std::uint16_t peer_port = 0;  // where its Raft peer listens; 0: it runs none
   std::uint8_t roles = kAllRoles;
   bool intact = true;  // what was durable there still is; otherwise it leaves the in-sync sets
-  std::uint32_t peer_life = 0;  // of its Raft peer: metadata_peer.h
+  std::uint32_t peer_life = 0;                          // of its Raft peer: metadata_peer.h
+  FeatureLevel feature_level = FeatureLevel::kInitial;  // the highest that its program supports
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 // Refused unless `incarnation` is the present one.
@@ -69,6 +71,14 @@ struct DrainNodeCommand {
 };
 struct PauseBalancingCommand {
   bool on = false;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
+// Rejected unless `nodes` are exactly the registered nodes in their present incarnations, so that a
+// node that registers after the decision cannot be overlooked.
+struct RaiseFeatureLevelCommand {
+  FeatureLevel level = FeatureLevel::kInitial;
+  std::vector<SetProposal::Member> nodes;  // that have reported support for it, in the order of ids
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
@@ -298,6 +308,13 @@ struct ChangeReplicasCommand {
   NodeId moving_from = 0;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
+// Records that a failover discarded acknowledged messages. Repeating a report changes nothing.
+struct ReportDiscardedCommand {
+  TopicId topic_id = 0;
+  std::uint32_t partition = 0;
+  DiscardedRange range;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
 // A copy moves: one is added on `to`, and the controller goes on from there (the copy on `from`
 // goes when the new one is in sync). Where `to` holds a copy in sync already and the main is to
 // move, it is elected; back to where a move came from ends that move.
@@ -320,7 +337,8 @@ struct Command
                    OpenProducerCommand, DeleteProducerCommand, NodeLostCommand, NodeFoundCommand,
                    RemoveNodeCommand, DrainNodeCommand, PauseBalancingCommand, ChangeInSyncCommand,
                    ElectMainCommand, ElectMainsCommand, ChangeReplicasCommand,
-                   CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand> {
+                   CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand,
+                   RaiseFeatureLevelCommand, ReportDiscardedCommand> {
   using variant::variant;
   static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
   Command();
@@ -341,7 +359,8 @@ struct Wish
                    ProducerDeletion, NodeLostCommand, NodeFoundCommand, RemoveNodeCommand,
                    DrainNodeCommand, PauseBalancingCommand, ChangeInSyncCommand, ElectMainCommand,
                    ElectMainsCommand, ChangeReplicasCommand, PartitionMove, PartitionElect,
-                   CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand> {
+                   CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand,
+                   RaiseFeatureLevelCommand, ReportDiscardedCommand> {
   using variant::variant;
   static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
   Wish();

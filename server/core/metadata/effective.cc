@@ -77,6 +77,9 @@ EffectiveSettings effective_settings(const Image& image, const Topic& topic) {
   out.producer_auto_create = !is_off(setting::kProducerAutoCreate);
   out.dedup_window_ms = number(setting::kDedupWindowMs);
   out.max_message_bytes = number(setting::kMaxMessageBytes);
+  out.min_in_sync = number(setting::kMinInSync);
+  if (const auto min_acks = nearest(levels, setting::kMinAcks))
+    out.min_acks = acks_of(min_acks->value);
   const auto authorization = nearest(levels, setting::kAuthorization);
   if (authorization) out.authorization = authorization_of(authorization->value);
   const auto encryption = nearest(levels, setting::kEncryption);
@@ -145,7 +148,7 @@ void refresh_topics(Image& image, const LevelPath& path) {
     EffectiveSettings effective = effective_settings(image, *topic);
     if (effective == topic->effective) return;
     auto renewed = std::make_shared<Topic>(*topic);
-    renewed->effective = effective;
+    set_effective(image, *renewed, effective);
     changed.push_back(std::move(renewed));
   });
   put_topics(image, std::move(changed));

@@ -19,7 +19,8 @@ enum Kind : std::uint64_t {
   kReplication,
   kBalancingPaused,
   kGroup,
-  kIdentity
+  kIdentity,
+  kFeatureLevel
 };
 
 void hash_nodes(ContentHash& hash, const std::vector<NodeId>& nodes) {
@@ -46,6 +47,8 @@ std::uint64_t hash_content(const PartitionRecord& p) {
   hash.number(p.joining).number(p.moving_from);
   for (const auto* nodes : {&p.replicas, &p.in_sync, &p.eligible, &p.observers})
     hash_nodes(hash, *nodes);
+  for (const DiscardedRange& range : p.discarded.ranges())
+    hash.number(range.epoch).number(range.from).number(range.to);
   return hash.finish();
 }
 
@@ -178,6 +181,8 @@ std::uint64_t Image::hash() const {
   if (group != 0) hash.number(kGroup).number(group);
   if (!identities.empty())
     hash.number(kIdentity).number(identities.size()).number(identities.content_hash());
+  if (feature_level != FeatureLevel::kInitial)
+    hash.number(kFeatureLevel).number(static_cast<std::uint64_t>(feature_level));
   return hash.finish();
 }
 

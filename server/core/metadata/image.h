@@ -4,6 +4,7 @@
 // the next image, so comparing pointers finds the changes.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -136,7 +137,9 @@ struct Topic {
   bool async = false;  // the main alone is in the in-sync set, its other copies are observers
   // What the partitions' min_in_sync becomes as soon as the in-sync set is large enough.
   std::uint32_t wanted_min_in_sync() const {
-    return async ? 1 : default_min_in_sync(replication_factor);
+    if (async) return 1;
+    if (effective.min_in_sync == 0) return default_min_in_sync(replication_factor);
+    return std::min(effective.min_in_sync, replication_factor);
   }
 
   const PartitionList& partitions() const { return partitions_; }

@@ -1,6 +1,7 @@
 # The image and what changes it: pure.
 metadata_core_sources = files(
   'apply.cc',
+  'apply_feature_level.cc',
   'apply_identity.cc',
   'apply_node.cc',
   'apply_partition.cc',
@@ -13,6 +14,7 @@ metadata_core_sources = files(
   'apply_topic.cc',
   'command.cc',
   'content_hash.cc',
+  'discarded.cc',
   'effective.cc',
   'identity.cc',
   'image.cc',

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "protocol/base/ids.h"
+#include "server/core/metadata/discarded.h"
 
 namespace andyx::server {
 
@@ -24,6 +25,7 @@ struct PartitionRecord {
   NodeId joining = 0;
   // The copy that the one added last is to take the place of; 0: none. A removal ends the move.
   NodeId moving_from = 0;
+  DiscardedRanges discarded;  // a change of these does not raise `version`
 
   // Whether it differs from a record of before there were clusters in what these did not have.
   bool says_more_than_set() const {

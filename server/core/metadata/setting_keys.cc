@@ -1,6 +1,7 @@
 #include "server/core/metadata/setting_keys.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 
 #include "protocol/base/limits.h"
@@ -12,33 +13,59 @@ using Type = SettingKey::Type;
 
 constexpr std::uint64_t kMaxQuota = 1'000'000'000'000;
 
+// In the order of protocol::Acks.
+constexpr std::array<std::string_view, 3> kAcksWords = {"none", "main", "quorum"};
+
 constexpr SettingKey kKeys[] = {
     {setting::kProductAutoCreate, "IsProductAutomaticCreationAllowed", Type::kSwitch,
-     Level::kTenant, Level::kTenant, 0, 0, "true"},
+     Level::kTenant, Level::kTenant, 0, 0, "true",
+     "Whether producing to a topic creates its product if that does not exist."},
     {setting::kComponentAutoCreate, "IsComponentAutomaticCreationAllowed", Type::kSwitch,
-     Level::kProduct, Level::kProduct, 0, 0, "true"},
+     Level::kProduct, Level::kProduct, 0, 0, "true",
+     "Whether producing to a topic creates its component if that does not exist."},
     {setting::kTopicAutoCreate, "IsTopicAutomaticCreationAllowed", Type::kSwitch, Level::kComponent,
-     Level::kComponent, 0, 0, "true"},
+     Level::kComponent, 0, 0, "true",
+     "Whether producing to a topic that does not exist creates it."},
     {setting::kSubscriptionAutoCreate, "IsSubscriptionAutomaticCreationAllowed", Type::kSwitch,
-     Level::kComponent, Level::kTopic, 0, 0, "true"},
+     Level::kComponent, Level::kTopic, 0, 0, "true",
+     "Whether a consumer may create its subscription by subscribing."},
     {setting::kProducerAutoCreate, "IsProducerAutomaticCreationAllowed", Type::kSwitch,
-     Level::kComponent, Level::kTopic, 0, 0, "true"},
+     Level::kComponent, Level::kTopic, 0, 0, "true",
+     "Whether opening a named producer that does not exist creates it."},
     {setting::kDefaultPartitions, "", Type::kNumber, Level::kTopic, Level::kTopic, 1,
-     limits::kMaxPartitionsPerTopic, ""},
+     limits::kMaxPartitionsPerTopic, "",
+     "The number of partitions of a topic that is created automatically. If it is not set, the server option of the same name applies."},
     {setting::kMaxMessageBytes, "", Type::kNumber, Level::kTopic, Level::kTopic, 1,
-     limits::kMaxMessageBytes, ""},
+     limits::kMaxMessageBytes, "",
+     "The largest message that is accepted, counting key, headers and payload. The server option of the same name also applies."},
     {setting::kDedupWindowMs, "", Type::kNumber, Level::kTopic, Level::kTopic, 0,
-     limits::kMaxDedupWindowMs, "0"},
+     limits::kMaxDedupWindowMs, "0",
+     "How long a partition remembers message ids, so that it stores each id only once. 0 disables deduplication."},
+    {setting::kMinAcks, "", Type::kAcks, Level::kTopic, Level::kTopic, 0, 0, "none",
+     "The weakest acknowledgement level of a topic. If a producer requests a weaker level, the server waits for this one instead.",
+     FeatureLevel::kSafeDefaults},
+    {setting::kMinInSync, "", Type::kNumber, Level::kTopic, Level::kTopic, 1,
+     limits::kMaxReplicationFactor, "",
+     "The number of replicas that must be in sync for a partition to accept writes with acks quorum and to deliver new messages. "
+     "The default is a majority of the replication factor, or 1 if the factor is 2. "
+     "The value is capped at the replication factor, and is always 1 in an async topic. "
+     "A higher value takes effect on a partition as soon as that many replicas are in sync.",
+     FeatureLevel::kSafeDefaults},
     {setting::kEncryption, "IsEncryptionEnabled", Type::kSwitch, Level::kTenant, Level::kTopic, 0,
-     0, "false"},
+     0, "false", "Whether clients must use TLS to access the tenant's topics."},
     {setting::kAuthorization, "IsAuthorizationEnabled", Type::kChecks, Level::kComponent,
-     Level::kTopic, 0, 0, ""},
-    {"quota-bytes-in", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0"},
-    {"quota-bytes-out", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0"},
-    {"quota-requests", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0"},
-    {"quota-connections", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0"},
+     Level::kTopic, 0, 0, "",
+     "Whether permissions are checked. With report, requests that lack a permission are logged but allowed. If it is not set, the server option of the same name applies. The option require-auth overrides both."},
+    {"quota-bytes-in", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
+     "The bytes per second that the tenant's clients may send to each node. 0 means no limit."},
+    {"quota-bytes-out", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
+     "The bytes per second that each node sends to the tenant's clients. 0 means no limit."},
+    {"quota-requests", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
+     "The requests per second that the tenant's clients may send to each node. 0 means no limit."},
+    {"quota-connections", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
+     "The number of connections that the tenant's clients may have to each node. 0 means no limit."},
     {"schema-validation", "EnforceSchemaValidation", Type::kOff, Level::kComponent, Level::kTopic,
-     0, 0, "false"},
+     0, 0, "false", "Reserved. Schemas are not validated, so the only valid value is false."},
 };
 
 std::string keys_settable_on(Level level) {
@@ -101,6 +128,10 @@ Result<std::string> check_value(const SettingKey& key, std::string_view value) {
     return std::to_string(number);
   }
   std::string word = lower(value);
+  if (key.type == Type::kAcks) {
+    if (std::ranges::find(kAcksWords, word) != kAcksWords.end()) return word;
+    return bad("none, main or quorum");
+  }
   if (word == "true" && key.type == Type::kOff) {
     return bad("false: this version has nothing that it would switch on");
   }
@@ -128,6 +159,10 @@ std::uint64_t number_of(std::string_view value) {
   std::uint64_t number = 0;
   std::from_chars(value.data(), value.data() + value.size(), number);
   return number;
+}
+
+std::uint8_t acks_of(std::string_view value) {
+  return static_cast<std::uint8_t>(std::ranges::find(kAcksWords, value) - kAcksWords.begin());
 }
 
 }  // namespace andyx::server

@@ -9,6 +9,7 @@
 
 #include "protocol/base/error.h"
 #include "server/core/base/settings.h"
+#include "server/core/metadata/feature_level.h"
 #include "server/core/metadata/level_path.h"
 
 namespace andyx::server {
@@ -19,6 +20,7 @@ struct SettingKey {
     kChecks,  // true, report, false
     kOff,     // false: what it would switch on does not exist in this version
     kNumber,  // least..most
+    kAcks,    // none, main, quorum
   };
   std::string_view key;
   std::string_view original;  // its name in the reference, accepted as well; "": none
@@ -26,7 +28,9 @@ struct SettingKey {
   Level settable;  // from the tenant down to this level
   Level shown;     // the lowest level where it means something
   std::uint64_t least, most;
-  std::string_view default_value;  // "": the node's
+  std::string_view default_value;                       // "": the node's
+  std::string_view help;                                // what it does, for the reference
+  FeatureLevel feature_level = FeatureLevel::kInitial;  // that the cluster needs for it
 };
 
 namespace setting {
@@ -40,6 +44,8 @@ inline constexpr std::string_view kMaxMessageBytes = "max-message-bytes";
 inline constexpr std::string_view kDedupWindowMs = "dedup-window-ms";
 inline constexpr std::string_view kEncryption = "encryption";
 inline constexpr std::string_view kAuthorization = "authorization";
+inline constexpr std::string_view kMinAcks = "min-acks";
+inline constexpr std::string_view kMinInSync = "min-in-sync";
 }  // namespace setting
 
 std::span<const SettingKey> setting_keys();
@@ -59,5 +65,6 @@ inline bool is_on(std::string_view value) { return value == "true"; }
 Authorization authorization_of(std::string_view value);  // "": kNotSaid
 std::string_view word_of(Authorization authorization);
 std::uint64_t number_of(std::string_view value);
+std::uint8_t acks_of(std::string_view value);  // as a protocol::Acks
 
 }  // namespace andyx::server

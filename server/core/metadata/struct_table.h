@@ -56,7 +56,7 @@ consteval std::size_t count_members() {
 template <typename T, typename Use>
 auto with_members(T& value, Use use) {
   constexpr std::size_t kCount = count_members<std::remove_const_t<T>>();
-  static_assert(kCount <= 9, "one more line is needed below");
+  static_assert(kCount <= 10, "one more line is needed below");
   if constexpr (kCount == 0) {
     return use();
   } else if constexpr (kCount == 1) {
@@ -83,9 +83,12 @@ auto with_members(T& value, Use use) {
   } else if constexpr (kCount == 8) {
     auto& [a, b, c, d, e, f, g, h] = value;
     return use(a, b, c, d, e, f, g, h);
-  } else {
+  } else if constexpr (kCount == 9) {
     auto& [a, b, c, d, e, f, g, h, i] = value;
     return use(a, b, c, d, e, f, g, h, i);
+  } else {
+    auto& [a, b, c, d, e, f, g, h, i, j] = value;
+    return use(a, b, c, d, e, f, g, h, i, j);
   }
 }
 

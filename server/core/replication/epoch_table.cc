@@ -37,6 +37,11 @@ std::optional<EpochTable::End> EpochTable::end_of(MainEpoch asked, Offset log_en
              .end = above == entries_.end() ? log_end : above->start};
 }
 
+Offset EpochTable::end_through(MainEpoch epoch, Offset log_end) const {
+  const auto later = std::ranges::upper_bound(entries_, epoch, {}, &Entry::epoch);
+  return later == entries_.end() ? log_end : later->start;
+}
+
 void EpochTable::truncate(Offset from) {
   const auto cut = std::ranges::lower_bound(entries_, from, {}, &Entry::start);
   entries_.erase(cut, entries_.end());

@@ -40,6 +40,8 @@ class EpochTable {
     Offset end = 0;
   };
   std::optional<End> end_of(MainEpoch asked, Offset log_end) const;
+  // Returns the offset from which the log holds no record of `epoch` or of an earlier one.
+  Offset end_through(MainEpoch epoch, Offset log_end) const;
 
   // The log was cut at `from`.
   void truncate(Offset from);

@@ -99,7 +99,8 @@ void ServerProcess::launch() {
   std::vector<std::string> environment = options_.environment;
   environment.emplace_back("ANDYX_HTTP_LISTEN=off");
   Launch launch{
-      .argv = {server_binary(), "--data-dir", data_dir_, "--listen", address()},
+      .argv = {options_.program.empty() ? server_binary() : options_.program, "--data-dir",
+               data_dir_, "--listen", address()},
       .environment = environment,
       .stderr_path = log_path_,
       .directory = directory_.path(),  // where a core would be

@@ -18,6 +18,7 @@ struct ServerOptions {
   std::vector<std::string> environment;  // "NAME=value"
   std::string data_dir;                  // empty: one of its own
   std::uint16_t port = 0;                // 0: a free one
+  std::string program = {};              // empty: the server of this build
 };
 
 class ServerProcess {

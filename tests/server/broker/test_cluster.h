@@ -94,6 +94,7 @@ class TestCluster final : public ReplicationControl {
   void propose_in_sync(TopicId topic, std::uint32_t index, const SetProposal& proposal) override;
   void ask_new_epoch(TopicId topic, std::uint32_t index, MainEpoch epoch) override;
   void pulls_failing(PartitionId partition, bool failing) override;
+  void report_discarded(TopicId, std::uint32_t, DiscardedRange) override {}
   void copy_damaged(PartitionId, bool) override {}
   std::uint64_t heard_controller_ms() const override { return replication_now_ms(); }
 

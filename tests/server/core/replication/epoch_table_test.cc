@@ -88,5 +88,16 @@ TEST_CASE("the table is bounded: the oldest epoch goes") {
   CHECK_FALSE(table.end_of(1, 10'000));
 }
 
+TEST_CASE("the records of an epoch and of earlier ones end where a later epoch begins") {
+  EpochTable table;
+  CHECK(table.end_through(3, 7) == 7);
+  table.record(2, 10);
+  table.record(5, 20);
+  CHECK(table.end_through(1, 30) == 10);
+  CHECK(table.end_through(2, 30) == 20);
+  CHECK(table.end_through(4, 30) == 20);
+  CHECK(table.end_through(5, 30) == 30);
+}
+
 }  // namespace
 }  // namespace andyx::server

@@ -1,0 +1,36 @@
+// Raising the cluster's feature level, and rejecting what needs a higher one.
+#include <string>
+#include <utility>
+
+#include "server/core/metadata/apply_commands.h"
+
+namespace andyx::server {
+namespace {
+
+std::string level_text(FeatureLevel level) { return std::to_string(std::to_underlying(level)); }
+
+}  // namespace
+
+Status require_feature_level(const Image& image, FeatureLevel needed, std::string_view what) {
+  if (needed <= image.feature_level) return {};
+  return fail(
+      ErrorCode::kUnsupportedVersion,
+      std::string(what) + " needs feature level " + level_text(needed) +
+          ", but the cluster is at level " + level_text(image.feature_level),
+      "Upgrade all nodes, and start or remove those that are offline. The feature level then rises automatically.");
+}
+
+Outcome RaiseFeatureLevelCommand::apply(Image& image, TimeUs) const {
+  if (level <= image.feature_level) return {};
+  std::vector<SetProposal::Member> registered;
+  for (const NodeRecord& node : image.nodes) registered.push_back({node.id, node.incarnation});
+  if (nodes != registered) {
+    return refused(ErrorCode::kNodeConflict,
+                   "not every registered node has reported support for feature level " +
+                       level_text(level) + " since it last started");
+  }
+  image.feature_level = level;
+  return {};
+}
+
+}  // namespace andyx::server

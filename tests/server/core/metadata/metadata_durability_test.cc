@@ -1,0 +1,73 @@
+// The setting min-in-sync, and the record of discarded messages.
+#include <doctest/doctest.h>
+
+#include "server/metadata/snapshot.h"
+#include "tests/server/core/metadata/cluster_history.h"
+
+namespace andyx::server::test::durability_test {
+namespace {
+
+struct ThreeCurrentNodes : Cluster {
+  ThreeCurrentNodes() : Cluster(3) {
+    REQUIRE(
+        apply(RaiseFeatureLevelCommand{kSupportedFeatureLevel, {{1, 1}, {2, 1}, {3, 1}}}).status);
+    REQUIRE(create("t", 2, 3).status);
+  }
+  void set_min_in_sync(const std::string& path, const std::string& value) {
+    REQUIRE(apply(SetSettingsCommand{path, {{"min-in-sync", value}}}).status);
+  }
+  std::uint64_t report(DiscardedRange range) {
+    REQUIRE(apply(ReportDiscardedCommand{1, 1, range}).status);
+    return at(1, 1).discarded.count();
+  }
+};
+
+TEST_CASE_FIXTURE(ThreeCurrentNodes,
+                  "min-in-sync is inherited and capped at the replication factor") {
+  CHECK(at().min_in_sync == 2);
+  const std::uint32_t version = at().version;
+  set_min_in_sync("default", "3");
+  CHECK(at().min_in_sync == 3);
+  CHECK(at().version > version);
+  REQUIRE(create("two", 1, 2).status);
+  CHECK(at(2).min_in_sync == 2);
+  REQUIRE(create("async", 1, 3, true).status);
+  CHECK(at(3).min_in_sync == 1);
+  set_min_in_sync("default/default/default/t", "1");
+  CHECK(at().min_in_sync == 1);
+  set_min_in_sync("default", "");
+  CHECK(at(2).min_in_sync == 1);
+}
+
+TEST_CASE_FIXTURE(ThreeCurrentNodes,
+                  "a higher min-in-sync waits until that many replicas are in sync") {
+  const NodeId follower = at().replicas.back();
+  REQUIRE(lose(follower).status);
+  set_min_in_sync("default", "3");
+  CHECK(at().min_in_sync == 2);
+  REQUIRE(find(follower).status);
+  REQUIRE(join(follower).status);
+  CHECK(at().min_in_sync == 3);
+}
+
+TEST_CASE_FIXTURE(ThreeCurrentNodes,
+                  "reports of the same loss are merged, and survive a snapshot") {
+  CHECK(report({1, 50, 80}) == 30);
+  CHECK(report({1, 50, 60}) == 30);
+  CHECK(report({1, 50, 100}) == 50);
+  CHECK(report({2, 50, 55}) == 55);
+  CHECK(at(1, 0).discarded.count() == 0);
+  CHECK(code_of(apply(ReportDiscardedCommand{1, 1, {3, 9, 9}})) == ErrorCode::kBadArgument);
+  const auto restored = decode_snapshot(encode_snapshot(image()));
+  REQUIRE(restored);
+  CHECK(*(*restored)->find_partition(1, 1) == at(1, 1));
+}
+
+TEST_CASE_FIXTURE(ThreeCurrentNodes, "the record of losses is bounded and keeps the total") {
+  for (MainEpoch epoch = 1; epoch <= 100; ++epoch) CHECK(report({epoch, 10, 12}) == 2 * epoch);
+  CHECK(at(1, 1).discarded.ranges().size() == DiscardedRanges::kMaxRanges);
+  CHECK(report({101, 0, ~Offset{0}}) == 200 + DiscardedRanges::kMaxMessagesPerRange);
+}
+
+}  // namespace
+}  // namespace andyx::server::test::durability_test
