@@ -57,7 +57,7 @@ TEST_CASE("HTTP on the port of clients is answered so that curl shows what is wr
   server.start();
   const std::string get = say(server.port(), "GET /topics HTTP/1.1\r\nHost: localhost\r\n\r\n");
   CHECK(get.starts_with("HTTP/1.1 400 "));
-  CHECK(has(get, "\r\n\r\nthis port speaks the protocol of Andy X, not HTTP: use andyx-cli"));
+  CHECK(has(get, "\r\n\r\nthis port uses the Andy X protocol, not HTTP"));
   const std::string body(100'000, 'x');
   CHECK(say(server.port(), "POST / HTTP/1.1\r\nContent-Length: 100000\r\n\r\n" + body) == get);
   CHECK(count(server.log(), "not HTTP") == 1);  // a minute has not passed
@@ -68,11 +68,11 @@ TEST_CASE("TLS and Kafka on the port of clients are named, in the log once") {
   ServerProcess server;
   server.start();
   for (int round = 0; round < 2; ++round) {
-    CHECK(has(say(server.port(), kTlsHello), "this port takes no TLS"));
-    CHECK(has(say(server.port(), kKafkaRequest), "not that of Kafka"));
+    CHECK(has(say(server.port(), kTlsHello), "does not accept TLS"));
+    CHECK(has(say(server.port(), kKafkaRequest), "not the Kafka protocol"));
   }
-  CHECK(count(server.log(), "this port takes no TLS") == 1);
-  CHECK(count(server.log(), "not that of Kafka") == 1);
+  CHECK(count(server.log(), "does not accept TLS") == 1);
+  CHECK(count(server.log(), "not the Kafka protocol") == 1);
   Cli(server).ok({"topic", "list"});
 }
 
@@ -84,12 +84,12 @@ TEST_CASE("who takes the port of the metadata peers for that of clients is told"
       run_command({.argv = {cli_binary(), "--server", "127.0.0.1:" + std::to_string(peer_port),
                             "topic", "list"}});
   CHECK(client.exit_code > 0);
-  CHECK(has(client.err, "clients, and nodes that join, connect to that of --listen"));
+  CHECK(has(client.err, "use the --listen port"));
   const std::string http = say(peer_port, "GET / HTTP/1.1\r\n\r\n");
   CHECK(http.starts_with("HTTP/1.1 400 "));
   CHECK(has(http, "--listen"));
   CHECK(has(say(peer_port, kTlsHello), "--listen"));
-  CHECK(count(server.log(), "is no peer") == 1);
+  CHECK(count(server.log(), "is not a Raft peer") == 1);
 }
 
 TEST_CASE("a port of the metadata peers that is in use is named with its setting") {
