@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <memory>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/node_group.h"
 
 namespace andyx::test::cli_safety_test {
 namespace {
@@ -294,6 +296,43 @@ TEST_CASE("a message id on a topic without a deduplication window causes one war
   CHECK(ignored.err.contains("--set dedup-window-ms="));
   cli.ok({"topic", "alter", "with-ids", "--set", "dedup-window-ms=60000"});
   CHECK(cli.run(produce, "c\n").err.empty());
+}
+
+TEST_CASE("produce fails with acknowledged_lost if a failover discards what it has sent") {
+  NodeGroup nodes;
+  for (const char* role : {"metadata", "broker", "broker"}) nodes.add(role);
+  const Cli cli(nodes.node(1));
+  const auto becomes = [&](const char* field, const Json& value) {
+    return wait_until([&] {
+      return cli.json({"topic", "describe", "t"}).at("partitions")[0].at(field) == value;
+    });
+  };
+  cli.ok({"cluster", "balance", "--pause"});
+  cli.ok({"topic", "create", "t"});
+  cli.ok({"cluster", "elect", "t", "0", "--to", "2"});
+  cli.ok({"produce", "t"}, "kept\n");
+  nodes.node(3).kill_now();
+  REQUIRE(becomes("in_sync", Json::array({2})));
+
+  const TempDir directory;
+  const std::string pipe = directory.file("pipe");
+  REQUIRE(::mkfifo(pipe.c_str(), 0600) == 0);
+  const auto producer = cli.start({"produce", "t", "--acks", "main", "--file", pipe});
+  const int input = ::open(pipe.c_str(), O_WRONLY | O_CLOEXEC);
+  REQUIRE(::write(input, "lost\n", 5) == 5);
+  REQUIRE(becomes("committed_offset", 2));
+  nodes.node(2).kill_now();
+  REQUIRE(becomes("main", 0));
+  nodes.node(3).start();
+  cli.ok({"cluster", "elect", "t", "0", "--to", "3", "--accept-data-loss"});
+  REQUIRE(::write(input, "next\n", 5) == 5);
+  ::close(input);
+
+  CHECK(producer->wait().value_or(-1) == kRefused);
+  check_error_text(producer->err(), ErrorCode::kAcknowledgedLost);
+  CHECK(producer->out().empty());
+  CHECK(cli.ok({"read", "t"}) == "kept\n");
+  CHECK(becomes("discarded", 1));
 }
 
 }  // namespace

@@ -88,6 +88,7 @@ TEST_CASE("json: written by hand, and what is wrong with it") {
 
 TEST_CASE("tsv: a line without a tab, and a backslash that means nothing, are refused") {
   CHECK(why(cli::parse_tsv_message("payload")).find("tab") != std::string::npos);
+  CHECK(why(cli::parse_tsv_message("k\ta\rk\tb")).contains("CR alone"));
   CHECK(why(cli::parse_tsv_message("k\ta\\b")).find("backslash") != std::string::npos);
   CHECK(why(cli::parse_tsv_message("k\ta\\")).find("backslash") != std::string::npos);
 }

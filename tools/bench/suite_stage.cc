@@ -37,7 +37,7 @@ OwnTopic::OwnTopic(client::Client& control, std::string name)
 OwnTopic::~OwnTopic() {
   const Status deleted = control_.admin().delete_topic(name_);
   if (deleted || deleted.error().code == ErrorCode::kUnknownTopic) return;
-  std::fprintf(stderr, "andyx-bench: topic '%s' is left: %s\n", name_.c_str(),
+  std::fprintf(stderr, "andyx-bench: cannot delete topic '%s': %s\n", name_.c_str(),
                deleted.error().message.c_str());
 }
 

@@ -151,6 +151,10 @@ Result<ParsedMessage> parse_tsv_message(std::string_view line) {
   if (tab == std::string_view::npos) {
     return unfit_line("no tab found: a TSV line is key, tab, payload, with \\N for a missing key");
   }
+  // A file whose lines end in CR alone would otherwise be stored as a single message.
+  if (line.find('\t', line.find('\r', tab)) != std::string_view::npos)
+    return unfit_line(
+        "lines must end in LF or CRLF, not in CR alone; write \\r for a CR in a message");
   ParsedMessage message;
   if (const std::string_view key = line.substr(0, tab); key != "\\N") {
     auto bytes = unescape_field(key);

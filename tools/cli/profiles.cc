@@ -71,7 +71,9 @@ std::string variable(const char* name) {
 }
 
 std::unexpected<Error> unknown_profile(const std::string& name) {
-  return fail(ErrorCode::kBadArgument, "profile '" + name + "' does not exist", "List profiles");
+  return fail(
+      ErrorCode::kBadArgument, "profile '" + name + "' does not exist",
+      "List the profiles with andyx-cli profile list, or create one with andyx-cli profile add.");
 }
 
 // Sets the options that have no value yet. Credentials on the command line replace those of the
