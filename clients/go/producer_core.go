@@ -236,6 +236,8 @@ func (c *producerCore) refused(id uint64, refusal *Error, now int64) {
 			c.backOff(now, 0)
 		}
 		return
+	case ErrAcknowledgedLost:
+		entry.maybeStored = false // a log that lacks an earlier batch lacks this one too
 	case ErrUnknownTopic, ErrUnknownPartition:
 		// This node may not have heard of it yet. Metadata says whether it is gone.
 		c.tryLater(entry, refusal, now)

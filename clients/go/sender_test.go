@@ -43,3 +43,17 @@ func TestTheNewestAcknowledgementMovesBackOnlyAfterALossOrANewTopic(t *testing.T
 	s.trackAcknowledgement(1, &wire.ProduceReply{MainEpoch: 1}, nil)
 	expect(wire.Acked{Epoch: 1, End: 1})
 }
+
+func TestABatchInFlightDuringALossyFailoverIsNotStored(t *testing.T) {
+	c := newProducerCore(coreConfig{maxInFlight: 10, idempotent: true})
+	c.linkUp(1, 0)
+	c.add(0)
+	c.linkDown(fail(ErrConnectionLost, ""), 0)
+	c.linkUp(2, 0)
+	c.takeActions()
+	c.answered(0, nil, fail(ErrAcknowledgedLost, ""), nil, 0)
+	actions := c.takeActions()
+	if len(actions) != 1 || actions[0].kind != actFailed || actions[0].err.Code != ErrAcknowledgedLost || actions[0].err.MaybeStored {
+		t.Errorf("got %+v", actions)
+	}
+}

@@ -237,3 +237,13 @@ async def test_the_newest_acknowledgement_never_moves_back_within_one_topic():
     assert owner.connection.acked[4] == (0, 0)
     owner.connection.answer(4, offset=0, main_epoch=1)
     assert owner.outcomes[-1] == (b"x", 0)
+
+
+@coroutine
+async def test_a_batch_in_flight_during_a_lossy_failover_is_not_stored():
+    owner = Owner()
+    owner.send(b"0", b"1")
+    owner.connection.answer(0)
+    owner.reconnect()
+    owner.connection.refuse(0, "acknowledged_lost")
+    assert owner.outcomes == [(b"0", 0), (b"1", "not_stored")]

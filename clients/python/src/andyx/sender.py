@@ -290,6 +290,7 @@ class PartitionSender:
             return
         if code == "acknowledged_lost":  # reported once; later batches continue without it
             self._acked = _NOTHING_ACKED
+            batch.maybe_stored = False  # a log that lacks an earlier batch lacks this one too
         if code == "not_main":
             self.route.redirected(self.node, reason.node)
         # A gap because of an earlier batch that waits to be sent again is filled by that.
