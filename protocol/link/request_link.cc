@@ -58,13 +58,12 @@ void RequestLink::say_hello() {
   state_ = State::kHello;
   proof_.reset();
   timer_->start(options_.patience_ms, 0, [this] {
-    lost(
-        fail(
-            ErrorCode::kTimedOut,
-            address_.text() + ": no response to the handshake within " +
-                std::to_string(options_.patience_ms) + " ms",
-            "Check that this is the native port of an Andy X server (6540 by default), and that the server is not paused or overloaded.")
-            .error());
+    lost(fail(ErrorCode::kTimedOut,
+              address_.text() + ": no response to the handshake within " +
+                  std::to_string(options_.patience_ms) + " ms",
+              "Check that this is the native port of an Andy X server (6540 by default), and that "
+              "the server is not paused or overloaded.")
+             .error());
   });
   send(writer_.write(new_id(), [this](auto& builder) { return write_hello(builder); }));
 }
@@ -287,11 +286,10 @@ void RequestLink::on_stream_error(FrameConnection& connection, const Error& erro
               "Check for a proxy or a network fault that corrupts the connection.")
              .error());
   } else if (http) {
-    lost(
-        fail(
-            ErrorCode::kBadFrame, address_.text() + " is an HTTP port",
-            "Connect to the server's native port (6540 by default), not to its HTTP port (8540 by default).")
-            .error());
+    lost(fail(ErrorCode::kBadFrame, address_.text() + " is an HTTP port",
+              "Connect to the server's native port (6540 by default), not to its HTTP port (8540 "
+              "by default).")
+             .error());
   } else {
     lost(fail(ErrorCode::kBadFrame, address_.text() + " does not use the Andy X protocol",
               "Check the host and the port. The native port of Andy X is 6540 by default.")

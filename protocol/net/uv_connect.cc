@@ -99,7 +99,8 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
     const char* const remedy =
         tries_.empty()
             ? "Check the spelling of the host name and the DNS configuration of this machine."
-            : "Check that the server is running, that the host and port are correct, and that no firewall blocks the connection.";
+            : "Check that the server is running, that the host and port are correct, and that no "
+              "firewall blocks the connection.";
     finish(fail(code, "cannot connect to " + address_.text() + when + ": " + outcomes(), remedy));
   }
 

@@ -1,12 +1,13 @@
 #include "protocol/net/uv_connection.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cassert>
 #include <cstring>
 #include <utility>
+
+#include "protocol/net/duplicate_descriptor.h"
 
 namespace andyx::net {
 namespace {
@@ -335,7 +336,7 @@ std::optional<LooseConnection> UvConnection::let_go() {
   if (state_ != State::kOpen || !queue_.empty() || peer_reads_no_more_ || peer_has_ended_)
     return std::nullopt;
   if (uv_fileno(reinterpret_cast<uv_handle_t*>(&tcp_), &fd) != 0) return std::nullopt;
-  const int own = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+  const int own = duplicate_descriptor(fd);
   if (own < 0) return std::nullopt;
   handler_ = nullptr;
   abort(Error{ErrorCode::kConnectionLost, "the connection moved to another event loop"});

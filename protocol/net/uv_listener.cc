@@ -1,4 +1,3 @@
-#include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -8,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "protocol/net/duplicate_descriptor.h"
 #include "protocol/net/uv_address.h"
 #include "protocol/net/uv_connection.h"
 #include "protocol/net/uv_owned_handle.h"
@@ -143,7 +143,7 @@ class UvListener final : public Listener {
   std::uint16_t port() const override { return port_; }
 
   int start() {
-    Socket own(fcntl(socket_.fd(), F_DUPFD_CLOEXEC, 0));
+    Socket own(duplicate_descriptor(socket_.fd()));
     if (own.fd() < 0) return -errno;
     state_ = new ListenerState(loop_, *this);
     const int rc = state_->listen(own);

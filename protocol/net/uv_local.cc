@@ -143,11 +143,10 @@ Result<LooseConnection> open_at(const std::string& path) {
                                             return ::connect(socket.fd(), address, size);
                                           });
   if (error == 0) return LooseConnection(socket.release());
-  return fail(
-      ErrorCode::kUnreachable, "cannot connect to " + path + ": " + std::strerror(error),
-      error == EACCES
-          ? "Connect as the operating system user that runs the server."
-          : "Check that the server is running and that the path is the admin.sock in its data directory.");
+  return fail(ErrorCode::kUnreachable, "cannot connect to " + path + ": " + std::strerror(error),
+              error == EACCES ? "Connect as the operating system user that runs the server."
+                              : "Check that the server is running and that the path is the "
+                                "admin.sock in its data directory.");
 }
 
 }  // namespace

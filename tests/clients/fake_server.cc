@@ -31,7 +31,6 @@ void FakeServer::listen() {
   });
   REQUIRE(made.has_value());
   listener_ = std::move(*made);
-  port_ = listener_->port();
 }
 
 void FakeServer::listen_again() {

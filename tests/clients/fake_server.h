@@ -170,7 +170,9 @@ class FakeServer {
   std::unique_ptr<net::Listener> listener_;
   std::vector<std::unique_ptr<Session>> sessions_;
   Intercept intercept_;
-  std::uint16_t port_ = 0;
+  // Keeps other sockets and processes off the port while the server does not listen.
+  const net::AddressClaim claim_ = net::claim_address({"127.0.0.1", 0}).value();
+  const std::uint16_t port_ = claim_.address().port;
 };
 
 }  // namespace andyx::test

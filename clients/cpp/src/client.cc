@@ -27,9 +27,9 @@ Result<link::Credentials> token_credentials(const std::string& token) {
   }
   if (std::ranges::count(token, '.') == 2)
     return link::Credentials{.mechanism = std::string(link::kBearer), .name = {}, .secret = token};
-  return fail(
-      ErrorCode::kBadArgument, "the token has an invalid format",
-      "Use the complete token as it was shown when it was created (KEY:SECRET), or a JWT from your identity provider.");
+  return fail(ErrorCode::kBadArgument, "the token has an invalid format",
+              "Use the complete token as it was shown when it was created (KEY:SECRET), or a JWT "
+              "from your identity provider.");
 }
 
 // As they are now: files may change.

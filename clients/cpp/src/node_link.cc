@@ -86,11 +86,11 @@ Status NodeLink::check_cluster(const protocol::HelloReply& answer) const {
       theirs->str() == options_.cluster_id) {
     return {};
   }
-  return fail(
-      ErrorCode::kWrongCluster,
-      address().text() + " belongs to cluster " + theirs->str() +
-          ", but this client expects cluster " + options_.cluster_id,
-      "Check the server addresses. If the cluster was replaced on purpose, connect a new client, with the new cluster id or with none.");
+  return fail(ErrorCode::kWrongCluster,
+              address().text() + " belongs to cluster " + theirs->str() +
+                  ", but this client expects cluster " + options_.cluster_id,
+              "Check the server addresses. If the cluster was replaced on purpose, connect a new "
+              "client, with the new cluster id or with none.");
 }
 
 void NodeLink::came_up() {

@@ -175,12 +175,11 @@ void ProducerImpl::fail_for_good(const Error& reason) {
 void ProducerImpl::warn_if_ids_are_ignored() {
   if (!ids_ignored_ || warned_of_ids_ || warned_of_ids_.exchange(true)) return;
   client_->post([self = shared_from_this()] {
-    self->client_->warn(
-        {.code = "message_id_ignored",
-         .topic = self->topic_,
-         .message =
-             "message ids have no effect on topic " + self->topic_ +
-             ", because it has no deduplication window; to discard duplicates, give the topic the setting dedup-window-ms"});
+    self->client_->warn({.code = "message_id_ignored",
+                         .topic = self->topic_,
+                         .message = "message ids have no effect on topic " + self->topic_ +
+                                    ", because it has no deduplication window; to discard "
+                                    "duplicates, give the topic the setting dedup-window-ms"});
   });
 }
 

@@ -348,7 +348,8 @@ Status ReceiveBuffer::flush_answers() {
           ErrorCode::kTimedOut,
           "the server did not confirm " + count_of(unconfirmed_, "acknowledgement") + " within " +
               std::to_string(options_.answer_timeout_ms) + " ms",
-          "Check that the cluster is available. Unconfirmed acknowledgements are retried while the consumer is open; if you close it, those messages may be delivered again.");
+          "Check that the cluster is available. Unconfirmed acknowledgements are retried while the "
+          "consumer is open; if you close it, those messages may be delivered again.");
     }
   }
   const std::uint64_t late = std::exchange(late_, 0);
@@ -359,7 +360,8 @@ Status ReceiveBuffer::flush_answers() {
       count_of(late, "acknowledgement") +
           " came too late to count: this consumer no longer held the message" +
           (late == 1 ? "" : "s"),
-      "Expect redelivery, and make processing idempotent. If this happens often, acknowledge sooner or increase the ack timeout.");
+      "Expect redelivery, and make processing idempotent. If this happens often, acknowledge "
+      "sooner or increase the ack timeout.");
 }
 
 // ---- Answers to the server ----
