@@ -113,6 +113,7 @@ TEST_CASE("no server: status 2 within seconds, with a remedy") {
   CHECK(result.exit_code == kNotReachable);
   check_error_text(result.err, ErrorCode::kUnreachable);
   CHECK(result.err.find(nobody) != std::string::npos);
+  CHECK(result.err.contains("--server"));
 }
 
 TEST_CASE("a server that accepts and never answers is not reachable") {

@@ -96,9 +96,10 @@ void print_error(std::string_view program, const Error& error) {
     text += remedy;
     text += '\n';
   }
-  // A remedy for a TLS problem cannot name the flags, however specific it is.
-  const bool generic = error.specific_remedy.empty() || error.code == ErrorCode::kNotEncrypted;
-  if (const std::string_view hint = hint_for(error.code); generic && !hint.empty())
+  // The client library's remedies for a wrong address or TLS setting cannot name the flags.
+  const bool wanted = error.specific_remedy.empty() || error.code == ErrorCode::kNotEncrypted ||
+                      error.code == ErrorCode::kUnreachable;
+  if (const std::string_view hint = hint_for(error.code); wanted && !hint.empty())
     text.append("hint: ").append(hint).append("\n");
   std::fputs(text.c_str(), stderr);
 }
