@@ -33,12 +33,12 @@ Status check_name(std::string_view name, std::string_view what) {
   };
   if (name.empty()) return bad("is empty");
   if (name.size() > limits::kMaxNameBytes) {
-    return bad("has " + std::to_string(name.size()) + " bytes, the limit is " +
+    return bad("is " + std::to_string(name.size()) + " bytes long, but the limit is " +
                std::to_string(limits::kMaxNameBytes));
   }
   if (name.front() == '.') return bad("starts with a dot");
   if (!std::ranges::all_of(name, is_name_char)) {
-    return bad("holds a character other than A-Z a-z 0-9 . _ -");
+    return bad("contains a character other than A-Z a-z 0-9 . _ -");
   }
   return {};
 }
@@ -68,11 +68,12 @@ Result<TopicName> TopicName::parse(std::string_view text) {
   if (count != parts.size()) {
     return fail(ErrorCode::kBadName,
                 "the topic name " + quoted(whole) + " has " + std::to_string(count) +
-                    " parts; it is NAME or [andyx://]tenant/product/component/topic");
+                    (count == 1 ? " part" : " parts") +
+                    "; expected NAME or [andyx://]tenant/product/component/topic");
   }
   for (std::size_t i = 0; i < parts.size(); ++i) {
     const std::string what =
-        "the " + std::string(kLevels[i]) + " of the topic name " + quoted(whole) + ",";
+        "in the topic name " + quoted(whole) + ", the " + std::string(kLevels[i]);
     if (auto status = check_name(parts[i], what); !status) return std::unexpected(status.error());
   }
   return TopicName{std::string(parts[0]), std::string(parts[1]), std::string(parts[2]),

@@ -3,14 +3,19 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/auth/dead_letter_topic.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/dead_letter_access.h"
 #include "server/broker/session.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/setting_keys.h"
 
 namespace andyx::server {
 namespace {
+
+constexpr const char* kAuthenticateRemedy =
+    "Connect with a user name and password, a token, or a client certificate.";
 
 std::string name_of(const Place& place) {
   switch (place.kind) {
@@ -23,23 +28,34 @@ std::string name_of(const Place& place) {
   }
 }
 
+bool may_describe(const Session& session, std::string_view path) {
+  if (!session.identity()) return false;
+  const Grants& grants = session.identity()->spec.grants;
+  const auto effective = permission_path(session.image(), grants, path);
+  return effective && sees(grants, *effective);
+}
+
 // Whether the identity of the session has the right, wherever it is checked.
 bool has(Session& session, Right right, const Place& place) {
   const Grants& grants = session.identity()->spec.grants;
   if (place.kind == Place::Kind::kAnywhere) return true;
-  const std::string path = place.topic ? std::string() : place.path;
+  const bool transfers = right == Right::kProduce || right == Right::kConsume;
+  const std::uint8_t wanted = right == Right::kProduce ? role::kProduce : role::kConsume;
+  // The session caches the roles at a topic's own path, which does not apply to dead letters.
+  if (transfers && place.topic && !is_dead_letter_topic(place.topic->name.topic))
+    return (session.roles_on(*place.topic) & wanted) != 0;
+  const auto path =
+      permission_path(session.image(), grants, place.topic ? place.topic->name.path() : place.path);
+  if (!path) return false;
   switch (right) {
     case Right::kProduce:
-    case Right::kConsume: {
-      const std::uint8_t wanted = right == Right::kProduce ? role::kProduce : role::kConsume;
-      if (place.topic) return (session.roles_on(*place.topic) & wanted) != 0;
-      return (roles_at(grants, path) & wanted) != 0;
-    }
+    case Right::kConsume:
+      return (roles_at(grants, *path) & wanted) != 0;
     case Right::kDescribe:
-      return sees(grants, place.topic ? place.topic->name.path() : path);
+      return sees(grants, *path);
     case Right::kAdminister:
     case Right::kOperate:
-      return administers(grants, place.topic ? place.topic->name.path() : path);
+      return administers(grants, *path);
     default:
       return true;
   }
@@ -52,7 +68,7 @@ std::string_view verb_of(Right right) {
     case Right::kConsume:
       return "consume from ";
     case Right::kDescribe:
-      return "see ";
+      return "describe ";
     case Right::kOperate:
       return "operate ";
     default:
@@ -60,22 +76,47 @@ std::string_view verb_of(Right right) {
   }
 }
 
+std::string_view permission_of(Right right) {
+  switch (right) {
+    case Right::kProduce:
+      return "the produce permission";
+    case Right::kConsume:
+      return "the consume permission";
+    case Right::kDescribe:
+      return "the produce, consume or admin permission";
+    default:
+      return "the admin permission";
+  }
+}
+
+std::string missing_permission_remedy(Right right, const Place& place) {
+  std::string remedy = "Ask an administrator to grant you " + std::string(permission_of(right)) +
+                       " on " + name_of(place) + '.';
+  if (place.topic && is_dead_letter_topic(place.topic->name.topic)) {
+    remedy +=
+        " A dead-letter topic has the permissions of its source topic, unless a grant names it.";
+  }
+  return remedy;
+}
+
 Status allowed(Session& session, Right right, const Place& place) {
   if (session.identity() == nullptr) {
     return fail(ErrorCode::kUnauthorized,
-                "nobody has said who asks, and only users and tokens with the right may " +
-                    std::string(verb_of(right)) + name_of(place));
+                "authentication is required to " + std::string(verb_of(right)) + name_of(place),
+                kAuthenticateRemedy);
   }
   if (has(session, right, place)) return {};
-  return fail(ErrorCode::kUnauthorized, session.identity()->spec.name + " may not " +
-                                            std::string(verb_of(right)) + name_of(place));
+  return fail(ErrorCode::kUnauthorized,
+              session.identity()->spec.name + " does not have permission to " +
+                  std::string(verb_of(right)) + name_of(place),
+              missing_permission_remedy(right, place));
 }
 
 // Each once for a session.
 void log_refusal(Session& session, const Status& outcome, bool only_reported) {
   if (outcome || !session.not_reported(outcome.error().message)) return;
   const auto write = only_reported ? log::warn : log::info;
-  write(only_reported ? "authorization would refuse this" : "refused",
+  write(only_reported ? "authorization would reject this request" : "request rejected",
         {{"peer", session.peer()}, {"message", outcome.error().message}});
 }
 
@@ -150,14 +191,14 @@ Access::Rules Access::rules_at(const Image& image, const Place& place) const {
 
 Status Access::check(Session& session, Right right, const Place& place, Status by_name) const {
   if (config_.required && session.identity() == nullptr) {
-    return fail(ErrorCode::kUnauthorized,
-                "this node serves only users and tokens that have proved who they are");
+    return fail(ErrorCode::kUnauthorized, "this node requires authentication", kAuthenticateRemedy);
   }
   if (right == Right::kOwn || place.kind == Place::Kind::kUnknown) return {};
   const Rules rules = rules_at(session.image(), place);
   if (rules.encryption && !session.encrypted()) {
     return fail(ErrorCode::kNotEncrypted,
-                "the setting encryption of " + name_of(place) + " wants TLS (andyx-cli --tls)");
+                name_of(place) + " requires TLS because its encryption setting is true",
+                "Enable TLS in the client and connect again.");
   }
   if (rules.authorization == Authorization::kOff) return {};
   Status outcome = allowed(session, right, place);
@@ -170,15 +211,18 @@ Status Access::check_users(Session& session, const Grants& grants) const {
   if (of_cluster_ == Authorization::kOff || !outcome) return outcome;
   if (session.identity() == nullptr) {
     outcome = fail(ErrorCode::kUnauthorized,
-                   "nobody has said who asks, and only users with the right may administer users");
+                   "authentication is required to manage users and tokens", kAuthenticateRemedy);
   } else {
     const Grants& own = session.identity()->spec.grants;
     const Grants asked = grants.empty() ? Grants{{"*", 0}} : grants;
     for (const Grant& grant : asked) {
-      if (administers(own, grant.place)) continue;
-      outcome = fail(ErrorCode::kUnauthorized,
-                     session.identity()->spec.name + " may not administer " + grant.place +
-                         ", and so no user or token that has to do with it");
+      if (may_grant(session.image(), own, grant.place)) continue;
+      outcome = fail(
+          ErrorCode::kUnauthorized,
+          session.identity()->spec.name +
+              " does not have permission to manage users or tokens with a grant on " + grant.place,
+          "Ask an administrator to make this change, or to grant you the admin permission on " +
+              grant.place + " and on everything in it, including dead-letter topics.");
       break;
     }
   }
@@ -191,7 +235,7 @@ bool Access::shows(const Session& session, const Identity& identity) const {
   const IdentitySpec& own = session.identity()->spec;
   return own.name == identity.spec.name || administers(own.grants, "*") ||
          std::ranges::any_of(identity.spec.grants, [&](const Grant& grant) {
-           return administers(own.grants, grant.place);
+           return may_grant(session.image(), own.grants, grant.place);
          });
 }
 
@@ -199,14 +243,14 @@ bool Access::shows(const Session& session, const Topic& topic) const {
   if (!checks_ || session.is_node() ||
       or_default(topic.effective.authorization) != Authorization::kOn)
     return true;
-  return session.identity() && sees(session.identity()->spec.grants, topic.name.path());
+  return may_describe(session, topic.name.path());
 }
 
 bool Access::shows(const Session& session, const LevelPath& level) const {
   if (!checks_ || session.is_node()) return true;
   const Place place{.kind = Place::Kind::kLevel, .path = level.path};
   if (rules_at(session.image(), place).authorization != Authorization::kOn) return true;
-  return session.identity() && sees(session.identity()->spec.grants, level.path);
+  return may_describe(session, level.path);
 }
 
 void tell_audit(const Session& session, std::string_view request, std::string_view on,

@@ -29,11 +29,12 @@ Status check(const Topic& topic, const ConsumerRequest& request) {
   if (auto active = check_active(topic); !active) return active;
   if (topic.subscriptions.find(std::string_view(request.subscription.name))) return {};
   const std::string missing =
-      "topic " + topic.name.url() + " has no subscription " + request.subscription.name;
+      "topic " + topic.name.url() + " has no subscription named " + request.subscription.name;
   if (!request.create) return fail(ErrorCode::kUnknownSubscription, missing);
   if (topic.effective.subscription_auto_create) return {};
-  return fail(ErrorCode::kCreationNotAllowed,
-              missing + ", and subscription-auto-create is false for it");
+  return fail(
+      ErrorCode::kCreationNotAllowed, missing + ", and subscription-auto-create is false",
+      "Check the subscription name. If it is correct, create the subscription before you consume, or set subscription-auto-create to true.");
 }
 
 // On the session's loop, when the coordinator has said yes.
@@ -150,7 +151,7 @@ Result<Subscription*> may_open(Partition& partition, SubscriptionId id) {
   auto* subscription = partition.subscriptions().find(id);
   if (subscription != nullptr && subscription->ready()) return subscription;
   return fail(ErrorCode::kUnknownSubscription,
-              partition.describe() + " has no subscription of id " + std::to_string(id));
+              partition.describe() + " has no subscription with id " + std::to_string(id));
 }
 
 // Where the controller is not heard another node may be main by now: then the in-sync set has to
@@ -165,8 +166,10 @@ void prove_main(Partition& partition, StatusDone done) {
   const auto alive = std::make_shared<bool>(true);
   here.deadlines().add(
       here.net_loop().now_ms() + kProveMainMs, alive, [alive, answer, name = partition.describe()] {
-        answer(fail(ErrorCode::kNotMain,
-                    name + ": its node hears neither the controller nor all copies in sync"));
+        answer(fail(
+            ErrorCode::kNotMain,
+            name +
+                ": this node cannot confirm that it is still the main, because it cannot reach the controller or all in-sync replicas"));
       });
 }
 
@@ -194,7 +197,8 @@ void open_stream(Session& session, const StreamRequest& request, bool proved_mai
             if (stream != nullptr && stream->partition == id &&
                 stream->subscription == request.subscription)
               return open_stream(*now, request, true, std::move(done));
-            done(fail(ErrorCode::kUnknownStream, "the stream was closed before it was open"));
+            done(
+                fail(ErrorCode::kUnknownStream, "the stream was closed while it was being opened"));
           });
         });
       });
@@ -215,9 +219,10 @@ void open_stream(Session& session, const StreamRequest& request, Done<StreamOpen
       return done(std::unexpected(added.error()));
   }
   if (request.options.ack_timeout_us > std::uint64_t{limits::kMaxAckTimeoutMs} * 1'000) {
-    return done(
-        fail(ErrorCode::kBadArgument,
-             "an ack timeout is at most " + std::to_string(limits::kMaxAckTimeoutMs) + " ms"));
+    return done(fail(
+        ErrorCode::kBadArgument,
+        "the ack timeout exceeds the limit of " + std::to_string(limits::kMaxAckTimeoutMs) + " ms",
+        "Use a shorter ack timeout, and extend it for messages that need more time."));
   }
   open_stream(session, request, false, std::move(done));
 }
@@ -250,21 +255,26 @@ void answer_messages(Session& session, ConsumerAnswer answer, StatusDone done) {
                                                     " is not open on this connection"));
   }
   if (answer.kind > protocol::AnswerKind::MAX)
-    return done(fail(ErrorCode::kBadArgument, "unknown kind of answer"));
+    return done(fail(ErrorCode::kBadArgument,
+                     "the kind of acknowledgement is not known to this server",
+                     "Upgrade the server, or use a kind that its version supports."));
   if (answer.ranges.size() > limits::kMaxRangesPerAnswer) {
-    return done(
-        fail(ErrorCode::kBadArgument,
-             "more than " + std::to_string(limits::kMaxRangesPerAnswer) + " ranges in one answer"));
+    return done(fail(ErrorCode::kBadArgument,
+                     "the acknowledgement exceeds the limit of " +
+                         std::to_string(limits::kMaxRangesPerAnswer) + " offset ranges",
+                     "Split the ranges across several requests."));
   }
   if (answer.delay_ms > limits::kMaxRedeliveryDelayMs) {
-    return done(
-        fail(ErrorCode::kBadArgument,
-             "a delay is at most " + std::to_string(limits::kMaxRedeliveryDelayMs) + " ms"));
+    return done(fail(ErrorCode::kBadArgument,
+                     "the redelivery delay exceeds the limit of " +
+                         std::to_string(limits::kMaxRedeliveryDelayMs) + " ms",
+                     "Use a shorter delay."));
   }
   on_stream(*stream, [key = StreamKey{session.id(), answer.stream}, answer = std::move(answer),
                       done = std::move(done)](Subscription* subscription) mutable {
     if (subscription == nullptr)
-      return done(fail(ErrorCode::kUnknownStream, "the subscription is gone"));
+      return done(fail(ErrorCode::kUnknownStream,
+                       "the subscription was deleted, or its partition has moved to another node"));
     subscription->answer(key, answer.kind, answer.ranges, answer.delay_ms, std::move(done));
   });
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "frame_generated.h"
+#include "protocol/auth/dead_letter_topic.h"
 #include "protocol/batch/batch_builder.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
@@ -17,20 +18,14 @@ namespace {
 constexpr std::uint64_t kRetryMs = 1'000;
 constexpr std::uint32_t kStoreMs = 10'000;  // on another node
 
-// Never given out by the metadata: one internal producer for each subscription.
-ProducerId internal_producer(SubscriptionId id) { return kInternalProducers | id; }
+// Returns a producer id that the metadata never assigns. Each source partition counts its own
+// sequence, and several of them share a dead-letter partition if that topic has fewer partitions.
+// With a common id, the letters of one would be dropped as duplicates of the letters of another.
+ProducerId internal_producer(SubscriptionId id, std::uint32_t partition) {
+  return kInternalProducers | (ProducerId{partition} + 1) << 32 | id;
+}
 
 }  // namespace
-
-bool is_dead_letter_topic(std::string_view topic) { return topic.ends_with(kDeadSuffix); }
-
-Result<TopicName> dead_letter_topic(const TopicName& topic) {
-  TopicName dead = topic;
-  dead.topic += kDeadSuffix;
-  if (auto fits = check_name(dead.topic, "the dead-letter topic's name"); !fits)
-    return std::unexpected(fits.error());
-  return dead;
-}
 
 struct DeadLetters::Round {
   std::uint64_t sequence = 0;
@@ -39,6 +34,7 @@ struct DeadLetters::Round {
   std::weak_ptr<bool> alive;
   std::shared_ptr<Partition> partition;
   std::optional<Error> failed;
+  std::uint64_t expired = 0;  // letters that were deleted before they could be read
 };
 
 DeadLetters::DeadLetters(Partition& partition, const SubscriptionRecord& record,
@@ -71,6 +67,7 @@ void DeadLetters::read_next(const std::shared_ptr<Round>& round) {
   if (round->failed || index == round->letters.size()) return send(round);
   const Offset offset = round->letters[index].offset;
   if (offset < partition_.core().start_offset()) {  // retention took it: nothing left to send
+    ++round->expired;
     round->batches.emplace_back();
     return read_next(round);
   }
@@ -85,7 +82,8 @@ void DeadLetters::message_read(const std::shared_ptr<Round>& round,
                                Result<std::vector<SharedBytes>> read) {
   const std::size_t index = round->batches.size();
   if (read && read->empty())
-    read = fail(ErrorCode::kInternal, "a message that failed too often was not found");
+    read = fail(ErrorCode::kInternal,
+                "cannot read a message that reached max-deliveries from its partition");
   const bool lost = read && batch::read_header(read->front().span())->lost();
   if (lost) {
     round->batches.emplace_back();  // nothing left to send
@@ -130,22 +128,23 @@ Result<SharedBytes> DeadLetters::make_letter(const SubscriptionCore::DeadLetter&
     added = builder.add(input);
   }
   if (!added) return std::unexpected(added.error());
-  return builder.build({.producer_id = internal_producer(record_.id), .sequence = sequence});
+  return builder.build(
+      {.producer_id = internal_producer(record_.id, partition_.index()), .sequence = sequence});
 }
 
 void DeadLetters::send(const std::shared_ptr<Round>& round) {
   if (round->failed) return finished(round);
   CoreLoop& home = partition_.loop();
   const auto topic = home.image().find_topic(partition_.topic_id());
-  auto name = topic ? dead_letter_topic(topic->name)
-                    : Result<TopicName>(fail(ErrorCode::kUnknownTopic, "the topic was deleted"));
-  if (!name) {
-    round->failed = name.error();
+  if (!topic) {
+    round->failed = Error{ErrorCode::kUnknownTopic, "the topic was deleted"};
     return finished(round);
   }
+  TopicName name = topic->name;
+  name.topic = dead_letter_topic(name.topic);
   const auto partitions = static_cast<std::uint32_t>(topic->partitions().size());
   home.node().controller->ensure_topic(
-      *name, partitions, [this, round, &home](Result<std::shared_ptr<const Topic>> dead) {
+      std::move(name), partitions, [this, round, &home](Result<std::shared_ptr<const Topic>> dead) {
         const bool there = dead.has_value();
         auto go_on = [this, round, dead = std::move(dead)] {
           if (round->alive.expired()) return;
@@ -194,7 +193,8 @@ void DeadLetters::store_on_node(const std::shared_ptr<Round>& round, const Topic
                                 const PartitionRecord& target, const SharedBytes& batch,
                                 const std::shared_ptr<OnLastRelease>& all_stored) {
   if (target.main == 0) {
-    round->failed = Error{ErrorCode::kNotMain, "the dead-letter partition has no main now"};
+    round->failed =
+        Error{ErrorCode::kNotMain, "the partition of the dead-letter topic currently has no main"};
     return;
   }
   const auto fill = [&](flatbuffers::FlatBufferBuilder& builder) {
@@ -212,19 +212,30 @@ void DeadLetters::store_on_node(const std::shared_ptr<Round>& round, const Topic
 void DeadLetters::finished(const std::shared_ptr<Round>& round) {
   if (!round->failed) {
     busy_ = false;
+    if (round->expired > 0) report_expired(round->expired);
     core_.dead_round_done(round->sequence);
     return progressed_();
   }
-  log::warn("messages that failed too often wait for the dead-letter topic",
+  log::warn("cannot move messages to the dead-letter topic; retrying every second",
             {{"partition", partition_.describe()},
              {"subscription", record_.name},
-             {"error", round->failed->message}});
+             {"error", round->failed->message},
+             {"remedy", round->failed->remedy()}});
   CoreLoop& loop = partition_.loop();
   loop.deadlines().add(loop.net_loop().now_ms() + kRetryMs, round->alive,
                        [this, alive = round->alive] {
                          busy_ = false;
                          work(alive);
                        });
+}
+
+// The subscription does not count these as expired, because they were already part of a round.
+void DeadLetters::report_expired(std::uint64_t messages) const {
+  partition_.loop().node().expired.add(messages);
+  log::warn("retention or a purge deleted messages that were waiting for the dead-letter topic",
+            {{"partition", partition_.describe()},
+             {"subscription", record_.name},
+             {"messages", messages}});
 }
 
 }  // namespace andyx::server

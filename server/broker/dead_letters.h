@@ -1,9 +1,9 @@
-// Takes messages that failed too often to the dead-letter topic: `<topic>.dead`, the same
-// partition. Each is a batch of its own with an internal idempotent producer (the subscription) and
-// the round's sequence, so that a round that is repeated after a crash stores nothing twice. Where
-// that partition has its main on another node, it is stored there, as durably as acks quorum. When
-// storing is impossible (a full disk, a main that does not answer) the round is kept and tried
-// again.
+// Takes messages that failed too often to the dead-letter topic
+// (protocol/auth/dead_letter_topic.h). Each is a batch of its own with an internal idempotent
+// producer (subscription and partition) and the round's sequence, so that a round that is repeated
+// after a crash stores nothing twice. Where that partition has its main on another node, it is
+// stored there, as durably as acks quorum. When storing is impossible (a full disk, a main that
+// does not answer) the round is kept and tried again.
 //
 // Thread: the partition's loop. Owned by Subscription; works that are under way hold `alive`.
 #pragma once
@@ -16,7 +16,6 @@
 
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
-#include "protocol/base/names.h"
 #include "protocol/base/shared_bytes.h"
 #include "server/core/subscription/subscription_core.h"
 
@@ -27,11 +26,6 @@ class Partition;
 struct PartitionRecord;
 struct SubscriptionRecord;
 struct Topic;
-
-inline constexpr std::string_view kDeadSuffix = ".dead";
-bool is_dead_letter_topic(std::string_view topic);  // the last part of its name
-// kBadName: the name would be too long.
-Result<TopicName> dead_letter_topic(const TopicName& topic);
 
 class DeadLetters {
  public:
@@ -53,6 +47,7 @@ class DeadLetters {
                      const PartitionRecord& target, const SharedBytes& batch,
                      const std::shared_ptr<OnLastRelease>& all_stored);
   void finished(const std::shared_ptr<Round>& round);
+  void report_expired(std::uint64_t messages) const;
   Result<SharedBytes> make_letter(const SubscriptionCore::DeadLetter& letter,
                                   std::uint64_t sequence, const SharedBytes& batch) const;
 

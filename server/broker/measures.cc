@@ -50,6 +50,7 @@ class Look {
       ++topic.under_replicated;
     topic.stored_messages += committed - start;
     topic.stored_bytes += partition.stored_bytes();
+    topic.expired_dead_letters += partition.cursor_log().expired_dead_letters().count;
     topic.traffic += partition.traffic().total();
     for (const Offset durable : partition.replica_offsets()) {
       if (durable != kNoOffset && durable < committed)
@@ -96,6 +97,7 @@ void join(TopicMeasures& to, TopicMeasures&& from) {
   to.stored_messages += from.stored_messages;
   to.stored_bytes += from.stored_bytes;
   to.replica_lag_messages = std::max(to.replica_lag_messages, from.replica_lag_messages);
+  to.expired_dead_letters += from.expired_dead_letters;
   to.traffic += from.traffic;
   to.each.insert(to.each.end(), from.each.begin(), from.each.end());
   for (auto& [id, one] : from.subscriptions) {

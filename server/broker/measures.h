@@ -38,6 +38,7 @@ struct TopicMeasures {
   std::uint32_t partitions = 0, under_replicated = 0;
   std::uint64_t stored_messages = 0, stored_bytes = 0;
   std::uint64_t replica_lag_messages = 0;  // of the copy that is most behind
+  std::uint64_t expired_dead_letters = 0;
   TrafficMeter::Total traffic;
   std::map<SubscriptionId, SubscriptionMeasures> subscriptions;
   std::vector<PartitionMeasures> each;  // where they were asked for

@@ -1,14 +1,19 @@
 #include "server/broker/retention.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "protocol/auth/dead_letter_topic.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/log_ids.h"
 #include "server/broker/partition.h"
+#include "server/core/subscription/offset_set.h"
 
 namespace andyx::server {
 namespace {
+
+constexpr std::uint64_t kLogDeadLettersEveryMs = 60'000;
 
 // On the read pool.
 Result<RetentionCore::TimeFound> find_time(storage::StorageShard& shard, PartitionId id,
@@ -64,7 +69,7 @@ void Retention::look_up(const RetentionCore::Look& look) {
       if (life != life_) return;
       looking_ = false;
       if (!found) {  // asked again in a second
-        log::warn("retention cannot look at a partition",
+        log::warn("cannot check a partition for expired messages; retrying in a second",
                   {{"partition", partition_.describe()}, {"error", found.error().message}});
         return;
       }
@@ -81,7 +86,60 @@ void Retention::advance() {
   Offset needed = start;  // what soft retention may not touch
   if (core_.soft_start() > start)
     needed = std::min(lowest_needed(), partition_.due_index().oldest_delayed());
-  partition_.advance_start(core_.start(needed));
+  if (is_dead_letter_topic(partition_.topic_name()))
+    advance_dead_letter_topic(needed);
+  else
+    partition_.advance_start(core_.start(needed));
+}
+
+void Retention::advance_dead_letter_topic(Offset needed) {
+  const Offset start = partition_.core().start_offset();
+  if (core_.start(needed) > start) {
+    // Both are taken first, because moving the start of the log raises every ack floor.
+    OffsetSet handled = handled_dead_letters();
+    const Offset lowest_ack_floor = lowest_needed();
+    partition_.advance_start(core_.start(std::min(needed, handled.floor())));
+
+    // After a failover, the new main may delete letters that the previous one has counted.
+    const ExpiredDeadLetters before = partition_.cursor_log().expired_dead_letters();
+    const Offset from = std::max(start, before.end), to = partition_.core().start_offset();
+    const auto count_below = [&](Offset end) {
+      return from < end ? handled.add(from, end - 1) : 0;
+    };
+    // From its ack floor on, a subscription reports the loss to the cluster status itself.
+    const std::uint64_t unreported = count_below(std::min(to, lowest_ack_floor));
+    const std::uint64_t expired = unreported + count_below(to);
+    if (unreported > 0) loop_.node().expired.add(unreported);
+    if (expired > 0) partition_.cursor_log().set_expired_dead_letters({before.count + expired, to});
+    unlogged_dead_letters_ += expired;
+  }
+  log_expired_dead_letters();
+}
+
+// Returns the offsets that are already deleted or that a subscription has acknowledged. The ack
+// floor alone does not show this: a subscription never saw what is below the offset at which it
+// was created or to which it was reset.
+OffsetSet Retention::handled_dead_letters() const {
+  OffsetSet handled(partition_.core().start_offset());
+  for (const auto& [id, subscription] : partition_.subscriptions()) {
+    if (!subscription->started()) continue;
+    const CursorChange state = subscription->core().state();
+    if (state.start < state.floor) handled.add(state.start, state.floor - 1);
+    for (const OffsetRange& range : state.answered) handled.add(range.first, range.last);
+  }
+  return handled;
+}
+
+void Retention::log_expired_dead_letters() {
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  if (unlogged_dead_letters_ == 0 || now_ms < next_log_ms_) return;
+  next_log_ms_ = now_ms + kLogDeadLettersEveryMs;
+  log::warn(
+      "hard or size retention deleted unhandled dead letters",
+      {{"partition", partition_.describe()},
+       {"expired_dead_letters", std::exchange(unlogged_dead_letters_, 0)},
+       {"remedy",
+        "Redrive dead letters sooner, or give the dead-letter topic its own retention policy."}});
 }
 
 // The lowest offset that a subscription has not answered. One that has no start yet needs all.

@@ -1,6 +1,9 @@
 // The retention of a partition: the shell around RetentionCore. About once a second, for partitions
 // with a policy only: asks storage on the read pool, and moves the start of the log.
 //
+// In a dead-letter topic, soft retention deletes only letters that a subscription has acknowledged.
+// Unhandled letters that hard or size retention deletes are counted and logged.
+//
 // Thread: the partition's loop. Owned by Partition.
 #pragma once
 
@@ -11,6 +14,7 @@
 namespace andyx::server {
 
 class CoreLoop;
+class OffsetSet;
 class Partition;
 
 class Retention {
@@ -37,12 +41,17 @@ class Retention {
   void look_up(const RetentionCore::Look& look);
   void advance();
   Offset lowest_needed() const;
+  void advance_dead_letter_topic(Offset needed);
+  OffsetSet handled_dead_letters() const;
+  void log_expired_dead_letters();
 
   CoreLoop& loop_;
   Partition& partition_;
   RetentionCore core_;
   bool looking_ = false;
   std::uint64_t life_ = 0;
+  std::uint64_t unlogged_dead_letters_ = 0;
+  std::uint64_t next_log_ms_ = 0;
 };
 
 }  // namespace andyx::server

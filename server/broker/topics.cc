@@ -26,12 +26,13 @@ PartitionDescription describe(Partition& partition) {
           partition.replica_offsets(),
           lost.count(),
           lost.ranges(),
-          partition.loop().healing().damaged_copies(partition.id())};
+          partition.loop().healing().damaged_copies(partition.id()),
+          partition.cursor_log().expired_dead_letters().count};
 }
 
 NotOpen tell_why(const std::shared_ptr<Partitions>& partitions) {
   return [partitions](std::uint32_t index, const std::string& why) {
-    (*partitions)[index].note = "it cannot be opened at its main: " + why;
+    (*partitions)[index].note = "the partition cannot be opened on its main: " + why;
   };
 }
 
@@ -40,7 +41,8 @@ PartitionDescription read_info(const protocol::PartitionInfo& info) {
                            .committed = info.committed_offset(),
                            .bytes = info.bytes(),
                            .note = info.note() ? info.note()->str() : std::string(),
-                           .lost = info.lost()};
+                           .lost = info.lost(),
+                           .expired_dead_letters = info.expired_dead_letters()};
   if (const auto* offsets = info.replica_offsets())
     out.replica_offsets.assign(offsets->begin(), offsets->end());
   if (const auto* damaged = info.damaged()) out.damaged.assign(damaged->begin(), damaged->end());
@@ -198,8 +200,10 @@ void find_topics(Session& session, const std::vector<std::string>& names, bool f
     return create_missing(here, wanted, wanted->begin(), std::move(done));
   for (WantedTopic& one : *wanted) {
     if (!for_produce || !is_missing(one)) continue;
-    one.topic = fail(ErrorCode::kCreationNotAllowed,
-                     one.topic.error().message + ", and producing does not create it here");
+    one.topic =
+        fail(ErrorCode::kCreationNotAllowed,
+             one.topic.error().message + ", and this node does not create topics automatically",
+             "Check the topic name. If it is correct, create the topic before you produce to it.");
   }
   done(*wanted);
 }
@@ -214,7 +218,8 @@ AtPosition purge(std::shared_ptr<const Topic> topic, const protocol::Start& befo
                        const std::function<void(const Status&)>& done) {
     partition.advance_start(to, true);
     if (partition.core().start_offset() >= to) return done({});
-    done(fail(ErrorCode::kStorageFailed, partition.describe() + " was not shortened; see the log"));
+    done(fail(ErrorCode::kStorageFailed, "cannot purge " + partition.describe(),
+              "Check the log of the partition's main for the cause, then purge again."));
   };
   return {.topic = std::move(topic),
           .position = before,

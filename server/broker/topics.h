@@ -23,11 +23,13 @@ class Session;
 struct PartitionDescription {
   Offset start = 0, committed = 0;
   std::uint64_t bytes = 0;
-  std::string note = "it is not open at its main";  // why it is not described; empty: it is
-  std::vector<Offset> replica_offsets;              // how far each copy is durable
-  std::uint64_t lost = 0;                           // messages
+  std::string note =
+      "the partition is not open on its main";  // why it is not described; empty: it is
+  std::vector<Offset> replica_offsets;          // how far each copy is durable
+  std::uint64_t lost = 0;                       // messages
   std::vector<OffsetRange> lost_ranges;
   std::vector<NodeId> damaged;
+  std::uint64_t expired_dead_letters = 0;
 };
 
 struct TopicDescription {

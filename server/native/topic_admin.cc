@@ -34,6 +34,7 @@ void send_description(const TopicDescription& topic, const std::vector<std::uint
           partition.add_bytes(one.bytes);
           if (!notes[index].IsNull()) partition.add_note(notes[index]);
           partition.add_lost(one.lost);
+          partition.add_expired_dead_letters(one.expired_dead_letters);
           if (!lost[index].IsNull()) partition.add_lost_ranges(lost[index]);
           if (!damaged[index].IsNull()) partition.add_damaged(damaged[index]);
         },

@@ -191,7 +191,7 @@ TEST_CASE("one tenant is guarded, another one is open; report refuses nothing") 
   cli.refused(ErrorCode::kUnauthorized,
               {"tenant", "settings", "shut", "--set", "authorization=false"});
   cli.refused(ErrorCode::kUnauthorized, {"user", "create", "x", "--certificate", "--admin", "*"});
-  CHECK(guarded.server.log().find("authorization would refuse this") != std::string::npos);
+  CHECK(guarded.server.log().find("authorization would reject this") != std::string::npos);
   guarded.local().ok({"tenant", "settings", "shut", "--set", "authorization="});
   cli.ok({"produce", "shut/p/c/t"}, "1\n");
 }

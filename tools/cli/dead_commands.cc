@@ -17,9 +17,7 @@ namespace {
 constexpr std::uint32_t kDeadReadBytes = 1'048'576;
 
 std::string_view header(const client::Message& message, std::string_view name) {
-  for (const client::Header& one : message.headers)
-    if (one.name == name) return one.value;
-  return "-";
+  return origin_header(message, name).value_or("-");
 }
 
 void append_line(std::string& out, const client::Message& message) {
@@ -90,8 +88,8 @@ Outcome run_command(Session& session, const DeadRedrive& command) {
     std::fputs(json_line({{"topic", topic_url(command.topic)}, {"redriven", done.sent}}).c_str(),
                stdout);
   else
-    std::printf("%llu sent back to %s\n", static_cast<unsigned long long>(done.sent),
-                topic_url(command.topic).c_str());
+    std::printf("%llu %s sent back to %s\n", static_cast<unsigned long long>(done.sent),
+                done.sent == 1 ? "message" : "messages", topic_url(command.topic).c_str());
   if (!done.status) return std::unexpected(done.status.error());
   return tools::kDone;
 }

@@ -1,6 +1,7 @@
 #include "tools/cli/dead_letters.h"
 
 #include <algorithm>
+#include <iterator>
 #include <string_view>
 #include <utility>
 
@@ -12,6 +13,18 @@ namespace {
 constexpr const char* kRedriveSubscription = "andyx.redrive";
 constexpr std::string_view kOriginPrefix = "andyx-dead-";
 constexpr std::uint32_t kDeadPollMs = 200;
+
+// Returns the headers that the message had before it last became a dead letter.
+std::vector<client::Header> without_last_origin(const client::Message& message) {
+  std::vector<client::Header> headers;
+  for (auto it = message.headers.begin(); it != message.headers.end(); ++it) {
+    const auto same_name = [it](const client::Header& later) { return later.name == it->name; };
+    if (!it->name.starts_with(kOriginPrefix) ||
+        std::any_of(std::next(it), message.headers.end(), same_name))
+      headers.push_back(*it);
+  }
+  return headers;
+}
 
 class Redriving {
  public:
@@ -28,7 +41,7 @@ class Redriving {
     options.answer_timeout_ms = what_.timeout_ms;
     auto consumer = client_.subscribe(std::move(options));
     if (!consumer) return std::unexpected(consumer.error());
-    auto producer = client_.producer({.topic = what_.topic});
+    auto producer = client_.producer({.topic = what_.topic, .acks = client::Acks::kQuorum});
     if (!producer) return std::unexpected(producer.error());
     auto described = admin.describe_subscription(dead, kRedriveSubscription);
     if (!described) return std::unexpected(described.error());
@@ -52,7 +65,9 @@ class Redriving {
       const std::uint64_t now_ms = net::monotonic_ns() / 1'000'000;
       if (!batch->empty()) progress_ms = now_ms;
       if (now_ms - progress_ms > what_.timeout_ms)
-        return fail(ErrorCode::kTimedOut, "the dead letters did not come");
+        return fail(
+            ErrorCode::kTimedOut, "timed out while waiting for dead letters",
+            "Check that the dead-letter topic is available, then redrive again to continue.");
       seen += batch->count();
       if (Status sent = send_back(producer, *batch); !sent) return sent;
       for (const client::OffsetRange& range : stored_)
@@ -69,9 +84,7 @@ class Redriving {
     client::Message message;
     while (!enough() && batch.next(message)) {
       if (!is_dead_of(message, what_.subscription)) continue;
-      std::vector<client::Header> headers;
-      for (const client::Header& one : message.headers)
-        if (!one.name.starts_with(kOriginPrefix)) headers.push_back(one);
+      const std::vector<client::Header> headers = without_last_origin(message);
       const client::OutMessage out{.key = message.key,
                                    .payload = message.payload,
                                    .headers = headers,
@@ -92,10 +105,16 @@ class Redriving {
 
 }  // namespace
 
+std::optional<std::string_view> origin_header(const client::Message& message,
+                                              std::string_view name) {
+  std::optional<std::string_view> value;
+  for (const client::Header& one : message.headers)
+    if (one.name == name) value = one.value;
+  return value;
+}
+
 bool is_dead_of(const client::Message& message, const std::optional<std::string>& subscription) {
-  return !subscription || std::ranges::any_of(message.headers, [&](const client::Header& one) {
-    return one.name == "andyx-dead-subscription" && one.value == *subscription;
-  });
+  return !subscription || origin_header(message, "andyx-dead-subscription") == *subscription;
 }
 
 Result<DeadLetters> find_dead(client::Admin& admin, const std::string& topic) {

@@ -6,13 +6,20 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "andyx/client.h"
+#include "protocol/auth/dead_letter_topic.h"
 
 namespace andyx::cli {
 
-inline std::string dead_topic(const std::string& topic) { return topic + ".dead"; }
+inline std::string dead_topic(const std::string& topic) { return dead_letter_topic(topic); }
+
+// Returns the value of a header that the server adds to dead letters, or nothing. A message that
+// also failed in a dead-letter topic has these headers twice; the last ones apply.
+std::optional<std::string_view> origin_header(const client::Message& message,
+                                              std::string_view name);
 
 // Whether it is of this subscription; without one, all are.
 bool is_dead_of(const client::Message& message, const std::optional<std::string>& subscription);

@@ -1,0 +1,27 @@
+// A dead-letter topic has the permissions of its source topic, unless a grant names it explicitly:
+// by its full path, with or without `*` at the end. Pure; any thread.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "server/core/metadata/image.h"
+
+namespace andyx::server {
+
+// Returns the path of the topic whose dead letters go to the topic `path`. Returns nothing if
+// `path` is not a dead-letter topic, or if its name is shortened and the source does not exist.
+std::optional<std::string> dead_letter_source(const Image& image, std::string_view path);
+
+// Returns the path at which `grants` are evaluated for `path`, which is `path` itself for anything
+// but a dead-letter topic. Returns nothing, which means no permissions, if the result depends on
+// the full name of a source topic that no longer exists.
+std::optional<std::string> permission_path(const Image& image, const Grants& grants,
+                                           std::string_view path);
+
+// Returns whether the holder of `own` may grant and revoke permissions on `place`. This requires
+// the admin permission on everything that such a grant affects, including dead-letter topics.
+bool may_grant(const Image& image, const Grants& own, std::string_view place);
+
+}  // namespace andyx::server
