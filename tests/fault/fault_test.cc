@@ -51,7 +51,7 @@ class Run {
                   // Small generations, so that a short run sees several of them.
                   .flags = {"--generation-bytes", "4194304", "--min-free-bytes", "67108864"}}) {
     for (TestTopic& topic : topics_for(settings_.nodes)) {
-      trials_.emplace_back(cluster_, std::move(topic));
+      trials_.emplace_back(cluster_, std::move(topic), settings_.acks);
     }
   }
 

@@ -47,6 +47,12 @@ std::vector<FaultKind> kinds_of(std::string_view text) {
   return wanted;
 }
 
+std::optional<client::Acks> acks_of(const std::string& text) {
+  if (text.empty()) return std::nullopt;
+  REQUIRE_MESSAGE((text == "main" || text == "quorum"), "acks must be main or quorum, not ", text);
+  return text == "main" ? client::Acks::kMain : client::Acks::kQuorum;
+}
+
 }  // namespace
 
 Settings settings_from_environment() {
@@ -58,6 +64,7 @@ Settings settings_from_environment() {
   settings.store = environment_text("ANDYX_STORE");
   settings.keep = environment_text("ANDYX_KEEP");
   settings.disk_shim = environment_text("ANDYX_DISK_SHIM");
+  settings.acks = acks_of(environment_text("ANDYX_FAULT_ACKS"));
   settings.kinds = kinds_of(environment_text("ANDYX_FAULT_KINDS"));
   return settings;
 }

@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "andyx/types.h"
 #include "tests/fault/nemesis/fault_kind.h"
 
 namespace andyx::test::fault {
@@ -17,6 +19,8 @@ struct Settings {
   std::string store;           // ANDYX_STORE: a database that has the metadata; empty: Raft
   std::string keep;            // ANDYX_KEEP: a directory for all that the run leaves
   std::string disk_shim;       // ANDYX_DISK_SHIM: the library; meson says where
+  std::optional<client::Acks>
+      acks;  // ANDYX_FAULT_ACKS: main or quorum; unset: the client's default
   std::vector<FaultKind>
       kinds;  // ANDYX_FAULT_KINDS: names, separated by commas; "-NAME": not this one
 };

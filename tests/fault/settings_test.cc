@@ -47,6 +47,12 @@ TEST_CASE("a list names the faults that may come, or those that may not") {
   CHECK(settings_from_environment().kinds.size() == all_kinds().size());
 }
 
+TEST_CASE("producers keep the client's default acks unless a run overrides them") {
+  CHECK_FALSE(settings_from_environment().acks.has_value());
+  const Variable acks("ANDYX_FAULT_ACKS", "main");
+  CHECK(settings_from_environment().acks == client::Acks::kMain);
+}
+
 TEST_CASE("faults that a cluster cannot have are left out") {
   const std::vector<FaultKind> wanted = {kKillMain, kCutPair, kPowerLoss, kFullDisk, kKillStore};
   const Means all{.nodes = 3, .disk_shim = true, .small_disk = true, .store = true};

@@ -14,21 +14,22 @@ namespace {
 constexpr Millis kFormWithin{60'000}, kElectWithin{10'000}, kAnswerWithin{5'000};
 constexpr Millis kDeliverySilence{60'000}, kDeliverWithin{900'000};
 
-WorkloadOptions options_of(const Cluster& cluster, const TestTopic& topic) {
+WorkloadOptions options_of(const Cluster& cluster, const TestTopic& topic,
+                           std::optional<client::Acks> acks) {
   return {.servers = cluster.servers(),
           .client = cluster.client_options(),
           .topic = topic.name,
           .partitions = topic.partitions,
-          .acks = topic.factor > 1 ? client::Acks::kQuorum : client::Acks::kMain,
+          .acks = acks,
           .light = topic.async};
 }
 
 }  // namespace
 
-Trial::Trial(Cluster& cluster, TestTopic topic)
+Trial::Trial(Cluster& cluster, TestTopic topic, std::optional<client::Acks> acks)
     : cluster_(cluster),
       topic_(std::move(topic)),
-      options_(options_of(cluster, topic_)),
+      options_(options_of(cluster, topic_, acks)),
       history_(cast_of(options_)),
       promised_(topic_.partitions) {}
 

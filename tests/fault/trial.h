@@ -19,7 +19,8 @@ namespace andyx::test::fault {
 
 class Trial {
  public:
-  Trial(Cluster& cluster, TestTopic topic);
+  // Without `acks`, producers use the default of the client.
+  Trial(Cluster& cluster, TestTopic topic, std::optional<client::Acks> acks);
   ~Trial();
   Trial(const Trial&) = delete;
   Trial& operator=(const Trial&) = delete;

@@ -17,6 +17,7 @@ const std::vector<KindInfo>& all_kinds() {
       {kStopMain, "stop-main", 1, false, false, false, false},
       {kStopReplica, "stop-replica", 2, false, false, false, false},
       {kStopController, "stop-controller", 2, false, false, false, false},
+      {kPauseReplicasKillMain, "pause-replicas-kill-main", 3, true, false, false, false},
       {kCutNode, "cut-node", 2, false, false, false, false},
       {kCutOut, "cut-one-way-out", 2, false, false, false, false},
       {kCutIn, "cut-one-way-in", 2, false, false, false, false},

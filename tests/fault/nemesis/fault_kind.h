@@ -20,6 +20,7 @@ enum class FaultKind : std::uint8_t {
   kStopMain,
   kStopReplica,
   kStopController,
+  kPauseReplicasKillMain,  // so that the main dies with messages that no replica has
   // The network, all of it silent but the resets.
   kCutNode,
   kCutOut,  // one way

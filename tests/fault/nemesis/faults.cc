@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 namespace andyx::test::fault {
@@ -69,6 +70,8 @@ std::optional<ActiveFault> Faults::begin_process_fault(FaultKind kind) {
     case kRestart:
       place = any_place();
       break;
+    case kPauseReplicasKillMain:
+      return pause_replicas_and_kill_main();
     case kRollingRestart:
       return rolling_restart();
     case kKillAll:
@@ -96,6 +99,42 @@ ActiveFault Faults::stop(Place place) {
           .hold_ms = between(1'000, 5'000),
           .places = {place},
           .end = [this, place] { cluster_.go_on(place); }};
+}
+
+// The pause is too short for the replicas to leave the in-sync set. The main stays down until one
+// of them has been elected, so whatever only the main had is discarded.
+std::optional<ActiveFault> Faults::pause_replicas_and_kill_main() {
+  std::vector<PartitionView> candidates = view_.partitions;
+  std::erase_if(candidates, [this](const PartitionView& partition) {
+    return topics_[partition.topic].async || !free_place(partition.main) ||
+           partition.in_sync.size() < 2;
+  });
+  if (candidates.empty()) return std::nullopt;
+  const PartitionView& partition = candidates[random_() % candidates.size()];
+  const Place main = cluster_.place_of(partition.main);
+  std::vector<Place> replicas;
+  for (const NodeId node : partition.replicas) {
+    if (const auto place = free_place(node); place && *place != main) replicas.push_back(*place);
+  }
+  const std::uint32_t pause_ms = between(200, 500);
+  for (const Place replica : replicas) cluster_.stop(replica);
+  std::this_thread::sleep_for(Millis(pause_ms));
+  cluster_.kill(main);
+  for (const Place replica : replicas) cluster_.go_on(replica);
+  const auto failed_over = [this, partition] {
+    return std::ranges::any_of(look().partitions, [&](const PartitionView& now) {
+      return now.topic == partition.topic && now.index == partition.index && now.main != 0 &&
+             now.main != partition.main;
+    });
+  };
+  return ActiveFault{.text = "replicas paused for " + std::to_string(pause_ms) +
+                             " ms, then kill -9 of main " + std::to_string(partition.main),
+                     .hold_ms = between(0, 1'000),
+                     .places = {main},
+                     .end = [this, main, failed_over] {
+                       CHECK_MESSAGE(wait_until(failed_over), "no replica was elected");
+                       cluster_.start(main);
+                     }};
 }
 
 ActiveFault Faults::restart(Place place) {

@@ -46,6 +46,7 @@ class Faults {
 
   ActiveFault kill(Place place);
   ActiveFault stop(Place place);
+  std::optional<ActiveFault> pause_replicas_and_kill_main();
   ActiveFault restart(Place place);
   ActiveFault rolling_restart();
   ActiveFault kill_all(bool power);

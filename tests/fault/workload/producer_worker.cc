@@ -32,7 +32,6 @@ Result<client::Client> Stage::connect(std::uint64_t seed) const {
   client::ClientOptions options = client;
   options.servers = servers;
   options.name = "fault-test";
-  options.backoff_max_ms = 200;
   options.seed = seed;
   return client::Client::connect(std::move(options));
 }
@@ -77,12 +76,13 @@ bool ProducerWorker::open() {
     if (!client) return false;
     client_ = std::move(*client);
   }
-  auto producer = client_->producer({.topic = stage_.topic,
-                                     .name = plan_.name,
-                                     .instance = plan_.instance,
-                                     .acks = plan_.acks,
-                                     .compression = plan_.compression,
-                                     .linger_ms = plan_.linger_ms});
+  client::ProducerOptions options{.topic = stage_.topic,
+                                  .name = plan_.name,
+                                  .instance = plan_.instance,
+                                  .compression = plan_.compression};
+  if (plan_.acks) options.acks = *plan_.acks;
+  if (plan_.linger_ms) options.linger_ms = *plan_.linger_ms;
+  auto producer = client_->producer(std::move(options));
   if (!producer) {
     stage_.history.add(
         Note{"producer " + plan_.name + " cannot open: " + producer.error().message});

@@ -20,14 +20,14 @@ namespace andyx::test::fault {
 struct ProducerPlan {
   std::string name;  // empty: anonymous
   client::ProducerInstance instance = client::ProducerInstance::kMultiple;
-  client::Acks acks = client::Acks::kQuorum;
+  std::optional<client::Acks> acks;  // unset: the client's default
   client::Compression compression = client::Compression::kNone;
   std::optional<std::uint32_t> partition;  // fixed; else by key, else round robin
   bool keyed = false;
-  std::uint32_t linger_ms = 0;
-  std::uint32_t every_ms = 10;            // one message
-  std::uint32_t max_payload_bytes = 200;  // its size is random up to this
-  std::uint32_t max_in_flight = 500;      // then it waits
+  std::optional<std::uint32_t> linger_ms;  // unset: the client's default
+  std::uint32_t every_ms = 10;             // one message
+  std::uint32_t max_payload_bytes = 200;   // its size is random up to this
+  std::uint32_t max_in_flight = 500;       // then it waits
 };
 
 // Shared by all of a workload; outlives its workers.

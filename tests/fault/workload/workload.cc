@@ -45,13 +45,12 @@ std::vector<SubscriptionPlan> subscription_plans(bool light) {
 }
 
 std::vector<ProducerPlan> producer_plans(const WorkloadOptions& options) {
-  const client::Acks acks = options.acks;
+  const std::optional<client::Acks> acks = options.acks;
   std::vector<ProducerPlan> plans;
   if (options.light) {
     for (std::uint32_t partition = 0; partition < options.partitions; ++partition) {
       plans.push_back({.acks = acks, .partition = partition, .every_ms = 50});
     }
-    // Not acks `main`: during a move the set has two members, and the other one may be elected.
     plans.push_back({.name = "keyed", .acks = acks, .keyed = true, .every_ms = 50});
     return plans;
   }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,7 +20,7 @@ struct WorkloadOptions {
   client::ClientOptions client{};    // how to connect to them
   std::string topic;
   std::uint32_t partitions = 3;
-  client::Acks acks = client::Acks::kQuorum;
+  std::optional<client::Acks> acks;  // unset: the client's default
   bool light = false;  // few producers and subscriptions, for a topic beside the one that matters
 };
 
