@@ -1,13 +1,16 @@
-// Data, a command line and a program of each released version, with today's server.
+// The data, the command line and the clients of a released version, with today's server.
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/three_nodes.h"
 #include "tests/integration/support/wait_until.h"
 
 namespace andyx::test {
@@ -21,6 +24,13 @@ std::string from_environment(const char* name) {
   return value;
 }
 
+constexpr int kSkipped = 77;  // the exit status that meson reports as a skip
+
+[[noreturn]] void skip(const std::string& reason) {
+  std::printf("skipped: %s\n", reason.c_str());
+  std::exit(kSkipped);
+}
+
 // Its folder, unpacked.
 struct Released {
   TempDir directory;
@@ -32,13 +42,8 @@ struct Released {
           run_command({.argv = {"tar", "-xf", folder + '/' + archive, "-C", directory.path()}});
       REQUIRE_MESSAGE(unpacked.exit_code == 0, unpacked.err);
     }
-    const auto unpacked =
-        run_command({.argv = {"xz", "-dc", folder + "/andyx-cli.xz"}, .stdout_path = cli()});
-    REQUIRE_MESSAGE(unpacked.exit_code == 0, unpacked.err);
-    std::filesystem::permissions(cli(), std::filesystem::perms::owner_all);
   }
 
-  std::string cli() const { return directory.file("released-cli"); }
   std::string expected(const std::string& name) const {
     return sorted(read_file(directory.file("exp/" + name + ".json")));
   }
@@ -52,20 +57,29 @@ struct Released {
   }
 };
 
+std::string find_cli_archive() {
+  std::string path;
+  for (const char* folder : {"ANDYX_RELEASED", "ANDYX_RELEASED_BINARIES"}) {
+    path = from_environment(folder) + "/andyx-cli.xz";
+    if (std::filesystem::exists(path)) return path;
+  }
+  skip(path + " is missing");
+}
+
 void check_messages(const Released& released, const ServerProcess& server) {
   const Cli cli(server);
   const auto read = [&](const std::string& topic) {
     return Released::sorted(cli.ok({"read", topic, "--print", "json"}));
   };
   CHECK(read("shop/orders/web/placed") == released.expected("all"));
-  CHECK(read("plain") == released.expected("plain"));
-  CHECK(read("jobs") == released.expected("jobs"));
-  CHECK(read("jobs.dead") == released.expected("jobs.dead"));
+  for (const char* topic : {"plain", "jobs", "jobs.dead"})
+    CHECK(read(topic) == released.expected(topic));
   CHECK(cli.json({"subscription", "describe", "shop/orders/web/placed", "billing"})
             .at("lag_messages") == 3'800);
 }
 
-TEST_CASE("a stopped node's data is there, whole, also after another start") {
+TEST_CASE("a stopped node's data is there, whole, also after another start" *
+          doctest::test_suite("data")) {
   const Released released;
   ServerProcess server(
       {.flags = {}, .environment = {}, .data_dir = released.directory.file("one")});
@@ -76,7 +90,7 @@ TEST_CASE("a stopped node's data is there, whole, also after another start") {
   }
 }
 
-TEST_CASE("a killed node's data is there") {
+TEST_CASE("a killed node's data is there" * doctest::test_suite("data")) {
   const Released released;
   ServerProcess server(
       {.flags = {}, .environment = {}, .data_dir = released.directory.file("one-killed")});
@@ -95,7 +109,7 @@ TEST_CASE("a killed node's data is there") {
   }
 }
 
-TEST_CASE("a cluster goes on from its data") {
+TEST_CASE("a cluster goes on from its data" * doctest::test_suite("data")) {
   const Released released;
   std::vector<std::unique_ptr<ServerProcess>> nodes;
   for (std::uint16_t id = 1; id <= 3; ++id) {
@@ -112,12 +126,72 @@ TEST_CASE("a cluster goes on from its data") {
   CHECK(cli.json_lines({"read", "ledger"}).size() == 3'000);
 }
 
-TEST_CASE("its command line works with this server") {
+TEST_CASE("purges, delayed messages and dead letters keep their state" *
+          doctest::test_suite("metadata")) {
   const Released released;
+  ServerProcess server(
+      {.flags = {}, .environment = {}, .data_dir = released.directory.file("one")});
+  server.start();
+  const Cli cli(server);
+  for (const char* topic : {"purged", "delayed"})
+    CHECK(Released::sorted(cli.ok({"read", topic, "--print", "json"})) == released.expected(topic));
+  cli.ok({"produce", "jobs"}, "new\n");
+  CHECK(cli.ok({"consume", "jobs", "-s", "w", "--answer", "unack", "--max-deliveries", "1",
+                "--count", "1"}) == "new\n");
+  CHECK(wait_until([&] { return cli.ok({"read", "jobs.dead"}) == "poison\nfine\nnew\n"; }));
+}
+
+TEST_CASE("users and tokens keep their secrets and permissions" * doctest::test_suite("metadata")) {
+  const Released released;
+  ServerProcess server(
+      {.flags = {"--require-auth"}, .environment = {}, .data_dir = released.directory.file("one")});
+  server.start();
+  const Cli cli(server);
+  const std::string password = released.directory.file("password");
+  write_file(password, "a good password\n");
+  for (const Words& user : {Words{"--user", "alice", "--password-file", password},
+                            Words{"--token-file", released.directory.file("exp/token")}}) {
+    CHECK(cli.json_lines(with(user, {"read", "shop/orders/web/placed"})).size() == 5'000);
+    cli.refused(ErrorCode::kUnauthorized, with(user, {"read", "plain"}));
+  }
+}
+
+TEST_CASE("its metadata backup can be restored" * doctest::test_suite("metadata")) {
+  const Released released;
+  ServerProcess server;
+  const auto restored = run_command(
+      {.argv = {server_binary(), "metadata", "restore",
+                released.directory.file("exp/metadata.backup"), "--data-dir", server.data_dir()}});
+  REQUIRE_MESSAGE(restored.exit_code == 0, restored.err);
+  server.start();
+  const Cli cli(server);
+  CHECK(cli.json({"topic", "describe", "shop/orders/web/placed"}).at("partition_count") == 4);
+  CHECK(cli.json({"user", "list"}).at("users").size() == 1);
+}
+
+TEST_CASE("a node whose metadata is in SQLite continues" * doctest::test_suite("metadata")) {
+  const Released released;
+  const std::string store = "odbc:Driver=SQLite3;Database=" + released.directory.file("sql.sqlite");
+  ServerProcess server({.flags = {"--metadata-store", store},
+                        .environment = {},
+                        .data_dir = released.directory.file("sql")});
+  server.start();
+  const Cli cli(server);
+  cli.ok({"produce", "plain"}, "new\n");
+  CHECK(cli.json_lines({"read", "plain"}).size() == 1'001);
+}
+
+TEST_CASE("its command line works with this server" * doctest::test_suite("cli")) {
+  const std::string archive = find_cli_archive();
+  const TempDir directory;
+  const std::string program = directory.file("andyx-cli");
+  const auto unpacked = run_command({.argv = {"xz", "-dc", archive}, .stdout_path = program});
+  REQUIRE_MESSAGE(unpacked.exit_code == 0, unpacked.err);
+  std::filesystem::permissions(program, std::filesystem::perms::owner_all);
   ServerProcess server;
   server.start();
   const auto run = [&](std::vector<std::string> words, std::string input = {}) {
-    words.insert(words.begin(), {released.cli(), "--server", server.address()});
+    words.insert(words.begin(), {program, "--server", server.address()});
     const auto result = run_command({.argv = words, .input = std::move(input)});
     CHECK_MESSAGE(result.exit_code == 0, result.err);
     return result.out;
@@ -146,13 +220,59 @@ TEST_CASE("its command line works with this server") {
   }
 }
 
-TEST_CASE("a program against its C++ API works with this client and server") {
+TEST_CASE("a program against its C++ API works with this client and server" *
+          doctest::test_suite("cpp")) {
   ServerProcess server;
   server.start();
   const auto result =
       run_command({.argv = {from_environment("ANDYX_RELEASED_PROGRAM"), server.address()}});
   CHECK_MESSAGE(result.exit_code == 0, result.out, result.err);
   CHECK(result.out == "ok\n");
+}
+
+// Released clients default to acks `main`, so their messages are acknowledged with one replica
+// unless the topic requires more.
+void check_client(const std::string& language) {
+  const std::filesystem::path folder = from_environment("ANDYX_RELEASED");
+  auto directory = std::make_unique<TempDir>();
+  const auto built = run_command({.argv = {folder.parent_path() / "build-client", language,
+                                           folder.filename(), directory->path()}},
+                                 Millis(200'000));
+  if (built.exit_code == kSkipped) {
+    directory.reset();
+    skip(built.err);
+  }
+  REQUIRE_MESSAGE(built.exit_code == 0, built.err);
+
+  ThreeNodes nodes;
+  for (int id = 1; id <= 3; ++id) nodes.start(id, {});
+  const Cli cli(nodes.node(1));
+  const auto replicas_at_acknowledgement = [&](const std::string& topic) {
+    const auto result =
+        run_command({.argv = {directory->file("client"), nodes.node(2).address(), topic}});
+    REQUIRE_MESSAGE(result.exit_code == 0, result.err);
+    CHECK(cli.json({"subscription", "describe", topic, "released"}).at("lag_messages") == 0);
+    return std::stoi(result.out);
+  };
+  cli.ok({"topic", "create", "plain", "--replication-factor", "3"});
+  CHECK(replicas_at_acknowledgement("plain") == 1);
+
+  cli.ok({"topic", "create", "strict", "--replication-factor", "3"});
+  // The setting is accepted once the feature level of the new cluster has risen.
+  REQUIRE(wait_until([&] {
+    return cli.run({"topic", "settings", "strict", "--set", "min-acks=quorum"}).exit_code == kDone;
+  }));
+  CHECK(replicas_at_acknowledgement("strict") >= 2);
+}
+
+TEST_CASE("its Python client works with this server, and min-acks applies to it" *
+          doctest::test_suite("python")) {
+  check_client("python");
+}
+
+TEST_CASE("its Go client works with this server, and min-acks applies to it" *
+          doctest::test_suite("go")) {
+  check_client("go");
 }
 
 }  // namespace

@@ -1,0 +1,32 @@
+"""Produces and consumes with the Python client of 0.2.0 and its default settings.
+
+Usage: client.py HOST:PORT TOPIC
+Prints the lowest number of replicas that held a message when it was acknowledged.
+"""
+
+import asyncio
+import sys
+
+import andyx
+
+PAYLOADS = [str(number).encode() for number in range(20)]
+
+
+async def main(server: str, topic: str) -> None:
+    # That release still reports the previous version number.
+    assert andyx.__version__ == "0.1.0", "this is not the released client"
+    async with andyx.connect(server) as client:
+        async with client.producer(topic) as producer:
+            sent = [await producer.send(payload, key=b"key") for payload in PAYLOADS]
+        assert [one.offset for one in sent] == list(range(len(PAYLOADS)))
+        async with client.subscribe(topic, "released", start="earliest") as consumer:
+            for payload in PAYLOADS:
+                message = await consumer.receive(30_000)
+                assert message is not None
+                assert (message.key, message.payload) == (b"key", payload)
+                consumer.acknowledge(message)
+    print(min(one.copies for one in sent))
+
+
+if __name__ == "__main__":
+    asyncio.run(main(sys.argv[1], sys.argv[2]))
