@@ -1,6 +1,7 @@
 #include "server/broker/append.h"
 
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "server/broker/routing.h"
@@ -9,19 +10,42 @@
 namespace andyx::server {
 namespace {
 
-// A time that has passed means at once; one too far ahead would hold space for ever.
-Status check_deliver_at(ByteSpan batch, const batch::Header& header) {
+// Formats a duration for an error message, in the largest unit that divides it.
+std::string duration_text(std::int64_t ms) {
+  constexpr std::pair<std::int64_t, const char*> kUnits[] = {
+      {86'400'000, "d"}, {3'600'000, "h"}, {60'000, "m"}, {1'000, "s"}};
+  for (const auto& [unit_ms, unit] : kUnits)
+    if (ms >= unit_ms && ms % unit_ms == 0) return std::to_string(ms / unit_ms) + unit;
+  return std::to_string(ms) + "ms";
+}
+
+// A time that has passed means at once; one too far ahead would hold space for ever, and one beyond
+// the hard retention would never be delivered. `topic` is null if it does not exist.
+Status check_deliver_at(ByteSpan batch, const batch::Header& header, const Topic* topic) {
   if ((header.flags & batch::kFlagDeliverAt) == 0) return {};
-  const TimeUs latest_us =
-      net::wall_time_us() + TimeUs{1'000} * static_cast<TimeUs>(limits::kMaxDeliverAheadMs);
+  constexpr auto kMaxDelayMs = static_cast<std::int64_t>(limits::kMaxDeliverAheadMs);
+  const std::int64_t hard_ms = topic == nullptr ? kNotSet : topic->effective.retention.hard_ms;
+  const TimeUs now_us = net::wall_time_us();
   for (std::uint32_t i = 0; i < header.count; ++i) {
     const TimeUs at_us = batch::deliver_at_us(batch, i);
-    if (at_us >= 0 && at_us <= latest_us) continue;
-    return fail(ErrorCode::kBadArgument,
-                "message " + std::to_string(i) + " of the batch is to be delivered at " +
-                    std::to_string(at_us) + " us since 1970; it may be at most " +
-                    std::to_string(limits::kMaxDeliverAheadMs / (24 * 3600 * 1000)) +
-                    " days ahead");
+    if (at_us < 0 || at_us - now_us > kMaxDelayMs * 1'000) {
+      return fail(ErrorCode::kBadArgument,
+                  "the batch was rejected because a message has the delivery time " +
+                      std::to_string(at_us) +
+                      " (microseconds since 1970), which is negative or more than " +
+                      std::to_string(kMaxDelayMs / 86'400'000) + " days ahead",
+                  "Choose a delivery time within that limit, and check its unit.");
+    }
+    if (hard_ms != kNotSet && at_us - now_us > hard_ms * 1'000) {
+      return fail(
+          ErrorCode::kBadArgument,
+          "the batch was rejected because a message is due in " +
+              duration_text((at_us - now_us + 999'999) / 1'000'000 * 1'000) +
+              ", but the hard retention of topic " + topic->name.url() + " would delete it after " +
+              duration_text(hard_ms),
+          "Choose an earlier delivery time, or increase the topic's hard retention. Soft retention "
+          "keeps a delayed message until it has been acknowledged.");
+    }
   }
   return {};
 }
@@ -31,17 +55,19 @@ std::expected<void, AppendRefusal> check_size(const AppendRequest& request, std:
   if (limit >= limits::kMaxMessageBytes) return {};
   const auto size = batch::largest_message_bytes(request.batch.span(), request.header);
   if (size <= limit) return {};
-  return std::unexpected(
-      AppendRefusal{.error = {ErrorCode::kMessageTooLarge, "a message has " + std::to_string(size) +
-                                                               " bytes, the limit here is " +
-                                                               std::to_string(limit)},
-                    .limit_bytes = limit});
+  return std::unexpected(AppendRefusal{
+      .error = {ErrorCode::kMessageTooLarge, "a message of " + std::to_string(size) +
+                                                 " bytes exceeds the limit of " +
+                                                 std::to_string(limit) + " bytes for this topic"},
+      .limit_bytes = limit});
 }
 
 std::expected<void, AppendRefusal> check(CoreLoop& here, const AppendRequest& request) {
   const auto refused = [](const Error& error) { return std::unexpected(AppendRefusal{error}); };
   if (request.header.producer_id >= kInternalProducers)
-    return refused({ErrorCode::kBadBatch, "producer ids from 2^63 on are the server's own"});
+    return refused({.code = ErrorCode::kBadBatch,
+                    .message = "producer ids of 2^63 and above are reserved for the server",
+                    .specific_remedy = "Use the producer id that the server assigned."});
   const auto topic = here.image().find_topic(request.topic);
   if (topic) {
     if (auto active = check_active(*topic); !active) return refused(active.error());
@@ -49,10 +75,12 @@ std::expected<void, AppendRefusal> check(CoreLoop& here, const AppendRequest& re
   const std::uint64_t of_node = here.node().config.max_message_bytes;
   if (auto fits = check_size(request, topic ? max_message_bytes(*topic, of_node) : of_node); !fits)
     return fits;
-  if (auto timely = check_deliver_at(request.batch.span(), request.header); !timely)
+  if (auto timely = check_deliver_at(request.batch.span(), request.header, topic.get()); !timely)
     return refused(timely.error());
   if (request.acks > protocol::Acks::MAX)
-    return refused({ErrorCode::kBadArgument, "acks is none, main or quorum"});
+    return refused({.code = ErrorCode::kBadArgument,
+                    .message = "the value of acks is unknown",
+                    .specific_remedy = "Set acks to none, main or quorum."});
   return {};
 }
 

@@ -77,7 +77,9 @@ Result<CursorLog::Content> CursorLog::read(storage::StorageShard& shard, Partiti
       continue;
     }
     if (!batches) return std::unexpected(batches.error());
-    if (batches->empty()) return fail(ErrorCode::kCorrupt, "the internal log ends before its end");
+    if (batches->empty())
+      return fail(ErrorCode::kCorrupt,
+                  "the log of subscription positions is missing its last records");
     for (const SharedBytes& bytes : *batches) {
       const auto header = batch::read_header(bytes.span());
       from = header->end_offset();
@@ -110,7 +112,7 @@ void CursorLog::load() {
       loading_ = false;
       if (life != life_ || !partition_.is_main()) return partition_.settled();
       if (!content || !removed_to) {
-        log::error("subscriptions cannot be recovered",
+        log::error("cannot recover the subscriptions of a partition; retrying",
                    {{"partition", partition_.describe()},
                     {"error", content ? removed_to.error().message : content.error().message}});
         return;  // tried again with the next look at it
@@ -399,7 +401,8 @@ void CursorLog::finish(ErrorCode error) {
       }
     }
   } else {
-    lost({error, partition_.describe() + ": the answer was not made durable"}, round);
+    lost({error, partition_.describe() + ": the acknowledgement could not be stored durably"},
+         round);
   }
   // After a failure it is tried again with the next change, not in a loop.
   if (!closed_ && error == ErrorCode::kOk && !idle()) schedule();
@@ -409,7 +412,7 @@ void CursorLog::trim(Offset start) {
   auto& shard = *loop_.node().shard;
   if (!shard.log_state(internal_log(id_))) return;
   if (auto trimmed = shard.advance_start(internal_log(id_), start); !trimmed)
-    log::warn("internal log not trimmed",
+    log::warn("cannot trim the log of subscription positions",
               {{"partition", partition_.describe()}, {"error", trimmed.error().message}});
 }
 

@@ -12,6 +12,7 @@ namespace andyx::server {
 namespace {
 
 constexpr std::size_t kCountRows = 65'536;    // in one job of the read pool
+constexpr std::size_t kScanRows = 8'192;      // each subscription looks at all of them in one turn
 constexpr std::size_t kRemoveRows = 8'192;    // in one write
 constexpr std::uint32_t kReplicaSeconds = 5;  // between looks at what the main has removed
 
@@ -32,7 +33,8 @@ Result<DueKey> DueIndex::read_removed_to(const storage::StorageShard& shard, Par
   if (!row) return std::unexpected(row.error());
   if (!*row) return DueKey{};
   const auto key = decode_due_key(**row);
-  if (!key) return fail(ErrorCode::kCorrupt, "the row of removed delays is damaged");
+  if (!key)
+    return fail(ErrorCode::kCorrupt, "the removal marker of the delayed message index is corrupt");
   return *key;
 }
 
@@ -85,10 +87,12 @@ std::vector<storage::StatePut> DueIndex::puts_of(std::span<const DueKey> rows) c
 
 void DueIndex::added(std::span<const DueKey> rows) {
   if (rows.empty()) return;
-  if (!closed_)
+  if (!closed_) {
     summary_.added(rows);
-  else
+    partition_.subscriptions().delayed_added(rows);
+  } else {
     replica_rows_ = true;
+  }
   const DueKey first = *std::ranges::min_element(rows);
   if (first <= clean_to_) clean_to_ = before(first);
   added_meanwhile_ = added_meanwhile_ ? std::min(*added_meanwhile_, first) : first;
@@ -115,7 +119,7 @@ Result<DueIndex::Chunk> DueIndex::read_rows(std::optional<DueKey> after, std::op
         return false;
       });
   if (!read) return std::unexpected(read.error());
-  if (damaged) return fail(ErrorCode::kCorrupt, "a row of the due index is damaged");
+  if (damaged) return fail(ErrorCode::kCorrupt, "an entry of the delayed message index is corrupt");
   return chunk;
 }
 
@@ -126,13 +130,19 @@ void DueIndex::read(DueKey after, TimeUs until_us, std::size_t max, ReadDue done
               id = summary_.read_begins(after, until_us), done = std::move(done)]() mutable {
     auto chunk = read_rows(after, end_of(until_us), max);
     auto& loop = loop_.net_loop();
-    loop.post([this, keep = std::move(keep), until_us, life, id, chunk = std::move(chunk),
-               done = std::move(done)]() mutable {
+    loop.post([this, keep = std::move(keep), after, until_us, max, life, id,
+               chunk = std::move(chunk), done = std::move(done)]() mutable {
       if (life != life_) return done(std::vector<DueKey>{});
       if (!chunk) {
         summary_.read_failed(id);
         return done(fail(chunk.error().code,
-                         partition_.describe() + ": due index: " + chunk.error().message));
+                         partition_.describe() +
+                             ": cannot read the delayed message index: " + chunk.error().message));
+      }
+      // Delivery may have passed the new row already; a cursor moved past it would lose it.
+      if (summary_.spoiled(id)) {
+        summary_.read_failed(id);
+        return read(after, until_us, max, std::move(done));
       }
       const bool more = chunk->next && chunk->next->at_us <= until_us;
       if (more) {
@@ -148,6 +158,19 @@ void DueIndex::read(DueKey after, TimeUs until_us, std::size_t max, ReadDue done
   loop_.off_loop(std::move(job));
 }
 
+void DueIndex::scan(DueKey after, std::optional<DueKey> last,
+                    std::move_only_function<void(Result<Chunk>)> done) {
+  if (summary_.empty()) return done(Chunk{});
+  loop_.off_loop([this, keep = partition_.shared_from_this(), after, last, life = life_,
+                  done = std::move(done)]() mutable {
+    auto chunk = read_rows(after, last, kScanRows);
+    loop_.net_loop().post([this, keep = std::move(keep), life, chunk = std::move(chunk),
+                           done = std::move(done)]() mutable {
+      if (life == life_ && !closed_) done(std::move(chunk));
+    });
+  });
+}
+
 bool DueIndex::read_in_background(std::optional<DueKey> after, std::optional<DueKey> last,
                                   std::size_t max, std::function<void(Chunk&)> found) {
   auto job = [this, keep = partition_.shared_from_this(), after, last, max, life = life_,
@@ -159,7 +182,7 @@ bool DueIndex::read_in_background(std::optional<DueKey> after, std::optional<Due
       if (life != life_) return;
       reading_ = false;
       if (chunk) return found(*chunk);
-      log::warn("due index not read",  // tried again in a second
+      log::warn("cannot read the delayed message index; retrying",
                 {{"partition", partition_.describe()}, {"error", chunk.error().message}});
     });
   };
@@ -171,6 +194,7 @@ bool DueIndex::read_in_background(std::optional<DueKey> after, std::optional<Due
 
 bool DueIndex::every_second(TimeUs now_us, bool anybody, std::size_t& reads_left) {
   if (closed_ || loop_.draining()) return false;
+  partition_.subscriptions().count_delayed();
   if (!summary_.complete()) {
     if (!reading_) count_rows(reads_left);
     return true;
@@ -198,14 +222,17 @@ void DueIndex::count_rows(std::size_t& reads_left) {
 
 void DueIndex::remove_passed() {
   if (closed_ || reading_ || loop_.draining() || partition_.core().failed()) return;
-  if (!summary_.complete() || summary_.empty() || clean_to_ >= passed_) return;
+  DueKey target = passed_;
+  if (const auto needed = partition_.subscriptions().first_uncounted_row())
+    target = std::min(target, before(*needed));
+  if (!summary_.complete() || summary_.empty() || clean_to_ >= target) return;
   const auto next_us = summary_.next_after(clean_to_);
-  if (!next_us || *next_us > passed_.at_us) {
-    clean_to_ = passed_;
+  if (!next_us || *next_us > target.at_us) {
+    clean_to_ = target;
     return;
   }
   added_meanwhile_.reset();
-  read_in_background(clean_to_, passed_, kRemoveRows, [this, target = passed_](Chunk& chunk) {
+  read_in_background(clean_to_, target, kRemoveRows, [this, target](Chunk& chunk) {
     if (!closed_) remove_rows(chunk, target);
   });
 }
@@ -260,7 +287,7 @@ bool DueIndex::every_second_of_replica(Offset internal_committed, std::size_t& r
       if (life != life_) return;
       reading_ = false;
       if (chunk) return removed_of_replica(*told, *chunk);
-      log::warn("due index of a replica not read",  // tried again
+      log::warn("cannot read the delayed message index of a follower; retrying",
                 {{"partition", partition_.describe()}, {"error", chunk.error().message}});
     });
   };

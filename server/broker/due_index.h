@@ -52,6 +52,15 @@ class DueIndex {
   using ReadDue = std::move_only_function<void(Result<std::vector<DueKey>>)>;
   void read(DueKey after, TimeUs until_us, std::size_t max, ReadDue done);
 
+  struct Chunk {
+    std::vector<DueKey> rows;
+    std::optional<DueKey> next;  // the first row behind them, if there is one
+  };
+  // Reads the first rows in (after, last] for counting. Calls `done` on this loop, possibly
+  // immediately, unless the node has stopped being the main by then.
+  void scan(DueKey after, std::optional<DueKey> last,
+            std::move_only_function<void(Result<Chunk>)> done);
+
   // Every subscription's durable due cursor is at `everybody` or behind it: rows up to there go
   // with the next second, in the background.
   void passed(DueKey everybody) { passed_ = std::max(passed_, everybody); }
@@ -81,10 +90,6 @@ class DueIndex {
   void remove_all() { remove_all_from(std::nullopt); }
 
  private:
-  struct Chunk {
-    std::vector<DueKey> rows;
-    std::optional<DueKey> next;  // the first row behind them, if there is one
-  };
   // Any thread. Rows behind `after` (nothing: all) up to `last`.
   Result<Chunk> read_rows(std::optional<DueKey> after, std::optional<DueKey> last,
                           std::size_t max) const;

@@ -121,7 +121,8 @@ void drop_orphan_due_rows(storage::StorageShard& shard, const Image& image, cons
     if (!known.contains(*id))
       dropped += drop_due_rows(shard, *id, 0, kMaxOrphanRows - dropped).rows;
   }
-  if (dropped != 0) log::info("delayed messages of deleted topics dropped", {{"rows", dropped}});
+  if (dropped != 0)
+    log::info("removed the delayed messages of deleted topics from the index", {{"rows", dropped}});
 }
 
 Status drop_lost_due_rows(storage::StorageShard& shard) {
@@ -133,7 +134,7 @@ Status drop_lost_due_rows(storage::StorageShard& shard) {
     if (!dropped.outcome) return dropped.outcome;
     rows += dropped.rows;
   }
-  if (rows != 0) log::warn("rows of lost delayed messages dropped", {{"rows", rows}});
+  if (rows != 0) log::warn("removed lost delayed messages from the index", {{"rows", rows}});
   return {};
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "frame_generated.h"
+#include "protocol/base/blocked_reason.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/over_mains.h"
 #include "server/broker/partition.h"
@@ -24,6 +25,12 @@ bool is_worse(const LaggingSubscription& one, const LaggingSubscription& other) 
   return std::pair(one.lag_ms, one.lag_messages) > std::pair(other.lag_ms, other.lag_messages);
 }
 
+// Keeps the first reason of a subscription's partitions, unless a later one needs attention.
+void merge_blocked(std::string& kept, std::string_view other) {
+  if (kept.empty() || (blocked_reason(kept).healthy && !blocked_reason(other).healthy))
+    kept = other;
+}
+
 class Gathering {
  public:
   explicit Gathering(std::shared_ptr<const Image> image) : image_(std::move(image)) {}
@@ -35,7 +42,7 @@ class Gathering {
     sum.lag_messages += one.lag_messages;
     sum.lag_ms = std::max(sum.lag_ms, one.lag_ms);
     sum.in_flight += one.in_flight;
-    if (sum.blocked.empty()) sum.blocked = std::move(one.blocked);
+    merge_blocked(sum.blocked, one.blocked);
   }
   void add(NodeId node, const Result<NodeFrame>& answer) {
     const auto* reply = answer ? answer->frame->body_as_LaggingReply() : nullptr;
@@ -73,7 +80,6 @@ using Part = std::deque<LaggingSubscription>;  // of one loop
 struct Behind {
   std::pair<TopicId, SubscriptionId> id;
   std::uint64_t lag;
-  Partition* partition;
   Subscription* subscription;
 };
 struct BehindInAll {
@@ -88,8 +94,7 @@ std::vector<Behind> behind_on(CoreLoop& loop) {
     for (const auto& [subscription_id, subscription] : partition->subscriptions()) {
       const std::uint64_t lag = subscription->core().stats().lag;
       if (lag > 0)
-        found.push_back(
-            {{partition->topic_id(), subscription_id}, lag, partition.get(), subscription.get()});
+        found.push_back({{partition->topic_id(), subscription_id}, lag, subscription.get()});
     }
   }
   std::ranges::sort(found, {}, &Behind::id);
@@ -124,11 +129,10 @@ void look_at(CoreLoop& loop, Part& part, const Keep& keep) {
     for (const Behind& one : sum.partitions) {
       const SubscriptionCore& core = one.subscription->core();
       told.in_flight += core.stats().in_flight;
-      if (told.blocked.empty()) told.blocked = core.blocked();
+      merge_blocked(told.blocked, core.blocked());
       if (&one - sum.partitions.data() >= static_cast<std::ptrdiff_t>(ages)) continue;
-      one.partition->reader().age_of(core.oldest_unanswered(), [&told, keep](Result<TimeUs> at_us) {
-        if (!at_us) return;
-        const TimeUs age = std::max<TimeUs>(net::wall_time_us() - *at_us, 0);
+      one.subscription->find_lag_start([&told, keep](LagStart start) {
+        const TimeUs age = std::max<TimeUs>(net::wall_time_us() - start.since_us, 0);
         told.lag_ms = std::max(told.lag_ms, static_cast<std::uint64_t>(age) / 1'000);
       });
     }

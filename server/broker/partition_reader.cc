@@ -23,23 +23,26 @@ constexpr std::uint64_t kReadAgainMs = 1'000;
 void PartitionReader::read(Request request, Done<BatchesRead> done) {
   if (!partition_.serving()) return done(std::unexpected(partition_.not_main()));
   if (request.epoch != 0 && request.epoch != core_.epoch()) {
-    return done(std::unexpected(Error{ErrorCode::kNotMain,
-                                      partition_.describe() + ": the main epoch is " +
-                                          std::to_string(core_.epoch()) + ", the request is for " +
-                                          std::to_string(request.epoch),
-                                      loop_.node().config.node_id}));
+    return done(std::unexpected(
+        Error{ErrorCode::kNotMain,
+              partition_.describe() + ": the main epoch is " + std::to_string(core_.epoch()) +
+                  ", but the request is for epoch " + std::to_string(request.epoch),
+              loop_.node().config.node_id}));
   }
   if (request.offset < core_.start_offset() || request.offset > core_.committed_offset()) {
     return done(fail(ErrorCode::kOffsetOutOfRange,
                      partition_.describe() + ": offset " + std::to_string(request.offset) +
-                         " is outside of " + std::to_string(core_.start_offset()) + ".." +
+                         " is out of range; the partition starts at offset " +
+                         std::to_string(core_.start_offset()) + " and ends at offset " +
                          std::to_string(core_.committed_offset())));
   }
   if (request.offset == core_.committed_offset() &&
       request.deadline_ms > loop_.net_loop().now_ms()) {
     if (parked_.size() >= limits::kMaxParkedReadsPerPartition)
-      return done(fail(ErrorCode::kOverloaded,
-                       partition_.describe() + ": too many reads wait for messages"));
+      return done(
+          fail(ErrorCode::kOverloaded,
+               partition_.describe() + ": too many read requests are waiting for new messages",
+               "Retry after a pause, or use a subscription instead of polling."));
     parked_.push_back({request, std::move(done)});
     loop_.add_parked(partition_.id());
     return;
@@ -75,17 +78,23 @@ void PartitionReader::fail_parked(const Error& reason) {
   for (auto& parked : std::exchange(parked_, {})) parked.done(std::unexpected(reason));
 }
 
+std::vector<SharedBytes> PartitionReader::cached_batches(Offset offset,
+                                                         std::size_t max_bytes) const {
+  std::vector<SharedBytes> batches;
+  std::size_t bytes = 0;
+  for (auto* batch = cached(offset); batch != nullptr; batch = cached(batch->end_offset)) {
+    if (!batches.empty() && bytes + batch->bytes.size() > max_bytes) break;
+    bytes += batch->bytes.size();
+    batches.push_back(batch->bytes);
+  }
+  return batches;
+}
+
 void PartitionReader::answer(Request request, Done<BatchesRead> done) {
   if (request.offset >= core_.committed_offset()) return give({}, std::move(done));
   if (request.heal_until_ms == 0)
     request.heal_until_ms = loop_.net_loop().now_ms() + kReadHealsWithinMs;
-  std::vector<SharedBytes> batches;
-  std::size_t bytes = 0;
-  for (auto* batch = cached(request.offset); batch != nullptr; batch = cached(batch->end_offset)) {
-    if (!batches.empty() && bytes + batch->bytes.size() > request.max_bytes) break;
-    bytes += batch->bytes.size();
-    batches.push_back(batch->bytes);
-  }
+  std::vector<SharedBytes> batches = cached_batches(request.offset, request.max_bytes);
   LoopCounters& counters = loop_.counters();
   ++(batches.empty() ? counters.stored_reads : counters.cached_reads);
   if (!batches.empty()) return give(std::move(batches), std::move(done));
@@ -127,13 +136,13 @@ void PartitionReader::end_before_lost(Offset offset, Result<std::vector<SharedBy
   }
   const auto whole = std::ranges::find_if_not(*read, is_lost);
   const Offset next = batch::read_header(std::prev(whole)->span())->end_offset();
-  read =
-      std::unexpected(Error{.code = ErrorCode::kCorrupt,
-                            .message = partition_.describe() + ": the messages from offset " +
-                                       std::to_string(offset) + " to " + std::to_string(next - 1) +
-                                       " are lost: they were damaged on the disk, and no other "
-                                       "copy had them",
-                            .go_on_at = next});
+  read = std::unexpected(
+      Error{.code = ErrorCode::kCorrupt,
+            .message = partition_.describe() + ": the messages from offset " +
+                       std::to_string(offset) + " to " + std::to_string(next - 1) +
+                       " are lost: they were corrupt on disk, and no other replica had them",
+            .go_on_at = next,
+            .specific_remedy = "Continue reading at offset " + std::to_string(next) + "."});
 }
 
 void PartitionReader::give(std::vector<SharedBytes> batches, Done<BatchesRead> done) {
@@ -225,6 +234,12 @@ void PartitionReader::resolve(protocol::StartKind kind, std::int64_t value,
                            found = std::move(found),
                            clamp] { found(offset ? Result<Offset>(clamp(*offset)) : offset); });
   });
+}
+
+void PartitionReader::peek(Offset offset, std::size_t max_bytes, Fetched fetched) {
+  if (auto batches = cached_batches(offset, max_bytes); !batches.empty())
+    return fetched(std::move(batches));
+  read_log(offset, max_bytes, std::move(fetched));
 }
 
 void PartitionReader::age_of(Offset offset, std::function<void(Result<TimeUs>)> found) {

@@ -52,6 +52,10 @@ class PartitionReader {
   // Deliveries wait for messages that are damaged here and may be on another node.
   bool waits_for_healing() const { return healing_waits_ > 0; }
 
+  // Reads committed batches from the one that holds `offset`, at least one, for descriptions of
+  // lag. Unlike fetch(), it does not wait for repairs. Calls `fetched` on this loop, possibly
+  // immediately.
+  void peek(Offset offset, std::size_t max_bytes, Fetched fetched);
   // For descriptions of lag; on this loop, perhaps at once. The append time of the batch that
   // holds `offset`; and an estimate of the bytes that are stored from `offset` to the end.
   void age_of(Offset offset, std::function<void(Result<TimeUs>)> found);
@@ -63,6 +67,7 @@ class PartitionReader {
     Done<BatchesRead> done;
   };
 
+  std::vector<SharedBytes> cached_batches(Offset offset, std::size_t max_bytes) const;
   void answer(Request request, Done<BatchesRead> done);
   void answer_from_log(const Request& request, Result<std::vector<SharedBytes>> read,
                        Done<BatchesRead> done);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "server/base/log.h"
+#include "server/broker/core_loop.h"
 #include "server/broker/partition.h"
 
 namespace andyx::server {
@@ -12,8 +14,10 @@ Subscription* PartitionSubscriptions::find(SubscriptionId id) const {
 }
 
 void PartitionSubscriptions::serve(const CursorLog::Content& cursors) {
+  delayed_.emplace(partition_.core().durable_offset());
   restore(cursors);
   sync(cursors.lost);
+  count_delayed();
   partition_.cursor_log().serving_begins_here(cursors.snapshot);
   for (auto& [id, ready] : std::exchange(when_serving_, {})) when_ready(id, std::move(ready));
 }
@@ -74,6 +78,7 @@ void PartitionSubscriptions::start(const Subscription& subscription, bool lost_s
     if (!start) return found->start_failed(start.error());
     found->start_at(*start);
     pass_lost(*found);
+    count_delayed();
   };
   // Added to the topic after the subscription: all of it is the subscription's, however late this
   // is asked.
@@ -102,6 +107,7 @@ void PartitionSubscriptions::close(const Error& reason) {
   for (auto& [id, ready] : std::exchange(when_serving_, {})) ready(std::unexpected(reason));
   for (auto& [id, subscription] : subscriptions_) subscription->end(reason);
   subscriptions_.clear();
+  delayed_.reset();
 }
 
 void PartitionSubscriptions::set_flowing(Subscription& subscription, bool flowing) {
@@ -114,12 +120,66 @@ void PartitionSubscriptions::set_flowing(Subscription& subscription, bool flowin
 }
 
 void PartitionSubscriptions::committed(Offset offset) {
+  if (delayed_ && delayed_->has_uncommitted()) delayed_->committed(offset, started_cores());
   for (Subscription* subscription : flowing_) subscription->committed(offset);
 }
 
 void PartitionSubscriptions::clock_moved() {
   if (partition_.due_index().oldest_delayed() == kNoOffset) return;  // nothing waits
   for (auto& [id, subscription] : subscriptions_) subscription->clock_moved();
+}
+
+// ---- Counting delayed messages ----
+
+std::vector<SubscriptionCore*> PartitionSubscriptions::started_cores() const {
+  std::vector<SubscriptionCore*> cores;
+  for (const auto& [id, subscription] : subscriptions_)
+    if (subscription->started()) cores.push_back(&subscription->core());
+  return cores;
+}
+
+void PartitionSubscriptions::delayed_added(std::span<const DueKey> rows) {
+  if (!delayed_) return;
+  delayed_->added(rows);
+  delayed_->committed(partition_.core().committed_offset(), started_cores());
+}
+
+void PartitionSubscriptions::log_start_advanced(Offset start) {
+  if (!delayed_) return;
+  delayed_->log_start_advanced(start, partition_.due_index().oldest_delayed());
+  count_delayed();
+}
+
+std::optional<DueKey> PartitionSubscriptions::first_uncounted_row() const {
+  return delayed_ && !subscriptions_.empty() ? delayed_->first_needed() : std::nullopt;
+}
+
+// Runs at the end of the turn, so that many subscriptions that change together share one scan.
+void PartitionSubscriptions::count_delayed() {
+  if (!delayed_ || subscriptions_.empty() || std::exchange(count_scheduled_, true)) return;
+  partition_.loop().net_loop().at_end_of_turn([this, keep = partition_.shared_from_this()] {
+    count_scheduled_ = false;
+    if (delayed_ && !partition_.loop().draining()) scan_delayed();
+  });
+}
+
+void PartitionSubscriptions::scan_delayed() {
+  DueIndex& index = partition_.due_index();
+  const auto cores = started_cores();
+  delayed_->committed(partition_.core().committed_offset(), cores);
+  const DueKey now = std::max(DueKey{net::wall_time_us(), kNoOffset}, index.removed_to());
+  const auto read = delayed_->next_read(now, cores);
+  for (auto& [id, subscription] : subscriptions_) subscription->delayed_counted();
+  if (!read) return;
+  index.scan(read->after, read->last, [this](Result<DueIndex::Chunk> chunk) {
+    if (!chunk) {
+      log::warn("cannot count delayed messages; retrying",
+                {{"partition", partition_.describe()}, {"error", chunk.error().message}});
+      return delayed_->read_failed();
+    }
+    delayed_->read_ended(chunk->rows, chunk->next, started_cores());
+    scan_delayed();
+  });
 }
 
 }  // namespace andyx::server

@@ -7,12 +7,15 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
+#include <span>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "server/broker/cursor_log.h"
 #include "server/broker/subscription.h"
+#include "server/core/subscription/delayed_counter.h"
 
 namespace andyx::server {
 
@@ -46,11 +49,24 @@ class PartitionSubscriptions {
   // The wall clock has jumped: what is due by it may be so now.
   void clock_moved();
 
+  // Takes new rows of the due index, which are durable.
+  void delayed_added(std::span<const DueKey> rows);
+  // Notes that retention or a purge has moved the start of the log.
+  void log_start_advanced(Offset start);
+  // Brings the subscriptions' counts of delayed messages up to date, in the background.
+  void count_delayed();
+  // Returns the first row of the due index that counting still needs.
+  std::optional<DueKey> first_uncounted_row() const;
+
  private:
+  std::vector<SubscriptionCore*> started_cores() const;
+  void scan_delayed();
   void restore(const CursorLog::Content& cursors);
   void pass_lost(Subscription& subscription) const;
 
   Partition& partition_;
+  std::optional<DelayedCounter> delayed_;  // while the partition is served
+  bool count_scheduled_ = false;
   std::vector<std::pair<SubscriptionId, std::move_only_function<void(Status)>>> when_serving_;
   std::vector<Subscription*> flowing_;  // have streams
   std::unordered_map<SubscriptionId, std::unique_ptr<Subscription>> subscriptions_;

@@ -48,6 +48,7 @@ Now Subscription::now() const {
 void Subscription::recovered() {
   started_ = true;
   core_.open(partition_.core().start_offset(), partition_.core().committed_offset(), now());
+  expired_reported_ = core_.expired();
   become_ready({});
   pump_later();  // what a restart has left: delays, a round of dead letters
 }
@@ -94,7 +95,7 @@ void Subscription::open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
   auto attached = core().attach(id, options, now());
   if (!attached) return done(std::unexpected(attached.error()));
   const Error taken_over{ErrorCode::kStaleAttach,
-                         "another consumer has attached to " + record_->name};
+                         "another consumer has taken over subscription " + record_->name};
   for (StreamId ended : attached->ended) end_stream(ended, taken_over);
   const bool hurries =
       options.ack_timeout_us > 0 || record_->type == protocol::SubscriptionType::failover;
@@ -192,8 +193,12 @@ void Subscription::reset(Offset to, StatusDone done) {
   auto ended = core().reset(to);
   if (!ended) return done(std::unexpected(ended.error()));
   for (StreamId id : *ended)
-    end_stream(id, {ErrorCode::kStaleAttach, record_->name + " was reset: attach again"});
+    end_stream(id, {.code = ErrorCode::kStaleAttach,
+                    .message = "subscription " + record_->name + " was reset",
+                    .specific_remedy = "Subscribe again to continue from the new position."});
   read_ahead_ = {};
+  lag_search_ = LagSearch();
+  partition_.subscriptions().count_delayed();
   check_drains();
   partition_.cursor_log().changed(core_.id(), std::move(done));
 }
@@ -217,24 +222,75 @@ void Subscription::lose(Offset first, Offset last) {
 
 void Subscription::log_start_advanced(Offset start, bool asked) {
   if (!started_) return;
-  const std::uint64_t before = core().expired();
-  core_.log_start_advanced(start);
-  if (!asked && core_.expired() > before) say_expired(core_.expired() - before);
+  core().log_start_advanced(start);
+  purged_ = asked;
+  report_expired("retention deleted messages that a subscription had not acknowledged",
+                 "Let the consumers catch up, or increase the topic's hard or size retention.",
+                 expired_logged_ms_);
+  partition_.subscriptions().log_start_advanced(start);
   read_ahead_ = {};
   note_changes();
   pump_later();
 }
 
-void Subscription::say_expired(std::uint64_t messages) {
+void Subscription::delayed_counted() {
+  if (!started_ || core_.expired() == expired_reported_) return;
+  report_expired(
+      "retention deleted delayed messages before they were delivered",
+      "Set the topic's hard and size retention so that they keep messages for longer than the "
+      "longest delay.",
+      delayed_expired_logged_ms_);
+  note_changes();
+}
+
+// Reports the messages that have expired since the last report, unless a purge deleted them.
+void Subscription::report_expired(std::string_view event, std::string_view remedy,
+                                  std::uint64_t& logged_ms) {
+  const std::uint64_t messages = core_.expired() - expired_reported_;
+  expired_reported_ = core_.expired();
+  if (messages == 0 || purged_) return;
   partition_.loop().node().expired.add(messages);
   const std::uint64_t now_ms = partition_.loop().net_loop().now_ms();
-  if (expired_said_ms_ != 0 && now_ms - expired_said_ms_ < kSayExpiredEveryMs) return;
-  expired_said_ms_ = now_ms;
-  log::warn("retention removes messages that a subscription has not answered",
-            {{"partition", partition_.describe()},
-             {"subscription", record_->name},
-             {"messages", messages},
-             {"remedy", "let its consumers catch up, or keep messages for longer"}});
+  if (logged_ms != 0 && now_ms - logged_ms < kSayExpiredEveryMs) return;
+  logged_ms = now_ms;
+  log::warn(event, {{"partition", partition_.describe()},
+                    {"subscription", record_->name},
+                    {"messages", messages},
+                    {"remedy", remedy}});
+}
+
+// ---- Lag ----
+
+namespace {
+
+// The first batch is enough unless it holds delayed messages. Larger reads skip those not due.
+constexpr int kMaxLagReads = 8;
+constexpr std::size_t kLagReadBytes = 1 * limits::kMiB;
+
+}  // namespace
+
+void Subscription::find_lag_start(std::function<void(LagStart)> found) {
+  if (!started_ || core().stats().lag == 0) return;
+  const Offset oldest = core_.oldest_unanswered();
+  const bool resume = lag_search_.can_resume(oldest, net::wall_time_us()) && lag_search_.next();
+  search_lag(resume ? lag_search_ : LagSearch(oldest), 0, std::move(found));
+}
+
+void Subscription::search_lag(LagSearch search, int reads, std::function<void(LagStart)> found) {
+  if (!search.next() || reads == kMaxLagReads) {
+    if (const auto start = search.result()) found(*start);
+    return;
+  }
+  partition_.reader().peek(
+      *search.next(), reads == 0 || search.found() ? 1 : kLagReadBytes,
+      [this, alive = std::weak_ptr(alive_), search, reads,
+       found = std::move(found)](Result<std::vector<SharedBytes>> batches) mutable {
+        if (alive.expired() || !batches) return;
+        const TimeUs now_us = net::wall_time_us();
+        for (const SharedBytes& batch : *batches) search.read(batch.span(), core(), now_us);
+        if (!search.found()) lag_search_ = search;
+        search_lag(search, reads + 1, std::move(found));
+      });
 }
 
 // ---- Delivering: the batches that the core wants, divided among the streams ----
@@ -432,12 +488,13 @@ void Subscription::fetched(const SubscriptionCore::Want& want,
   if (want.from < partition_.core().start_offset()) return pump_later();  // retention took it
   Error error = read ? Error{ErrorCode::kInternal, partition_.describe() + ": offset " +
                                                        std::to_string(want.from) +
-                                                       " is committed and was not found"}
+                                                       " is committed but was not found in the log"}
                      : read.error();
-  log::error("messages cannot be read", {{"partition", partition_.describe()},
-                                         {"subscription", record_->name},
-                                         {"offset", want.from},
-                                         {"error", error.message}});
+  log::error("cannot read messages for a subscription; disconnecting its consumers",
+             {{"partition", partition_.describe()},
+              {"subscription", record_->name},
+              {"offset", want.from},
+              {"error", error.message}});
   end_all_streams(error);
   note_changes();
 }
@@ -501,8 +558,9 @@ void Subscription::check_drains() {
 
 void Subscription::end_retired() {
   for (const StreamId id : core_.end_retired())
-    end_stream(id, {ErrorCode::kStaleAttach,
-                    "the partition has gone to another consumer of " + record_->name});
+    end_stream(
+        id, {ErrorCode::kStaleAttach,
+             "the partition was reassigned to another consumer of subscription " + record_->name});
   if (streams_.empty()) read_ahead_ = {};
 }
 
@@ -516,6 +574,7 @@ void Subscription::mature() {
   const auto due = partition_.due_index().next_due_us_after(core_.due_cursor());
   if (!due || *due > until_us) return;
   scanning_due_ = true;
+  partition_.subscriptions().count_delayed();
   partition_.due_index().read(
       core_.due_cursor(), until_us, room,
       [this, alive = std::weak_ptr(alive_), room, until_us](Result<std::vector<DueKey>> found) {
@@ -528,11 +587,17 @@ void Subscription::mature() {
 
 void Subscription::matured(DueKey cursor, Result<std::vector<DueKey>> due) {
   if (!due) {
-    log::error("delayed messages cannot be looked up", {{"partition", partition_.describe()},
-                                                        {"subscription", record_->name},
-                                                        {"error", due.error().message}});
+    log::error("cannot look up delayed messages; retrying", {{"partition", partition_.describe()},
+                                                             {"subscription", record_->name},
+                                                             {"error", due.error().message}});
     scanning_due_ = true;
     return later([this] { scanning_due_ = false; });
+  }
+  // Deliveries during the read may have used up some of the room.
+  if (const std::size_t room = core_.mature_room(); due->size() > room) {
+    if (room == 0) return;
+    due->resize(room);
+    cursor = {};
   }
   if (cursor == DueKey{}) cursor = due->back();
   core_.mature(*due, cursor);

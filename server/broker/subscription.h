@@ -10,6 +10,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -18,6 +19,7 @@
 #include "server/broker/dead_letters.h"
 #include "server/broker/session_events.h"
 #include "server/core/metadata/image.h"
+#include "server/core/subscription/lag_search.h"
 #include "server/core/subscription/outgoing.h"
 #include "server/core/subscription/stream_key.h"
 #include "server/core/subscription/subscription_core.h"
@@ -67,6 +69,11 @@ class Subscription {
   void committed(Offset offset);                      // while there are streams
   void log_start_advanced(Offset start, bool asked);  // see Partition::advance_start
   void lose(Offset first, Offset last);               // gone for good: goes on behind them
+  // Stores and reports what a count of delayed messages has changed.
+  void delayed_counted();
+  // Finds where and since when the subscription lags. Calls `found` on this loop, possibly
+  // immediately, or never if there is no lag or the log cannot be read.
+  void find_lag_start(std::function<void(LagStart)> found);
   // Delivers what it can, up to a budget for each turn of the loop.
   void pump();
   void clock_moved() { wake(); }
@@ -95,7 +102,8 @@ class Subscription {
   void make_start_durable();
   void become_ready(Status status);
   void note_changes();
-  void say_expired(std::uint64_t messages);
+  void report_expired(std::string_view event, std::string_view remedy, std::uint64_t& logged_ms);
+  void search_lag(LagSearch search, int reads, std::function<void(LagStart)> found);
 
   // Time.
   void arm();
@@ -125,8 +133,11 @@ class Subscription {
   DeadLetters dead_letters_;
   bool started_ = false;
   bool ready_ = false;
-  bool start_failed_ = false;  // and nobody has asked since
-  std::uint64_t expired_said_ms_ = 0;
+  bool start_failed_ = false;           // and nobody has asked since
+  std::uint64_t expired_reported_ = 0;  // the core's count at the last report
+  std::uint64_t expired_logged_ms_ = 0, delayed_expired_logged_ms_ = 0;
+  bool purged_ = false;   // a purge, not retention, last moved the start of the log
+  LagSearch lag_search_;  // the last one, which the next may continue
   std::vector<std::move_only_function<void(Status)>> when_ready_;
   std::unordered_map<StreamId, Stream> streams_;
   std::unordered_map<StreamKey, StreamId, StreamKeyHash> stream_ids_;

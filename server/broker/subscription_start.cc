@@ -13,10 +13,14 @@ Result<SubscriptionSpec> subscription_spec(std::string_view name, protocol::Subs
   if (auto checked = check_name(name, "subscription"); !checked)
     return std::unexpected(checked.error());
   if (type > protocol::SubscriptionType::MAX || mode > protocol::SubscriptionMode::MAX) {
-    return fail(ErrorCode::kBadArgument, "unknown subscription type or mode");
+    return fail(ErrorCode::kBadArgument, "the subscription type or mode is unknown",
+                "Use the type unique, failover or shared, and the mode resilient or nonresilient.");
   }
   if (key_ordered && type != protocol::SubscriptionType::shared)
-    return fail(ErrorCode::kBadArgument, "only a shared subscription can be key-ordered");
+    return fail(
+        ErrorCode::kBadArgument, "only a shared subscription can be key-ordered",
+        "Use the type shared, or turn key order off. The other types deliver each partition to "
+        "one consumer at a time.");
   SubscriptionSpec spec{.name = std::string(name),
                         .type = type,
                         .mode = mode,
@@ -24,7 +28,8 @@ Result<SubscriptionSpec> subscription_spec(std::string_view name, protocol::Subs
                         .key_ordered = key_ordered};
   if (start != nullptr) {
     if (start->kind() > protocol::StartKind::MAX)
-      return fail(ErrorCode::kBadArgument, "unknown start position");
+      return fail(ErrorCode::kBadArgument, "the kind of start position is unknown",
+                  "Start at earliest, latest, an offset or a time.");
     spec.start_kind = start->kind();
     spec.start_value = start->value();
   }
@@ -35,7 +40,7 @@ Result<std::shared_ptr<const SubscriptionRecord>> find_subscription(const Topic&
                                                                     std::string_view name) {
   if (auto record = topic.subscriptions.find(name)) return record;
   return fail(ErrorCode::kUnknownSubscription,
-              "topic " + topic.name.url() + " has no subscription " + std::string(name));
+              "topic " + topic.name.url() + " has no subscription named " + std::string(name));
 }
 
 CoreLoop& coordinator_loop(Node& node, const Topic& topic, const SubscriptionRecord& subscription) {
@@ -96,12 +101,12 @@ void ready_here(CoreLoop& here, TopicId topic, SubscriptionId subscription,
     return ready(fail(ErrorCode::kUnknownTopic, "no topic has the id " + std::to_string(topic)));
   auto outcome = std::make_shared<FirstError>();
   auto count = std::make_shared<std::atomic<std::size_t>>(0);
-  auto all = std::make_shared<OnLastRelease>(
-      here, [outcome, count, wanted = partitions.size(), ready = std::move(ready)]() mutable {
-        if (auto error = outcome->get()) return ready(std::unexpected(*error));
-        if (count->load() == wanted) return ready({});
-        ready(fail(ErrorCode::kNotMain, "not all of the partitions are open here as their main"));
-      });
+  auto all = std::make_shared<OnLastRelease>(here, [outcome, count, wanted = partitions.size(),
+                                                    ready = std::move(ready)]() mutable {
+    if (auto error = outcome->get()) return ready(std::unexpected(*error));
+    if (count->load() == wanted) return ready({});
+    ready(fail(ErrorCode::kNotMain, "this node is not the main of all the requested partitions"));
+  });
   auto wanted = std::make_shared<const std::vector<std::uint32_t>>(partitions);
   const auto visit = [wanted, subscription, outcome, count, all](Partition& partition,
                                                                  std::uint32_t index) {
@@ -129,7 +134,7 @@ void revoke_here(CoreLoop& here, TopicId topic, std::uint32_t partition,
     return drained(fail(ErrorCode::kUnknownPartition, "the partition was deleted"));
   // What stands when the partition lets go of the work without having said anything.
   auto outcome = std::make_shared<Status>(
-      fail(ErrorCode::kNotMain, "the partition was closed on this node meanwhile"));
+      fail(ErrorCode::kNotMain, "the partition was closed on this node during the request"));
   auto said = std::make_shared<OnLastRelease>(
       here, [outcome, drained = std::move(drained)]() mutable { drained(std::move(*outcome)); });
   CoreLoop& owner = here.node().loop_of(record->partition_id);
@@ -140,9 +145,10 @@ void revoke_here(CoreLoop& here, TopicId topic, std::uint32_t partition,
     if (!*outcome) return;
     auto* open = owner.find_partition(now->partition_id);
     if (open == nullptr) {
-      *outcome = fail(ErrorCode::kNotMain, "the partition is being opened");
+      *outcome = fail(ErrorCode::kNotMain, "the partition is still being opened on this node");
     } else if (auto* found = open->subscriptions().find(subscription)) {
-      *outcome = fail(ErrorCode::kNotMain, "the partition was closed on this node meanwhile");
+      *outcome =
+          fail(ErrorCode::kNotMain, "the partition was closed on this node during the request");
       found->revoke(epoch, [outcome, said] { *outcome = Status{}; });
     }
   });

@@ -17,19 +17,16 @@ using Describing = std::shared_ptr<SubscriptionDescription>;
 
 // ---- Describing ----
 
-// Of the oldest unanswered message: its age, and what is stored from it on. Perhaps later, on the
-// partition's loop; `view` is kept by what `keep` holds.
-void measure_lag(Partition& partition, const SubscriptionCore& core, SubscriptionOnPartition& view,
+// Of the oldest unanswered message that is due: for how long, and what is stored from it on.
+// Perhaps later, on the partition's loop; `view` is kept by what `keep` holds.
+void measure_lag(Partition& partition, Subscription& subscription, SubscriptionOnPartition& view,
                  const std::shared_ptr<void>& keep) {
-  const Offset oldest = core.oldest_unanswered();
-  if (oldest >= partition.core().committed_offset()) return;
-  partition.reader().age_of(oldest, [&view, keep](Result<TimeUs> appended_us) {
-    if (!appended_us) return;
-    const TimeUs age_us = net::wall_time_us() - *appended_us;
+  subscription.find_lag_start([&partition, &view, keep](LagStart start) {
+    const TimeUs age_us = net::wall_time_us() - start.since_us;
     view.lag_ms = static_cast<std::uint64_t>(std::max<TimeUs>(age_us, 1'000)) / 1'000;
-  });
-  partition.reader().bytes_from(oldest, [&view, keep](Result<std::uint64_t> bytes) {
-    if (bytes) view.lag_bytes = *bytes;
+    partition.reader().bytes_from(start.offset, [&view, keep](Result<std::uint64_t> bytes) {
+      if (bytes) view.lag_bytes = *bytes;
+    });
   });
 }
 
@@ -44,7 +41,7 @@ void look_at(Partition& partition, SubscriptionDescription& to, std::uint32_t in
   view.blocked = core.blocked();
   if (view.blocked.empty() && partition.reader().waits_for_healing())
     view.blocked = "waiting for damaged messages to be fetched from another copy";
-  measure_lag(partition, core, view, keep);
+  measure_lag(partition, *subscription, view, keep);
 }
 
 // At the coordinator's loop, where this node has it.
@@ -82,7 +79,7 @@ void take_share(const MainShare& share, const Result<NodeFrame>& answer,
   if (!answer) {
     const std::string why = main_is_silent(share.node, answer.error());
     for (const std::uint32_t index : share.partitions) to.partitions[index].blocked = why;
-    if (coordinates) to.consumers.note = "of the coordinating partition, " + why;
+    if (coordinates) to.consumers.note = "the coordinating partition is unavailable: " + why;
     return;
   }
   const auto* reply = answer->frame->body_as_SubscriptionReply();
@@ -198,7 +195,7 @@ AtPosition reset(const SubscriptionDescription& what, const protocol::Start& to,
                                            std::function<void(const Status&)> done) {
     auto* subscription = partition.subscriptions().find(id);
     if (subscription == nullptr)
-      return done(fail(ErrorCode::kUnknownSubscription, "it was deleted"));
+      return done(fail(ErrorCode::kUnknownSubscription, "the subscription was deleted"));
     subscription->reset(offset, std::move(done));
   };
   return {.topic = what.topic, .position = to, .partitions = std::move(partitions), .work = work};

@@ -164,7 +164,7 @@ TEST_CASE("who is known by a certificate has to connect with another one when it
   REQUIRE(wait_until([&] { return consumer->err().find("created") != std::string::npos; }));
   clock.jump(6 * 24 * kHour);
   CHECK(consumer->wait() != kDone);
-  CHECK(server.log().find("the certificate of alice has expired") != std::string::npos);
+  CHECK(server.log().find("certificate of alice has expired") != std::string::npos);
 }
 
 }  // namespace

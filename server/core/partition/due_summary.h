@@ -48,6 +48,8 @@ class DueSummary {
   // it may have missed rows added meanwhile.
   using ReadId = std::uint64_t;
   ReadId read_begins(DueKey after, TimeUs until_us);
+  // Returns true if a row was added to the range of this read, which may therefore have missed it.
+  bool spoiled(ReadId id) const { return reads_.at(id).spoiled; }
   void read_failed(ReadId id) { reads_.erase(id); }
   // `last`: the last row found, nothing: none. `next`: the row behind all that were asked for,
   // nothing: no more rows. Not called when more rows were asked for than taken: read_failed().

@@ -36,18 +36,24 @@ Result<std::vector<std::uint64_t>> CoordinatorCore::in_the_way(const AttachReque
     if (other.session != request.session) {
       if (!unique && other.name != request.name) continue;
       if (!request.take_over) {
-        return fail(ErrorCode::kSubscriptionBusy,
-                    "subscription " + subscription_ +
-                        (unique ? " is unique, and consumer '" : " has a consumer '") + other.name +
-                        "' attached");
+        return fail(
+            ErrorCode::kSubscriptionBusy,
+            "subscription " + subscription_ +
+                (unique ? " allows only one consumer, and '"
+                        : " already has a consumer with this name: '") +
+                other.name + "' is connected",
+            unique
+                ? "Stop that consumer, take over from it, or use a shared or failover subscription."
+                : "Use a different consumer name, or take over from that consumer.");
       }
     }
     leave.push_back(epoch);
   }
   if (consumers_.size() - leave.size() >= limits::kMaxConsumersPerSubscription) {
-    return fail(ErrorCode::kLimitReached, "subscription " + subscription_ + " has " +
-                                              std::to_string(consumers_.size()) +
-                                              " consumers, the most that one may have");
+    return fail(ErrorCode::kLimitReached,
+                "subscription " + subscription_ + " has " + std::to_string(consumers_.size()) +
+                    " consumers, which is the limit",
+                "Close consumers that you no longer need.");
   }
   return leave;
 }
@@ -63,7 +69,7 @@ Result<CoordinatorCore::Attached> CoordinatorCore::attach(AttachRequest request)
     const bool again = left.session == request.session;
     release(epoch, again ? attached.attach_epoch : 0);
     std::string why =
-        again ? "this session has attached to " + subscription_ + " again"
+        again ? "this connection has subscribed to " + subscription_ + " again"
               : "consumer '" + request.name + "' has taken over subscription " + subscription_;
     attached.actions.ended.push_back(
         {std::move(left), Error{ErrorCode::kStaleAttach, std::move(why)}});

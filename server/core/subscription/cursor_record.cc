@@ -16,7 +16,7 @@ constexpr flatbuffers::uoffset_t kVerifyDepth = 8;
 constexpr flatbuffers::uoffset_t kVerifyTables = 1'000'000;
 
 std::unexpected<Error> corrupt(const std::string& what) {
-  return fail(ErrorCode::kCorrupt, "record of subscriptions: " + what);
+  return fail(ErrorCode::kCorrupt, "a stored subscription record is corrupt: " + what);
 }
 
 // Ranges of a kState are ascending and disjoint; those of an update may come in any order.
@@ -61,7 +61,7 @@ Result<CursorChange> read_change(const wire::CursorChange& from) {
       change.kind = CursorChange::Kind::kDeleted;
       break;
     default:
-      return corrupt("a change of an unknown kind");
+      return corrupt("it contains an unknown kind of change");
   }
   change.floor = from.floor();
   change.skipped = from.skipped();
@@ -85,8 +85,8 @@ Result<CursorChange> read_change(const wire::CursorChange& from) {
   if (change.subscription == 0 || !well_formed(change.answered, ascending) ||
       !well_formed(change.redeliveries, ascending) || !well_formed(change.matured, ascending) ||
       !well_formed(change.dead_round, true))
-    return corrupt("a change of subscription " + std::to_string(change.subscription) +
-                   " has ranges out of place");
+    return corrupt("subscription " + std::to_string(change.subscription) +
+                   " has invalid offset ranges");
   return change;
 }
 
@@ -137,10 +137,10 @@ Result<CursorRecord> decode_cursor_record(ByteSpan bytes) {
   const std::vector<std::uint8_t> aligned(bytes.begin(), bytes.end());
   flatbuffers::Verifier verifier(aligned.data(), aligned.size(), kVerifyDepth, kVerifyTables);
   if (aligned.empty() || !wire::VerifyCursorRecordBuffer(verifier))
-    return corrupt("its structure does not verify");
+    return corrupt("its structure is invalid");
   const wire::CursorRecord* record = wire::GetCursorRecord(aligned.data());
   if (record->version() != kVersion)
-    return corrupt("version " + std::to_string(record->version()) + " is not known");
+    return corrupt("version " + std::to_string(record->version()) + " is not supported");
   CursorRecord decoded{.covered = record->covered(), .due_removed = {}, .changes = {}};
   if (const wire::DueKey* removed = record->due_removed())
     decoded.due_removed = {removed->at_us(), removed->offset()};

@@ -82,9 +82,16 @@ std::optional<StreamId> KeyOrder::target(std::uint32_t key) const {
   return found != nullptr ? target(key, *found) : rendezvous(key);
 }
 
+// Returns nothing if the key has no pending message, or if a deferred one has to go first.
+std::optional<Offset> KeyOrder::first_pending(std::uint32_t hash) const {
+  const auto first = pending_.lower_bound({hash, 0});
+  if (first == pending_.end() || first->first != hash || deferred_.precedes(hash, first->second))
+    return std::nullopt;
+  return first->second;
+}
+
 bool KeyOrder::is_head(Offset offset, std::uint32_t key) const {
-  const auto head = pending_.lower_bound({key, 0});
-  return head != pending_.end() && *head == std::pair{key, offset};
+  return first_pending(key) == offset;
 }
 
 void KeyOrder::hold(Offset offset, std::uint32_t key, StreamId stream) {
@@ -211,14 +218,20 @@ void KeyOrder::refresh(std::uint32_t hash) {
   Key& key = keys_.at(hash);
   Offset head = kNoOffset;
   StreamId head_target = 0;
-  if (key.pending > 0) {
-    const auto first = pending_.lower_bound({hash, 0});
+  const auto first = key.pending > 0 ? first_pending(hash) : std::nullopt;
+  if (first) {
     const auto to = target(hash, key);
-    if (to && messages_.find(first->second)->ready) {
-      head = first->second;
+    if (to && messages_.find(*first)->ready) {
+      head = *first;
       head_target = *to;
     }
   }
+  const bool waits = waits_for_retry(hash, key, first);
+  if (deferred_.contains(hash)) deferred_.set_released(hash, !waits);
+  if (waits && key.pending > 1)
+    backlogged_.insert(hash);
+  else if (!backlogged_.empty())
+    backlogged_.erase(hash);
   if (head != key.head || head_target != key.head_target) {
     if (key.head != kNoOffset) heads_.erase({key.head_target, key.head});
     if (head != kNoOffset) heads_.insert({head_target, head});
@@ -228,7 +241,55 @@ void KeyOrder::refresh(std::uint32_t hash) {
   if (key.held == 0 && key.pending == 0) keys_.erase(hash);
 }
 
+// A key without a message that can be delivered or acknowledged never waits: nothing would release
+// it.
+bool KeyOrder::waits_for_retry(std::uint32_t hash, const Key& key,
+                               std::optional<Offset> first) const {
+  if (first && !messages_.find(*first)->ready) return true;
+  const std::uint32_t* most = careful_.find(hash);
+  return most != nullptr && *most == 1 && (first || key.held > 0);
+}
+
+// The first pending message stays, so deferring the others never releases the key.
+std::vector<Offset> KeyOrder::take_backlog() {
+  std::vector<Offset> backlog;
+  for (const std::uint32_t key : std::exchange(backlogged_, {})) {
+    const auto end = pending_.upper_bound({key, kNoOffset});
+    for (auto at = std::next(pending_.lower_bound({key, 0})); at != end; ++at)
+      backlog.push_back(at->second);
+  }
+  return backlog;
+}
+
+void KeyOrder::defer(Offset offset, std::uint32_t key) {
+  deferred_.add(offset, key);
+  const Message* message = messages_.find(offset);
+  if (message == nullptr) return;
+  unpend(offset, *message, keys_.at(key));
+  messages_.erase(offset);
+  parked_.cut(offset, offset);
+  refresh(key);
+}
+
+void KeyOrder::reread(std::uint32_t key) {
+  const Offset offset = *deferred_.next();
+  if (deferred_.advance(key)) park(offset, key);
+  finish_released();
+}
+
+void KeyOrder::drop_deferred(Offset first, Offset last) {
+  if (deferred_.ranges().empty()) return;
+  deferred_.drop(first, last);
+  taken_back_.cut(first, last);
+}
+
+void KeyOrder::finish_released() {
+  while (const auto key = deferred_.pop_finished()) refresh(*key);
+}
+
 void KeyOrder::clear() {
+  backlogged_.clear();
+  deferred_ = {};
   messages_.clear();
   keys_.clear();
   pending_.clear();

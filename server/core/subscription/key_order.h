@@ -11,6 +11,9 @@
 // is then delivered carefully: one message at a time, and one more for each that is answered. So no
 // more is ever taken back than was answered since the last time.
 //
+// A key waits for a retry until one of its messages is acknowledged again. Its backlog can then be
+// deferred (DeferredKeys), so that it does not fill the look-ahead and stop all other keys.
+//
 // Messages whose key is not known (it is read with their batch) are pending for anybody.
 #pragma once
 
@@ -24,6 +27,7 @@
 #include "protocol/base/ids.h"
 #include "server/core/base/flat_map.h"
 #include "server/core/base/range_map.h"
+#include "server/core/subscription/deferred_keys.h"
 
 namespace andyx::server {
 
@@ -61,6 +65,20 @@ class KeyOrder {
   void forget(Offset offset);  // answered, or out of delivery
   void clear();
 
+  // Returns the pending messages, except the first, of each key that waits for a retry and has
+  // changed since the last call.
+  std::vector<Offset> take_backlog();
+  // Defers a message of that backlog, or a fresh message of a key that is deferred already.
+  void defer(Offset offset, std::uint32_t key);
+  // Moves past deferred().next(), whose key is `key`, and parks that message if its key is
+  // released.
+  void reread(std::uint32_t key);
+  // Forgets the deferred messages in first..last.
+  void drop_deferred(Offset first, Offset last);
+  // Returns released keys that have no deferred messages left to normal delivery.
+  void finish_released();
+
+  const DeferredKeys& deferred() const { return deferred_; }
   const RangeMap<Nothing>& parked() const { return parked_; }
   const RangeMap<StreamId>& taken_back() const { return taken_back_; }  // until in flight again
   // The first pending message at or above `from` that `stream` may be given now.
@@ -91,6 +109,8 @@ class KeyOrder {
   void unpend(Offset offset, const Message& message, Key& key);
   void unhold(const Message& message, Key& key);
   void refresh(std::uint32_t hash);  // its head; forgets keys that have nothing
+  std::optional<Offset> first_pending(std::uint32_t hash) const;
+  bool waits_for_retry(std::uint32_t hash, const Key& key, std::optional<Offset> first) const;
 
   std::vector<StreamId> streams_;
   FlatMap<Offset, Message> messages_;  // of known keys: in flight and pending
@@ -100,6 +120,8 @@ class KeyOrder {
   RangeMap<Nothing> parked_;
   RangeMap<StreamId> taken_back_;
   FlatMap<std::uint32_t, std::uint32_t> careful_;  // key -> how many of it may be in flight
+  std::set<std::uint32_t> backlogged_;             // keys for take_backlog()
+  DeferredKeys deferred_;
 };
 
 }  // namespace andyx::server

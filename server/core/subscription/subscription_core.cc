@@ -33,16 +33,17 @@ std::vector<OffsetRange> ranges_of(const RangeMap<Nothing>& map) {
 Status check_credit(std::uint64_t bytes, std::uint64_t messages) {
   if (bytes > limits::kMaxCreditBytes || messages > limits::kMaxCreditMessages)
     return fail(ErrorCode::kCreditOverflow,
-                "credit of " + std::to_string(bytes) + " bytes and " + std::to_string(messages) +
-                    " messages; at most " + std::to_string(limits::kMaxCreditBytes) + " and " +
-                    std::to_string(limits::kMaxCreditMessages) + " are possible");
+                "the consumer's credit (bytes: " + std::to_string(bytes) +
+                    ", messages: " + std::to_string(messages) + ") exceeds the limit of " +
+                    std::to_string(limits::kMaxCreditBytes) + " bytes and " +
+                    std::to_string(limits::kMaxCreditMessages) + " messages");
   return {};
 }
 
 constexpr std::uint64_t kMaxDelayUs = limits::kMaxRedeliveryDelayMs * 1'000;
 
 std::string describe(const OffsetRange& range) {
-  return "offsets " + std::to_string(range.first) + ".." + std::to_string(range.last);
+  return "offsets " + std::to_string(range.first) + " to " + std::to_string(range.last);
 }
 
 bool settles(AnswerKind kind) {
@@ -80,6 +81,15 @@ std::uint32_t key_of(const SubscriptionCore::Batch& batch, Offset offset) {
   if (batch.bytes.empty()) return 0;
   return batch::table_entry(batch.bytes, static_cast<std::uint32_t>(offset - batch.base_offset))
       .key_hash;
+}
+
+DueKey due_key_of(const SubscriptionCore::Batch& batch, Offset offset) {
+  const auto index = static_cast<std::uint32_t>(offset - batch.base_offset);
+  return {batch::deliver_at_us(batch.bytes, index), offset};
+}
+
+std::uint64_t saturating_sub(std::uint64_t from, std::uint64_t amount) {
+  return from - std::min(from, amount);
 }
 
 }  // namespace
@@ -131,8 +141,9 @@ void SubscriptionCore::change_stream(Stream& stream, Change&& change) {
 }
 
 SubscriptionCore::SubscriptionCore(SubscriptionId id, protocol::SubscriptionType type,
-                                   protocol::SubscriptionMode mode, bool key_ordered)
-    : id_(id), type_(type), mode_(mode), deadline_us_(kNever) {
+                                   protocol::SubscriptionMode mode, bool key_ordered,
+                                   std::uint32_t key_look_ahead)
+    : id_(id), type_(type), mode_(mode), key_look_ahead_(key_look_ahead), deadline_us_(kNever) {
   if (key_ordered && !resilient()) keys_ = std::make_unique<KeyOrder>();
 }
 
@@ -347,8 +358,10 @@ void SubscriptionCore::lose(Offset first, Offset last) {
 Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
   if (to < log_start_ || to > committed_)
     return fail(ErrorCode::kOffsetOutOfRange,
-                "reset to " + std::to_string(to) + "; the partition holds " +
-                    std::to_string(log_start_) + " up to " + std::to_string(committed_));
+                "cannot reset the subscription to offset " + std::to_string(to) +
+                    ": the partition starts at offset " + std::to_string(log_start_) +
+                    " and ends at offset " + std::to_string(committed_),
+                "Choose an offset within that range.");
   std::vector<StreamId> ended;
   for (const Stream& stream : streams_) ended.push_back(stream.id);
   streams_.clear();
@@ -366,6 +379,8 @@ Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
     rare_->maturing.clear();
     rare_->delayed = 0;
   }
+  not_due_.reset();
+  recount_.reset();
   answered_.reset(to);
   forget_history(0, kNoOffset);
   next_ = start_ = to;
@@ -381,9 +396,9 @@ Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
   const bool superseded =
       options.attach_epoch < attach_epoch_ && !injected(InjectedFault::kStaleAttachAccepted);
   if (superseded || (options.attach_epoch <= retired_epoch_ && retired_epoch_ > 0))
-    return fail(ErrorCode::kStaleAttach, "attach epoch " + std::to_string(options.attach_epoch) +
-                                             "; epoch " + std::to_string(attach_epoch_) +
-                                             " has taken over");
+    return fail(ErrorCode::kStaleAttach,
+                "the partition has been reassigned: the consumer's attach epoch " +
+                    std::to_string(options.attach_epoch) + " is no longer valid");
   if (auto fits = check_credit(options.credit_bytes, options.credit_messages); !fits)
     return std::unexpected(std::move(fits.error()));
   detach(stream, now);
@@ -435,7 +450,7 @@ void SubscriptionCore::close(StreamId stream, std::span<const OffsetRange> in_ha
 Status SubscriptionCore::credit(StreamId stream, std::uint64_t bytes, std::uint64_t messages) {
   Stream* found = find_stream(stream);
   if (found == nullptr)
-    return fail(ErrorCode::kUnknownStream, "credit for a stream that is not attached");
+    return fail(ErrorCode::kUnknownStream, "cannot add credit because the stream is not open");
   if (auto fits = check_credit(bytes, messages); !fits) return fits;
   const std::int64_t sum = found->credit_bytes + static_cast<std::int64_t>(bytes);
   if (auto fits = check_credit(static_cast<std::uint64_t>(std::max<std::int64_t>(sum, 0)),
@@ -535,38 +550,48 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
                                       std::uint64_t delay_us) const {
   const Stream* from = const_cast<SubscriptionCore*>(this)->find_stream(stream);
   if (from == nullptr)
-    return fail(ErrorCode::kUnknownStream, "answer of a stream that is not attached");
+    return fail(ErrorCode::kUnknownStream,
+                "cannot acknowledge messages because the stream is not open");
   if (ranges.size() > limits::kMaxRangesPerAnswer)
     return fail(ErrorCode::kBadArgument,
-                std::to_string(ranges.size()) + " ranges in one answer; at most " +
-                    std::to_string(limits::kMaxRangesPerAnswer) + " are possible");
+                "the acknowledgement has " + std::to_string(ranges.size()) +
+                    " offset ranges, but the limit is " +
+                    std::to_string(limits::kMaxRangesPerAnswer),
+                "Split the ranges over several requests.");
   if (delay_us > kMaxDelayUs)
     return fail(ErrorCode::kBadArgument,
-                "a delay of " + std::to_string(delay_us / 1'000) + " ms; at most " +
-                    std::to_string(limits::kMaxRedeliveryDelayMs) + " ms are possible");
+                "the redelivery delay of " + std::to_string(delay_us / 1'000) +
+                    " ms exceeds the limit of " + std::to_string(limits::kMaxRedeliveryDelayMs) +
+                    " ms",
+                "Use a shorter delay, or produce the message again as a delayed message.");
   const Offset delivered = next_fresh();
   const bool others_hold = held_.offsets() > from->held;
   std::size_t ahead = 0;
   for (const OffsetRange& range : ranges) {
     if (range.first > range.last)
-      return fail(ErrorCode::kBadArgument, describe(range) + " end before they begin");
+      return fail(ErrorCode::kBadArgument, describe(range) + " are not a valid range",
+                  "Specify the lower offset first.");
     if (range.last >= committed_)
       return fail(ErrorCode::kOffsetOutOfRange,
-                  describe(range) + "; committed is " + std::to_string(committed_));
-    if (range.last > delivered) ++ahead;
+                  "cannot acknowledge " + describe(range) + ": the partition ends before offset " +
+                      std::to_string(committed_),
+                  "Acknowledge only messages that were delivered to this consumer.");
+    if (range.last > delivered || splits_deferred(range, stream)) ++ahead;
     // Late: what a retired stream gives back or extends is no longer its own.
     if (!others_hold || (from->retired && !settles(kind))) continue;
     for (auto* held = held_.lower(range.first); held != nullptr && held->first <= range.last;
          held = held_.lower(held->last + 1))
       if (held->value.stream != stream)
-        return fail(ErrorCode::kNotYours,
-                    describe(range) + ": another consumer holds " + std::to_string(held->first));
+        return fail(ErrorCode::kNotYours, "cannot acknowledge " + describe(range) + ": offset " +
+                                              std::to_string(std::max(held->first, range.first)) +
+                                              " is in flight to another consumer");
   }
   // Half of the bound, so that delivery can go on and close the gaps.
   if (settles(kind) && ahead > 0 &&
       answered_.range_count() + ahead > limits::kMaxAnsweredRanges / 2)
     return fail(ErrorCode::kLimitReached,
-                "too many separate ranges answered ahead of delivery: answer what comes first");
+                "too many separate offset ranges were acknowledged before their delivery",
+                "Acknowledge the oldest messages first, and only after they have been delivered.");
   return {};
 }
 
@@ -607,6 +632,8 @@ std::uint64_t SubscriptionCore::settle_all(Offset first, Offset last) {
   const bool above = settled > 0;
   if (rare_) settled += settle_matured(first, last);
   if (settled == 0) return 0;
+  // A delayed message that is answered before delivery has come to it was never counted as passed.
+  if (above && last >= next_ && not_due_.value_or(1) > 0) miscounted_ = true;
   drop(first, last);
   history_.cut(first, last);
   notes_.change();
@@ -643,6 +670,7 @@ void SubscriptionCore::drop(Offset first, Offset last) {
     if (parked->first > last) break;
     forget(OffsetRange{std::max(parked->first, first), std::min(parked->last, last)});
   }
+  keys_->drop_deferred(first, last);
 }
 
 // Whatever is held there has been delivered once more, and waits for redelivery.
@@ -946,14 +974,21 @@ std::uint64_t SubscriptionCore::unanswered() const {
 
 // How many fresh messages may be delivered. Were all unanswered ones answered in the worst order,
 // at most every second would leave a range; so the answered set stays within its bound whatever
-// comes.
+// comes. A deferred range is not answered as it is, so it counts as one message. If there are many,
+// the simpler bound of one new range for each unanswered message allows more.
 std::uint64_t SubscriptionCore::window() const {
   const std::uint64_t open = unanswered();
-  const std::uint64_t ranges = answered_.range_count();
-  const std::uint64_t room =
-      ranges < limits::kMaxAnsweredRanges ? 2 * (limits::kMaxAnsweredRanges - ranges) : 0;
+  const std::uint64_t free = saturating_sub(limits::kMaxAnsweredRanges, answered_.range_count());
+  const std::uint64_t deferred = keys_ ? keys_->deferred().ranges().size() : 0;
+  const std::uint64_t room = std::max(free, saturating_sub(2 * free, deferred));
   if (room > open) return room - open;
   return open == 0 ? 1 : 0;  // the one at the floor never adds a range
+}
+
+// Returns true if answering first..last adds no range to the answered set.
+bool SubscriptionCore::joins_answered(Offset first, Offset last) const {
+  return first <= answered_.floor() || answered_.contains(first - 1) ||
+         answered_.contains(last + 1);
 }
 
 // Resilient: one message at a time, and nothing passes one that is not answered.
@@ -972,10 +1007,11 @@ std::optional<Offset> SubscriptionCore::next_to_catch_up() const {
 }
 
 bool SubscriptionCore::may_fetch_fresh() const {
-  if (catches_up_) return false;
-  if (fresh_.pending || next_fresh() >= committed_ || in_order_blocked()) return false;
+  if (catches_up_ || fresh_.pending) return false;
+  if (const auto deferred = next_deferred()) return may_restore(*deferred);
+  if (next_fresh() >= committed_ || in_order_blocked()) return false;
   if (window() < 2 && unanswered() > 0) return false;  // passing one needs a range
-  if (keys_ && keys_->parked().offsets() >= limits::kMaxKeyLookAhead) return false;
+  if (look_ahead_full()) return false;
   return !resilient() || (waiting_.empty() && !redelivery_.pending);
 }
 
@@ -1006,6 +1042,10 @@ bool SubscriptionCore::share_is_due(Offset redelivery, bool fresh) const {
 }
 
 std::optional<SubscriptionCore::Want> SubscriptionCore::next_want() {
+  if (keys_) {
+    keys_->finish_released();
+    if (look_ahead_full() || window() < 2) defer_backlog();
+  }
   if (auto suspect = next_suspect()) return suspect;
   if (able_ == 0) return std::nullopt;
   catches_up_ = next_to_catch_up().has_value();
@@ -1015,7 +1055,7 @@ std::optional<SubscriptionCore::Want> SubscriptionCore::next_want() {
   const bool redeliver = redelivery && share_is_due(*redelivery, fresh);
   Lane& lane = redeliver ? redelivery_ : fresh_;
   lane = {.pending = true, .ticket = next_ticket_++};
-  return Want{.from = redeliver ? *redelivery : next_fresh(),
+  return Want{.from = redeliver ? *redelivery : next_deferred().value_or(next_fresh()),
               .redelivery = redeliver,
               .ticket = lane.ticket};
 }
@@ -1070,6 +1110,8 @@ SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& ba
   if (able_ == 0 || in_order_blocked()) return {};
   if (want.redelivery)
     keys_ ? take_waiting_keyed(want.from, take) : take_waiting(want.from, take);
+  else if (next_deferred())
+    reread_deferred(take);
   else if (next_fresh() >= batch.base_offset)  // what was due later may lie before it
     keys_ ? take_fresh_keyed(take) : take_fresh(take);
   share(want.redelivery, static_cast<std::int64_t>(take.taken.messages));
@@ -1090,18 +1132,18 @@ void SubscriptionCore::share(bool redelivery, std::int64_t messages) {
 // Of the due index this subscription has read no more than its cursor: what is behind will come.
 bool SubscriptionCore::due(const Take& take, Offset offset) const {
   if (!take.batch.delayed || take.batch.bytes.empty()) return true;
-  const auto index = static_cast<std::uint32_t>(offset - take.batch.base_offset);
-  const TimeUs at_us = batch::deliver_at_us(take.batch.bytes, index);
+  const DueKey row = due_key_of(take.batch, offset);
   TimeUs append_time_us = 0;  // what was due when it was appended is not in the index
   std::memcpy(&append_time_us, take.batch.bytes.data() + batch::at::kAppendTime,
               sizeof append_time_us);
-  return at_us <= append_time_us || DueKey{at_us, offset} <= due_cursor_;
+  return row.at_us <= append_time_us || row <= due_cursor_;
 }
 
 // False: the answered set has no room for it.
-bool SubscriptionCore::pass(Offset first, Offset last) {
-  const bool joins = first == answered_.floor() || answered_.contains(first - 1);
-  if (!joins && window() < 2) return false;
+bool SubscriptionCore::pass(const Take& take, Offset first, Offset last) {
+  if (!joins_answered(first, last) && window() < 2) return false;
+  for (Offset offset = first; recount_ && offset <= last; ++offset)
+    recount_->passed += recount_->covers(due_key_of(take.batch, offset));
   answered_.add(first, last);
   history_.cut(first, last);
   make_rare().delayed += last - first + 1;
@@ -1151,7 +1193,7 @@ void SubscriptionCore::take_fresh_for(Stream& stream, std::uint64_t quota, Offse
       while (to <= last && due(take, to) == first_due) ++to;
       last = to - 1;
       if (!first_due) {
-        if (!pass(next_, last)) return;
+        if (!pass(take, next_, last)) return;
         next_ = std::min(next_fresh(), committed_);
         continue;
       }
@@ -1276,7 +1318,12 @@ bool SubscriptionCore::take_fresh_keyed_one(Take& take, std::uint64_t chunk, std
     ++next_;
     return true;
   }
-  if (!due(take, offset)) return pass(offset, offset);
+  if (!due(take, offset)) return pass(take, offset, offset);
+  if (keys_->deferred().contains(key)) {
+    keys_->defer(offset, key);
+    ++next_;
+    return true;
+  }
   Stream* stream = nullptr;
   if (key == 0) {
     if (left == 0 || room(*anybody, take) == 0) {
@@ -1291,7 +1338,7 @@ bool SubscriptionCore::take_fresh_keyed_one(Take& take, std::uint64_t chunk, std
     if (stream != nullptr && room(*stream, take) == 0) stream = nullptr;
   }
   if (stream == nullptr) {
-    if (keys_->parked().offsets() >= limits::kMaxKeyLookAhead) return false;
+    if (look_ahead_full()) return false;
     keys_->park(offset, key);
     ++next_;
     return true;
@@ -1360,6 +1407,63 @@ void SubscriptionCore::emit_waiting_keyed(Offset offset, std::uint32_t key, Stre
     keys_->forget(offset);  // it is dead
 }
 
+// ---- Keys that wait for a retry ----
+
+bool SubscriptionCore::look_ahead_full() const {
+  return keys_ && keys_->parked().offsets() >= key_look_ahead_;
+}
+
+// Makes room for other keys. Keys that only wait for a slow consumer are not deferred: the full
+// look-ahead is their back-pressure.
+void SubscriptionCore::defer_backlog() {
+  for (const Offset offset : keys_->take_backlog()) {
+    if (!may_defer(offset)) continue;
+    waiting_.cut(offset, offset);
+    keys_->defer(offset, keys_->key_of(offset));
+  }
+}
+
+// Deferred messages do not count against window(), so any state that stays behind for them needs a
+// bound of its own.
+bool SubscriptionCore::may_defer(Offset offset) const {
+  if (keys_->parked().contains(offset)) return true;
+  return waiting_.contains(offset) && keys_->taken_back().contains(offset) &&
+         !history_.contains(offset) && !rare().matured.contains(offset) &&
+         keys_->taken_back().size() + rare().suspects.doubts().size() <=
+             2 * std::size_t{limits::kMaxAnsweredRanges};
+}
+
+// The fresh lane reads the backlog of released keys before it continues with new messages.
+std::optional<Offset> SubscriptionCore::next_deferred() const {
+  return keys_ ? keys_->deferred().next() : std::nullopt;
+}
+
+// The message at the floor always joins, so the backlog drains even if the answered set is full.
+bool SubscriptionCore::may_restore(Offset offset) const {
+  return !look_ahead_full() && (window() >= 2 || joins_answered(offset, offset));
+}
+
+// Parks the batch's messages of released keys; the redelivery lane delivers them.
+void SubscriptionCore::reread_deferred(const Take& take) {
+  while (const auto offset = next_deferred()) {
+    if (*offset < take.batch.base_offset || *offset >= take.end()) return;
+    const std::uint32_t key = key_of(take.batch, *offset);
+    if (keys_->deferred().released(key) && !may_restore(*offset)) return;
+    keys_->reread(key);
+  }
+}
+
+// Returns true if answering `range` adds a range that window() has not reserved. A late answer to a
+// message that was taken back from `stream` is ignored, so it adds none.
+bool SubscriptionCore::splits_deferred(const OffsetRange& range, StreamId stream) const {
+  const auto* deferred = keys_ ? keys_->deferred().ranges().lower(range.first) : nullptr;
+  if (deferred == nullptr || deferred->first > range.last) return false;
+  const Offset first = std::max(deferred->first, range.first);
+  const auto* late = keys_->taken_back().lower(first);
+  if (late != nullptr && late->first <= first && late->value == stream) return false;
+  return !joins_answered(range.first, range.last);
+}
+
 // ---- Delayed messages ----
 
 std::size_t SubscriptionCore::mature_room() const {
@@ -1377,9 +1481,12 @@ void SubscriptionCore::mature(std::span<const DueKey> due, DueKey cursor) {
     if (entry <= due_cursor_ || entry.offset < start_) continue;
     // Not passed: fresh delivery comes to it, after a restart also behind others that were.
     if (!answered_.contains(entry.offset)) continue;
+    // Deleted: the recount that follows each deletion finds out whether it had been passed.
+    if (entry.offset < log_start_) continue;
     Rare& rare = make_rare();
     if (rare.delayed > 0) --rare.delayed;
-    if (entry.offset < log_start_ || rare.matured.contains(entry.offset)) continue;
+    if (recount_ && recount_->covers(entry) && recount_->passed > 0) --recount_->passed;
+    if (rare.matured.contains(entry.offset)) continue;
     rare.matured.insert(entry.offset, entry.offset);
     rare.maturing.insert(entry.offset, entry.offset);
     notes_.matured(entry.offset);
@@ -1392,6 +1499,44 @@ void SubscriptionCore::matured_durable() {
   if (!rare_) return;
   rare_->maturing.for_each([&](const auto& entry) { wait({entry.first, entry.last}, 0); });
   rare_->maturing.clear();
+}
+
+void SubscriptionCore::delayed_added(std::uint64_t messages) {
+  if (not_due_) *not_due_ += messages;
+  if (recount_) recount_->not_due += messages;
+}
+
+void SubscriptionCore::delayed_became_due(std::span<const DueKey> rows, Offset end) {
+  if (!not_due_) return;
+  for (const DueKey& row : rows)
+    if (row.offset >= first_offset() && row.offset < end && *not_due_ > 0) --*not_due_;
+}
+
+void SubscriptionCore::begin_recount(Offset end) {
+  recount_ = Recount{.end = end, .position = {}};
+  miscounted_ = false;
+}
+
+void SubscriptionCore::recount(std::span<const DueKey> rows, DueKey horizon) {
+  if (!recount_ || rows.empty()) return;
+  for (const DueKey& row : rows) {
+    if (row.offset < first_offset() || row.offset >= recount_->end) continue;
+    recount_->not_due += row > horizon;
+    recount_->passed += row > due_cursor_ && answered_.contains(row.offset);
+  }
+  recount_->position = rows.back();
+}
+
+// Deleted messages that had not been passed were unanswered, so raise_floor() has counted them.
+void SubscriptionCore::end_recount() {
+  if (!recount_) return;
+  not_due_ = recount_->not_due;
+  if (recount_->passed != rare().delayed) {
+    expired_ += saturating_sub(rare().delayed, recount_->passed);
+    make_rare().delayed = recount_->passed;
+    notes_.change();
+  }
+  recount_.reset();
 }
 
 // ---- Dead letters ----
@@ -1433,22 +1578,28 @@ void SubscriptionCore::dead_round_done(std::uint64_t sequence) {
 // ---- Views ----
 
 SubscriptionCore::Stats SubscriptionCore::stats() const {
+  const std::uint64_t deferred = keys_ ? keys_->deferred().ranges().offsets() : 0;
   Stats stats{.floor = answered_.floor(),
               .committed = committed_,
               .answered_above_floor = answered_.count_above_floor(),
               .in_flight = held_.offsets(),
               .waiting_redelivery =
                   waiting_.offsets() + rare().suspects.waiting().offsets() + rare().later.offsets(),
-              .set_aside = keys_ ? keys_->parked().offsets() : 0,
+              .set_aside = keys_ ? keys_->parked().offsets() + deferred : 0,
+              .deferred = deferred,
               .skipped = skipped_,
               .lost = lost_,
               .expired = expired_,
-              .delayed = rare().delayed,
+              .delayed = not_due_.value_or(rare().delayed),
               .dead_lettered = rare().dead.lettered(),
               .dead_waiting = rare().dead.offsets()};
   const Offset answered_end = stats.floor + stats.answered_above_floor;
   stats.lag = committed_ > answered_end ? committed_ - answered_end : 0;
   stats.lag += rare().matured.offsets();
+  // Passed messages count as answered above. The count of those that are not due trails the clock
+  // slightly, but whatever delivery is working on is certainly due.
+  stats.lag = std::max(saturating_sub(stats.lag + rare().delayed, stats.delayed),
+                       std::min(stats.lag, unanswered()));
   for (const Stream& stream : streams_) {
     stats.credit_messages += stream.credit_messages;
     stats.credit_bytes +=
@@ -1461,6 +1612,13 @@ Offset SubscriptionCore::oldest_unanswered() const {
   const Offset oldest = std::min(answered_.floor(), committed_);
   const auto* matured = rare().matured.lower(0);
   return matured == nullptr ? oldest : std::min(oldest, matured->first);
+}
+
+Offset SubscriptionCore::next_unanswered(Offset from) const {
+  Offset next = answered_.next_missing(from);
+  if (const auto* matured = rare().matured.lower(from))
+    next = std::min(next, std::max(matured->first, from));
+  return next < committed_ ? next : kNoOffset;
 }
 
 std::string_view SubscriptionCore::blocked() const {
@@ -1476,8 +1634,8 @@ std::string_view SubscriptionCore::blocked() const {
   }
   if (tester_ != 0 && able_ == 0)
     return "a message over which consumers have ended is delivered alone";
-  const bool fresh = next_fresh() < committed_;
-  const bool set_aside = keys_ && !keys_->parked().empty();
+  const bool fresh = next_fresh() < committed_ || next_deferred();
+  const bool set_aside = keys_ && !(keys_->parked().empty() && keys_->deferred().ranges().empty());
   if (waiting_.empty() && !fresh && !set_aside) {
     if (later) return "waiting for the delay of an unacknowledged message";
     if (dead) return "waiting for the dead-letter topic";
@@ -1489,8 +1647,7 @@ std::string_view SubscriptionCore::blocked() const {
   if (keys_ ? next_redelivery_keyed().has_value() : !waiting_.empty()) return {};
   if (!fresh && later && held_.empty()) return "waiting for the delay of an unacknowledged message";
   if (!fresh) return "waiting for the consumers that have the keys of what is left";
-  if (keys_ && keys_->parked().offsets() >= limits::kMaxKeyLookAhead)
-    return "look-ahead for key order is full";
+  if (look_ahead_full()) return "look-ahead for key order is full";
   if (window() < 2 && unanswered() > 0)
     return "too many unanswered messages: the set of answers above them is full";
   return {};

@@ -4,10 +4,11 @@
 //
 // Every offset below next_ is exactly one of: answered, in flight (held by a stream), waiting for
 // redelivery (at once, or later), dead (waiting for the dead-letter topic), or set aside for the
-// order of its key. From next_ on an offset is fresh, or answered ahead; or, after a restart, one
-// of those that wait. Delayed messages whose time has not come are passed: they count as answered
-// until the due index brings them; then they are `matured`, unanswered in spite of the answered
-// set, also below the floor. All are kept as ranges.
+// order of its key (parked, or deferred while that key waits for a retry). From next_ on an offset
+// is fresh, or answered ahead; or, after a restart, one of those that wait. Delayed messages whose
+// time has not come are passed: they count as answered until the due index brings them; then they
+// are `matured`, unanswered in spite of the answered set, also below the floor. All are kept as
+// ranges.
 //
 // A stream is a consumer attached to this partition. In a shared subscription streams of one attach
 // epoch share the flow, and an attach with a newer epoch ends those of older ones; in the other
@@ -26,6 +27,7 @@
 // under limits::kMaxAnsweredRanges; at the bound fresh delivery pauses, and no state is dropped.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -61,9 +63,11 @@ struct Now {
 class SubscriptionCore {
  public:
   // One of: create() for a new subscription, or apply() of its changes; then open(). `key_ordered`
-  // matters to nonresilient ones: resilient ones are in order as they are.
+  // matters to nonresilient ones: resilient ones are in order as they are. `key_look_ahead` bounds
+  // the parked messages.
   SubscriptionCore(SubscriptionId id, protocol::SubscriptionType type,
-                   protocol::SubscriptionMode mode, bool key_ordered);
+                   protocol::SubscriptionMode mode, bool key_ordered,
+                   std::uint32_t key_look_ahead = limits::kMaxKeyLookAhead);
   ~SubscriptionCore();
   SubscriptionCore(SubscriptionCore&&) noexcept;
   SubscriptionCore& operator=(SubscriptionCore&&) noexcept;
@@ -197,7 +201,7 @@ class SubscriptionCore {
   static constexpr std::size_t kMaxRangesPerTake = limits::kMaxRangesPerAnswer;
 
   // The next batch to fetch. It is pending until take() or fetch_failed(); meanwhile the other lane
-  // (fresh messages; redeliveries, matured messages and those set aside) may want a batch, too.
+  // (fresh and deferred messages; redeliveries, matured and parked messages) may want a batch, too.
   // Redeliveries get one message in five while both have work.
   std::optional<Want> next_want();
 
@@ -223,6 +227,23 @@ class SubscriptionCore {
   void mature(std::span<const DueKey> due, DueKey cursor);
   // The change of the last mature() is durable: what it brought may be delivered.
   void matured_durable();
+
+  // --- Counting delayed messages, for DelayedCounter. Until the first recount has ended, stats()
+  // knows only those that delivery has passed.
+
+  // Returns the lowest offset that belongs to this subscription and is still in the log.
+  Offset first_offset() const { return std::max(start_, log_start_); }
+  bool needs_recount() const { return !not_due_ || miscounted_; }
+  // Adds newly committed messages that are not due.
+  void delayed_added(std::uint64_t messages);
+  // Subtracts the rows below offset `end`.
+  void delayed_became_due(std::span<const DueKey> rows, Offset end);
+  // Starts to count the rows below offset `end`. A reset cancels the recount.
+  void begin_recount(Offset end);
+  // Takes the next rows of the index; those after `horizon` are not due.
+  void recount(std::span<const DueKey> rows, DueKey horizon);
+  // Replaces the counts. Passed messages that were not found have expired: a durable change.
+  void end_recount();
 
   // --- Dead letters: what came back for the max_deliveries-th time is set aside, in rounds moved
   // to the dead-letter topic, and then counts as answered.
@@ -252,21 +273,23 @@ class SubscriptionCore {
     std::uint64_t in_flight = 0;
     std::uint64_t waiting_redelivery = 0;  // with those that wait for a delay, or have matured
     std::uint64_t set_aside = 0;           // for the order of their keys
+    std::uint64_t deferred = 0;            // of these: kept as offset ranges only
     std::uint64_t skipped = 0;             // since creation
     std::uint64_t lost = 0;                // likewise: damaged before they were answered
     std::uint64_t expired = 0;             // likewise: removed by retention before they were
-    std::uint64_t lag = 0;           // messages up to committed that are not answered, nor passed
-    std::uint64_t credit_bytes = 0;  // of all streams, debts as 0
+    std::uint64_t lag = 0;                 // messages up to committed that are due and not answered
+    std::uint64_t credit_bytes = 0;        // of all streams, debts as 0
     std::uint64_t credit_messages = 0;
-    // Passed, not due yet. An estimate once retention has deleted delayed messages, or some were
-    // answered before their time.
-    std::uint64_t delayed = 0;
+    std::uint64_t delayed = 0;        // not due yet
     std::uint64_t dead_lettered = 0;  // since creation
     std::uint64_t dead_waiting = 0;   // set aside for the dead-letter topic, the round included
   };
   Stats stats() const;
   // What soft retention has to keep; committed when nothing is unanswered.
   Offset oldest_unanswered() const;
+  // Returns the first committed offset from `from` on that is neither answered nor passed, or
+  // kNoOffset.
+  Offset next_unanswered(Offset from) const;
   // Why nothing is delivered; empty when something is.
   std::string_view blocked() const;
 
@@ -319,6 +342,14 @@ class SubscriptionCore {
   struct Lane {
     bool pending = false;
     std::uint64_t ticket = 0;
+  };
+  struct Recount {
+    Offset end = 0;
+    DueKey position;  // the last row that was counted
+    std::uint64_t not_due = 0, passed = 0;
+
+    // Returns true if the scan will not come to this row, so that changes must be counted directly.
+    bool covers(DueKey row) const { return row.offset >= end || row <= position; }
   };
   struct Rare;  // what most subscriptions never have
   struct Take;  // one take() under way
@@ -373,6 +404,7 @@ class SubscriptionCore {
   Offset next_fresh() const;
   std::uint64_t unanswered() const;
   std::uint64_t window() const;
+  bool joins_answered(Offset first, Offset last) const;
   std::optional<Offset> next_to_catch_up() const;
   bool in_order_blocked() const;
   bool may_fetch_fresh() const;
@@ -381,7 +413,7 @@ class SubscriptionCore {
   std::uint64_t room(Stream& stream, const Take& take) const;
   Stream* next_stream(const Take& take, StreamId avoid);
   bool due(const Take& take, Offset offset) const;
-  bool pass(Offset first, Offset last);
+  bool pass(const Take& take, Offset first, Offset last);
   void share(bool redelivery, std::int64_t messages);
   Offset emit(Offset first, Offset last, Stream& stream, Take& take);
   void take_fresh(Take& take);
@@ -393,9 +425,19 @@ class SubscriptionCore {
   std::optional<Offset> next_redelivery_keyed() const;
   void emit_waiting_keyed(Offset offset, std::uint32_t key, Stream& stream, Take& take);
 
+  // Keys that wait for a retry.
+  bool look_ahead_full() const;
+  void defer_backlog();
+  bool may_defer(Offset offset) const;
+  std::optional<Offset> next_deferred() const;
+  bool may_restore(Offset offset) const;
+  void reread_deferred(const Take& take);
+  bool splits_deferred(const OffsetRange& range, StreamId stream) const;
+
   SubscriptionId id_;
   protocol::SubscriptionType type_;
   protocol::SubscriptionMode mode_;
+  std::uint32_t key_look_ahead_;
 
   // Durable, with parts of Rare.
   OffsetSet answered_;
@@ -425,6 +467,9 @@ class SubscriptionCore {
   // What a consumer of a unique or failover subscription held when it left goes before anything
   // else, to whoever comes next: all that waits from redelivery_from_ on, suspects too, in order.
   bool catches_up_ = false;
+  std::optional<std::uint64_t> not_due_;  // delayed messages, passed or not; nothing: not counted
+  std::optional<Recount> recount_;
+  bool miscounted_ = false;  // the count of passed messages may be wrong
 
   std::vector<TakenBack> taken_back_;
   CursorNotes notes_;  // since the last take_change()

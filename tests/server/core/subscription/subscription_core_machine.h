@@ -73,6 +73,7 @@ struct MachineOptions {
   bool key_ordered = false;
   std::uint32_t max_deliveries = 0;
   bool delays = false;
+  std::uint32_t key_look_ahead = limits::kMaxKeyLookAhead;
 };
 
 class Machine {
@@ -84,7 +85,7 @@ class Machine {
   void drain();
 
   std::uint64_t delivered = 0, redelivered = 0, crashes = 0, timeouts = 0, dead_lettered = 0,
-                matured = 0, taken_back = 0;
+                matured = 0, taken_back = 0, deferred = 0, restored = 0;
 
  private:
   static constexpr SubscriptionId kId = 9;
@@ -142,6 +143,11 @@ class Machine {
     return options_.max_deliveries > 0 && m.count >= options_.max_deliveries &&
            (m.state == State::kFresh || m.state == State::kWaiting);
   }
+  // Taken back from a consumer; the core may have deferred it since.
+  bool may_be_deferred(const ModelMessage& m) const {
+    return options_.key_look_ahead < limits::kMaxKeyLookAhead && m.state == State::kWaiting &&
+           m.taken_back_from != 0;
+  }
   DueKey due_key(Offset offset) const { return {deliver_at_[offset], offset}; }
   Offset floor() const;
   bool any(State state) const;
@@ -177,6 +183,7 @@ class Machine {
   std::map<StreamId, ModelStream> streams_;
   std::vector<SubscriptionCore::Want> wants_;
   std::uint64_t epoch_ = 0, revoked_ = 0, retired_ = 0;
+  std::uint64_t deferred_now_ = 0;
   bool drains_ = false;
 };
 

@@ -45,7 +45,7 @@ void Machine::deliver() {
 void Machine::pump() {
   drop_wants();
   for (std::uint64_t i = 0; const auto want = core_.next_want(); ++i) {
-    REQUIRE(i <= 2 * end());
+    REQUIRE(i <= 4 * end());
     check_want(*want);
     take(*want);
   }
@@ -59,7 +59,8 @@ void Machine::check_want(const SubscriptionCore::Want& want) {
   for (const auto& other : wants_) REQUIRE(other.redelivery != want.redelivery);
   const State state = at(want.from).state;
   if (!want.redelivery)
-    REQUIRE((state == State::kFresh || (options_.key_ordered && state == State::kLater)));
+    REQUIRE((state == State::kFresh || (options_.key_ordered && state == State::kLater) ||
+             may_be_deferred(at(want.from))));
   else
     REQUIRE((state == State::kWaiting ||
              (state == State::kFresh && (options_.key_ordered || at(want.from).maybe_waiting))));
@@ -105,6 +106,12 @@ void Machine::check_idle_keyed() {
   const bool all_able = std::all_of(streams_.begin(), streams_.end(), [](const auto& stream) {
     return !stream.second.live() || stream.second.able();
   });
+  // A consumer that is behind may fill the look-ahead. Keys that wait for a retry may not.
+  if (const auto stats = core_.stats();
+      stats.set_aside - stats.deferred == options_.key_look_ahead) {
+    REQUIRE((!all_able || any(State::kHeld)));
+    return;
+  }
   std::map<std::uint32_t, StreamId> holders;
   for (Offset o = 0; o < end(); ++o)
     if (at(o).state == State::kHeld) holders[keys_[o]] = at(o).holder;
@@ -139,6 +146,7 @@ void Machine::take(const SubscriptionCore::Want& want) {
     const auto by_bytes = static_cast<std::uint64_t>(stream.bytes) * batch.count / batch.size_bytes;
     allowed[id] = std::min(stream.messages, std::max<std::uint64_t>(1, by_bytes));
   }
+  const std::uint64_t deferred_before = core_.stats().deferred;
   Delivered out;
   const auto taken = core_.take(want, batch, now_, out);
   std::uint64_t all = 0, redeliveries = 0;
@@ -183,6 +191,7 @@ void Machine::take(const SubscriptionCore::Want& want) {
         static_cast<std::int64_t>(credit_charge(batch.size_bytes, batch.count, count));
   }
   if (!want.redelivery) note_passed(batch);
+  restored += deferred_before - std::min(deferred_before, core_.stats().deferred);
   delivered += all;
   redelivered += redeliveries;
 }
@@ -285,7 +294,7 @@ void Machine::check_stats() {
     expected.dead_waiting += m.state == State::kDead;
     maybe_waiting += m.state == State::kFresh && m.maybe_waiting;
     candidates += dead_candidate(m);
-    waiting_candidates += dead_candidate(m) && m.state == State::kWaiting;
+    waiting_candidates += (dead_candidate(m) && m.state == State::kWaiting) || may_be_deferred(m);
   }
   expected.dead_waiting += model_.round.size();
   const auto stats = core_.stats();
@@ -297,7 +306,10 @@ void Machine::check_stats() {
   REQUIRE(stats.waiting_redelivery + waiting_candidates >= expected.waiting_redelivery);
   REQUIRE(stats.dead_waiting >= expected.dead_waiting);
   REQUIRE(stats.dead_waiting <= expected.dead_waiting + candidates);
-  REQUIRE(stats.set_aside <= limits::kMaxKeyLookAhead);
+  REQUIRE(stats.set_aside - stats.deferred <= options_.key_look_ahead);
+  REQUIRE(stats.set_aside + stats.in_flight + stats.waiting_redelivery <= stats.lag);
+  deferred += stats.deferred - std::min(stats.deferred, deferred_now_);
+  deferred_now_ = stats.deferred;
   REQUIRE(stats.lag == expected.lag);
   REQUIRE(stats.skipped == expected.skipped);
   REQUIRE(stats.dead_lettered == model_.dead_lettered);

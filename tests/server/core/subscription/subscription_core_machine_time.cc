@@ -50,8 +50,8 @@ void Machine::mature() {
     });
     const bool must = m.state == State::kPassed && entry.offset >= log_start_;
     REQUIRE((is == must || (is && m.answered_early)));
-    if (!m.passed && entry.offset < log_start_) model_.delayed_exact = false;
-    if (m.passed && entry.offset >= model_.start && model_.delayed > 0) --model_.delayed;
+    // Deleted ones stay in the count until a recount, which this machine never runs.
+    if (must && entry.offset >= model_.start && model_.delayed > 0) --model_.delayed;
     m.passed = false;
     if (!is) continue;
     m = {.state = State::kMaturing, .matured = true};
@@ -123,7 +123,8 @@ void Machine::write_change(bool may_be_lost) {
 
 void Machine::crash() {
   ++crashes;
-  core_ = SubscriptionCore(kId, options_.type, options_.mode, options_.key_ordered);
+  core_ = SubscriptionCore(kId, options_.type, options_.mode, options_.key_ordered,
+                           options_.key_look_ahead);
   for (const CursorChange& applied : changes_) core_.apply(applied);
   core_.open(log_start_, end(), now_);
   const std::size_t all = end();

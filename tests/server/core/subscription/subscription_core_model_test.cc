@@ -14,7 +14,7 @@ constexpr int kMostMachines = 10 * kMachines;  // rare events do not happen in e
 // What the machines of a run came upon.
 struct Seen {
   std::uint64_t delivered = 0, redelivered = 0, crashes = 0, timeouts = 0, dead = 0, matured = 0,
-                taken_back = 0;
+                taken_back = 0, deferred = 0, restored = 0;
 
   void add(const Machine& machine) {
     delivered += machine.delivered;
@@ -24,10 +24,14 @@ struct Seen {
     dead += machine.dead_lettered;
     matured += machine.matured;
     taken_back += machine.taken_back;
+    deferred += machine.deferred;
+    restored += machine.restored;
   }
-  bool enough(bool key_ordered) const {
+  bool enough(const MachineOptions& options) const {
+    const bool defers = options.key_look_ahead < limits::kMaxKeyLookAhead;
     return delivered > 200 && redelivered > 50 && crashes > 5 && timeouts > 5 && matured > 20 &&
-           dead > 0 && (taken_back > 20) == key_ordered;
+           dead > 0 && (taken_back > 20) == options.key_ordered &&
+           (deferred > 200 && restored > 50) == defers;
   }
 };
 
@@ -41,7 +45,7 @@ void run(MachineOptions options) {
   CAPTURE(seed);
   MESSAGE("ANDYX_TEST_SEED=", seed);
   Seen seen;
-  for (int i = 0; i < kMachines || (!seen.enough(options.key_ordered) && i < kMostMachines); ++i) {
+  for (int i = 0; i < kMachines || (!seen.enough(options) && i < kMostMachines); ++i) {
     CAPTURE(i);
     options.delays = i % 2 == 0;
     options.max_deliveries = i % 3 == 0 ? 0 : 3;
@@ -56,8 +60,9 @@ void run(MachineOptions options) {
   }
   MESSAGE(seen.delivered, " delivered, ", seen.redelivered, " again, ", seen.timeouts,
           " timed out, ", seen.dead, " dead letters, ", seen.matured, " matured, ", seen.taken_back,
-          " taken back, ", seen.crashes, " crashes");
-  CHECK(seen.enough(options.key_ordered));
+          " taken back, ", seen.deferred, " deferred, ", seen.restored, " restored, ", seen.crashes,
+          " crashes");
+  CHECK(seen.enough(options));
 }
 
 TEST_CASE("unique, nonresilient: random events agree with the model") {
@@ -80,6 +85,15 @@ TEST_CASE("shared, resilient: random events agree with the model") {
 }
 TEST_CASE("shared, ordered by key: random events agree with the model") {
   run({.type = Type::shared, .mode = Mode::nonresilient, .key_ordered = true});
+}
+TEST_CASE("shared, ordered by key, small look-ahead: random events agree with the model") {
+  for (const std::uint32_t look_ahead : {2u, 12u}) {
+    CAPTURE(look_ahead);
+    run({.type = Type::shared,
+         .mode = Mode::nonresilient,
+         .key_ordered = true,
+         .key_look_ahead = look_ahead});
+  }
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 #include <doctest/doctest.h>
 
 #include <cstring>
+#include <map>
+#include <set>
 
 #include "protocol/batch/batch_format.h"
 #include "tests/server/core/subscription/subscription_core_fixture.h"
@@ -293,19 +295,141 @@ TEST_CASE("keys that wait for a consumer move to one that joins, and all of them
   CHECK(k.core.stats().in_flight == 200);
 }
 
-TEST_CASE("the look-ahead for the order of keys is bounded") {
+TEST_CASE("a consumer without credit fills the look-ahead, which is bounded") {
   Keyed k(std::vector<std::uint32_t>(30'000, 7));
   k.attach(kAlice, 1);
-  (void)k.deliver_all();
-  CHECK(k.answer(Kind::unacknowledge, kAlice, {{0, 0}}, 1'000) == ErrorCode::kOk);
-  REQUIRE(k.core.credit(kAlice, 0, 100).has_value());
-  CHECK(k.deliver_all().empty());
+  k.attach(kBob, 1);
+  CHECK(k.deliver_all().size() == 1);
   CHECK(k.core.stats().set_aside == limits::kMaxKeyLookAhead);
   CHECK(k.core.blocked() == "look-ahead for key order is full");
-  CHECK(k.answer(Kind::acknowledge, kAlice, {{0, 0}}) == ErrorCode::kOk);
-  CHECK(ranges_of(k.deliver_all()) == Ranges{{1, 2}});
-  CHECK(k.answer(Kind::acknowledge, kAlice, {{1, 2}}) == ErrorCode::kOk);
-  CHECK(ranges_of(k.deliver_all()) == Ranges{{3, 6}});
+}
+
+// ---- Keys that wait for a retry ----
+
+constexpr std::uint64_t kRetryDelayUs = 1'000'000;
+
+// A log that repeats a pattern of keys, and a consumer that checks the order of each key.
+struct Retrying : Keyed {
+  std::vector<std::uint32_t> keys;
+  std::set<std::uint32_t> failing;
+  std::map<std::uint32_t, Offset> last_acknowledged;
+  std::map<std::uint32_t, std::uint64_t> acknowledged;
+
+  static std::vector<std::uint32_t> repeat(const std::vector<std::uint32_t>& pattern,
+                                           std::size_t times) {
+    std::vector<std::uint32_t> all;
+    for (std::size_t i = 0; i < times; ++i) all.insert(all.end(), pattern.begin(), pattern.end());
+    return all;
+  }
+  Retrying(const std::vector<std::uint32_t>& pattern, std::size_t times,
+           std::set<std::uint32_t> failing_keys)
+      : Keyed(repeat(pattern, times)),
+        keys(repeat(pattern, times)),
+        failing(std::move(failing_keys)) {}
+
+  void join(StreamId stream, std::uint64_t credit = 1'000) {
+    REQUIRE(core.attach(stream, options(1, limits::kMaxCreditBytes, credit), now).has_value());
+  }
+  // Consumes until nothing more is delivered. Messages of failing keys are retried later.
+  void consume() {
+    for (Delivered all = deliver_all(); !all.empty(); all = deliver_all()) {
+      std::set<std::uint32_t> failed;
+      for (const auto& range : all) {
+        for (Offset offset = range.first; offset <= range.last; ++offset)
+          handle(range.stream, offset, failed);
+        REQUIRE(core.credit(range.stream, 0, range.last - range.first + 1).has_value());
+      }
+      (void)core.taken_back();
+    }
+    CHECK(core.state().answered.size() <= limits::kMaxAnsweredRanges);
+  }
+  void handle(StreamId stream, Offset offset, std::set<std::uint32_t>& failed) {
+    const std::uint32_t key = keys[offset];
+    if (failing.contains(key)) {
+      if (failed.insert(key).second)
+        REQUIRE(answer(Kind::unacknowledge, stream, {{offset, offset}}, kRetryDelayUs) ==
+                ErrorCode::kOk);
+      return;
+    }
+    if (acknowledged[key]++ > 0) REQUIRE(last_acknowledged[key] < offset);
+    last_acknowledged[key] = offset;
+    REQUIRE(answer(Kind::acknowledge, stream, {{offset, offset}}) == ErrorCode::kOk);
+  }
+  void recover(std::uint32_t key) {
+    failing.erase(key);
+    now.wall_us += kRetryDelayUs;
+    now.steady_us += kRetryDelayUs;
+    core.advance(now);
+    consume();
+  }
+  void restart() {
+    const CursorChange state = core.state();
+    core = SubscriptionCore(5, Type::shared, Mode::nonresilient, true);
+    core.apply(state);
+    core.open(0, count, now);
+  }
+};
+
+TEST_CASE("keys that wait for a retry do not stop others, across restarts and consumer changes") {
+  Retrying k({7, 8, 9}, 15'000, {7, 8});
+  k.join(kAlice);
+  k.join(kBob);
+  k.consume();
+  CHECK(k.acknowledged[9] == 15'000);
+  CHECK(k.core.stats().lag == 30'000);
+  CHECK(k.core.stats().set_aside - k.core.stats().deferred < limits::kMaxKeyLookAhead);
+  CHECK(k.core.blocked() == "waiting for the delay of an unacknowledged message");
+  SUBCASE("the consumers change") {
+    k.core.detach(kAlice, k.now);
+    k.core.detach(kBob, k.now);
+  }
+  SUBCASE("the server restarts") { k.restart(); }
+  k.join(kCarol);
+  k.consume();
+  k.recover(8);
+  CHECK(k.acknowledged[7] == 0);
+  CHECK(k.acknowledged[8] == 15'000);
+  k.recover(7);
+  CHECK(k.acknowledged[7] == 15'000);
+  CHECK(k.core.floor() == k.count);
+}
+
+TEST_CASE("a backlog that was prefetched and taken back does not stop other keys") {
+  std::vector<std::uint32_t> pattern(210'000, 7);
+  pattern.push_back(8);
+  Retrying k(pattern, 1, {7});
+  k.join(kAlice, 1'000'000);  // the clients' default
+  k.consume();
+  CHECK(k.acknowledged[8] == 1);
+  // This answer was sent before the consumer learned that the message was taken back.
+  CHECK(k.answer(Kind::acknowledge, kAlice, {{5, 5}}) == ErrorCode::kOk);
+  k.recover(7);
+  CHECK(k.acknowledged[7] == 210'000);
+}
+
+TEST_CASE("at the limit of acknowledged ranges delivery pauses, and resumes after the retry") {
+  Retrying k({7, 8}, 105'000, {7});
+  k.join(kAlice);
+  k.consume();
+  CHECK(k.acknowledged[8] > limits::kMaxAnsweredRanges - 10);
+  CHECK(k.core.blocked() == "too many unanswered messages: the set of answers above them is full");
+  k.restart();
+  k.join(kAlice);
+  k.consume();
+  k.recover(7);
+  CHECK(k.acknowledged[7] == 105'000);
+  CHECK(k.acknowledged[8] == 105'000);
+}
+
+TEST_CASE("a released key splits the backlog of a waiting one only up to the limit of ranges") {
+  Retrying k({7, 8}, 105'000, {7, 8});
+  k.join(kAlice);
+  k.consume();
+  k.recover(8);
+  CHECK(k.acknowledged[8] > limits::kMaxAnsweredRanges - 10);
+  CHECK(k.answer(Kind::acknowledge, kAlice, {{209'001, 209'001}}) == ErrorCode::kLimitReached);
+  k.recover(7);
+  CHECK(k.core.floor() == k.count);
 }
 
 }  // namespace

@@ -1,9 +1,13 @@
 // Ack timeouts, delays, what the due index brings, and dead letters.
 #include <doctest/doctest.h>
 
+#include <cstdlib>
 #include <cstring>
+#include <random>
+#include <set>
 
 #include "protocol/batch/batch_format.h"
+#include "server/core/subscription/delayed_counter.h"
 #include "tests/server/core/subscription/subscription_core_fixture.h"
 
 namespace andyx::server {
@@ -174,6 +178,167 @@ TEST_CASE("delayed messages between unanswered ones stay within the bound, and n
   }
   CHECK(f.core.stats().lag == 0);
   CHECK(f.core.mature_room() == limits::kMaxMatured);
+}
+
+// ---- Counting delayed messages ----
+
+// A partition with one subscription. Its index is read in small, slow steps while everything else
+// goes on; whenever it comes to rest, the counts must be exact.
+class CountedPartition {
+ public:
+  explicit CountedPartition(std::uint64_t seed) : random_(seed) {
+    core_.create(0);
+    core_.open(0, 0, now_);
+  }
+
+  void step() {
+    const std::uint64_t event = pick(100);
+    if (event < 15)
+      append();
+    else if (event < 30)
+      commit(committed_ + pick(times_.size() - committed_ + 1));
+    else if (event < 40)
+      now_.wall_us += static_cast<TimeUs>(pick(100));
+    else if (event < 50)
+      consume(pick(4));
+    else if (event < 60)
+      mature();
+    else if (event < 63)
+      delete_some();
+    else if (event < 64)
+      restart();
+    else if (event < 65)
+      reset();
+    else if (event < 68)
+      check();
+    else
+      count();
+  }
+  std::uint64_t expired() const { return expired_; }
+
+ private:
+  std::uint64_t pick(std::uint64_t below) { return random_() % below; }
+
+  void append() {
+    const DueKey row{pick(3) == 0 ? 0 : now_.wall_us + 1 + static_cast<TimeUs>(pick(3'000)),
+                     times_.size()};
+    times_.push_back(row.at_us);
+    done_.push_back(false);
+    if (row.at_us == 0) return;
+    index_.insert(row);
+    counter_.added({&row, 1});
+  }
+  void commit(Offset offset) {
+    committed_ = offset;
+    core_.committed(offset);
+    counter_.committed(offset, cores_);
+  }
+  void consume(std::uint64_t batches) {
+    REQUIRE(core_.attach(kAlice, options(1, 1'000'000, 1'000), now_).has_value());
+    for (std::uint64_t i = 0; i < batches; ++i) {
+      const auto want = core_.next_want();
+      if (!want) break;
+      DelayedFixture one({times_[want->from]});
+      Delivered out;
+      core_.take(*want, {want->from, 1, 100, one.bytes, true}, now_, out);
+      REQUIRE(core_.answer(kAlice, Kind::acknowledge, ranges_of(out), 0, now_).has_value());
+      if (!out.empty()) done_[want->from] = true;
+    }
+  }
+  void mature() {
+    const DueKey now{now_.wall_us, kNoOffset};
+    core_.mature(std::vector(index_.upper_bound(core_.due_cursor()), index_.upper_bound(now)), now);
+    core_.matured_durable();
+    const DueKey needed = counter_.first_needed().value_or(now);
+    index_.erase(index_.begin(), index_.lower_bound(std::min(needed, now)));
+  }
+  void delete_some() {
+    const Offset start = log_start_ + pick(committed_ - log_start_ + 1) / 2;
+    for (; log_start_ < start; ++log_start_) expired_ += !done_[log_start_];
+    Offset oldest_row = kNoOffset;
+    for (const DueKey& row : index_) oldest_row = std::min(oldest_row, row.offset);
+    core_.log_start_advanced(start);
+    counter_.log_start_advanced(start, oldest_row);
+  }
+  void restart() {
+    const CursorChange state = core_.state();
+    committed_ = times_.size();
+    core_ = SubscriptionCore(5, Type::shared, Mode::nonresilient, false);
+    core_.apply(state);
+    core_.open(log_start_, committed_, now_);
+    counter_ = DelayedCounter(committed_);
+    read_.reset();
+  }
+  void reset() {
+    check();  // a reset forgets expiries that have not been counted yet
+    count();
+    const Offset to = log_start_ + pick(committed_ - log_start_ + 1);
+    REQUIRE(core_.reset(to).has_value());
+    for (Offset offset = log_start_; offset < done_.size(); ++offset) done_[offset] = offset < to;
+  }
+
+  // Starts a read or delivers its result. Returns false if there is nothing to do.
+  bool count() {
+    if (const auto read = std::exchange(read_, std::nullopt)) {
+      if (pick(10) == 0)
+        counter_.read_failed();
+      else
+        counter_.read_ended(read->rows, read->next, cores_);
+      return true;
+    }
+    const auto wanted = counter_.next_read({now_.wall_us, kNoOffset}, cores_);
+    if (!wanted) return false;
+    read_ = Chunk{};
+    for (auto row = index_.upper_bound(wanted->after); row != index_.end() && !read_->next; ++row) {
+      if (read_->rows.size() < 3 && *row <= wanted->last.value_or(*row))
+        read_->rows.push_back(*row);
+      else
+        read_->next = *row;
+    }
+    return true;
+  }
+
+  void check() {
+    while (count()) {
+    }
+    std::uint64_t delayed = 0, lag = 0;
+    for (Offset offset = log_start_; offset < committed_; ++offset)
+      if (!done_[offset]) ++(times_[offset] > now_.wall_us ? delayed : lag);
+    const auto stats = core_.stats();
+    REQUIRE(stats.delayed == delayed);
+    REQUIRE(stats.lag == lag);
+    REQUIRE(stats.expired == expired_);
+  }
+
+  struct Chunk {
+    std::vector<DueKey> rows;
+    std::optional<DueKey> next;
+  };
+
+  std::mt19937_64 random_;
+  Now now_{.wall_us = 1'000, .steady_us = 50};
+  SubscriptionCore core_{5, Type::shared, Mode::nonresilient, false};
+  std::vector<SubscriptionCore*> cores_{&core_};
+  DelayedCounter counter_{0};
+  std::vector<TimeUs> times_;  // by offset
+  std::vector<bool> done_;     // acknowledged, or before the subscription's start
+  std::set<DueKey> index_;
+  std::optional<Chunk> read_;
+  Offset log_start_ = 0, committed_ = 0;
+  std::uint64_t expired_ = 0;
+};
+
+TEST_CASE("delayed, lag and expired are exact under random appends, deletions and restarts") {
+  const char* given = std::getenv("ANDYX_TEST_SEED");
+  const std::uint64_t seed =
+      given != nullptr ? std::strtoull(given, nullptr, 10) : std::random_device{}();
+  MESSAGE("ANDYX_TEST_SEED=", seed);
+  for (std::uint64_t run = 0; run < 20; ++run) {
+    CAPTURE(run);
+    CountedPartition partition(seed + run);
+    for (int step = 0; step < 3'000; ++step) partition.step();
+    CHECK(partition.expired() > 0);
+  }
 }
 
 // ---- Dead letters ----
