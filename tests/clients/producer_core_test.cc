@@ -93,6 +93,16 @@ TEST_CASE("a batch that holds repeated messages is sent again, smaller, before t
   CHECK(actions_of(core) == "send 0, send 1, send 2");
 }
 
+TEST_CASE("a batch that was in flight when a failover discarded earlier ones is not stored") {
+  auto core = connected();
+  core.add(0);
+  core.link_down(kLost, 1);
+  core.link_up(2, 2);
+  actions_of(core);
+  core.answered(0, final_error(ErrorCode::kAcknowledgedLost), 3);
+  CHECK(actions_of(core) == "failed 0 acknowledged_lost not");
+}
+
 TEST_CASE("a batch of nothing but repeated messages leaves its sequence to the next") {
   auto core = connected();
   for (int i = 0; i < 2; ++i) core.add(0);

@@ -136,6 +136,9 @@ void ProducerCore::refused(BatchId id, const Refusal& refusal, std::uint64_t now
       }
       return;
     }
+    case ErrorCode::kAcknowledgedLost:
+      entry.maybe_stored = false;  // a log that lacks an earlier batch lacks this one too
+      break;
     case ErrorCode::kUnknownTopic:
     case ErrorCode::kUnknownPartition:
       // This node may not have heard of it yet. Metadata says whether it is gone.
