@@ -62,15 +62,16 @@ int main(int argc, char** argv) {
   const bool checks_rights = access.authorization == server::Authorization::kOn && knows_nodes;
   if (serves_anybody && !checks_rights && !net::is_loopback(parsed.config.listen)) {
     server::log::warn(
-        "listening beyond loopback without authentication: everybody who reaches this port may read, "
-        "write and delete everything",
+        "listening on a non-loopback address without authentication: anyone who "
+        "can reach this port can read, write and delete all data",
         {{"listen", parsed.config.listen.text()}});
   }
   if (const net::Address peers = parsed.config.peer_address();
       serves_anybody && !net::is_loopback(peers)) {
     server::log::warn(
-        "listening for metadata peers beyond loopback without authentication: everybody who reaches "
-        "this port may take part in deciding the metadata",
+        "listening for metadata peers on a non-loopback address without "
+        "authentication: anyone who can reach this port can change the cluster's "
+        "metadata",
         {{"listen", peers.text()}});
   }
   auto started = server::Server::start(std::move(parsed.config));
@@ -85,7 +86,7 @@ int main(int argc, char** argv) {
   const auto end = (*started)->wait_for_end();
   auto stopped = (*started)->stop();
   if (end == server::Server::End::kRestart && !(*started)->signalled()) {
-    server::log::warn("starting anew, because storage had stopped");
+    server::log::warn("restarting because storage has stopped");
     std::vector<char*> again = arguments_of_next_start(argc, argv);
     stopped = std::unexpected(net::start_process_anew(again.data()));
   }

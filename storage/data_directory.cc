@@ -67,13 +67,17 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::open(std::shared_ptr<rocks
   if (!locked.ok()) {
     directory->lock_ = nullptr;
     if (::access(path.c_str(), W_OK) != 0) {
-      return fail(ErrorCode::kIo, "nothing can be written in the data directory " + path + ": " +
-                                      std::strerror(errno));
+      return fail(ErrorCode::kIo,
+                  "cannot write to the data directory " + path + ": " + std::strerror(errno),
+                  "Check the directory's owner and permissions, and that its file system "
+                  "is not read-only.");
     }
     // As on a file system that has turned read-only after an error, which access() may not tell.
     if (locked.ToString().contains("while open")) {
-      return fail(ErrorCode::kIo, "nothing can be written in the data directory " + path + ": " +
-                                      locked.ToString());
+      return fail(ErrorCode::kIo,
+                  "cannot write to the data directory " + path + ": " + locked.ToString(),
+                  "Check the directory's owner and permissions, and that its file system "
+                  "is not read-only.");
     }
     return fail(
         ErrorCode::kDataDirLocked,
@@ -95,19 +99,20 @@ Status DataDirectory::read_format() {
   const std::string& text = **found;
   const int version = version_of(text);
   if (!is_whole(text)) {
-    return fail(ErrorCode::kCorrupt, file + " is damaged, and so is its copy");
+    return fail(ErrorCode::kCorrupt, file + " and its mirror are both corrupt");
   }
   if (version > kFormatVersion) {
     return fail(ErrorCode::kDataDirVersion,
                 path_ + " was written in format " + std::to_string(version) +
-                    ", this program knows up to " + std::to_string(kFormatVersion));
+                    ", but this version supports formats up to " + std::to_string(kFormatVersion));
   }
   if (version < kOldestFormatVersion) {
     return fail(ErrorCode::kDataDirVersion,
                 path_ + " was written in format " + std::to_string(version) +
-                    ", this program knows " + std::to_string(kOldestFormatVersion) + " to " +
-                    std::to_string(kFormatVersion) + ": start a server that writes format " +
-                    std::to_string(kOldestFormatVersion) + " on it first, which upgrades it");
+                    ", but this version supports only formats " +
+                    std::to_string(kOldestFormatVersion) + " to " + std::to_string(kFormatVersion),
+                "To upgrade the directory, first start an older server that writes format " +
+                    std::to_string(kOldestFormatVersion) + ".");
   }
   formatted_ = true;
   return version < kFormatVersion ? mark_formatted() : Status{};
@@ -180,13 +185,14 @@ Result<std::uint64_t> DataDirectory::free_bytes() const {
   if (fs_ == rocksdb::FileSystem::Default()) {
     struct statvfs disk;
     if (::statvfs(path_.c_str(), &disk) != 0) {
-      return fail(ErrorCode::kIo, "free space of " + path_ + ": " + std::strerror(errno));
+      return fail(ErrorCode::kIo,
+                  "cannot determine the free space of " + path_ + ": " + std::strerror(errno));
     }
     return available_bytes(disk);
   }
   std::uint64_t free = 0;
   const auto status = fs_->GetFreeSpace(path_, rocksdb::IOOptions(), &free, nullptr);
-  if (!status.ok()) return rocksdb_error(status, "free space of " + path_);
+  if (!status.ok()) return rocksdb_error(status, "determine the free space of " + path_);
   return free;
 }
 

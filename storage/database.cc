@@ -62,7 +62,7 @@ Result<batch::Header> check_batch(const BatchKey& key, const std::optional<Place
   if (!header) return header;
   if (header->size_bytes != bytes->size() || header->last_offset() != key.last_offset ||
       (place && !head_is_whole(*place, bytes->span()))) {
-    return fail(ErrorCode::kCorrupt, "its head is damaged");
+    return fail(ErrorCode::kCorrupt, "its header is corrupt");
   }
   if (Status whole = batch::verify_checksum(bytes->span(), *header); !whole)
     return std::unexpected(whole.error());
@@ -254,7 +254,7 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
   };
   for (it->Seek(encode_key({run.generation, log, from})); it->Valid(); it->Next()) {
     const auto key = decode_batch_key(it->key().ToStringView());
-    if (!key) return fail(ErrorCode::kCorrupt, "a key of the log family is damaged");
+    if (!key) return fail(ErrorCode::kCorrupt, "a key in the log column family is corrupt");
     const auto place = decode_place(it->value().ToStringView());
     if (fits && !fits(place ? place->size : it->value().size())) return {};
     auto bytes = source.batch(it->value().ToStringView(), place);
@@ -267,7 +267,8 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
     if (!bytes && bytes.error().code != ErrorCode::kCorrupt) return std::unexpected(bytes.error());
     if (!header) return damaged(begin_of_row(), key->last_offset + 1, header.error().message);
     if (expected ? header->base_offset != *expected : header->base_offset > from)
-      return damaged(expected.value_or(from), header->base_offset, "no row says where they lie");
+      return damaged(expected.value_or(from), header->base_offset,
+                     "their index entries are missing");
     expected = header->end_offset();
     if (!visit(*key, *bytes)) return {};
   }
@@ -285,7 +286,7 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
     return rocksdb_error(it->status(), "read log " + std::to_string(log));
   }
   if (next >= run.end) return {};
-  return damaged(next, run.end, "no row says where they lie");
+  return damaged(next, run.end, "their index entries are missing");
 }
 
 bool Database::reads(LogId log, const Run& run, Offset from) const {

@@ -48,7 +48,7 @@ bool DirectWriter::begin(std::uint64_t at, std::string_view last_page, std::size
 
 rocksdb::IOStatus DirectWriter::gather(std::string_view bytes) {
   if (bytes.size() > gathered_.pages.size() - gathered_.used)
-    return rocksdb::IOStatus::IOError("RocksDB's record is longer than its layout says");
+    return rocksdb::IOStatus::IOError("the RocksDB record is longer than expected");
   bytes.copy(reinterpret_cast<char*>(gathered_.pages.mutable_data()) + gathered_.used,
              bytes.size());
   gathered_.used += bytes.size();

@@ -12,7 +12,7 @@ namespace andyx::storage {
 
 Result<bool> punch_hole(const std::string& path, std::uint64_t from, std::uint64_t to) {
   const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC);
-  if (fd < 0) return fail(ErrorCode::kIo, "open " + path + ": " + std::strerror(errno));
+  if (fd < 0) return fail(ErrorCode::kIo, "cannot open " + path + ": " + std::strerror(errno));
   const int punched = ::fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                                   static_cast<off_t>(from), static_cast<off_t>(to - from));
   const int error = punched == 0 ? 0 : errno;
@@ -20,7 +20,7 @@ Result<bool> punch_hole(const std::string& path, std::uint64_t from, std::uint64
   if (error == 0) return true;
   // A full disk may lack the room to note a hole down.
   if (error == EOPNOTSUPP || error == ENOSYS || error == ENOSPC) return false;
-  return fail(ErrorCode::kIo, "punch a hole into " + path + ": " + std::strerror(error));
+  return fail(ErrorCode::kIo, "cannot punch a hole in " + path + ": " + std::strerror(error));
 }
 
 std::uint64_t allocated_bytes(const std::string& path, std::uint64_t bytes) {

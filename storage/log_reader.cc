@@ -13,12 +13,13 @@ constexpr int kAttempts = 8;  // each after a move of the batches, which are rar
 std::unexpected<Error> out_of_range(LogId log, const LogLayout& layout, Offset from) {
   return fail(ErrorCode::kOffsetOutOfRange,
               "log " + std::to_string(log) + " holds offsets " + std::to_string(layout.start) +
-                  " to " + std::to_string(layout.end) + ", asked for " + std::to_string(from));
+                  " to " + std::to_string(layout.end) + ", but the request is for offset " +
+                  std::to_string(from));
 }
 
 std::unexpected<Error> keeps_changing(LogId log) {
   return fail(ErrorCode::kOverloaded,
-              "the index of log " + std::to_string(log) + " keeps changing; try again");
+              "the index of log " + std::to_string(log) + " changed repeatedly during the read");
 }
 
 }  // namespace
@@ -62,7 +63,7 @@ Result<RunList> LogReader::load_runs(LogId log, const std::vector<Generation>& g
     runs.insert(runs.end(), found->begin(), found->end());
   }
   if (damaged) {
-    return fail(ErrorCode::kCorrupt, "an index row of log " + std::to_string(log) + " is damaged");
+    return fail(ErrorCode::kCorrupt, "an index row of log " + std::to_string(log) + " is corrupt");
   }
   std::ranges::sort(runs, {}, &Run::first);
   return runs;
@@ -233,8 +234,8 @@ Result<std::vector<SharedBytes>> LogReader::read_once(LogId log, Offset from, st
   if (!out.empty() || from >= where->end) return out;
   if (const auto lost = table_.next_lost(log, first); lost && lost->from <= first)
     return lost_error(*lost, first);
-  return fail(ErrorCode::kCorrupt,
-              "log " + std::to_string(log) + ": offset " + std::to_string(first) + " has moved");
+  return fail(ErrorCode::kCorrupt, "log " + std::to_string(log) + ": offset " +
+                                       std::to_string(first) + " was moved during the read");
 }
 
 template <typename Look>

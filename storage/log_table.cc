@@ -99,9 +99,9 @@ Status LogTable::reserve(const QueuedGroup& queued) {
       break;
     }
     if (info.base != expected) {
-      return fail(ErrorCode::kBadArgument, "log " + std::to_string(log) + " ends at offset " +
-                                               std::to_string(expected) + ", the batch starts at " +
-                                               std::to_string(info.base));
+      return fail(ErrorCode::kBadArgument,
+                  "log " + std::to_string(log) + " ends at offset " + std::to_string(expected) +
+                      ", but the batch starts at " + std::to_string(info.base));
     }
   }
   for (std::size_t i = 0; i < appends.size(); ++i) {
@@ -213,7 +213,8 @@ void LogTable::unload(Entry& entry) {
 Result<std::shared_lock<std::shared_timed_mutex>> LogTable::hold_still() {
   std::shared_lock still(moves_, std::defer_lock);
   while (!still.try_lock_for(kFenceCheck)) {
-    if (fenced_) return fail(ErrorCode::kStorageFailed, "storage has failed: a write hangs");
+    if (fenced_)
+      return fail(ErrorCode::kStorageFailed, "storage has stopped because a write is stalled");
   }
   return still;
 }
@@ -440,7 +441,7 @@ Status LogTable::advance_start(LogId log, Offset new_start) {
   const Offset end = found == logs_.end() ? 0 : found->second.state.end_offset;
   if (new_start > end) {
     return fail(ErrorCode::kOffsetOutOfRange, "log " + std::to_string(log) + " ends at offset " +
-                                                  std::to_string(end) + ", its start cannot be " +
+                                                  std::to_string(end) + ", so it cannot start at " +
                                                   std::to_string(new_start));
   }
   if (found == logs_.end() || new_start <= found->second.state.start_offset) return {};

@@ -102,8 +102,8 @@ std::unexpected<Error> lost_error(const LostStretch& stretch, Offset offset) {
   return std::unexpected(
       Error{.code = ErrorCode::kCorrupt,
             .message = "log " + std::to_string(stretch.log) + ": offset " + std::to_string(offset) +
-                       " is damaged on the disk, as are " + std::to_string(stretch.from) + " to " +
-                       std::to_string(stretch.to - 1) + "; the next whole one is " +
+                       " is in a corrupt range on disk (offsets " + std::to_string(stretch.from) +
+                       " to " + std::to_string(stretch.to - 1) + "); the next intact offset is " +
                        std::to_string(stretch.to),
             .go_on_at = stretch.to});
 }
@@ -111,7 +111,7 @@ std::unexpected<Error> lost_error(const LostStretch& stretch, Offset offset) {
 std::unexpected<Error> not_lost(LogId log, Offset from, Offset to) {
   return fail(ErrorCode::kBadArgument, "log " + std::to_string(log) + ": offsets " +
                                            std::to_string(from) + " to " + std::to_string(to - 1) +
-                                           " are not lost, or only in part");
+                                           " are not entirely within a lost range");
 }
 
 }  // namespace andyx::storage

@@ -37,10 +37,10 @@ struct MemoryLog {
 };
 
 std::unexpected<Error> out_of_range(LogId log, const LogState& state, Offset from) {
-  return fail(ErrorCode::kOffsetOutOfRange, "log " + std::to_string(log) + " holds offsets " +
-                                                std::to_string(state.start_offset) + " to " +
-                                                std::to_string(state.end_offset) + ", asked for " +
-                                                std::to_string(from));
+  return fail(ErrorCode::kOffsetOutOfRange,
+              "log " + std::to_string(log) + " holds offsets " +
+                  std::to_string(state.start_offset) + " to " + std::to_string(state.end_offset) +
+                  ", but the request is for offset " + std::to_string(from));
 }
 
 class MemoryShard final : public StorageShard {
@@ -120,7 +120,7 @@ Status MemoryShard::check_contiguous(const QueuedGroup& queued) {
     if (ends[log] != info.base) {
       return fail(ErrorCode::kBadArgument,
                   "log " + std::to_string(log) + " ends at offset " + std::to_string(ends[log]) +
-                      ", the batch starts at " + std::to_string(info.base));
+                      ", but the batch starts at " + std::to_string(info.base));
     }
     ends[log] = info.end;
   }
@@ -140,7 +140,7 @@ Status MemoryShard::submit(WriteGroup group, WriteObserver& observer) {
   if (closing_) return fail(ErrorCode::kShuttingDown, "the storage shard is closed");
   if (queued_bytes_ != 0 && queued_bytes_ + queued->charged_bytes > queue_limit_) {
     return fail(ErrorCode::kOverloaded,
-                "the storage queue holds " + std::to_string(queued_bytes_) + " bytes");
+                "the storage write queue is full (" + std::to_string(queued_bytes_) + " bytes)");
   }
   if (Status contiguous = check_contiguous(*queued); !contiguous) return contiguous;
   queued_bytes_ += queued->charged_bytes;
@@ -329,7 +329,7 @@ Status MemoryShard::advance_start(LogId log, Offset new_start) {
   const Offset end = found == logs_.end() ? 0 : found->second.state.end_offset;
   if (new_start > end) {
     return fail(ErrorCode::kOffsetOutOfRange, "log " + std::to_string(log) + " ends at offset " +
-                                                  std::to_string(end) + ", its start cannot be " +
+                                                  std::to_string(end) + ", so it cannot start at " +
                                                   std::to_string(new_start));
   }
   if (found == logs_.end()) return {};
@@ -356,8 +356,9 @@ Result<CutTail> MemoryShard::truncate(LogId log, Offset from) {
   const auto found = logs_.find(log);
   const LogState state = found == logs_.end() ? LogState{} : found->second.state;
   if (from < state.start_offset || from > state.end_offset) {
-    return fail(ErrorCode::kOffsetOutOfRange,
-                "log " + std::to_string(log) + " cannot be cut at offset " + std::to_string(from));
+    return fail(
+        ErrorCode::kOffsetOutOfRange,
+        "log " + std::to_string(log) + " cannot be truncated at offset " + std::to_string(from));
   }
   CutTail cut{.log = log, .from = from, .to = state.end_offset};
   if (found == logs_.end()) return cut;
@@ -369,7 +370,7 @@ Result<CutTail> MemoryShard::truncate(LogId log, Offset from) {
   const bool inside = first != memory.batches.end() && first->info.base != from;
   if (inside && from != state.end_offset && from != state.start_offset) {
     return fail(ErrorCode::kBadArgument,
-                "offset " + std::to_string(from) + " lies inside of a batch");
+                "offset " + std::to_string(from) + " is in the middle of a batch");
   }
   for (auto it = first; it != memory.batches.end(); ++it) cut.bytes += it->info.size_bytes;
   memory.batches.erase(first, memory.batches.end());

@@ -31,8 +31,8 @@ Result<std::vector<AppendInfo>> inspect_restored(const std::vector<SharedBytes>&
       return std::unexpected(whole.error());
     if (!infos.empty() && infos.back().end != header->base_offset) {
       return fail(ErrorCode::kBadArgument,
-                  "batches to restore do not follow each other: one ends at offset " +
-                      std::to_string(infos.back().end) + ", the next begins at " +
+                  "the batches to restore are not contiguous: one ends at offset " +
+                      std::to_string(infos.back().end) + ", but the next starts at " +
                       std::to_string(header->base_offset));
     }
     infos.push_back(info_of(*header));
@@ -51,7 +51,7 @@ Result<QueuedGroup> inspect_group(WriteGroup group, WriteObserver& observer) {
     if (header->size_bytes != append.batch.size()) {
       return fail(ErrorCode::kBadBatch, "append to log " + std::to_string(append.log) + ": " +
                                             std::to_string(append.batch.size()) +
-                                            " bytes given, the batch has " +
+                                            " bytes are present, but the batch's size is " +
                                             std::to_string(header->size_bytes));
     }
     queued.infos.push_back(info_of(*header));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/base/count_text.h"
 #include "protocol/batch/batch_reader.h"
 #include "storage/files/wal_layout.h"
 #include "storage/queued_group.h"
@@ -15,8 +16,8 @@ namespace {
 constexpr std::uint64_t kLeastRecordBytes = 8;
 
 std::unexpected<Error> damaged_row(std::string_view key) {
-  return fail(ErrorCode::kCorrupt,
-              "a row of the head family is damaged (tag " + std::string(key.substr(0, 1)) + ")");
+  return fail(ErrorCode::kCorrupt, "a row in the head column family is corrupt (tag " +
+                                       std::string(key.substr(0, 1)) + ")");
 }
 
 }  // namespace
@@ -114,7 +115,7 @@ Status Recovery::scan_unsealed() {
                            const Result<SharedBytes>& bytes) {
         const auto batch_key = decode_batch_key(key);
         status = batch_key ? scan_batch(*batch_key, place, bytes)
-                           : fail(ErrorCode::kCorrupt, "a key of the log family is damaged");
+                           : fail(ErrorCode::kCorrupt, "a key in the log column family is corrupt");
         return status.has_value();
       });
   if (!read) return read;
@@ -215,7 +216,8 @@ void Recovery::find_lost_ends() {
   if (rounds_missing) bytes += mark.round.total_bytes - round_.total_bytes;
   if (!mark.fsync) {  // a tail may be lost with the machine: that is what was asked for
     report_.ends_proved = false;
-    report_.data_loss = "without fsync, " + std::to_string(bytes) + " bytes at the ends of logs";
+    report_.data_loss = "fsync was disabled, and " + std::to_string(bytes) +
+                        " bytes are missing from the ends of logs";
     return;
   }
   for (const LogEnd& each : mark_->ends) {
@@ -299,7 +301,7 @@ void Recovery::report_losses() {
                          std::to_string(lost[i].from) + " to " + std::to_string(lost[i].to - 1);
   }
   if (lost.size() > kNamed)
-    report_.data_loss += "; and " + std::to_string(lost.size() - kNamed) + " more stretches";
+    report_.data_loss += "; and " + count_text(lost.size() - kNamed, "more range");
 }
 
 // What was recovered is sealed, generation by generation; then the next one is open.
@@ -342,7 +344,7 @@ Result<Round> Recovery::seal() {
   rocksdb::WriteOptions options;
   options.sync = true;
   const auto written = database_.db().Write(options, &batch.rows);
-  if (!written.ok()) return rocksdb_error(written, "write what was recovered");
+  if (!written.ok()) return rocksdb_error(written, "write the recovered state");
   return round_;
 }
 

@@ -30,8 +30,9 @@ Status Restoration::restore(LogId log, std::vector<SharedBytes> batches) {
         });
     if (!done || !*moved) return done;
   }
-  return fail(ErrorCode::kOverloaded, "generations follow each other too fast to restore log " +
-                                          std::to_string(log) + "; try again");
+  return fail(ErrorCode::kOverloaded,
+              "cannot restore log " + std::to_string(log) +
+                  " because storage generations are rolling over too quickly");
 }
 
 Status Restoration::plan(Plan& plan) {

@@ -12,7 +12,7 @@ namespace andyx::storage {
 inline std::unexpected<Error> rocksdb_error(const rocksdb::Status& status,
                                             const std::string& where) {
   const ErrorCode code = status.IsCorruption() ? ErrorCode::kCorrupt : ErrorCode::kIo;
-  return fail(code, where + ": " + status.ToString());
+  return fail(code, "cannot " + where + ": " + status.ToString());
 }
 
 }  // namespace andyx::storage

@@ -71,7 +71,7 @@ Status RocksdbShard::submit(WriteGroup group, WriteObserver& observer) {
     if (grows || (!group.appends.empty() && health.reserve_gone())) {
       return fail(ErrorCode::kDiskFull, "the disk of " + core_->options().directory + " has " +
                                             std::to_string(core_->guard().free_bytes()) +
-                                            " bytes left, appends need " +
+                                            " bytes free, but appends require at least " +
                                             std::to_string(core_->options().min_free_bytes));
     }
   }

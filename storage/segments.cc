@@ -41,8 +41,8 @@ std::string name_of(FileNumber file) {
 }
 
 std::unexpected<Error> too_short(const Place& place) {
-  return fail(ErrorCode::kCorrupt, "segment " + name_of(place.file) + " has no " +
-                                       std::to_string(place.size) + " bytes at " +
+  return fail(ErrorCode::kCorrupt, "segment " + name_of(place.file) + " is too short to contain " +
+                                       std::to_string(place.size) + " bytes at position " +
                                        std::to_string(wal::position(place.record, place.at)));
 }
 
@@ -149,7 +149,7 @@ Status Segments::list(const std::string& directory, bool kept) {
     if (number == 0) continue;
     std::uint64_t bytes = 0;
     const auto sized = target()->GetFileSize(directory + "/" + name, io, &bytes, nullptr);
-    if (!sized.ok()) return rocksdb_error(sized, "look at " + directory + "/" + name);
+    if (!sized.ok()) return rocksdb_error(sized, "determine the size of " + directory + "/" + name);
     const std::uint64_t allocated = kept ? allocated_bytes(directory + "/" + name, bytes) : bytes;
     files_[number] = {
         .bytes = bytes, .hole_bytes = bytes - allocated, .kept = kept, .reader = nullptr};

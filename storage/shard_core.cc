@@ -77,9 +77,10 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
       report.warnings = std::move(found->damaged);
       mark = std::move(*found);
     } else {
-      report.warnings.push_back(found.error().message +
-                                ": what is here is whole, and whether the last writes are among it "
-                                "cannot be told");
+      report.warnings.push_back(
+          found.error().message +
+          "; the stored data is intact, but it is unknown whether it includes the "
+          "most recent writes");
     }
     auto repaired =
         repair_wal_files(*fs, *directory_, mark ? std::optional(mark->mark) : std::nullopt);
@@ -104,11 +105,9 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
   if (!round && round.error().code == ErrorCode::kCorrupt) {
     const std::string damage = round.error().message;
     if (!options_.accept_data_loss) {
-      return fail(
-          ErrorCode::kCorrupt,
-          damage +
-              ". Restore the directory from a copy, or start once with --accept-data-loss to "
-              "keep what can still be read");
+      return fail(ErrorCode::kCorrupt, damage,
+                  "Restore the data directory from a backup, or start the node once with "
+                  "--accept-data-loss to keep the data that is still readable.");
     }
     database_.reset();
     failed_early_.clear();

@@ -33,17 +33,17 @@ void ShardGuard::run_watch() {
   const std::uint64_t limit_us = options_.hung_sync_ms * 1000;
   while (pause(step_ms)) {
     if (writer_.running_us() > limit_us) {
-      health_.fence("a write to the disk has been hanging for more than " +
+      health_.fence("a disk write has been stalled for more than " +
                     std::to_string(options_.hung_sync_ms) + " ms");
       writer_.abandon();
     }
     if (writer_.waiting_us() > kFlushPatience * limit_us) {
-      health_.fence("a flush has been hanging for more than " +
+      health_.fence("a flush has been stalled for more than " +
                     std::to_string(kFlushPatience * options_.hung_sync_ms) + " ms");
     }
     const std::int64_t since = mark_sync_since_us_.load(std::memory_order_acquire);
     if (since != 0 && steady_us() - since > static_cast<std::int64_t>(limit_us)) {
-      health_.fence("a sync of the watermark has been hanging for more than " +
+      health_.fence("a sync of the watermark has been stalled for more than " +
                     std::to_string(options_.hung_sync_ms) + " ms");
     }
   }

@@ -51,7 +51,7 @@ Status ShardWriter::submit(QueuedGroup queued) {
   if (Status healthy = health_.check(); !healthy) return healthy;
   if (queued_bytes_ != 0 && queued_bytes_ + queued.charged_bytes > options_.queue_bytes) {
     return fail(ErrorCode::kOverloaded,
-                "the storage queue holds " + std::to_string(queued_bytes_) + " bytes");
+                "the storage write queue is full (" + std::to_string(queued_bytes_) + " bytes)");
   }
   if (Status reserved = table_.reserve(queued); !reserved) return reserved;
   const bool was_little = queued_bytes_ < kOverlapBytes;
@@ -320,7 +320,7 @@ rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
       if (auto synced = database_.db().SyncWAL(); !synced.ok()) return synced;
     }
   }
-  return rocksdb::Status::Aborted("RocksDB begins WAL files of its own accord");
+  return rocksdb::Status::Aborted("RocksDB unexpectedly started a new WAL file");
 }
 
 Status ShardWriter::commit_task(RoundBatch& batch, Delta delta) {

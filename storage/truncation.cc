@@ -55,8 +55,9 @@ Result<CutTail> Truncation::truncate(LogId log, Offset from) {
     if (!*moved) return shared->cut;
     directory_.remove_cut_file(shared->cut.saved_as);  // planned anew
   }
-  return fail(ErrorCode::kOverloaded, "generations follow each other too fast to cut log " +
-                                          std::to_string(log) + "; try again");
+  return fail(ErrorCode::kOverloaded,
+              "cannot truncate log " + std::to_string(log) +
+                  " because storage generations are rolling over too quickly");
 }
 
 Result<Truncation::Plan> Truncation::plan(LogId log, Offset from) {
@@ -66,7 +67,8 @@ Result<Truncation::Plan> Truncation::plan(LogId log, Offset from) {
     return fail(ErrorCode::kOffsetOutOfRange, "log " + std::to_string(log) + " holds offsets " +
                                                   std::to_string(before.start_offset) + " to " +
                                                   std::to_string(before.end_offset) +
-                                                  ", it cannot be cut at " + std::to_string(from));
+                                                  ", so it cannot be truncated at " +
+                                                  std::to_string(from));
   }
   Plan plan;
   plan.cut = {.log = log, .from = from, .to = before.end_offset};
@@ -111,7 +113,7 @@ Status Truncation::collect_run(const Run& run, Offset from, Plan& plan, CutFile&
         }
         if (header->base_offset < from && from > plan.head.start) {
           saved = fail(ErrorCode::kBadArgument,
-                       "offset " + std::to_string(from) + " lies inside of a batch");
+                       "offset " + std::to_string(from) + " is in the middle of a batch");
           return false;
         }
         cut_bytes += bytes.size();
@@ -182,8 +184,9 @@ Status Truncation::reset(LogId log, Offset start, std::vector<StatePut> puts) {
     if (!done) return std::unexpected(done.error());
     if (!*moved) return {};
   }
-  return fail(ErrorCode::kOverloaded, "generations follow each other too fast to begin log " +
-                                          std::to_string(log) + " anew; try again");
+  return fail(ErrorCode::kOverloaded,
+              "cannot reset log " + std::to_string(log) +
+                  " because storage generations are rolling over too quickly");
 }
 
 Result<Truncation::Plan> Truncation::plan_reset(LogId log, Offset start) {

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <limits>
 
+#include "protocol/base/count_text.h"
 #include "storage/files/bad_blocks.h"
 #include "storage/files/crc32c.h"
 #include "storage/files/record_file.h"
@@ -286,7 +287,7 @@ Status apply(rocksdb::FileSystem& fs, const std::string& path, const MendedWal& 
     if (status.ok()) status = file->Fsync(io, nullptr);
     if (status.ok()) status = file->Close(io, nullptr);
   }
-  return status.ok() ? Status{} : Status(rocksdb_error(status, "mend " + path));
+  return status.ok() ? Status{} : Status(rocksdb_error(status, "repair " + path));
 }
 
 Status save_aside(DataDirectory& directory, const std::string& name, std::string_view file,
@@ -341,9 +342,9 @@ Result<WalRepair> repair_wal_files(rocksdb::FileSystem& fs, DataDirectory& direc
     if (mended.patches.empty() && mended.gone.empty()) continue;
     std::size_t gone_bytes = 0;
     for (const MendedWal::Gone& gone : mended.gone) gone_bytes += gone.to - gone.from;
-    repair.notes.push_back(path + " is damaged: " + std::to_string(mended.kept_damaged) +
-                           " records go on without what the damage hit, " +
-                           std::to_string(gone_bytes) + " bytes of others are lost");
+    repair.notes.push_back(path + " is corrupt: kept the intact parts of " +
+                           count_text(mended.kept_damaged, "record") + "; " +
+                           std::to_string(gone_bytes) + " bytes of other records are lost");
   }
   return repair;
 }

@@ -163,7 +163,7 @@ Result<MarkFound> Watermark::load(rocksdb::FileSystem& fs, const std::string& pa
       slots = read_slots(*file);
     }
     if (slots.damaged || (has_copy && !long_enough(fs, name))) {
-      found.damaged.push_back(name + " was missing or damaged; the other watermark has the mark");
+      found.damaged.push_back(name + " was missing or corrupt; using the other watermark file");
     }
     has_copy = !slots.both_used;
     if (slots.newest && (!newest.newest || newer(*slots.newest, *newest.newest))) {
@@ -172,7 +172,8 @@ Result<MarkFound> Watermark::load(rocksdb::FileSystem& fs, const std::string& pa
   }
   if (!newest.newest) {
     return fail(ErrorCode::kCorrupt,
-                path + " is missing or holds no whole mark, nor does " + files::copy_path(path));
+                path + " is missing or contains no valid watermark, and the same is true of " +
+                    files::copy_path(path));
   }
   found.mark = to_mark(*newest.newest);
   decode_ends(newest.ends, found);

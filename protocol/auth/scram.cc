@@ -15,7 +15,9 @@ constexpr std::size_t kSaltBytes = 16;
 constexpr std::size_t kNonceLetters = 24;
 
 std::unexpected<Error> not_scram(std::string_view what) {
-  return fail(ErrorCode::kUnauthorized, "the proof of a secret went wrong: " + std::string(what));
+  return fail(ErrorCode::kUnauthorized, "SCRAM authentication failed: " + std::string(what),
+              "Check that the address is that of your Andy X server, and that the "
+              "client implements SCRAM-SHA-256 without channel binding.");
 }
 
 // Names may hold what separates fields.
@@ -128,17 +130,17 @@ ScramClient::ScramClient(std::string_view name, std::string secret, std::string_
 Result<std::string> ScramClient::answer(std::string_view challenge) {
   const auto fields = fields_of(challenge);
   if (!fields.contains('r') || !fields.contains('s') || !fields.contains('i'))
-    return not_scram("the server has sent no challenge");
+    return not_scram("the server did not send a valid challenge");
   const std::string_view nonce = fields.at('r'), count = fields.at('i');
   if (nonce.size() <= nonce_.size() || !nonce.starts_with(nonce_))
-    return not_scram("the server has answered somebody else");
+    return not_scram("the server's nonce does not match the client's");
   auto salt = from_base64(fields.at('s'));
   std::uint32_t iterations = 0;
   const auto [end, error] = std::from_chars(count.data(), count.data() + count.size(), iterations);
   if (!salt || error != std::errc{} || end != count.data() + count.size() ||
       iterations < kIterations || iterations > kMostIterations)
-    return not_scram("the server wants another calculation than " + std::to_string(kIterations) +
-                     " to " + std::to_string(kMostIterations) + " rounds");
+    return not_scram("the server sent an invalid salt or an iteration count outside the range " +
+                     std::to_string(kIterations) + " to " + std::to_string(kMostIterations));
   std::string client_key;
   const std::string salted = salted_before(secret_, *salt, iterations);
   const Verifier verifier = verifier_of(salted, std::move(*salt), iterations, &client_key);
@@ -153,7 +155,7 @@ Status ScramClient::check(std::string_view last) const {
   const auto fields = fields_of(last);
   const auto signature = fields.contains('v') ? from_base64(fields.at('v')) : std::nullopt;
   if (signature && !expected_.empty() && same_secret(*signature, expected_)) return {};
-  return not_scram("the server does not know the secret");
+  return not_scram("the server could not prove that it knows the password or token");
 }
 
 // ---- Who asks ----
@@ -163,7 +165,7 @@ Result<ScramServer> ScramServer::begin(std::string_view first) {
   const std::size_t mark = first.find(',');
   const std::size_t end = mark == std::string_view::npos ? mark : first.find(',', mark + 1);
   if (end == std::string_view::npos || (first[0] != 'n' && first[0] != 'y') || mark != 1)
-    return not_scram("the client binds it to its channel, or speaks no SCRAM");
+    return not_scram("the client's first message is malformed or requires channel binding");
   ScramServer server;
   server.header_ = first.substr(0, end + 1);
   server.first_bare_ = first.substr(end + 1);
@@ -174,7 +176,7 @@ Result<ScramServer> ScramServer::begin(std::string_view first) {
       unescaped(acting.starts_with("a=") ? acting.substr(2) : std::string_view{});
   if (!name || name->empty() || !acting_for || !fields.contains('r') || fields.at('r').empty() ||
       fields.contains('m'))
-    return not_scram("the client has not said who it is");
+    return not_scram("the client's first message has no valid user name or nonce");
   server.name_ = *name;
   server.acting_for_ = *acting_for;
   server.nonce_ = fields.at('r');
@@ -195,7 +197,7 @@ std::string ScramServer::challenge(Verifier verifier, std::string_view nonce) {
 
 Result<std::string> ScramServer::finish(std::string_view answer) const {
   const auto wrong = [] {
-    return fail(ErrorCode::kUnauthorized, "the name or the secret is wrong");
+    return fail(ErrorCode::kUnauthorized, "the user name, password or token is incorrect");
   };
   const std::size_t mark = answer.rfind(",p=");
   if (mark == std::string_view::npos) return wrong();

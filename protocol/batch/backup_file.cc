@@ -4,6 +4,7 @@
 #include <cstring>
 #include <string>
 
+#include "protocol/base/count_text.h"
 #include "protocol/batch/checksum.h"
 
 namespace andyx {
@@ -50,27 +51,34 @@ std::vector<std::uint8_t> encode_backup(const BackupHead& head, ByteSpan image) 
 Result<BackupFile> decode_backup(ByteSpan bytes) {
   Head head;
   if (bytes.size() < sizeof head + kChecksumBytes)
-    return fail(ErrorCode::kCorrupt, "it has " + std::to_string(bytes.size()) +
-                                         " bytes: no backup of the metadata is so short");
+    return fail(ErrorCode::kCorrupt,
+                "not a metadata backup: the file has only " + count_text(bytes.size(), "byte"),
+                "Specify a complete metadata backup file.");
   std::memcpy(&head, bytes.data(), sizeof head);
   if (!std::ranges::equal(head.magic, kMagic))
-    return fail(ErrorCode::kCorrupt, "it is no backup of the metadata: it begins otherwise");
+    return fail(ErrorCode::kCorrupt, "not a metadata backup: wrong magic number",
+                "Specify a metadata backup file.");
   if (head.format > kFormat && head.zero == 0) {
-    return fail(ErrorCode::kUnsupportedVersion, "it is of format " + std::to_string(head.format) +
-                                                    ", this program knows up to " +
-                                                    std::to_string(kFormat));
+    return fail(ErrorCode::kUnsupportedVersion,
+                "the backup has format " + std::to_string(head.format) +
+                    ", but this version supports formats up to " + std::to_string(kFormat),
+                "Use the version of Andy X that wrote the backup, or a later one.");
   }
   const std::size_t image_bytes = bytes.size() - sizeof head - kChecksumBytes;
   if (head.image_bytes != image_bytes) {
     return fail(ErrorCode::kCorrupt,
-                "it is not whole: it should hold " + std::to_string(head.image_bytes) +
-                    " bytes of metadata and holds " + std::to_string(image_bytes));
+                "the backup is truncated or corrupt: it should contain " +
+                    std::to_string(head.image_bytes) + " bytes of metadata, but contains " +
+                    std::to_string(image_bytes),
+                "Copy the file again, or use another backup.");
   }
   std::uint64_t checksum = 0;
   std::memcpy(&checksum, bytes.data() + bytes.size() - kChecksumBytes, kChecksumBytes);
   const bool whole = checksum == batch::checksum64(bytes.first(bytes.size() - kChecksumBytes));
   if (!whole || head.format != kFormat || head.zero != 0)
-    return fail(ErrorCode::kCorrupt, "it is damaged: its checksum does not match its content");
+    return fail(ErrorCode::kCorrupt,
+                "the backup is corrupt: its checksum does not match its content",
+                "Copy the file again, or use another backup.");
   BackupFile file{.head = {.cluster_id = {},
                            .version = head.version,
                            .image_hash = head.image_hash,

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <string>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/batch/byte_order.h"
 #include "protocol/batch/checksum.h"
@@ -41,22 +42,23 @@ BatchBuilder::BatchBuilder(Compression compression) : compression_(compression) 
 
 Status BatchBuilder::check_limits(const RecordInput& record, std::size_t message_bytes) const {
   if (record.headers.size() > limits::kMaxHeadersPerMessage) {
-    return fail(ErrorCode::kBadArgument, "a message has " + std::to_string(record.headers.size()) +
-                                             " headers, the limit is " +
-                                             std::to_string(limits::kMaxHeadersPerMessage));
+    return fail(ErrorCode::kBadArgument,
+                "the message has " + std::to_string(record.headers.size()) +
+                    " headers, but the limit is " + std::to_string(limits::kMaxHeadersPerMessage),
+                "Use fewer headers, or move the data into the payload.");
   }
   for (const auto& header : record.headers) {
     if (header.name.empty() || header.name.size() > limits::kMaxHeaderNameBytes) {
       return fail(ErrorCode::kBadArgument,
-                  "the name of a header has " + std::to_string(header.name.size()) +
-                      " bytes; 1 to " + std::to_string(limits::kMaxHeaderNameBytes) +
-                      " are allowed");
+                  "a header name has " + std::to_string(header.name.size()) +
+                      " bytes, but must have 1 to " + std::to_string(limits::kMaxHeaderNameBytes),
+                  "Specify a header name that is not empty and is within the limit.");
     }
   }
   if (message_bytes > limits::kMaxMessageBytes) {
     return fail(ErrorCode::kMessageTooLarge,
-                "a message of " + std::to_string(message_bytes) +
-                    " bytes (key, headers and payload), the limit is " +
+                "the message has " + std::to_string(message_bytes) +
+                    " bytes (key, headers and payload), but the limit is " +
                     std::to_string(limits::kMaxMessageBytes));
   }
   return {};
@@ -94,8 +96,9 @@ Status BatchBuilder::add(const RecordInput& record) {
   if (positions_.size() == limits::kMaxBatchRecords ||
       fixed_bytes + body_used_ + most_bytes > limits::kMaxBatchBytes) [[unlikely]] {
     return fail(ErrorCode::kLimitReached,
-                "the batch is full: " + std::to_string(positions_.size()) + " messages, " +
-                    std::to_string(size_bytes()) + " bytes; the message goes into the next one");
+                "the batch is full (" + count_text(positions_.size(), "message") + ", " +
+                    std::to_string(size_bytes()) + " bytes)",
+                "Add the message to a new batch.");
   }
 
   std::uint8_t* const begin = reserve(most_bytes);

@@ -3,6 +3,7 @@
 #include <cassert>
 #include <string>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/batch/byte_order.h"
 #include "protocol/batch/checksum.h"
@@ -19,30 +20,33 @@ std::unexpected<Error> bad_batch(const std::string& what) {
 Status check_sizes(const Header& header, std::size_t available) {
   if (header.size_bytes > limits::kMaxBatchBytes || header.body_bytes > limits::kMaxBatchBytes) {
     return bad_batch("size_bytes " + std::to_string(header.size_bytes) + " or body_bytes " +
-                     std::to_string(header.body_bytes) + " over the limit of " +
+                     std::to_string(header.body_bytes) + " exceeds the limit of " +
                      std::to_string(limits::kMaxBatchBytes));
   }
   if (header.size_bytes > available) {
-    return bad_batch("size_bytes is " + std::to_string(header.size_bytes) + ", only " +
-                     std::to_string(available) + " bytes are there");
+    return bad_batch("size_bytes is " + std::to_string(header.size_bytes) + ", but only " +
+                     std::to_string(available) + " bytes are present");
   }
   if (header.count == 0 || header.count > limits::kMaxBatchRecords) {
-    return bad_batch("count is " + std::to_string(header.count) + ", not 1 to " +
+    return bad_batch("count is " + std::to_string(header.count) + ", but must be 1 to " +
                      std::to_string(limits::kMaxBatchRecords));
   }
   if (header.lost()) {
     const bool alone = header.flags == kFlagLost && header.size_bytes == kHeaderBytes &&
                        header.body_bytes == 0 && header.compression == Compression::kNone;
-    return alone ? Status{} : bad_batch("its messages are lost, and it has more than a header");
+    return alone ? Status{}
+                 : bad_batch("a placeholder for lost messages must consist of only a header");
   }
   const std::size_t body_at = body_offset(header);
   if (body_at >= header.size_bytes || header.body_bytes == 0) {
-    return bad_batch("no room for a table of " + std::to_string(header.count) +
-                     " records and a body in " + std::to_string(header.size_bytes) + " bytes");
+    return bad_batch("a table of " + std::to_string(header.count) +
+                     " records and a body do not fit in " + std::to_string(header.size_bytes) +
+                     " bytes");
   }
   if (header.compression == Compression::kNone &&
       header.body_bytes != header.size_bytes - body_at) {
-    return bad_batch("body_bytes is " + std::to_string(header.body_bytes) + ", the body has " +
+    return bad_batch("body_bytes is " + std::to_string(header.body_bytes) +
+                     ", but the size of the body is " +
                      std::to_string(header.size_bytes - body_at));
   }
   return {};
@@ -57,11 +61,11 @@ const std::uint8_t* column(ByteSpan batch, std::size_t before) {
 
 Result<Header> read_header(ByteSpan bytes) {
   if (bytes.size() < kHeaderBytes) {
-    return bad_batch(std::to_string(bytes.size()) + " bytes are less than a header");
+    return bad_batch(count_text(bytes.size(), "byte") + " cannot hold a batch header");
   }
   const std::uint8_t* const in = bytes.data();
   if (in[at::kVersion] != kVersion) {
-    return bad_batch("version " + std::to_string(in[at::kVersion]) + " is not known");
+    return bad_batch("version " + std::to_string(in[at::kVersion]) + " is unknown");
   }
   if ((load<std::uint32_t>(in) >> 8) != 0 || load<std::uint16_t>(in + at::kZeros) != 0 ||
       load<std::uint32_t>(in + at::kZeros2) != 0) {
@@ -69,10 +73,10 @@ Result<Header> read_header(ByteSpan bytes) {
   }
   const std::uint8_t compression = in[at::kCompression];
   if (compression > static_cast<std::uint8_t>(Compression::kZstd)) {
-    return bad_batch("compression " + std::to_string(compression) + " is not known");
+    return bad_batch("compression " + std::to_string(compression) + " is unknown");
   }
   if ((in[at::kFlags] & ~kKnownFlags) != 0) {
-    return bad_batch("flags " + std::to_string(in[at::kFlags]) + " are not known");
+    return bad_batch("flags value " + std::to_string(in[at::kFlags]) + " contains unknown flags");
   }
   const Header header{.main_epoch = load<std::uint32_t>(in + at::kMainEpoch),
                       .base_offset = load<std::uint64_t>(in + at::kBaseOffset),
@@ -95,15 +99,15 @@ Result<Header> read_header(ByteSpan bytes) {
 
 Status verify_checksum(ByteSpan batch, const Header& header) {
   if (batch.size() != header.size_bytes) {
-    return bad_batch(std::to_string(batch.size()) + " bytes are given, size_bytes is " +
+    return bad_batch(std::to_string(batch.size()) + " bytes are present, but size_bytes is " +
                      std::to_string(header.size_bytes));
   }
   const std::uint64_t computed = checksum64(batch.subspan(kChecksumFrom));
   if (computed != header.checksum) {
-    return fail(ErrorCode::kBadChecksum, "record batch of " + std::to_string(batch.size()) +
-                                             " bytes: the checksum is stated as " +
-                                             std::to_string(header.checksum) + ", the bytes give " +
-                                             std::to_string(computed));
+    return fail(ErrorCode::kBadChecksum,
+                "record batch of " + std::to_string(batch.size()) +
+                    " bytes: the checksum in the header is " + std::to_string(header.checksum) +
+                    ", but the computed checksum is " + std::to_string(computed));
   }
   return {};
 }

@@ -48,7 +48,7 @@ Fault check_records(const std::uint8_t* table, const Header& header, ByteSpan bo
   for (std::uint32_t i = 0; i < header.count; ++i, table += each) {
     const std::uint32_t end = i + 1 < header.count ? load<std::uint32_t>(table + each) : body_bytes;
     if (end <= begin || end > body_bytes) {
-      return {"positions do not rise, or lead out of the body", ErrorCode::kBadBatch, i};
+      return {"record positions must increase and stay within the body", ErrorCode::kBadBatch, i};
     }
 
     RecordParts parts;
@@ -60,18 +60,21 @@ Fault check_records(const std::uint8_t* table, const Header& header, ByteSpan bo
                       });
     if (what != nullptr) return {what, ErrorCode::kBadBatch, i};
     if (parts.key.size() + header_bytes + parts.payload.size() > limits::kMaxMessageBytes) {
-      return {"the message is over the limit of 8 MiB", ErrorCode::kMessageTooLarge, i};
+      return {"the message exceeds the limit of 8 MiB", ErrorCode::kMessageTooLarge, i};
     }
     if (keyless) {
-      if (parts.has_key) return {"it has a key, flag bit 2 says none has", ErrorCode::kBadBatch, i};
+      if (parts.has_key)
+        return {"the record has a key, but flag bit 2 declares a batch without keys",
+                ErrorCode::kBadBatch, i};
     } else {
       const std::uint32_t key_hash = parts.has_key ? table_key_hash(parts.key) : 0;
       if (load<std::uint32_t>(table + kKeylessEntryBytes) != key_hash) {
-        return {"its key_hash in the table is not its key's", ErrorCode::kBadBatch, i};
+        return {"the key_hash in the table does not match the record's key", ErrorCode::kBadBatch,
+                i};
       }
     }
     if (i == 0 && parts.time_us != header.first_time_us) {
-      return {"first_time_us is not its time", ErrorCode::kBadBatch, i};
+      return {"first_time_us differs from the time of the first record", ErrorCode::kBadBatch, i};
     }
     last_time_us = std::max(last_time_us, parts.time_us);
     begin = end;
@@ -93,7 +96,7 @@ Result<Header> verify_batch(ByteSpan batch) {
 
   if (header->lost()) {
     return fail(ErrorCode::kBadBatch,
-                "record batch: flag bit 3 says that its messages are lost, which only servers say");
+                "record batch: flag bit 3 (lost messages) is reserved for servers");
   }
   const auto body = plain_body(batch, *header);
   if (!body) return std::unexpected(body.error());

@@ -71,9 +71,9 @@ Status decompress(Compression kind, ByteSpan in, std::span<std::uint8_t> out) {
       const int got = LZ4_decompress_safe(
           reinterpret_cast<const char*>(in.data()), reinterpret_cast<char*>(out.data()),
           static_cast<int>(in.size()), static_cast<int>(out.size()));
-      if (got < 0) return failed("LZ4", "damaged, or larger than stated");
+      if (got < 0) return failed("LZ4", "it is corrupt or larger than declared");
       if (static_cast<std::size_t>(got) != out.size()) {
-        return failed("LZ4", "it gives " + std::to_string(got));
+        return failed("LZ4", "the actual size is " + std::to_string(got));
       }
       return {};
     }
@@ -81,16 +81,16 @@ Status decompress(Compression kind, ByteSpan in, std::span<std::uint8_t> out) {
       // Exactly one frame: several, or a skippable one, would be another format in disguise.
       const std::size_t frame = ZSTD_findFrameCompressedSize(in.data(), in.size());
       if (ZSTD_isError(frame)) return failed("Zstd", ZSTD_getErrorName(frame));
-      if (frame != in.size()) return failed("Zstd", "bytes follow the first frame");
+      if (frame != in.size()) return failed("Zstd", "unexpected bytes follow the first frame");
       const std::size_t got =
           ZSTD_decompressDCtx(decompress_context(), out.data(), out.size(), in.data(), in.size());
       if (ZSTD_isError(got)) return failed("Zstd", ZSTD_getErrorName(got));
-      if (got != out.size()) return failed("Zstd", "it gives " + std::to_string(got));
+      if (got != out.size()) return failed("Zstd", "the actual size is " + std::to_string(got));
       return {};
     }
   }
   return fail(ErrorCode::kDecompressionFailed,
-              "compression " + std::to_string(static_cast<int>(kind)) + " is not known");
+              "compression " + std::to_string(static_cast<int>(kind)) + " is unknown");
 }
 
 }  // namespace andyx::batch

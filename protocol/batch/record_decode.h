@@ -43,27 +43,27 @@ template <typename OnHeader>
                                                         TimeUs first_time_us, RecordParts& parts,
                                                         OnHeader&& on_header) {
   std::uint64_t number = 0;
-  if ((at = get_varint(at, end, number)) == nullptr) return "its time is cut off";
+  if ((at = get_varint(at, end, number)) == nullptr) return "its time is truncated";
   parts.time_us = static_cast<TimeUs>(static_cast<std::uint64_t>(first_time_us) +
                                       static_cast<std::uint64_t>(unzigzag(number)));
 
-  if ((at = get_varint(at, end, number)) == nullptr) return "its key's length is cut off";
+  if ((at = get_varint(at, end, number)) == nullptr) return "its key length is truncated";
   parts.has_key = number != 0;
   parts.key = {};
   if (parts.has_key && !take(at, end, number - 1, parts.key))
     return "its key is longer than the record";
 
   std::uint64_t headers = 0;
-  if ((at = get_varint(at, end, headers)) == nullptr) return "its number of headers is cut off";
-  if (headers > limits::kMaxHeadersPerMessage) return "it has more headers than the limit of 1000";
+  if ((at = get_varint(at, end, headers)) == nullptr) return "its header count is truncated";
+  if (headers > limits::kMaxHeadersPerMessage) return "it exceeds the limit of 1000 headers";
   for (; headers != 0; --headers) {
     std::string_view name, value;
-    if ((at = get_varint(at, end, number)) == nullptr) return "a header name's length is cut off";
+    if ((at = get_varint(at, end, number)) == nullptr) return "a header name length is truncated";
     if (number == 0) return "a header has an empty name";
     if (number > limits::kMaxHeaderNameBytes)
-      return "a header name is over the limit of 1024 bytes";
+      return "a header name exceeds the limit of 1024 bytes";
     if (!take(at, end, number, name)) return "a header name is longer than the record";
-    if ((at = get_varint(at, end, number)) == nullptr) return "a header value's length is cut off";
+    if ((at = get_varint(at, end, number)) == nullptr) return "a header value length is truncated";
     if (!take(at, end, number, value)) return "a header value is longer than the record";
     on_header(name, value);
   }
@@ -107,7 +107,7 @@ template <typename OnHeader>
   const std::size_t begin = load<std::uint32_t>(entry);
   const std::size_t end =
       index + 1 < header.count ? load<std::uint32_t>(entry + each) : body.size();
-  if (begin >= end || end > body.size()) return "its position is outside of the body";
+  if (begin >= end || end > body.size()) return "its position is outside the body";
   headers.clear();
   return decode_record(
       body.data() + begin, body.data() + end, header.first_time_us, parts,

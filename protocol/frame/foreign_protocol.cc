@@ -30,17 +30,23 @@ std::optional<ForeignProtocol> foreign_protocol(ByteSpan first) {
   return std::nullopt;
 }
 
-std::string_view mistake_of(ForeignProtocol protocol) {
+Error mistake_of(ForeignProtocol protocol) {
   switch (protocol) {
     case ForeignProtocol::kHttp:
-      return "this port speaks the protocol of Andy X, not HTTP: use andyx-cli or a client library "
-             "of Andy X";
+      return {.code = ErrorCode::kBadFrame,
+              .message = "this port uses the Andy X protocol, not HTTP",
+              .specific_remedy =
+                  "Send HTTP requests to the server's HTTP port (by default, this port plus "
+                  "2000), or connect with an Andy X client."};
     case ForeignProtocol::kTls:
-      return "this port takes no TLS: connect without encryption, with andyx-cli or a client "
-             "library of Andy X";
+      return {.code = ErrorCode::kBadFrame,
+              .message = "this port does not accept TLS connections",
+              .specific_remedy =
+                  "Connect without TLS, or start the server with a certificate (--tls-cert)."};
     case ForeignProtocol::kKafka:
-      return "this port speaks the protocol of Andy X, not that of Kafka: use andyx-cli or a client "
-             "library of Andy X";
+      return {.code = ErrorCode::kBadFrame,
+              .message = "this port uses the Andy X protocol, not the Kafka protocol",
+              .specific_remedy = "Connect with an Andy X client. Kafka clients are not supported."};
   }
   return {};
 }

@@ -16,7 +16,7 @@ inline constexpr std::size_t kForeignProtocols = 3;
 // For bytes that are no frame. Nothing: they tell nothing.
 std::optional<ForeignProtocol> foreign_protocol(ByteSpan first_bytes);
 
-std::string_view mistake_of(ForeignProtocol protocol);  // what went wrong, and what to do
+Error mistake_of(ForeignProtocol protocol);  // what went wrong, and what to do
 
 // A response that clients of HTTP show.
 OutFrame http_refusal(std::string_view text);

@@ -93,13 +93,13 @@ Result<std::optional<SharedBytes>> FrameReader::next() {
   if (buffered < kPrefixBytes) return std::nullopt;
   const std::size_t length = length_at(slab_.data() + begin_);
   if (length > max_frame_bytes_) {
-    return fail(ErrorCode::kFrameTooLarge, "the length prefix says " + std::to_string(length) +
-                                               " bytes, the limit is " +
+    return fail(ErrorCode::kFrameTooLarge, "the frame's length of " + std::to_string(length) +
+                                               " bytes exceeds the limit of " +
                                                std::to_string(max_frame_bytes_));
   }
   if (length < kMinLength) {
-    return fail(ErrorCode::kBadFrame, "the length prefix says " + std::to_string(length) +
-                                          " bytes; no frame is shorter than " +
+    return fail(ErrorCode::kBadFrame, "the frame's length of " + std::to_string(length) +
+                                          " bytes is below the minimum of " +
                                           std::to_string(kMinLength));
   }
   const std::size_t size = kPrefixBytes + length;

@@ -34,21 +34,19 @@ bool is_valid(ByteSpan bytes) {
 
 Result<const protocol::Frame*> verify_frame(ByteSpan bytes) {
   if (!is_valid(bytes)) {
-    return fail(ErrorCode::kBadFrame,
-                "a frame of " + std::to_string(bytes.size()) +
-                    " bytes is not a valid FlatBuffers buffer of this protocol");
+    return fail(ErrorCode::kBadFrame, "a frame of " + std::to_string(bytes.size()) +
+                                          " bytes failed FlatBuffers verification");
   }
   const auto* const root = protocol::GetSizePrefixedFrame(bytes.data());
   const auto type = root->body_type();
   // The verifier lets an unknown type and a null body pass.
   if (type <= protocol::Body::NONE || type > protocol::Body::MAX) {
     return fail(ErrorCode::kUnknownBody,
-                "the body's type " + std::to_string(static_cast<int>(type)) + " is not known here");
+                "frame body type " + std::to_string(static_cast<int>(type)) + " is unknown");
   }
   if (root->body() == nullptr) {
-    return fail(
-        ErrorCode::kUnknownBody,
-        std::string("the frame says ") + protocol::EnumNameBody(type) + ", but its body is null");
+    return fail(ErrorCode::kUnknownBody, std::string("the frame has type ") +
+                                             protocol::EnumNameBody(type) + ", but no body");
   }
   return root;
 }

@@ -55,7 +55,9 @@ Result<std::string> names_of(std::span<const std::string> hosts) {
       return std::isalnum(c) != 0 || c == '-' || c == '.' || c == '*';
     });
     if (!is_number && (!is_name || host.empty()))
-      return fail(ErrorCode::kBadArgument, "'" + host + "' is neither a host name nor an address");
+      return fail(ErrorCode::kBadArgument, "'" + host + "' is not a valid host name or IP address",
+                  "Specify a name such as node1.example.com or an address such as "
+                  "192.0.2.1, without a port.");
     names += (names.empty() ? "" : ",") + std::string(is_number ? "IP:" : "DNS:") + host;
   }
   return names;
@@ -80,11 +82,12 @@ X509Pointer unsigned_certificate(const std::string& name, EVP_PKEY* key, int beg
 }
 
 Result<Certificate> signed_by(X509* certificate, EVP_PKEY* own, EVP_PKEY* signer) {
-  if (X509_sign(certificate, signer, EVP_sha256()) == 0) return failed("signing a certificate");
+  if (X509_sign(certificate, signer, EVP_sha256()) == 0)
+    return failed("cannot sign the certificate");
   const Bio certificate_text(BIO_new(BIO_s_mem())), key_text(BIO_new(BIO_s_mem()));
   if (PEM_write_bio_X509(certificate_text.get(), certificate) != 1 ||
       PEM_write_bio_PrivateKey(key_text.get(), own, nullptr, nullptr, 0, nullptr, nullptr) != 1)
-    return failed("writing a certificate");
+    return failed("cannot encode the certificate");
   return Certificate{text_of(certificate_text.get()), text_of(key_text.get())};
 }
 
@@ -92,13 +95,13 @@ Result<Certificate> signed_by(X509* certificate, EVP_PKEY* own, EVP_PKEY* signer
 
 Result<Certificate> make_authority(const std::string& name, int days) {
   const Key key(EVP_EC_gen("P-256"));
-  if (key == nullptr) return failed("making a key");
+  if (key == nullptr) return failed("cannot generate a key");
   const X509Pointer made = unsigned_certificate(name, key.get(), 0, days);
   X509_set_issuer_name(made.get(), X509_get_subject_name(made.get()));
   if (!add_extension(made.get(), made.get(), NID_basic_constraints, "critical,CA:TRUE") ||
       !add_extension(made.get(), made.get(), NID_key_usage, "critical,keyCertSign,cRLSign") ||
       !add_extension(made.get(), made.get(), NID_subject_key_identifier, "hash"))
-    return failed("an extension of a certificate");
+    return failed("cannot add an extension to the certificate");
   return signed_by(made.get(), key.get(), key.get());
 }
 
@@ -110,11 +113,12 @@ Result<Certificate> sign(const Certificate& authority, const std::string& name,
   const X509Pointer issuer(
       PEM_read_bio_X509(reader(authority.certificate).get(), nullptr, nullptr, nullptr));
   const Key signer(PEM_read_bio_PrivateKey(reader(authority.key).get(), nullptr, nullptr, nullptr));
-  if (issuer == nullptr || signer == nullptr) return failed("reading the authority");
+  if (issuer == nullptr || signer == nullptr)
+    return failed("cannot read the CA's certificate or key");
   const auto names = names_of(hosts);
   if (!names) return std::unexpected(names.error());
   const Key key(EVP_EC_gen("P-256"));
-  if (key == nullptr) return failed("making a key");
+  if (key == nullptr) return failed("cannot generate a key");
   const X509Pointer made = unsigned_certificate(name, key.get(), begins_in_days, days);
   X509_set_issuer_name(made.get(), X509_get_subject_name(issuer.get()));
   if ((!hosts.empty() && !add_extension(made.get(), issuer.get(), NID_subject_alt_name, *names)) ||
@@ -122,7 +126,7 @@ Result<Certificate> sign(const Certificate& authority, const std::string& name,
       !add_extension(made.get(), issuer.get(), NID_key_usage, "critical,digitalSignature") ||
       !add_extension(made.get(), issuer.get(), NID_ext_key_usage, "serverAuth,clientAuth") ||
       !add_extension(made.get(), issuer.get(), NID_authority_key_identifier, "keyid"))
-    return failed("an extension of a certificate");
+    return failed("cannot add an extension to the certificate");
   return signed_by(made.get(), key.get(), signer.get());
 }
 

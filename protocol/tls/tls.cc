@@ -7,6 +7,7 @@
 #include <ctime>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/file_state.h"
 #include "protocol/tls/context.h"
 #include "protocol/tls/openssl_error.h"
@@ -22,8 +23,10 @@ constexpr std::array<unsigned char, 6> kOffered{5, 'a', 'n', 'd', 'y', 'x'};  //
 
 std::unexpected<Error> wrong(const std::string& option, const std::string& file,
                              const std::string& what) {
-  return fail(ErrorCode::kBadArgument,
-              option + ": " + file + ": " + what + " (" + take_openssl_error() + ")");
+  return fail(
+      ErrorCode::kBadArgument,
+      option + ": " + file + ": " + what + " (" + take_openssl_error() + ")",
+      "Specify a readable PEM file. A private key must match its certificate and must not have a passphrase.");
 }
 constexpr const char* kNoCertificate = "no usable certificate in PEM format";
 
@@ -52,12 +55,15 @@ Result<ContextPointer> make_context(const SSL_METHOD* method, const Files& files
   // Nobody is there to be asked for a passphrase.
   SSL_CTX_set_default_passwd_cb(context.get(), [](char*, int, int, void*) { return -1; });
   if (files.certificate.empty() != files.key.empty())
-    return fail(ErrorCode::kBadArgument, "--tls-cert and --tls-key: one of them is missing");
+    return fail(ErrorCode::kBadArgument, "a TLS certificate and its key must be specified together",
+                "Specify both the certificate file (tls-cert) and the key file "
+                "(tls-key), or neither.");
   if (files.certificate.empty()) return context;
   if (SSL_CTX_use_certificate_chain_file(context.get(), files.certificate.c_str()) != 1)
     return wrong("--tls-cert", files.certificate, kNoCertificate);
   if (SSL_CTX_use_PrivateKey_file(context.get(), files.key.c_str(), SSL_FILETYPE_PEM) != 1)
-    return wrong("--tls-key", files.key, "no key in PEM format that fits " + files.certificate);
+    return wrong("--tls-key", files.key,
+                 "no private key in PEM format that matches " + files.certificate);
   return context;
 }
 
@@ -158,18 +164,19 @@ std::vector<std::string> Server::warnings() const {
   std::vector<std::string> warnings;
   struct stat key{};
   if (stat(files_.key.c_str(), &key) == 0 && (key.st_mode & 077) != 0)
-    warnings.push_back(files_.key + " can be read by others than its owner: chmod 600 it");
+    warnings.push_back(files_.key +
+                       " is accessible to users other than its owner; restrict it with chmod 600");
   const SslPointer shown = context_->connection();
   const X509* certificate = shown ? SSL_get_certificate(shown.get()) : nullptr;
   if (certificate == nullptr) return warnings;
   int days = 0, seconds = 0;
   if (X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0)
-    warnings.push_back(files_.certificate + " is not valid yet: look at the clock of this machine");
+    warnings.push_back(files_.certificate + " is not valid yet; check this machine's clock");
   if (ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(certificate)) == 1) {
     if (days < 0 || seconds < 0)
-      warnings.push_back(files_.certificate + " has expired: clients refuse it");
+      warnings.push_back(files_.certificate + " has expired, so clients will reject it");
     else if (days < kWarnDays)
-      warnings.push_back(files_.certificate + " expires in " + std::to_string(days) + " days");
+      warnings.push_back(files_.certificate + " expires in " + count_text(days, "day"));
   }
   return warnings;
 }
@@ -215,9 +222,11 @@ class Handshake final : public net::Connecting {
         connecting_(net::connect(loop, address, timeout_ms,
                                  [this](auto made) { connected(std::move(made)); })) {
     timer_->start(timeout_ms, 0, [this, timeout_ms] {
-      finish(fail(ErrorCode::kTimedOut, address_.text() +
-                                            ": no answer to the TLS handshake within " +
-                                            std::to_string(timeout_ms) + " ms"));
+      finish(fail(ErrorCode::kTimedOut,
+                  address_.text() + ": no response to the TLS handshake within " +
+                      std::to_string(timeout_ms) + " ms",
+                  "Check that the address is the server's TLS port and that the server is "
+                  "responsive."));
     });
   }
 
@@ -225,7 +234,7 @@ class Handshake final : public net::Connecting {
   void connected(Result<std::unique_ptr<net::Connection>> made) {
     if (!made) return finish(std::unexpected(made.error()));
     SslPointer ssl = context_->connection();
-    if (ssl == nullptr) return finish(fail(ErrorCode::kInternal, "OpenSSL has no memory"));
+    if (ssl == nullptr) return finish(fail(ErrorCode::kInternal, "OpenSSL is out of memory"));
     SSL_set_connect_state(ssl.get());
     name_other_side(ssl.get());
     context_->resume(address_.text(), ssl.get());

@@ -128,7 +128,7 @@ void TlsConnection::on_received(net::Connection&, std::size_t n) {
     state_ = State::kHandshake;
     if (!last_words_)
       patience_->start(limits::kHandshakeTimeoutMs, 0, [this] {
-        fail_with({ErrorCode::kTimedOut, peer() + ": no end of the TLS handshake within " +
+        fail_with({ErrorCode::kTimedOut, peer() + ": the TLS handshake did not complete within " +
                                              std::to_string(limits::kHandshakeTimeoutMs) + " ms"});
       });
   }
@@ -336,15 +336,22 @@ Error TlsConnection::handshake_error() const {
   const long verified = SSL_get_verify_result(ssl_.get());
   const std::string what = take_openssl_error();
   if (side_ == Side::kServer)
-    return {ErrorCode::kNotEncrypted, peer() + ": TLS handshake: " + what};
+    return {ErrorCode::kNotEncrypted, peer() + ": the TLS handshake failed: " + what};
   if (first_byte_ != 0 && first_byte_ != kHandshakeRecord && first_byte_ != SSL3_RT_ALERT)
-    return {ErrorCode::kNotEncrypted, address_ +
-                                          " speaks no TLS: connect without it, or give the "
-                                          "server a certificate (--tls-cert)"};
+    return {.code = ErrorCode::kNotEncrypted,
+            .message = address_ + " does not use TLS",
+            .specific_remedy =
+                "Connect without TLS, or start the server with a certificate "
+                "(--tls-cert)."};
   if (verified != X509_V_OK)
-    return {ErrorCode::kNotEncrypted,
-            address_ + ": its certificate is refused: " + X509_verify_cert_error_string(verified)};
-  return {ErrorCode::kNotEncrypted, address_ + ": TLS handshake: " + what};
+    return {.code = ErrorCode::kNotEncrypted,
+            .message = address_ + ": the server's certificate was rejected: " +
+                       X509_verify_cert_error_string(verified),
+            .specific_remedy =
+                "Configure the client with the CA that signed the server's certificate, "
+                "and connect to a host name that the certificate lists. If the "
+                "certificate has expired, renew it."};
+  return {ErrorCode::kNotEncrypted, address_ + ": the TLS handshake failed: " + what};
 }
 
 std::vector<net::CertifiedName> TlsConnection::certified_names() const {

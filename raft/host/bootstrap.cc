@@ -28,8 +28,10 @@ Status bootstrap(RaftStore& store, PeerId self, std::vector<PeerId> voters,
                         voters.front() != kNone && !is_storage_thread(voters.back());
   if (!possible || !std::ranges::binary_search(voters, self)) {
     return fail(ErrorCode::kBadArgument,
-                "the voters of a new group are different peers, and peer " + std::to_string(self) +
-                    " has to be one of them; to join a group that exists, leave them out");
+                "the voters of a new Raft group must be distinct and must include peer " +
+                    std::to_string(self),
+                "List each voter once, including this peer. To join an existing group, "
+                "specify no voters.");
   }
   auto snapshot = std::make_shared<Snapshot>();
   snapshot->meta.index = 1;
@@ -40,8 +42,8 @@ Status bootstrap(RaftStore& store, PeerId self, std::vector<PeerId> voters,
   const auto written = std::make_shared<std::promise<void>>();
   store.write(std::move(write), [written] { written->set_value(); });
   if (written->get_future().wait_for(kPatience) != std::future_status::ready) {
-    return fail(ErrorCode::kIo,
-                "the first write of the Raft store was not done in time; check its disk");
+    return fail(ErrorCode::kIo, "the first write to the Raft store timed out",
+                "Check the disk and start the node again.");
   }
   return {};
 }

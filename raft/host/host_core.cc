@@ -55,7 +55,7 @@ Result<std::uint16_t> HostCore::start() {
   if (auto restored = restore(); !restored) return std::unexpected(restored.error());
   const Config core = config();
   if (const char* wrong = invalid(core); wrong != nullptr) {
-    return fail(ErrorCode::kBadArgument, std::string("Raft cannot be set up so: ") + wrong);
+    return fail(ErrorCode::kBadArgument, std::string("invalid Raft configuration: ") + wrong);
   }
   auto port = transport_->listen(options_.listen);
   if (!port) return port;
@@ -162,9 +162,9 @@ void HostCore::watch_disk() {
   if (hangs != disk_hangs_) {
     disk_hangs_ = hangs;
     log(hangs ? LogLevel::kError : LogLevel::kWarn,
-        hangs ? "the disk hangs: a write of " + std::to_string(age_ms) +
-                    " ms ago is not done. Raft does not lead or campaign until it is"
-              : std::string("the disk is back"));
+        hangs ? "the disk is stalled: a write has been pending for " + std::to_string(age_ms) +
+                    " ms; this peer will not lead or start elections until it completes"
+              : std::string("the disk is responding again"));
   }
   if (hangs && node_->soft_state().role == Role::kLeader) node_->step_down();
 }
@@ -176,9 +176,9 @@ Status HostCore::on_messages(PeerId from, std::vector<Message> messages) {
     if (!running()) return {};
     const Term term = node_->hard_state().term;
     if (message.term > term && message.term - term > limits::kMaxRaftTermJump) {
-      return fail(ErrorCode::kBadArgument, "a Raft message whose term " +
-                                               std::to_string(message.term) +
-                                               " is far ahead of ours, " + std::to_string(term));
+      return fail(ErrorCode::kBadArgument,
+                  "received a Raft message with term " + std::to_string(message.term) +
+                      ", which is implausibly far ahead of the local term " + std::to_string(term));
     }
     if (!admits(message)) continue;
     const auto type = message.type;
@@ -189,8 +189,8 @@ Status HostCore::on_messages(PeerId from, std::vector<Message> messages) {
     if (stepped.error() == StepError::kForgotten || stepped.error() == StepError::kContradiction) {
       const bool forgotten = stepped.error() == StepError::kForgotten;
       const Error lost{forgotten ? ErrorCode::kDataLoss : ErrorCode::kCorrupt,
-                       what + (forgotten ? ". It" : ". The node of the one that did") +
-                           " has to join the group anew, as another peer"};
+                       what + (forgotten ? ". This node" : ". The node that lost its state") +
+                           " must rejoin the group as a new peer"};
       stop_soon(lost);
       return std::unexpected(lost);
     }

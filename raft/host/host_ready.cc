@@ -118,7 +118,7 @@ bool HostCore::apply(const Entry& entry) {
   if (entry.type != EntryType::kNormal) {
     ConfChange change;
     if (!decode(entry.type, entry.data.span(), change)) {
-      panic("a committed membership change does not decode");
+      panic("cannot decode a committed membership change");
     }
     node_->apply_conf_change(change);
   } else if (!entry.data.empty()) {

@@ -118,7 +118,7 @@ void HostCore::save_snapshot(std::move_only_function<void(Status)> done) {
 void HostCore::read_index(Reads::Done done) {
   deliver_ticks();
   if (reads_.size() >= limits::kMaxRaftReads) {
-    done(fail(ErrorCode::kOverloaded, "too many linearizable reads wait for Raft"));
+    done(fail(ErrorCode::kOverloaded, "too many linearizable reads are waiting for Raft"));
     return;
   }
   if (!running() || node_->soft_state().leader == kNone) {

@@ -58,8 +58,8 @@ Status PeerBook::load() {
   const std::string& all = **found;
   if (!is_whole(all)) {
     return fail(ErrorCode::kCorrupt,
-                "the list of known peers " + path_ +
-                    " is damaged, and so is its copy; moved away, it begins anew");
+                "the peer registry " + path_ + " and its mirror are both corrupt",
+                "Move both files away. The registry is then rebuilt.");
   }
   std::istringstream lines(all.substr(kHead.size(), all.rfind(kChecksum) - kHead.size()));
   PeerId peer = kNone;
@@ -92,8 +92,8 @@ void PeerBook::remember(PeerId peer, const std::string& disk_id, Done done) {
     return;
   }
   if (!known && disks_.size() >= limits::kMaxRaftPeers) {
-    done(fail(ErrorCode::kLimitReached,
-              "more than " + std::to_string(limits::kMaxRaftPeers) + " Raft peers were seen"));
+    done(fail(ErrorCode::kLimitReached, "the peer registry has reached its limit of " +
+                                            std::to_string(limits::kMaxRaftPeers) + " peers"));
     return;
   }
   // Noted at once, so that no other disk gets in between.

@@ -64,8 +64,9 @@ void PeerLink::handle_hello(const protocol::Frame& root) {
   const bool is_reply = phase_ == Phase::kAwaitReply;
   if (!is_reply && root.body_type() == protocol::Body::Hello) return refuse_stranger({});
   if (is_reply ? reply == nullptr : hello == nullptr) {
-    refuse({ErrorCode::kHelloRequired, std::string("the first frame of a peer is its hello, not ") +
-                                           protocol::EnumNameBody(root.body_type())});
+    refuse({ErrorCode::kHelloRequired,
+            std::string("a peer's first frame must be its hello, but was ") +
+                protocol::EnumNameBody(root.body_type())});
     return;
   }
   phase_ = Phase::kChecking;
@@ -123,7 +124,7 @@ Status PeerLink::handle(const protocol::Frame& root) {
     case protocol::Body::Pong:
       return {};
     default:
-      return fail(ErrorCode::kUnknownBody, std::string("a Raft peer does not send ") +
+      return fail(ErrorCode::kUnknownBody, std::string("unexpected frame from a Raft peer: ") +
                                                protocol::EnumNameBody(root.body_type()));
   }
 }
@@ -174,7 +175,7 @@ Status PeerLink::receive_ack(const protocol::Frame& root) {
   if (!sending_ || ack.transfer() != sending_->head().transfer) return {};
   if (!sending_->acknowledged(ack.received_bytes()) ||
       (ack.complete() && ack.received_bytes() != sending_->head().total_bytes)) {
-    return fail(ErrorCode::kBadFrame, "a snapshot acknowledged that was not sent");
+    return fail(ErrorCode::kBadFrame, "the peer acknowledged snapshot data that was not sent");
   }
   stalled_rounds_ = 0;
   if (ack.complete()) {
@@ -239,11 +240,13 @@ void PeerLink::keep_alive() {
   if (phase_ == Phase::kClosing) return;
   const std::uint32_t silent = silent_rounds_++;
   if (phase_ != Phase::kOpen) {
-    if (silent >= kHelloRounds) refuse({ErrorCode::kTimedOut, address_ + ": no hello in time"});
+    if (silent >= kHelloRounds)
+      refuse({ErrorCode::kTimedOut, address_ + ": timed out waiting for the peer's hello"});
     return;
   }
   if (silent >= kSilentRounds) {
-    refuse({ErrorCode::kIdleTimeout, address_ + ": no whole frame of the peer has come in time"});
+    refuse({ErrorCode::kIdleTimeout,
+            address_ + ": timed out waiting for a complete frame from the peer"});
     return;
   }
   if (silent > 0) connection_->send(ping_frame(writer_));
@@ -268,9 +271,11 @@ void PeerLink::close(Error error) {
 
 // A client, or what is none of ours at all.
 void PeerLink::refuse_stranger(std::optional<frame::ForeignProtocol> protocol) {
-  Error error{ErrorCode::kBadArgument,
-              "this port is for the metadata peers of other nodes (--peer-listen): clients, and "
-              "nodes that join, connect to that of --listen"};
+  Error error{.code = ErrorCode::kBadArgument,
+              .message =
+                  "this port (--peer-listen) is reserved for metadata replication between "
+                  "nodes; clients and joining nodes use the --listen port",
+              .specific_remedy = "Connect to the node's client port (6540 by default)."};
   owner_.on_stranger(*this, error);
   if (protocol != frame::ForeignProtocol::kHttp) return refuse(std::move(error));
   phase_ = Phase::kClosing;

@@ -43,7 +43,7 @@ flatbuffers::Offset<protocol::ErrorReply> make_error(FlatBufferBuilder& builder,
   const ErrorInfo& info = error_info(error.code);
   const auto name = builder.CreateString(info.name.data(), info.name.size());
   const auto message = builder.CreateString(error.message);
-  const auto remedy = builder.CreateString(info.remedy.data(), info.remedy.size());
+  const auto remedy = builder.CreateString(error.remedy().data(), error.remedy().size());
   return protocol::CreateErrorReply(builder, static_cast<std::uint16_t>(info.code), name, message,
                                     remedy, static_cast<protocol::Storedness>(info.stored),
                                     info.retriable);
@@ -188,7 +188,10 @@ OutFrame peer_error_frame(FrameWriter& writer, const Error& error) {
 
 Error read_error(const protocol::ErrorReply* body) {
   if (body == nullptr) return {ErrorCode::kInternal, "the peer gave no reason"};
-  return {error_info(static_cast<ErrorCode>(body->code())).code, text(body->message())};
+  Error error{error_info(static_cast<ErrorCode>(body->code())).code, text(body->message())};
+  if (std::string remedy = text(body->remedy()); remedy != error.remedy())
+    error.specific_remedy = std::move(remedy);
+  return error;
 }
 
 OutFrame ping_frame(FrameWriter& writer) {

@@ -26,7 +26,7 @@ class Payload {
 };
 
 std::unexpected<Error> bad(const std::string& why) {
-  return fail(ErrorCode::kBadArgument, "a Raft message that cannot be: " + why);
+  return fail(ErrorCode::kBadArgument, "invalid Raft message: " + why);
 }
 
 bool travels(protocol::RaftMessageKind kind) {
@@ -56,7 +56,8 @@ Status read_entries(const protocol::RaftMessage& body, Payload& payload, Message
   for (const protocol::RaftEntry* entry : list) total += entry->size();
   ByteSpan bytes;
   if (!payload.take(total, bytes)) {
-    return fail(ErrorCode::kBadFrame, "entries of Raft messages say more bytes than there are");
+    return fail(ErrorCode::kBadFrame,
+                "the entry sizes in the Raft messages exceed the frame's payload");
   }
   if (message.index > kNoLimit - 1 - list.size()) return bad("its index overflows");
   const auto shared = total > 0 ? SharedBytes::copy_of(bytes) : SharedBytes();
@@ -79,10 +80,10 @@ Status read_entries(const protocol::RaftMessage& body, Payload& payload, Message
     Entry entry{.term = term, .index = index, .type = static_cast<EntryType>(from->kind())};
     if (from->size() > 0) entry.data = shared.slice(at, from->size());
     at += from->size();
-    if (entry.type > EntryType::kConfChangeV2) return bad("an entry of an unknown kind");
+    if (entry.type > EntryType::kConfChangeV2) return bad("an entry has an unknown type");
     ConfChange change;
     if (entry.type != EntryType::kNormal && !decode(entry.type, entry.data.span(), change)) {
-      return bad("entry " + std::to_string(index) + " is no membership change");
+      return bad("entry " + std::to_string(index) + " is not a valid membership change");
     }
     message.entries.push_back(std::move(entry));
   }
@@ -110,16 +111,17 @@ Result<Message> read_message(const protocol::RaftMessage& body, Payload& payload
   const bool names_another = message.type == MessageType::kTransferLeader;
   if (names_another ? message.from == kNone || is_storage_thread(message.from)
                     : message.from != peer) {
-    return bad("peer " + std::to_string(peer) + " speaks for peer " + std::to_string(message.from));
+    return bad("peer " + std::to_string(peer) + " sent a message on behalf of peer " +
+               std::to_string(message.from));
   }
   const bool any_term = names_another || message.type == MessageType::kReadIndex;
   if (message.term == 0 && !any_term) return bad("it has term 0");
   if (message.log_term > message.term && !any_term && message.type != MessageType::kAppendReply) {
-    return bad("its log's term " + std::to_string(message.log_term) + " is above its own, " +
+    return bad("its log term " + std::to_string(message.log_term) + " exceeds its term " +
                std::to_string(message.term));
   }
   if (body.entries() != nullptr && body.entries()->size() > 0) {
-    if (message.type != MessageType::kAppend) return bad("entries outside of an append");
+    if (message.type != MessageType::kAppend) return bad("it has entries but is not an append");
     if (auto read = read_entries(body, payload, message); !read) {
       return std::unexpected(read.error());
     }
@@ -164,7 +166,7 @@ Result<std::vector<Message>> read_messages(const protocol::RaftMessages& body, P
   const auto& list = *body.messages();
   if (list.size() > limits::kMaxRaftMessagesPerFrame) {
     return fail(ErrorCode::kBadFrame, std::to_string(list.size()) +
-                                          " Raft messages in one frame, the limit is " +
+                                          " Raft messages in one frame exceed the limit of " +
                                           std::to_string(limits::kMaxRaftMessagesPerFrame));
   }
   std::uint64_t entries = 0;
@@ -173,7 +175,7 @@ Result<std::vector<Message>> read_messages(const protocol::RaftMessages& body, P
   }
   if (entries > limits::kMaxRaftEntriesPerFrame) {
     return fail(ErrorCode::kBadFrame, std::to_string(entries) +
-                                          " Raft entries in one frame, the limit is " +
+                                          " Raft entries in one frame exceed the limit of " +
                                           std::to_string(limits::kMaxRaftEntriesPerFrame));
   }
   std::vector<Message> messages;
@@ -185,7 +187,7 @@ Result<std::vector<Message>> read_messages(const protocol::RaftMessages& body, P
     messages.push_back(std::move(*read));
   }
   if (!payload.empty()) {
-    return fail(ErrorCode::kBadFrame, "a frame of Raft messages has bytes that are of no entry");
+    return fail(ErrorCode::kBadFrame, "a frame of Raft messages has trailing bytes");
   }
   return messages;
 }
@@ -205,7 +207,7 @@ Result<SnapshotHead> read_snapshot_head(const protocol::RaftSnapshotHead& body) 
                     .checksum = body.checksum()};
   if (head.total_bytes > limits::kMaxRaftSnapshotBytes) {
     return fail(ErrorCode::kLimitReached, "a Raft snapshot of " + std::to_string(head.total_bytes) +
-                                              " bytes, the limit is " +
+                                              " bytes exceeds the limit of " +
                                               std::to_string(limits::kMaxRaftSnapshotBytes));
   }
   if (head.meta.index == 0 || head.meta.index == kNoLimit || head.meta.term == 0 ||
@@ -214,7 +216,7 @@ Result<SnapshotHead> read_snapshot_head(const protocol::RaftSnapshotHead& body) 
                std::to_string(head.meta.term) + " in term " + std::to_string(head.term));
   }
   if (!is_possible(head.meta.conf)) {
-    return bad("a snapshot with a configuration that no group can have");
+    return bad("the snapshot has an invalid membership configuration");
   }
   return head;
 }

@@ -36,7 +36,7 @@ const ProposalResult kNeverProposed{.outcome = ProposalOutcome::kNotProposed};
 
 Error stopped_error() { return {ErrorCode::kShuttingDown, "the Raft host has stopped"}; }
 Error refused_error() {
-  return {ErrorCode::kOverloaded, "too many requests wait for the Raft host, or it has stopped"};
+  return {ErrorCode::kOverloaded, "the Raft host is overloaded or has stopped"};
 }
 
 class LoopHost final : public RaftHost {

@@ -34,10 +34,11 @@ bool SnapshotSender::acknowledged(std::uint64_t received_bytes) {
 Status SnapshotReceiver::add(std::uint64_t offset, ByteSpan bytes) {
   if (bytes.empty() || bytes.size() > limits::kMaxRaftSnapshotChunkBytes || offset != received_ ||
       bytes.size() > head_.total_bytes - received_) {
-    return fail(ErrorCode::kBadFrame, "a snapshot chunk of " + std::to_string(bytes.size()) +
-                                          " bytes at " + std::to_string(offset) + ", with " +
+    return fail(ErrorCode::kBadFrame, "unexpected snapshot chunk of " +
+                                          std::to_string(bytes.size()) + " bytes at offset " +
+                                          std::to_string(offset) + " after receiving " +
                                           std::to_string(received_) + " of " +
-                                          std::to_string(head_.total_bytes) + " bytes here");
+                                          std::to_string(head_.total_bytes) + " bytes");
   }
   if (received_ + bytes.size() > bytes_.size()) {
     const std::uint64_t wanted = std::max<std::uint64_t>(2 * bytes_.size(), limits::kMiB);

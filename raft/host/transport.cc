@@ -54,7 +54,8 @@ Result<std::uint16_t> Transport::listen(const net::Address& address) {
 void Transport::add_peer(const PeerAddress& peer) {
   if (peer.id == self_.id || peer.id == kNone || is_storage_thread(peer.id)) return;
   if (!peers_.contains(peer.id) && peers_.size() >= limits::kMaxRaftPeers) {
-    events_.log(LogLevel::kError, name(peer.id) + " is one too many: it will not be spoken to");
+    events_.log(LogLevel::kError,
+                name(peer.id) + " is ignored because the limit of Raft peers has been reached");
     return;
   }
   Peer& entry = peers_[peer.id];
@@ -146,14 +147,14 @@ void Transport::on_link_closed(PeerLink& link, const Error& reason) {
   const bool was_open = peer.link == &link;
   if (was_open) {
     peer.link = nullptr;
-    events_.log(LogLevel::kInfo, name(id) + " is disconnected: " + reason.message);
+    events_.log(LogLevel::kInfo, name(id) + " disconnected: " + reason.message);
     if (loop_.now_ms() - link.opened_ms >= kProvenMs) peer.backoff_ms = 0;
     events_.on_unreachable(id);
   }
   if (peer.pending == &link) {
     peer.pending = nullptr;
     if (reason.code == ErrorCode::kNotEncrypted)
-      log_refusal(id, reason.code, name(id) + " refuses us: " + reason.message);
+      log_refusal(id, reason.code, name(id) + " rejected the connection: " + reason.message);
   }
   if (id > self_.id && peer.link == nullptr && peer.pending == nullptr) dial_later(id);
 }
@@ -164,46 +165,48 @@ Status Transport::check_hello(const PeerLink& link, const Hello& hello, bool is_
   const PeerIdentity& from = hello.from;
   const std::string who = name(from.id) + " at " + link.address();
   if (tls_.required && !link.encrypted())
-    return fail(ErrorCode::kNotEncrypted, who + " speaks no TLS, which --require-tls wants");
+    return fail(ErrorCode::kNotEncrypted, who + " does not use TLS, but --require-tls is set",
+                "Configure TLS on all nodes with --tls-cert and --tls-key.");
   if (hello.min_version > kPeerProtocolVersion || hello.max_version < kPeerProtocolVersion) {
     return fail(ErrorCode::kUnsupportedVersion,
-                who + " speaks versions " + std::to_string(hello.min_version) + " to " +
-                    std::to_string(hello.max_version) + " of the peers' protocol, this one " +
+                who + " supports peer protocol versions " + std::to_string(hello.min_version) +
+                    " to " + std::to_string(hello.max_version) + ", but this peer uses version " +
                     std::to_string(kPeerProtocolVersion));
   }
   if (from.cluster_id != self_.cluster_id) {
     return fail(ErrorCode::kWrongCluster, who + " belongs to cluster '" + from.cluster_id +
-                                              "', this is '" + self_.cluster_id + "'");
+                                              "', but this peer belongs to '" + self_.cluster_id +
+                                              "'");
   }
   if (from.id == self_.id) {
     return fail(ErrorCode::kPeerConflict,
-                who + " (disk '" + from.disk_id + "') has this peer's own id");
+                who + " (disk '" + from.disk_id + "') has the same id as this peer");
   }
   if (!is_reply && hello.to != self_.id) {
     return fail(ErrorCode::kUnknownPeer,
-                who + " looks for " + name(hello.to) + ", this is " + name(self_.id));
+                who + " expects " + name(hello.to) + ", but this is " + name(self_.id));
   }
   if (is_reply && from.id != link.expected()) {
-    return fail(ErrorCode::kUnknownPeer,
-                who + " answers where " + name(link.expected()) + " should be");
+    return fail(ErrorCode::kUnknownPeer, who + " responded instead of " + name(link.expected()));
   }
   const auto known = peers_.find(from.id);
-  if (known == peers_.end()) return fail(ErrorCode::kUnknownPeer, who + " is not known here");
+  if (known == peers_.end()) return fail(ErrorCode::kUnknownPeer, who + " is unknown to this peer");
   if (!is_reply && from.id > self_.id) {
-    return fail(ErrorCode::kPeerConflict, who + " dials, but the lower id does");
+    return fail(ErrorCode::kPeerConflict,
+                who + " opened the connection, but only the peer with the lower id may do so");
   }
   const auto disk = book_.disk_of(from.id);
   if (from.disk_id.empty() || from.disk_id.size() > limits::kMaxNameBytes ||
       from.disk_id.find_first_of(" \t\r\n") != std::string::npos) {
-    return fail(ErrorCode::kBadArgument, who + " has no usable disk id");
+    return fail(ErrorCode::kBadArgument, who + " has an invalid disk id");
   }
   if (disk && *disk != from.disk_id) {
     return fail(ErrorCode::kPeerConflict, who + " has disk '" + from.disk_id +
-                                              "'; here it is known with disk '" + *disk + "'");
+                                              "', but is registered with disk '" + *disk + "'");
   }
   const PeerLink* const open = known->second.link;
   if (open != nullptr && open->peer().incarnation > from.incarnation) {
-    return fail(ErrorCode::kPeerConflict, who + " is connected as a later incarnation");
+    return fail(ErrorCode::kPeerConflict, who + " is already connected with a later incarnation");
   }
   return {};
 }
@@ -214,17 +217,17 @@ Status Transport::check_secret(const PeerLink& link, const Hello& hello, bool is
   const bool tries = !secret_.secret.empty() && !(is_reply ? hello.proof : hello.nonce).empty();
   if (!tries) {
     if (!secret_.required || net::is_certified(secret_.names, link.certified_names())) return {};
-    return fail(ErrorCode::kUnauthorized,
-                who +
-                    " does not prove that it knows the secret of the cluster: give both nodes the "
-                    "same --cluster-secret-file");
+    return fail(ErrorCode::kUnauthorized, who + " did not authenticate with the cluster secret",
+                "Start all nodes with the same --cluster-secret-file.");
   }
   if (!is_reply) return {};
   const std::string expected =
       peer_proof(secret_, ProofOf::kAnswerer, self_.cluster_id, self_.id, hello.from.id,
                  challenges_.at(link.serial()).nonce, hello.nonce);
   if (auth::same_secret(hello.proof, expected)) return {};
-  return fail(ErrorCode::kUnauthorized, who + " has another --cluster-secret-file");
+  return fail(ErrorCode::kUnauthorized,
+              who + " has a different cluster secret (--cluster-secret-file)",
+              "Start all nodes with the same --cluster-secret-file.");
 }
 
 void Transport::refuse(PeerLink& link, PeerId peer, const Error& error) {
@@ -268,8 +271,10 @@ void Transport::on_proof(PeerLink& link, const std::string& proof) {
   const Hello& hello = challenge.hello;
   if (!auth::same_secret(proof, challenge.expected)) {
     return refuse(link, hello.from.id,
-                  {ErrorCode::kUnauthorized, name(hello.from.id) + " at " + link.address() +
-                                                 " has another --cluster-secret-file"});
+                  {.code = ErrorCode::kUnauthorized,
+                   .message = name(hello.from.id) + " at " + link.address() +
+                              " has a different cluster secret (--cluster-secret-file)",
+                   .specific_remedy = "Start all nodes with the same --cluster-secret-file."});
   }
   // Others may have come meanwhile.
   if (auto checked = check_hello(link, hello, false); !checked)
@@ -303,10 +308,10 @@ void Transport::open(PeerLink& link, const PeerIdentity& from) {
   link.opened_ms = loop_.now_ms();
   link.accept(from);
   if (before != nullptr) {
-    before->refuse({ErrorCode::kPeerConflict, "another connection took the place of this one"});
+    before->refuse({ErrorCode::kPeerConflict, "this connection was replaced by a newer one"});
     events_.on_unreachable(from.id);
   }
-  events_.log(LogLevel::kInfo, name(from.id) + " is connected: " + link.address());
+  events_.log(LogLevel::kInfo, name(from.id) + " connected: " + link.address());
 }
 
 PeerLink* Transport::find(std::uint64_t serial) {
@@ -339,8 +344,8 @@ void Transport::on_refused(PeerLink& link, const Error& error) {
   const PeerId id = link.peer().id != kNone ? link.peer().id : link.expected();
   log_refusal(id, error.code,
               (id != kNone ? name(id) + " at " : "") + link.address() +
-                  " refuses us: " + std::string(error.name()) + ": " + error.message + ". " +
-                  std::string(error.remedy()));
+                  " rejected the connection: " + std::string(error.name()) + ": " + error.message +
+                  ". " + std::string(error.remedy()));
   if (error.code == ErrorCode::kIdleTimeout) return;  // the connection, not this peer
   if (const auto found = peers_.find(id); found != peers_.end()) {
     found->second.backoff_ms = kMaxBackoffMs;
@@ -351,7 +356,8 @@ void Transport::on_stranger(PeerLink& link, const Error& error) {
   const auto now = loop_.now_ms();
   if (now < log_stranger_ms_) return;
   log_stranger_ms_ = now + kStrangerPauseMs;
-  events_.log(LogLevel::kWarn, link.address() + " is no peer, and was told: " + error.message);
+  events_.log(LogLevel::kWarn,
+              link.address() + " is not a Raft peer and was rejected: " + error.message);
 }
 
 // Peers that are refused come again and again: the same line once in a while is enough.

@@ -90,7 +90,7 @@ Status RocksdbRaftStore::start(std::shared_ptr<rocksdb::FileSystem> fs) {
   if (!newest) return std::unexpected(newest.error());
   mended_ = directory_->take_mended();
   if (!create && newest->mark.state.round == 0) {
-    const std::string lost = directory_->watermark_path() + " was missing or damaged";
+    const std::string lost = directory_->watermark_path() + " was missing or corrupt";
     // Without a copy of the WAL nobody else knows where that must end.
     if (!directory_->had_copies()) return fail(ErrorCode::kCorrupt, lost + ". " + kRejoin);
     mended_.push_back(lost);
@@ -142,7 +142,8 @@ RocksdbRaftStore::~RocksdbRaftStore() {
 }
 
 void RocksdbRaftStore::background_failed(const rocksdb::Status& why) {
-  Error error = store_error(why, "the database of the raft store " + options_.path).error();
+  Error error =
+      store_error(why, "complete background work in the Raft store " + options_.path).error();
   const std::lock_guard lock(early_mutex_);
   if (writer_made_) {
     writer_->fail_with(std::move(error));

@@ -94,9 +94,10 @@ Result<std::unique_ptr<StoreDatabase>> StoreDatabase::open(std::shared_ptr<rocks
   const rocksdb::Options options =
       database_options(database->env_.get(), create, std::move(failed));
   const auto status = open_database(database->db_, options, path);
-  const std::string where = "open the raft store's database " + path;
+  const std::string where = "open the Raft store's database " + path;
   if (status.IsInvalidArgument() || status.IsPathNotFound()) {  // it, or a file of it, is gone
-    return fail(ErrorCode::kDataLoss, where + ": " + status.ToString() + ". " + kRejoin);
+    return fail(ErrorCode::kDataLoss,
+                "cannot " + where + ": " + status.ToString() + ". " + kRejoin);
   }
   if (!status.ok()) return store_error(status, where);
   return database;
@@ -110,7 +111,7 @@ Status StoreDatabase::write(rocksdb::WriteBatch& batch, bool sync) {
   rocksdb::WriteOptions options;
   options.sync = sync;
   const auto status = db_->Write(options, &batch);
-  if (!status.ok()) return store_error(status, "write to the raft store's database " + path_);
+  if (!status.ok()) return store_error(status, "write to the Raft store's database " + path_);
   return {};
 }
 
@@ -118,7 +119,7 @@ Result<std::optional<std::string>> StoreDatabase::get(const std::string& key) co
   std::string value;
   const auto status = files::get_row(*db_, db_->DefaultColumnFamily(), *files_, key, value);
   if (status.IsNotFound()) return std::nullopt;
-  if (!status.ok()) return store_error(status, "read from the raft store's database " + path_);
+  if (!status.ok()) return store_error(status, "read from the Raft store's database " + path_);
   return value;
 }
 
@@ -129,7 +130,7 @@ Status StoreDatabase::visit(const std::string& first, const Visit& visit) const 
                                         [&](std::string_view key, std::string_view row) {
                                           return key.starts_with(first[0]) && visit(key, row);
                                         });
-  if (!status.ok()) return store_error(status, "read from the raft store's database " + path_);
+  if (!status.ok()) return store_error(status, "read from the Raft store's database " + path_);
   return {};
 }
 
@@ -147,8 +148,8 @@ Status StoreDatabase::visit_entries(Index low, Index high, const VisitEntry& vis
     return !stopped;
   });
   if (!read || stopped) return read;
-  const std::string entry = "entry " + std::to_string(next) + " of the raft store " + path_;
-  return damaged ? fail(ErrorCode::kCorrupt, entry + " is damaged. " + kRejoin)
+  const std::string entry = "entry " + std::to_string(next) + " of the Raft store " + path_;
+  return damaged ? fail(ErrorCode::kCorrupt, entry + " is corrupt. " + kRejoin)
                  : fail(ErrorCode::kDataLoss, entry + " is missing. " + kRejoin);
 }
 

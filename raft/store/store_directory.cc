@@ -94,10 +94,10 @@ Result<std::unique_ptr<StoreDirectory>> StoreDirectory::open(
   const StoreIdentity& identity = options.identity;
   if (options.path.empty() || identity.peer == kNone || is_storage_thread(identity.peer) ||
       !printable(identity.cluster_id) || !printable(identity.disk_id)) {
-    return fail(
-        ErrorCode::kBadArgument,
-        "a raft store needs a path, a cluster id, a peer and a disk id; ids are of 1 to 256 "
-        "characters without control characters");
+    return fail(ErrorCode::kBadArgument,
+                "a Raft store requires a path, a cluster id, a peer id and a disk id",
+                "Specify all four. The cluster id and the disk id must have 1 to 256 "
+                "characters and no control characters.");
   }
   std::unique_ptr<StoreDirectory> directory(new StoreDirectory(std::move(fs), options));
   rocksdb::FileSystem& files = *directory->fs_;
@@ -118,8 +118,7 @@ Status StoreDirectory::lock() {
   if (locked.ok()) return {};
   lock_ = nullptr;
   return fail(ErrorCode::kDataDirLocked,
-              "the raft store " + path_ +
-                  " is in use by another process, which has to stop first: " + locked.ToString());
+              "the Raft store " + path_ + " is in use by another process: " + locked.ToString());
 }
 
 bool StoreDirectory::exists(const std::string& path) const {
@@ -137,20 +136,19 @@ Status StoreDirectory::read_format() {
   if (is_newer(text)) {
     return fail(ErrorCode::kDataDirVersion,
                 path_ + " was written in format " + std::to_string(version_of(text)) +
-                    ", this program knows up to " + std::to_string(kStoreFormat) +
-                    ": start it with the newer program");
+                    ", but this version supports formats up to " + std::to_string(kStoreFormat));
   }
   if (version_of(text) <= 0 || !is_whole(text)) {
-    return fail(ErrorCode::kCorrupt, file + " is damaged, and so is its copy. " + kRejoin);
+    return fail(ErrorCode::kCorrupt, file + " and its mirror are both corrupt. " + kRejoin);
   }
   formatted_ = true;
   if (text == format_text(identity_)) return {};
   return fail(ErrorCode::kBadArgument,
-              "the raft store " + path_ + " belongs to " +
+              "the Raft store " + path_ + " belongs to " +
                   name_of(line_of(text, "cluster"), line_of(text, "peer"), line_of(text, "disk")) +
-                  ", and was opened as " +
-                  name_of(identity_.cluster_id, std::to_string(identity_.peer), identity_.disk_id) +
-                  ": start the node with its own directory and configuration");
+                  ", but was opened as " +
+                  name_of(identity_.cluster_id, std::to_string(identity_.peer), identity_.disk_id),
+              "Start the node with its own data directory and node id.");
 }
 
 // The watermark is made before the database and gets its first mark after it.
@@ -165,7 +163,7 @@ Status StoreDirectory::clear() {
   }
   if (promised) {
     return fail(ErrorCode::kCorrupt,
-                path_ + "/FORMAT is missing, and the store was in use. " + kRejoin);
+                path_ + "/FORMAT is missing, although the store has been used. " + kRejoin);
   }
   const rocksdb::IOOptions io;
   for (const std::string& directory : {place.directory, place.copy}) {

@@ -11,16 +11,17 @@
 namespace andyx::raft {
 
 inline constexpr const char* kRejoin =
-    "This peer may have forgotten a vote or entries it has confirmed, and must not take part with "
-    "what is left: its node joins the group anew, as another peer with an empty store";
+    "This peer may have lost a vote or entries that it acknowledged, so it "
+    "cannot safely continue. Its node must rejoin the group as a new peer "
+    "with an empty store";
 
 // Says what to do as well.
 inline std::unexpected<Error> store_error(const Error& error) {
   const char* const to_do = error.code == ErrorCode::kCorrupt ? kRejoin
                             : error.code == ErrorCode::kDiskFull
-                                ? "Make room on the disk and start again"
-                                : "Check the disk and start again";
-  return fail(error.code, error.message + ". " + to_do);
+                                ? "Free disk space and restart the node"
+                                : "Check the disk and restart the node";
+  return fail(error.code, error.message + ". " + to_do, error.specific_remedy);
 }
 
 inline std::unexpected<Error> store_error(const rocksdb::Status& status, const std::string& where) {

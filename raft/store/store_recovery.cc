@@ -18,7 +18,7 @@ std::string text_of(const StoreState& state) {
 class Recovery {
  public:
   Recovery(StoreDatabase& database, const Mark& mark, const std::string& path)
-      : database_(database), mark_(mark), where_("the raft store " + path) {}
+      : database_(database), mark_(mark), where_("the Raft store " + path) {}
 
   Status replay(const std::string& copy);
   Status load_state(StoreState& state);
@@ -50,13 +50,13 @@ Status Recovery::load_state(StoreState& state) {
   const auto row = database_.get(state_key());
   if (!row) return std::unexpected(row.error());
   const auto decoded = *row ? decode_state(**row) : StoreState{};
-  if (!decoded) return damaged("its state is damaged");
+  if (!decoded) return damaged("its state is corrupt");
   state = *decoded;
   if (state.round == 0 && mark_.state.round == 0) return damaged("its state is missing");
   if (state.round < mark_.state.round) {
     return fail(ErrorCode::kDataLoss, where_ + " was synced up to " + text_of(mark_.state) +
-                                          ", what can be read ends at " + text_of(state) +
-                                          ": the disk has lost or damaged the rest. " + kRejoin);
+                                          ", but the readable data ends at " + text_of(state) +
+                                          ": the rest is missing or corrupt. " + kRejoin);
   }
   if (state.round == mark_.state.round && state != mark_.state) {
     return damaged("the watermark and the database contradict each other at " + text_of(state));
@@ -77,9 +77,9 @@ Status Recovery::load_log(const StoreState& state, LogView& log) {
                                               });
   if (!read) return read;
   if (!follows || log.last_term() != state.last_term) {
-    return fail(ErrorCode::kDataLoss, where_ + ": the log does not hold together behind entry " +
+    return fail(ErrorCode::kDataLoss, where_ + ": the log has a gap after entry " +
                                           std::to_string(log.last_index()) +
-                                          ", a write in between is missing. " + kRejoin);
+                                          " because a write is missing. " + kRejoin);
   }
   return {};
 }
@@ -113,7 +113,7 @@ Status Recovery::load_snapshot(const StoreState& state, SnapshotRow& row, Snapsh
   if (!found && whole) return damaged(name + " is missing");
   whole = whole && filled == row.data_bytes && row.meta.index == state.snapshot_index &&
           checksum_of(loaded->data.span()) == row.data_checksum;
-  if (!whole) return damaged(name + " is damaged");
+  if (!whole) return damaged(name + " is corrupt");
   loaded->meta = row.meta;
   return {};
 }

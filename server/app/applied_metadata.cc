@@ -50,7 +50,7 @@ Result<std::optional<AppliedMark>> read_applied_mark(const storage::StorageShard
   if (!*stored) return std::nullopt;
   AppliedMark mark;
   if ((*stored)->size() != sizeof mark)
-    return fail(ErrorCode::kCorrupt, "the row " + std::string(kMarkKey) + " is damaged");
+    return fail(ErrorCode::kCorrupt, "the row " + std::string(kMarkKey) + " is corrupt");
   std::memcpy(&mark, (*stored)->data(), sizeof mark);
   return mark;
 }

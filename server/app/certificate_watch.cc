@@ -28,9 +28,11 @@ void CertificateWatch::look_at_keys() {
   const auto read = jwt_->read_again();
   const std::string error = read ? "" : read.error().message;
   if (std::exchange(last_keys_error_, error) != error && !read)
-    log::error("the new keys of the identity provider are not taken, the former ones stay",
-               {{"message", error}});
-  if (read && *read) log::info("the keys of the identity provider were read again");
+    log::error(
+        "could not load the new keys of the identity provider; the previous keys "
+        "remain in use",
+        {{"message", error}});
+  if (read && *read) log::info("reloaded the keys of the identity provider");
 }
 
 void CertificateWatch::look_at_certificates() {
@@ -38,13 +40,13 @@ void CertificateWatch::look_at_certificates() {
   const auto read = read_again();
   if (!read) {
     if (std::exchange(last_error_, read.error().message) != read.error().message)
-      log::error("the new certificate is not taken, the former one stays",
+      log::error("could not load the new certificate; the previous one remains in use",
                  {{"message", read.error().message}});
     return;
   }
   last_error_.clear();
   if (!*read) return;
-  log::info("the certificate was read again");
+  log::info("reloaded the certificate");
   warn();
 }
 

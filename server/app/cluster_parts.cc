@@ -83,7 +83,7 @@ void ClusterParts::set_controller(Controller& controller) {
     if (!answer.astray.empty()) {
       controller.give_up({ErrorCode::kCorrupt,
                           "node " + std::to_string(node_.config.node_id) + ' ' + answer.astray +
-                              "; it leads nothing any more. " + kRejoinAdvice});
+                              "; it no longer acts as a main or controller. " + kRejoinAdvice});
     }
     if (remote_ != nullptr) {
       remote_->tail_is(answer.tail);
@@ -97,7 +97,7 @@ void ClusterParts::set_controller(Controller& controller) {
   inputs.refused = [said = std::string(), times = 0](const Error& error) mutable {
     if (std::exchange(said, error.message) != error.message) times = 0;
     if (++times != kSayRefusedAfter) return;
-    log::error("the controller does not know this node as it is",
+    log::error("the controller rejects this node's heartbeats",
                {{"error", error.name()}, {"message", error.message}, {"remedy", error.remedy()}});
   };
   heartbeats_ = std::make_unique<Heartbeats>(
@@ -127,7 +127,8 @@ void ClusterParts::keep_others() {
   if (keeping_ || others_ == kept_) return;
   keeping_ = node_.read_pool->submit([this, others = others_]() mutable {
     if (auto written = write_known_nodes(node_.config.data_dir, others); !written)
-      log::warn("addresses of other nodes not kept", {{"message", written.error().message}});
+      log::warn("could not save the addresses of the other nodes",
+                {{"message", written.error().message}});
     loop_.post([this, others = std::move(others)]() mutable {
       kept_ = std::move(others);
       keeping_ = false;

@@ -28,7 +28,7 @@ Result<Uuid> disk_id_of(storage::StorageShard& shard) {
   Uuid id;
   if (*stored) {
     if ((*stored)->size() != sizeof id)
-      return fail(ErrorCode::kCorrupt, "the disk id of the data directory is damaged");
+      return fail(ErrorCode::kCorrupt, "the disk id in the data directory is corrupt");
     std::memcpy(&id, (*stored)->data(), sizeof id);
     return id;
   }
@@ -47,7 +47,7 @@ Result<std::uint64_t> next_incarnation(storage::StorageShard& shard, TimeUs now_
   if (*stored) {
     std::uint64_t last = 0;
     if ((*stored)->size() != sizeof last)
-      return fail(ErrorCode::kCorrupt, "the incarnation in the data directory is damaged");
+      return fail(ErrorCode::kCorrupt, "the incarnation number in the data directory is corrupt");
     std::memcpy(&last, (*stored)->data(), sizeof last);
     if (incarnation <= last) incarnation = last + 1;
   }
@@ -81,7 +81,7 @@ void drop_orphan_logs(storage::StorageShard& shard, const Image& image, const Ke
   for (storage::LogId log : shard.logs()) {
     if (known.contains(log) || kept.contains(log)) continue;
     auto dropped = shard.drop_log(log);
-    log::info("log of a deleted topic dropped",
+    log::info("removed the log of a deleted topic",
               {{"log", log}, {"outcome", dropped ? "ok" : dropped.error().message}});
   }
 }

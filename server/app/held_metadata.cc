@@ -16,7 +16,7 @@ Status apply_entries(const raft::RaftStore& store, raft::Index from, MetadataLog
   while (from <= last) {
     const auto entries = store.entries(from, last + 1, limits::kMaxRaftEntryBytes);
     if (!entries || entries->empty())
-      return fail(ErrorCode::kCorrupt, "the metadata have no entry " + std::to_string(from));
+      return fail(ErrorCode::kCorrupt, "the metadata log is missing entry " + std::to_string(from));
     for (const raft::Entry& entry : *entries) {
       from = entry.index + 1;
       if (entry.type != raft::EntryType::kNormal || entry.data.size() == 0) continue;
@@ -34,7 +34,7 @@ Result<std::optional<MetadataLogContent>> content_of(const raft::RaftStore& stor
   const auto snapshot = store.snapshot();
   if (!snapshot || (*snapshot)->meta.index == 0) {
     if (store.last_index() == 0) return std::nullopt;
-    return fail(ErrorCode::kCorrupt, "the metadata have no snapshot to begin with");
+    return fail(ErrorCode::kCorrupt, "the metadata log has no initial snapshot");
   }
   auto content = decode_log_content((*snapshot)->data.span());
   if (!content) return std::unexpected(content.error());

@@ -62,16 +62,18 @@ bool continues(const Image& image, const AppliedMark& mark) {
 
 void say(std::size_t logs, const Image& image, const std::string& data_dir, NodeId self) {
   const std::string of = " --data-dir " + data_dir;
-  log::warn("logs are kept that the metadata do not give to this node",
-            {{"logs", logs},
-             {"why",
-              "the metadata were restored or recovered, and are not those that this node "
-              "went on with"},
-             {"version", image.position},
-             {"to_have_them_back", "stop the node; andyx-server metadata restore FILE --force" +
-                                       of + " --node-id " + std::to_string(self) +
-                                       " with a backup that has their topics"},
-             {"to_free_their_space", "stop the node; andyx-server metadata free-kept-logs" + of}});
+  log::warn(
+      "keeping logs that the metadata does not assign to this node",
+      {{"logs", logs},
+       {"why",
+        "the metadata was restored or recovered, and differs from the metadata "
+        "that this node last used"},
+       {"version", image.position},
+       {"to_have_them_back", "stop the node, then run andyx-server metadata restore FILE --force" +
+                                 of + " --node-id " + std::to_string(self) +
+                                 " with a backup that contains their topics"},
+       {"to_free_their_space",
+        "stop the node, then run andyx-server metadata free-kept-logs" + of}});
 }
 
 }  // namespace

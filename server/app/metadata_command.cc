@@ -19,7 +19,9 @@ namespace {
 Result<std::vector<std::uint8_t>> read_file(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::vector<std::uint8_t> bytes{std::istreambuf_iterator<char>(file), {}};
-  if (!file.is_open() || file.bad()) return fail(ErrorCode::kIo, path + " cannot be read");
+  if (!file.is_open() || file.bad())
+    return fail(ErrorCode::kIo, path + " cannot be read",
+                "Check the path and the file's permissions.");
   return bytes;
 }
 

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "protocol/net/loop.h"
 #include "raft/host/bootstrap.h"
 #include "server/app/applied_metadata.h"
@@ -84,12 +85,14 @@ Result<Membership> begin_group(const OwnDirectory& own, const std::optional<Memb
 }
 
 std::string counts_of(const Image& image) {
-  const std::string users = image.identities.empty() ? ""
-                                                     : std::to_string(image.identities.size()) +
-                                                           " users and tokens as they were then, ";
-  return users + std::to_string(image.topics.size()) + " topics, " +
-         std::to_string(image.subscription_count) + " subscriptions and " +
-         std::to_string(image.scopes.size()) + " levels above them";
+  const std::string users =
+      image.identities.empty()
+          ? ""
+          : count_text(image.identities.size(), "user or token", "users and tokens") +
+                " (as of that version), ";
+  return users + count_text(image.topics.size(), "topic") + ", " +
+         count_text(image.subscription_count, "subscription") + " and " +
+         count_text(image.scopes.size(), "scope") + " (tenants, products and components)";
 }
 
 }  // namespace andyx::server

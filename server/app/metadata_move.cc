@@ -47,7 +47,7 @@ Result<Metadata> read_store(MetadataStore& store) {
     if (!entries) return std::unexpected(entries.error());
     if (entries->empty()) {
       return fail(ErrorCode::kDataLoss,
-                  store.name() + " has no entry " + std::to_string(image->position));
+                  store.name() + " is missing entry " + std::to_string(image->position));
     }
     for (const EntryBytes& entry : *entries) {
       auto applied = apply_entry(*image, entry);
@@ -78,19 +78,19 @@ Status check_idle(MetadataStore& store) {
   if (!after) return std::unexpected(after.error());
   if (after->beats == before->beats && after->end == before->end && after->claim == before->claim)
     return {};
-  return fail(ErrorCode::kBadArgument, "node " + std::to_string(after->claim.holder) +
-                                           " runs, and decides: stop all nodes that have the "
-                                           "metadata first");
+  return fail(ErrorCode::kBadArgument,
+              "node " + std::to_string(after->claim.holder) + " is still running as the controller",
+              "Stop all metadata nodes, then run the command again.");
 }
 
 Status check_peers_away(const std::string& data_dir) {
   for (const KnownNode& node : read_known_nodes(data_dir)) {
     const net::Address peer{node.address.host, node.peer_port};
     if (node.peer_port == 0 || !is_listening(peer)) continue;
-    return fail(ErrorCode::kBadArgument, "node " + std::to_string(node.node) + " runs (" +
-                                             peer.text() +
-                                             " answers): stop all nodes that have the metadata "
-                                             "first");
+    return fail(ErrorCode::kBadArgument,
+                "node " + std::to_string(node.node) + " is still running (" + peer.text() +
+                    " accepts connections)",
+                "Stop all metadata nodes, then run the command again.");
   }
   return {};
 }
@@ -104,7 +104,9 @@ Status retire(MetadataStore& store) {
                                                        .holder = kMovedAway,
                                                        .ttl_ms = 0});
   if (!retired) return std::unexpected(retired.error());
-  return *retired ? Status{} : fail(ErrorCode::kOverloaded, store.name() + " is in use: try again");
+  return *retired ? Status{}
+                  : fail(ErrorCode::kOverloaded, store.name() + " is in use",
+                         "Stop all metadata nodes, then run the command again.");
 }
 
 // Of "kept" and "backup:FILE", which may lack something that was decided since: so what was given
@@ -115,22 +117,29 @@ Result<std::optional<Metadata>> read_other(const std::string& from, const Stoppe
   if (from == "kept") {
     auto kept = read_applied_image(*directory.shard);
     if (!kept) return std::unexpected(kept.error());
-    if (!*kept) return fail(ErrorCode::kBadArgument, "this node has kept no metadata");
+    if (!*kept)
+      return fail(ErrorCode::kBadArgument, "this node has no local copy of the metadata",
+                  "Run the command on another metadata node, or specify --from backup:FILE.");
     image = std::move(*kept);
   } else if (from.starts_with(kBackup)) {
     const std::string path = from.substr(kBackup.size());
     std::ifstream file(path, std::ios::binary);
     const std::vector<std::uint8_t> bytes{std::istreambuf_iterator<char>(file), {}};
-    if (!file.is_open() || file.bad()) return fail(ErrorCode::kIo, path + " cannot be read");
+    if (!file.is_open() || file.bad())
+      return fail(ErrorCode::kIo, path + " cannot be read",
+                  "Check the path and the file's permissions.");
     auto backup = read_backup(bytes);
-    if (!backup) return fail(backup.error().code, path + ": " + backup.error().message);
+    if (!backup)
+      return fail(backup.error().code, path + ": " + backup.error().message,
+                  backup.error().specific_remedy);
     image = std::move(backup->image);
   } else {
     return std::nullopt;
   }
   if (image->cluster_id != directory.membership->cluster_id)
     return fail(ErrorCode::kWrongCluster,
-                "these are metadata of cluster " + image->cluster_id.text());
+                "this metadata belongs to a different cluster, " + image->cluster_id.text(),
+                "Specify a backup of the cluster that this data directory belongs to.");
   return Metadata{
       recovered_image(*image, {.group = next_group(image->group), .alone = {}, .survivor = 0}), 0};
 }
@@ -147,8 +156,9 @@ Result<std::string> in_the_way(MetadataStore& store, const Metadata& there, cons
   if (head->claim.holder == kMovedAway) return std::string();
   const bool used = head->claim.holder != 0 || head->beats != 0 || head->snapshot != head->end;
   if (!used && there.image->position <= from.image->position) return std::string();
-  return "it holds " + version_of(*there.image) + (used ? ", and was in use" : "") +
-         "; --force replaces them by " + version_of(*from.image);
+  return "the target already contains " + version_of(*there.image) +
+         (used ? " and has been in use" : "") + "; specify --force to replace it with " +
+         version_of(*from.image);
 }
 
 Result<std::string> to_store(const Metadata& from, const MetadataStoreConfig& config,
@@ -161,8 +171,10 @@ Result<std::string> to_store(const Metadata& from, const MetadataStoreConfig& co
   const bool current = there && there->image && head && head->claim.holder != kMovedAway;
   const bool as_new = !from.image || (current && there->image->position >= from.image->position);
   if (current && as_new && !force)
-    return (*store)->name() + ", has them already: " + version_of(*there->image);
-  if (!from.image) return fail(ErrorCode::kBadArgument, "there are no metadata to copy");
+    return (*store)->name() + " already contains the metadata: " + version_of(*there->image);
+  if (!from.image)
+    return fail(ErrorCode::kBadArgument, "the source contains no metadata to copy",
+                "Specify the store that the cluster currently uses with --from.");
   if (auto idle = check_idle(**store); !idle && !force) return std::unexpected(idle.error());
   const auto why = there ? in_the_way(**store, *there, from) : std::string();
   if (!why) return std::unexpected(why.error());
@@ -178,21 +190,26 @@ Result<std::string> to_store(const Metadata& from, const MetadataStoreConfig& co
   const auto written = read_store(**store);
   if (!written) return std::unexpected(written.error());
   if (written->image->hash() != from.image->hash())
-    return fail(ErrorCode::kCorrupt, (*store)->name() + " gives back other metadata");
-  return (*store)->name() + ", has them now: " + version_of(*from.image);
+    return fail(ErrorCode::kCorrupt,
+                (*store)->name() + " returned metadata that differs from what was written",
+                "Check the database, then copy the metadata again with --force.");
+  return (*store)->name() + " now contains the metadata: " + version_of(*from.image);
 }
 
 }  // namespace
 
 Result<std::string> copy_metadata(const RecoveryTarget& target, const MetadataStoreConfig& from,
                                   const MetadataStoreConfig& to, bool force) {
-  if (from.url == to.url) return fail(ErrorCode::kBadArgument, "--from and --to are the same");
+  if (from.url == to.url)
+    return fail(ErrorCode::kBadArgument, "--from and --to specify the same store",
+                "Specify the current store with --from and the new store with --to.");
   if (auto checked = check_is_data_directory(target.data_dir); !checked)
     return std::unexpected(checked.error());
   auto directory = open_directory(target);
   if (!directory) return std::unexpected(directory.error());
   if (!directory->membership)
-    return fail(ErrorCode::kBadArgument, target.data_dir + " belongs to no cluster");
+    return fail(ErrorCode::kBadArgument, target.data_dir + " does not belong to a cluster",
+                "Specify the data directory of a metadata node with --data-dir.");
   const Membership& member = *directory->membership;
   Result<Metadata> source = Metadata{};
   std::unique_ptr<MetadataStore> left;  // where they were
@@ -201,7 +218,9 @@ Result<std::string> copy_metadata(const RecoveryTarget& target, const MetadataSt
   if (*other) {
     if (to.is_raft())
       return fail(ErrorCode::kBadArgument,
-                  "into Raft: andyx-server metadata restore, force-recover");
+                  "this command cannot copy a backup or the node's local copy into Raft",
+                  "Use andyx-server metadata restore for a backup, or andyx-server "
+                  "metadata force-recover for the local copy.");
     source = std::move(**other);
   } else if (from.is_raft()) {
     if (auto away = check_peers_away(target.data_dir); !away && !force)
@@ -217,25 +236,28 @@ Result<std::string> copy_metadata(const RecoveryTarget& target, const MetadataSt
   if (!source) return std::unexpected(source.error());
   std::string done;
   if (to.is_raft()) {
-    if (!source->image) return fail(ErrorCode::kBadArgument, "there are no metadata to copy");
+    if (!source->image)
+      return fail(ErrorCode::kBadArgument, "the source contains no metadata to copy",
+                  "Specify the store that the cluster currently uses with --from.");
     const auto group = next_group(std::max(source->image->group, member.group));
     const auto image =
         recovered_image(*source->image, {.group = group, .alone = {}, .survivor = 0});
     const auto begun = begin_group(directory->own(target), member, *image, source->epoch);
     if (!begun) return std::unexpected(begun.error());
     done = "node " + std::to_string(target.node_id) +
-           " has them in Raft now, as the only voter: " + version_of(*image) +
-           ". Start it first; the other metadata nodes join it when they start without "
-           "--metadata-store";
+           " now stores the metadata in Raft as the only voter: " + version_of(*image) +
+           ". Start this node first, then start the other metadata nodes without "
+           "--metadata-store so that they join it";
   } else {
     auto copied = to_store(*source, to, member.cluster_id, force);
     if (!copied) return copied;
     if (auto noted = confirm_in_database(*directory->shard); !noted)
       return std::unexpected(noted.error());
     done = std::move(*copied) +
-           (*other ? ". The other metadata nodes need no command: start them all"
-                   : ". Do the same on the other metadata nodes, then start them with this "
-                     "--metadata-store");
+           (*other ? ". You do not need to run this command on the other metadata nodes; "
+                     "start all of them"
+                   : ". Run the same command on the other metadata nodes, then start all of "
+                     "them with this --metadata-store");
   }
   if (left) {
     if (auto retired = retire(*left); !retired) return std::unexpected(retired.error());

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/held_metadata.h"
 #include "server/app/kept_logs.h"
@@ -49,9 +50,8 @@ Result<Replaced> read_replaced(const RecoveryTarget& target, const StoppedNode& 
   const Error* unread = !held ? &held.error() : !image ? &image.error() : nullptr;
   if (unread != nullptr && unread->code == ErrorCode::kBadArgument) return std::unexpected(*unread);
   if (unread != nullptr && !force) {
-    return fail(ErrorCode::kNotEmpty,
-                "the metadata that are there cannot be read: " + unread->message +
-                    "; with --force the backup replaces them");
+    return fail(ErrorCode::kNotEmpty, "the existing metadata cannot be read: " + unread->message,
+                "Specify --force to replace it with the backup.");
   }
   if (unread != nullptr || !*image) return Replaced{};
   return Replaced{std::move(*image), (*held)->epoch};
@@ -60,25 +60,29 @@ Result<Replaced> read_replaced(const RecoveryTarget& target, const StoppedNode& 
 Status check_newer(const Image& backup, const Replaced& there, bool force) {
   if (there.image == nullptr || there.image->position <= backup.position || force) return {};
   return fail(ErrorCode::kNotEmpty,
-              "the metadata that are there are of version " +
-                  std::to_string(there.image->position) + ", the backup of version " +
-                  std::to_string(backup.position) +
-                  ": what was decided in between would be lost; with --force it is");
+              "the existing metadata (version " + std::to_string(there.image->position) +
+                  ") is newer than the backup (version " + std::to_string(backup.position) +
+                  "), so restoring would discard the changes in between",
+              "Use a newer backup, or specify --force to discard those changes.");
 }
 
 Status check_member(const RecoveryTarget& target, const StoppedNode& directory,
                     const Image& image) {
   const Uuid& cluster = directory.membership->cluster_id;
   if (cluster != image.cluster_id) {
-    return fail(ErrorCode::kWrongCluster, target.data_dir + " belongs to cluster " +
-                                              cluster.text() + ", the backup is of cluster " +
-                                              image.cluster_id.text());
+    return fail(ErrorCode::kWrongCluster,
+                target.data_dir + " belongs to cluster " + cluster.text() +
+                    ", but the backup belongs to cluster " + image.cluster_id.text(),
+                "Use a backup of this cluster, or restore into an empty data directory "
+                "to create a new cluster.");
   }
   const auto node = image.find_node(target.node_id);
   if (node != nullptr && node->disk_id == directory.disk_id) return {};
   return fail(ErrorCode::kNodeConflict,
-              "the backup does not know node " + std::to_string(target.node_id) +
-                  " with the disk id of " + target.data_dir + ", " + directory.disk_id.text());
+              "the backup does not contain node " + std::to_string(target.node_id) +
+                  " with the disk id of " + target.data_dir + ", " + directory.disk_id.text(),
+              "Specify the --node-id that this data directory was used with, and a "
+              "backup taken after that node joined.");
 }
 
 Status begin(const RecoveryTarget& target, StoppedNode& directory, const Image& image,
@@ -94,25 +98,27 @@ std::string text_of(const FoundMetadata& found, NodeId self) {
   const std::string node = "node " + std::to_string(self);
   if (found.source == FoundMetadata::Source::kNone) {
     return node +
-           " has no metadata that can be read: it begins without topics, and keeps the logs of "
-           "those that it had until a backup is restored";
+           " has no readable metadata: it starts without topics, and keeps the logs "
+           "of its former topics until a backup is restored";
   }
-  const std::string has =
-      found.source == FoundMetadata::Source::kCopy
-          ? " has lost a part of the metadata, and has a copy of them up to version "
-          : " has the metadata up to version ";
+  const std::string has = found.source == FoundMetadata::Source::kCopy
+                              ? " has lost part of the metadata, and has a copy up to version "
+                              : " has the metadata up to version ";
   return node + has + std::to_string(image.position) + " (" + counts_of(image) +
-         "); what was decided after that is lost, and of " +
-         std::to_string(not_in_sync(image, self)) + " of " + std::to_string(image.partition_count) +
-         " partitions it has no copy in sync. Where it has one, it serves alone, until other copies are in "
-         "sync again";
+         "); later metadata changes are lost. It has no in-sync replica of " +
+         std::to_string(not_in_sync(image, self)) + " of " +
+         count_text(image.partition_count, "partition") +
+         ". It serves the partitions for which it is in sync on its own until "
+         "other replicas catch up";
 }
 
 }  // namespace
 
 Result<std::string> restore_metadata(const RecoveryTarget& target, ByteSpan bytes, bool force) {
   const auto backup = read_backup(bytes);
-  if (!backup) return fail(backup.error().code, "the backup: " + backup.error().message);
+  if (!backup)
+    return fail(backup.error().code, "cannot use the backup: " + backup.error().message,
+                backup.error().specific_remedy);
   const Image& image = *backup->image;
   auto directory = open_directory(target);
   if (!directory) return std::unexpected(directory.error());
@@ -124,7 +130,7 @@ Result<std::string> restore_metadata(const RecoveryTarget& target, ByteSpan byte
     if (auto confirmed = confirm_in_raft(*directory->shard); !confirmed)
       return std::unexpected(confirmed.error());
     if (auto closed = directory->shard->close(); !closed) return std::unexpected(closed.error());
-    return "restored " + where + " of version " + std::to_string(image.position) + ": " +
+    return "restored " + where + " at version " + std::to_string(image.position) + ": " +
            counts_of(image);
   }
   if (directory->membership) {
@@ -136,12 +142,12 @@ Result<std::string> restore_metadata(const RecoveryTarget& target, ByteSpan byte
     as.group = next_group(std::max(image.group, directory->membership->group));
   } else {
     as.alone = {Uuid::random(), target.node_id, directory->disk_id};
-    where += " as those of a new one, " + as.alone->cluster_id.text() + ",";
+    where += " as the new cluster " + as.alone->cluster_id.text();
   }
   const auto recovered = recovered_image(image, as);
   if (auto begun = begin(target, *directory, *recovered, there ? there->epoch : 0); !begun)
     return std::unexpected(begun.error());
-  return "restored " + where + " of version " + std::to_string(image.position) + ": " +
+  return "restored " + where + " at version " + std::to_string(image.position) + ": " +
          counts_of(image) + (as.alone ? "; its partitions are empty" : "");
 }
 
@@ -153,31 +159,35 @@ Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool ac
   const auto in_raft = is_in_raft(*directory->shard);
   if (!in_raft) return std::unexpected(in_raft.error());
   if (!directory->membership || (!*in_raft && !has_store(target.data_dir))) {
-    return fail(ErrorCode::kBadArgument,
-                target.data_dir + " has no metadata: it is no data directory of a voter");
+    return fail(
+        ErrorCode::kBadArgument,
+        target.data_dir + " contains no metadata: it is not the data directory of a metadata voter",
+        "Run the command on a node that has the metadata role and uses Raft.");
   }
   const auto held = read_held(target, *directory);
   // One that cannot be read any more is as one that is gone; one of another node is neither.
   if (!held && !is_loss(held.error())) return std::unexpected(held.error());
   if (held && !*held && !*in_raft) {
     return fail(ErrorCode::kBadArgument,
-                target.data_dir + " holds no metadata yet: there is nothing to go on with");
+                target.data_dir + " contains no metadata yet, so there is nothing to recover",
+                "Run the command on another metadata node, or restore a backup.");
   }
   const auto found = find_metadata(*directory->shard, directory->membership->cluster_id,
                                    held ? *held : std::nullopt);
   if (!found) return std::unexpected(found.error());
-  const std::string loss =
-      text_of(*found, target.node_id) + ". Every other node with metadata (" +
-      others_of(*found->image, target.node_id) +
-      ") has to be gone for good, or stopped: started again while this one runs, it joins anew";
+  const std::string loss = text_of(*found, target.node_id) + ". All other metadata nodes (" +
+                           others_of(*found->image, target.node_id) +
+                           ") must be stopped or permanently lost; if one of them is started while "
+                           "this node is running, it rejoins as a new member";
   if (!accept_data_loss)
-    return fail(ErrorCode::kDataLoss, loss + ". Nothing was changed: --accept-data-loss does it");
+    return fail(ErrorCode::kDataLoss, loss + ". Nothing was changed",
+                "To proceed, run the command again with --accept-data-loss.");
   const auto recovered = recovered_image(
       *found->image,
       {.group = next_group(directory->membership->group), .alone = {}, .survivor = target.node_id});
   if (auto begun = begin(target, *directory, *recovered, found->epoch); !begun)
     return std::unexpected(begun.error());
-  return "node " + std::to_string(target.node_id) + " is the only voter now: " + loss;
+  return "node " + std::to_string(target.node_id) + " is now the only voter: " + loss;
 }
 
 Result<std::string> rejoin_metadata(const RecoveryTarget& target) {
@@ -189,7 +199,10 @@ Result<std::string> rejoin_metadata(const RecoveryTarget& target) {
   if (!directory->membership || (mark && *mark && (*mark)->other_peers == 0)) {
     return fail(ErrorCode::kBadArgument,
                 "node " + std::to_string(target.node_id) +
-                    " is the only one with metadata: there is nobody to take them from");
+                    " is the only metadata node, so there is no other node to fetch the "
+                    "metadata from",
+                "Use andyx-server metadata restore or andyx-server metadata "
+                "force-recover instead.");
   }
   if (auto asked = ask_for_new_peer(*directory->shard); !asked)
     return std::unexpected(asked.error());
@@ -197,8 +210,9 @@ Result<std::string> rejoin_metadata(const RecoveryTarget& target) {
   if (auto noted = ends_stay_proved(*directory->shard, false); !noted)
     return std::unexpected(noted.error());
   if (auto closed = directory->shard->close(); !closed) return std::unexpected(closed.error());
-  return "when it starts, the node takes the metadata from the others, and votes again once it has "
-         "them; its messages stay, and what they lack is fetched";
+  return "at its next start, the node fetches the metadata from the other nodes "
+         "and then votes again; it keeps its messages and fetches any that are "
+         "missing";
 }
 
 Result<std::string> free_kept_logs(const RecoveryTarget& target) {
@@ -209,7 +223,7 @@ Result<std::string> free_kept_logs(const RecoveryTarget& target) {
   const auto logs = give_up_kept_logs(*directory->shard);
   if (!logs) return std::unexpected(logs.error());
   if (auto closed = directory->shard->close(); !closed) return std::unexpected(closed.error());
-  return "the next start frees the space of " + std::to_string(*logs) + " logs";
+  return "the next start will free the disk space of " + count_text(*logs, "log");
 }
 
 }  // namespace andyx::server

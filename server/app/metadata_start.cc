@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "raft/host/peer_book.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/held_metadata.h"
@@ -32,7 +33,9 @@ Result<Membership> become_new_peer(Config config, NodeSpec node, const Membershi
   if (joined->cluster_id != before.cluster_id) {
     return fail(ErrorCode::kWrongCluster,
                 config.data_dir + " belongs to cluster " + before.cluster_id.text() +
-                    ", the nodes that it knows to " + joined->cluster_id.text());
+                    ", but the nodes that it contacted belong to cluster " +
+                    joined->cluster_id.text(),
+                "Check --data-dir and --join.");
   }
   const Membership membership{before.cluster_id, false, joined->metadata_group, life};
   {
@@ -87,11 +90,11 @@ Result<FoundStore> open_store(const raft::StoreOptions& options, const Membershi
   if (!store && is_loss(store.error())) return lost(store.error());
   if (!store) return std::unexpected(store.error());
   for (const std::string& file : (*store)->mended())
-    log::warn("mended from its second copy", {{"file", file}});
+    log::warn("repaired a file from its mirror", {{"file", file}});
   // That of a later life was made, empty, before anything named it.
   const bool may_be_new = !must_exist && (was_there || membership.peer_life == 0);
   if (is_empty(**store) && !may_be_new)
-    return lost({ErrorCode::kDataLoss, options.path + " is gone"});
+    return lost({ErrorCode::kDataLoss, options.path + " is missing"});
   if (!must_exist) return FoundStore{std::move(*store), {}, {}};
   auto held = content_of(**store);
   if (!held && is_loss(held.error())) return lost(held.error());
@@ -99,8 +102,8 @@ Result<FoundStore> open_store(const raft::StoreOptions& options, const Membershi
   if (mark && mark->group == membership.group &&
       (!*held || !has_come_to(**held, mark->position, mark->chain_hash))) {
     const std::string tail = *held ? std::to_string((*held)->tail()) : "0";
-    return lost({ErrorCode::kDataLoss, options.path + " holds older metadata, of version " + tail +
-                                           ", than this node had, of version " +
+    return lost({ErrorCode::kDataLoss, options.path + " contains metadata version " + tail +
+                                           ", but this node had already applied version " +
                                            std::to_string(mark->position)},
                 std::move(*held));
   }
@@ -136,20 +139,20 @@ Result<Membership> go_on_alone(const Config& config, const NodeSpec& node, const
   const std::string of_node =
       " --data-dir " + config.data_dir + " --node-id " + std::to_string(node.node_id);
   if (!lost.held && !config.accept_data_loss) {
-    return fail(ErrorCode::kDataLoss,
-                "the metadata of this node are lost: " + lost.lost.message +
-                    ". Restore a backup: andyx-server metadata restore FILE --force" + of_node +
-                    "; or go on with the newest copy that this node has: andyx-server metadata "
-                    "force-recover" +
+    return fail(ErrorCode::kDataLoss, "this node's metadata is lost: " + lost.lost.message,
+                "To restore a backup, run: andyx-server metadata restore FILE --force" + of_node +
+                    "; or, to continue with this node's newest copy, run: andyx-server "
+                    "metadata force-recover" +
                     of_node + " --accept-data-loss");
   }
   const auto found = find_metadata(shard, before.cluster_id, lost.held);
   if (!found) return std::unexpected(found.error());
   const auto recovered = recovered_image(
       *found->image, {.group = next_group(before.group), .alone = {}, .survivor = node.node_id});
-  log::warn("the metadata go on from an earlier version", {{"why", lost.lost.message},
-                                                           {"version", found->image->position},
-                                                           {"has", counts_of(*found->image)}});
+  log::warn("continuing from an earlier version of the metadata",
+            {{"why", lost.lost.message},
+             {"version", found->image->position},
+             {"has", counts_of(*found->image)}});
   return begin_group({config.data_dir, node.node_id, node.disk_id, shard}, before, *recovered,
                      found->epoch);
 }
@@ -160,11 +163,11 @@ Status put_damaged_book_aside(const std::string& store) {
   const std::string path = store + ".peers";
   const auto book = raft::PeerBook::open(path);
   if (book || book.error().code != ErrorCode::kCorrupt) return {};
-  log::warn("the list of metadata peers is damaged and begins anew", {{"file", path}});
+  log::warn("the registry of metadata peers is corrupt and will be rebuilt", {{"file", path}});
   std::error_code error;
   std::filesystem::remove(files::copy_path(path), error);
   if (!error) std::filesystem::rename(path, path + ".damaged", error);
-  if (error) return fail(ErrorCode::kIo, "rename " + path + ": " + error.message());
+  if (error) return fail(ErrorCode::kIo, "cannot rename " + path + ": " + error.message());
   return {};
 }
 
@@ -180,9 +183,9 @@ RaftMetadataLogOptions::RefuseAppend refusal_on_full_disk(const Config& config,
     if (!std::ranges::all_of(entries, adds_something)) return std::nullopt;
     const storage::ShardStatus status = shard.status();
     if (status.error != ErrorCode::kDiskFull || status.free_bytes >= least) return std::nullopt;
-    return Error{ErrorCode::kDiskFull, "the disk has " + std::to_string(status.free_bytes) +
-                                           " bytes free; what adds to the metadata needs " +
-                                           std::to_string(least)};
+    return Error{ErrorCode::kDiskFull,
+                 "the disk has only " + count_text(status.free_bytes, "byte") +
+                     " free, but adding metadata requires " + std::to_string(least)};
   };
 }
 
@@ -192,16 +195,20 @@ Result<Membership> replace_lost_store(const Config& config, const NodeSpec& node
                                       storage::StorageShard& shard, const JoinCluster& join,
                                       const std::vector<net::Address>& known) {
   if (alone || !join) return go_on_alone(config, node, before, lost, shard);
-  log::warn("this node joins the metadata's voters anew, with an empty store; its messages stay",
-            {{"why", lost.lost.message},
-             {"if_nobody_leads_them",
-              "where no majority of the voters is left, one of the others goes on alone: "
-              "andyx-server metadata force-recover"}});
+  log::warn(
+      "this node is rejoining the metadata voters with an empty store; its "
+      "messages are kept",
+      {{"why", lost.lost.message},
+       {"if_nobody_leads_them",
+        "if a majority of the voters is permanently lost, run andyx-server "
+        "metadata force-recover on one of the other nodes"}});
   if (known.empty()) {
     return fail(ErrorCode::kUnreachable,
                 lost.lost.message +
-                    "; the other nodes have the metadata, and none of their addresses is known: "
-                    "start this one with --join HOST:PORT of one of them");
+                    "; this node must fetch the metadata from another node, but does not "
+                    "know the address of any",
+                "Start this node with --join HOST:PORT, specifying another node of the "
+                "cluster.");
   }
   return become_new_peer(config, node, before, before.peer_life + 1, shard, join, known);
 }
@@ -211,7 +218,9 @@ Result<Membership> replace_lost_store(const Config& config, const NodeSpec& node
 Result<Membership> first_membership(const Config& config, const NodeSpec& node,
                                     const JoinCluster& join) {
   if (config.join.empty()) return Membership{Uuid::random(), true};
-  if (!join) return fail(ErrorCode::kBadArgument, "this program cannot join a cluster");
+  if (!join)
+    return fail(ErrorCode::kBadArgument, "this program cannot join a cluster",
+                "Remove --join, or run andyx-server.");
   auto joined = join(config, node);
   if (!joined) return std::unexpected(joined.error());
   return Membership{joined->cluster_id, false, joined->metadata_group};
@@ -242,8 +251,10 @@ Result<StartedMetadata> start_metadata_log(const Config& config, const NodeSpec&
     newer = nodes_of_newer_group(node, (*membership)->cluster_id, (*membership)->group, known,
                                  tls.client, cluster_credentials(config));
   if (!newer.empty()) {
-    log::warn("the metadata were recovered by force while this node was away; it joins again",
-              {{"cluster", (*membership)->cluster_id.text()}});
+    log::warn(
+        "the metadata was forcibly recovered while this node was offline; "
+        "rejoining the cluster",
+        {{"cluster", (*membership)->cluster_id.text()}});
     auto again = become_new_peer(config, node, **membership, (*membership)->peer_life, shard, join,
                                  std::move(newer));
     if (!again) return std::unexpected(again.error());
@@ -254,9 +265,11 @@ Result<StartedMetadata> start_metadata_log(const Config& config, const NodeSpec&
   if (!in_database) return std::unexpected(in_database.error());
   if (*in_database) {
     return fail(ErrorCode::kBadArgument,
-                "this node keeps its metadata in a database: start it with --metadata-store, or "
-                "move them to Raft with andyx-server metadata copy; where that was done on another "
-                "node, start that one first");
+                "this node stores its metadata in a database, but --metadata-store is "
+                "not set",
+                "Start it with --metadata-store, or move the metadata to Raft with "
+                "andyx-server metadata copy. If you already moved it on another node, "
+                "start that node first.");
   }
   if (auto placed = put_store_in_place(config.data_dir, **membership); !placed)
     return std::unexpected(placed.error());
@@ -266,7 +279,7 @@ Result<StartedMetadata> start_metadata_log(const Config& config, const NodeSpec&
   const auto asked = is_new_peer_asked(shard);
   if (!asked) return std::unexpected(asked.error());
   auto found = *asked && !alone
-                   ? FoundStore{nullptr, {ErrorCode::kDataLoss, "the operator wants it so"}, {}}
+                   ? FoundStore{nullptr, {ErrorCode::kDataLoss, "a rejoin was requested"}, {}}
                    : open_store(store_options(config, node, **membership), **membership,
                                 *must_exist, applied, file_system);
   if (found && !found->store) {
@@ -298,9 +311,9 @@ Result<Uuid> join_without_peer(const Config& config, const NodeSpec& node,
   if (!membership) return std::unexpected(membership.error());
   if (*membership) return (*membership)->cluster_id;
   if (config.join.empty()) {
-    return fail(ErrorCode::kBadArgument,
-                "a node without the role metadata cannot begin a cluster: give --join with the "
-                "address of a node of one, or --roles that have metadata");
+    return fail(ErrorCode::kBadArgument, "a node without the metadata role cannot create a cluster",
+                "Specify --join with the address of a node in an existing cluster, or "
+                "add metadata to --roles.");
   }
   auto joined = join(config, node);
   if (!joined) return std::unexpected(joined.error());

@@ -54,7 +54,7 @@ Result<std::optional<Membership>> read_membership(storage::StorageShard& shard) 
   if (!*stored) return std::nullopt;
   const std::string& bytes = **stored;
   if (bytes.size() != kGroupAt && bytes.size() != kLifeAt && bytes.size() != kAllBytes)
-    return fail(ErrorCode::kCorrupt, "the cluster id in the data directory is damaged");
+    return fail(ErrorCode::kCorrupt, "the cluster id in the data directory is corrupt");
   Membership membership;
   std::memcpy(&membership.cluster_id, bytes.data(), kIdBytes);
   membership.founder = bytes[kIdBytes] != 0;
@@ -116,7 +116,7 @@ Status put_store_in_place(const std::string& data_dir, const Membership& members
   if (!fs::exists(fresh, error)) return {};
   if (fs::exists(store_path(data_dir), error)) {
     fs::remove_all(replaced, error);
-    if (error) return fail(ErrorCode::kIo, "remove " + replaced + ": " + error.message());
+    if (error) return fail(ErrorCode::kIo, "cannot remove " + replaced + ": " + error.message());
     if (Status moved = rename_durably(store_path(data_dir), replaced); !moved) return moved;
   }
   // The second copies go with it. Whichever of the two is not in its place is made from the other.
@@ -125,7 +125,7 @@ Status put_store_in_place(const std::string& data_dir, const Membership& members
   if (!error && fs::exists(files::copy_path(fresh), error)) {
     fs::rename(files::copy_path(fresh), copy, error);
   }
-  if (error) return fail(ErrorCode::kIo, "replace " + copy + ": " + error.message());
+  if (error) return fail(ErrorCode::kIo, "cannot replace " + copy + ": " + error.message());
   return rename_durably(fresh, store_path(data_dir));
 }
 
@@ -150,7 +150,7 @@ Status remove_unfinished_stores(const std::string& data_dir) {
     if (!error) fs::remove_all(files::copy_path(path), error);
     if (!error) fs::remove_all(path, error);
   }
-  if (error) return fail(ErrorCode::kIo, "clearing up " + data_dir + ": " + error.message());
+  if (error) return fail(ErrorCode::kIo, "cannot clean up " + data_dir + ": " + error.message());
   return {};
 }
 

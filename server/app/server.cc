@@ -61,7 +61,7 @@ Result<std::unique_ptr<Server>> Server::start(Config config,
     return started;
   // An old copy of the directory was put back: the others have what it lacks, if there are any.
   if (!rejoin_metadata({config.data_dir, config.node_id})) return started;
-  log::warn("this node has lost what it had stored: it takes it from the others",
+  log::warn("this node has lost stored data and will fetch it from the other nodes",
             {{"why", started.error().message}});
   return start_once(std::move(config), std::move(file_system));
 }
@@ -160,11 +160,11 @@ Status Server::open_storage(const std::shared_ptr<storage::DiskReserve>& disk) {
              {"replayed_bytes", report.replayed_bytes}});
   for (const std::string& warning : report.warnings) log::warn("storage", {{"message", warning}});
   if (!report.data_loss.empty()) {
-    log::error(
-        "messages are damaged or missing on this disk",
-        {{"what", report.data_loss},
-         {"remedy",
-          "they are fetched from other copies; topic describe names what none of them has"}});
+    log::error("messages are corrupt or missing on this disk",
+               {{"what", report.data_loss},
+                {"remedy",
+                 "they are fetched from other replicas automatically; andyx-cli topic "
+                 "describe lists any that no replica has"}});
   }
   // Also when the loss was accepted by a start that ended before it came to this.
   if (config.accept_data_loss || !report.data_loss.empty()) {
@@ -176,8 +176,8 @@ Status Server::open_storage(const std::shared_ptr<storage::DiskReserve>& disk) {
   ends_proved_ = *proved;
   if (!ends_proved_) {
     log::warn(
-        "messages may be missing at the ends of logs: their copies here are in no in-sync set until "
-        "they have caught up");
+        "messages may be missing from the ends of logs; the replicas on this "
+        "node stay out of the in-sync sets until they have caught up");
   }
   node_.read_pool = std::make_unique<ReadPool>(kReadThreads, kMaxQueuedReads);
   return {};
@@ -219,7 +219,7 @@ Status Server::start_controller(std::shared_ptr<rocksdb::FileSystem> file_system
   controller_->on_image([this](std::shared_ptr<const Image> image) { publish(std::move(image)); });
   controller_->on_role([this](bool leading) { parts_->role(leading); });
   controller_->on_failed([this](const Error& error) {
-    log::error("metadata stopped",
+    log::error("metadata processing has stopped on this node",
                {{"error", error.name()}, {"message", error.message}, {"remedy", error.remedy()}});
     parts_->metadata_failed(error);
     if (storage_watch_) storage_watch_->metadata_failed(error);
@@ -249,7 +249,7 @@ Result<std::unique_ptr<MetadataLog>> Server::open_metadata(
     node_.metadata_store = std::move(stored->store);
     if (stored->membership.founder) options.bootstrap_cluster = node_.cluster_id;
     options.ttl_ms = kStoreClaimMs;
-    log::info("metadata in a database",
+    log::info("the metadata is stored in a database",
               {{"cluster", node_.cluster_id.text()}, {"store", node_.metadata_store}});
     return std::move(stored->log);
   }
@@ -329,8 +329,10 @@ Status Server::register_node() {
     if (!looked && now >= began + kAloneAfter) {
       looked = true;
       if (auto image = last_image()) {
-        log::warn("no controller is there: this node serves what it alone has",
-                  {{"version", image->position}});
+        log::warn(
+            "no controller is reachable; this node serves only the partitions of "
+            "which it has the only replica",
+            {{"version", image->position}});
         controller_->assume(std::move(image));
         alone_ = true;
         return {};
@@ -338,14 +340,13 @@ Status Server::register_node() {
     }
     if (now < say_at) continue;
     say_at += kSayAgain;
-    log::warn(
-        "waiting for a controller to register this node",
-        {{"leader", controller_->leader()},
-         {"version", controller_->image()->position},
-         {"remedy",
-          "start the nodes that vote; if this one was removed from the cluster, andyx-server "
-          "metadata rejoin; where most of the others are gone for good, andyx-server metadata "
-          "force-recover lets this one go on"}});
+    log::warn("waiting for a controller to register this node",
+              {{"leader", controller_->leader()},
+               {"version", controller_->image()->position},
+               {"remedy",
+                "start the metadata voters; if this node was removed from the cluster, "
+                "run andyx-server metadata rejoin; if a majority of the voters is "
+                "permanently lost, run andyx-server metadata force-recover"}});
   }
   if (auto outcome = registered.get(); !outcome) return outcome;
   if (node_.raft != nullptr) {
@@ -379,10 +380,12 @@ std::shared_ptr<const Image> Server::last_image() {
 
 // Control loop. What a start would have ended with ends the process, and a new one says it.
 void Server::registered_late(const Status& status) {
-  if (status) return log::info("a controller knows this node again");
+  if (status) return log::info("this node has registered with a controller again");
   if (status.error().code == ErrorCode::kShuttingDown) return;
-  log::error("the controller does not take this node as it is",
-             {{"error", status.error().name()}, {"message", status.error().message}});
+  log::error("the controller rejected this node's registration",
+             {{"error", status.error().name()},
+              {"message", status.error().message},
+              {"remedy", status.error().remedy()}});
   end(End::kRestart);
 }
 
@@ -402,12 +405,13 @@ void Server::publish(std::shared_ptr<const Image> image) {
 // others know.
 void Server::send_clients_away() {
   if (!loops_listen_ || controller_->image()->nodes.size() < 2) return;
-  log::warn("clients and nodes are served no more, because the metadata have stopped here");
+  log::warn(
+      "no longer serving clients or other nodes, because metadata processing "
+      "has stopped on this node");
   node_.stopping = true;
   for (auto& loop : node_.loops) {
     loop->net_loop().post([loop = loop.get()] {
-      loop->send_away(
-          {ErrorCode::kShuttingDown, "this node does not follow the metadata any more"});
+      loop->send_away({ErrorCode::kShuttingDown, "this node no longer receives metadata updates"});
     });
   }
 }
@@ -482,7 +486,7 @@ Status Server::start_loops() {
   const auto to_owner = run_on<Status>(doors.front()->loop().net_loop(),
                                        [&] { return doors.front()->listen_to_owner(socket); });
   if (!to_owner)
-    log::warn("no socket for the administrator", {{"message", to_owner.error().message}});
+    log::warn("could not open the admin socket", {{"message", to_owner.error().message}});
   auto http = HttpService::start(node_, image);
   if (!http) return std::unexpected(http.error());
   run_on<bool>(*control_loop_, [&] {
@@ -500,8 +504,8 @@ void Server::watch_signals() {
       if (number == SIGHUP) {
         if (certificate_) return certificate_->look();
         return log::info(
-            "SIGHUP: there is nothing to read again; the log goes to stderr, and settings are "
-            "read at start");
+            "ignored SIGHUP: there are no certificates or keys to reload, and "
+            "options are read only at startup");
       }
       log::info("stopping", {{"signal", number}});
       signalled_ = true;
@@ -538,7 +542,7 @@ void Server::drain_loops() {
   auto deadline = std::chrono::steady_clock::now() + kDrainTime;
   for (auto& one : drained) {
     if (one.wait_until(deadline) != std::future_status::ready)
-      log::warn("not everything was written before the stop");
+      log::warn("some pending writes did not complete before shutdown");
   }
   // Answers cross from loop to loop: one more turn of each brings them to their connections.
   for (auto& loop : node_.loops) run_on<bool>(loop->net_loop(), [] { return true; });

@@ -13,7 +13,8 @@ namespace andyx::server {
 Status check_is_data_directory(const std::string& path) {
   std::error_code error;
   if (std::filesystem::exists(path + "/FORMAT", error)) return {};
-  return fail(ErrorCode::kBadArgument, path + " is no data directory of a node that has served");
+  return fail(ErrorCode::kBadArgument, path + " is not an Andy X data directory",
+              "Specify the directory that the node was run with as --data-dir.");
 }
 
 Result<StoppedNode> open_directory(const RecoveryTarget& target) {

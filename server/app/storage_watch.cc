@@ -50,8 +50,8 @@ void StorageWatch::look() {
 
 void StorageWatch::say_mended(std::uint64_t files) {
   if (std::exchange(mended_files_, files) >= files) return;
-  log::warn("damaged files of the database were mended from their second copies",
-            {{"data_dir", data_dir_}, {"files", files}, {"remedy", "look at the disk (smartctl)"}});
+  log::warn("repaired corrupt database files from their mirrors",
+            {{"data_dir", data_dir_}, {"files", files}, {"remedy", "check the disk (smartctl)"}});
 }
 
 void StorageWatch::say(const StorageTrouble& trouble) {
@@ -62,7 +62,7 @@ void StorageWatch::say(const StorageTrouble& trouble) {
     log::error(trouble.problem, {{"remedy", trouble.remedy}});
     said_ = trouble;
   } else if (!said_.problem.empty() && now_ms >= troubled_ms_ + kWellMs) {
-    log::info("storage is well again", {{"data_dir", data_dir_}});
+    log::info("storage has recovered", {{"data_dir", data_dir_}});
     said_ = {};
   }
 }

@@ -16,23 +16,24 @@ Status check_content(MetadataStore& store, const Membership& membership, Positio
   if (!head) return std::unexpected(head.error());
   const std::string cluster = membership.cluster_id.text();
   if (head->claim.holder == kMovedAway) {
-    return fail(ErrorCode::kBadArgument, "the metadata of cluster " + cluster +
-                                             " have moved away from " + store.name() +
-                                             ": name the store where they are now");
+    return fail(ErrorCode::kBadArgument,
+                "the metadata of cluster " + cluster + " has been moved from " + store.name() +
+                    " to another store",
+                "Specify the new store with --metadata-store.");
   }
   if (head->end == 0 && (known != 0 || !membership.founder)) {
     return fail(ErrorCode::kBadArgument,
-                store.name() + " has no metadata of cluster " + cluster +
-                    ": name the store that its other metadata nodes use; where that is Raft, none");
+                store.name() + " contains no metadata for cluster " + cluster,
+                "Specify the same --metadata-store as on the other metadata nodes. If "
+                "they use Raft, omit the option.");
   }
   if (head->end >= known) return {};
-  return fail(ErrorCode::kDataLoss, store.name() + " has older metadata of cluster " + cluster +
-                                        ", of version " + std::to_string(head->end) +
-                                        ", than this node had, of version " +
-                                        std::to_string(known) +
-                                        "; put back what the node with the highest version had, "
-                                        "while all are stopped: andyx-server metadata copy --from "
-                                        "kept --to STORE --force");
+  return fail(ErrorCode::kDataLoss,
+              store.name() + " contains outdated metadata for cluster " + cluster +
+                  ": it has version " + std::to_string(head->end) +
+                  ", but this node had already applied version " + std::to_string(known),
+              "Stop all nodes. Then, on the node with the highest version, run: "
+              "andyx-server metadata copy --from kept --to STORE --force");
 }
 
 }  // namespace
@@ -43,8 +44,10 @@ Result<StoredMetadata> open_stored_metadata(const Config& config, const NodeSpec
   if (!in_raft) return std::unexpected(in_raft.error());
   if (*in_raft) {
     return fail(ErrorCode::kBadArgument,
-                "this node keeps its metadata in Raft; to move them, while all metadata nodes are "
-                "stopped: andyx-server metadata copy");
+                "this node stores its metadata in Raft, but --metadata-store specifies a "
+                "database",
+                "Remove --metadata-store, or stop all metadata nodes and move the "
+                "metadata with andyx-server metadata copy.");
   }
   auto membership = read_membership(shard);
   if (!membership) return std::unexpected(membership.error());
@@ -63,7 +66,7 @@ Result<StoredMetadata> open_stored_metadata(const Config& config, const NodeSpec
   auto store = open_metadata_store(config.metadata_store, cluster);
   const bool away = !store && store.error().code == ErrorCode::kUnreachable && met;
   if (away) {
-    log::warn("the metadata store is away: this node waits for it",
+    log::warn("the metadata store is unreachable; waiting for it",
               {{"message", store.error().message}});
     store = await_metadata_store(config.metadata_store, cluster);
   }
@@ -78,7 +81,7 @@ Result<StoredMetadata> open_stored_metadata(const Config& config, const NodeSpec
   }
   if (auto noted = confirm_in_database(shard); !noted) return std::unexpected(noted.error());
   std::string description = (*store)->name();
-  description += away ? ", which was away when this node started" : ": " + (*store)->worth();
+  description += away ? ", which was unreachable when this node started" : ": " + (*store)->worth();
   return StoredMetadata{
       open_store_metadata_log(std::move(*store), {.node = node.node_id, .known = known}),
       **membership, std::move(description)};

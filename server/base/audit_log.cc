@@ -33,7 +33,7 @@ Result<std::unique_ptr<AuditLog>> AuditLog::open(const std::string& path) {
                            spdlog::pattern_time_type::utc);
   audit->log_->flush_on(spdlog::level::info);
   audit->log_->set_error_handler([path](const std::string& why) {
-    log::error("the audit log is not written", {{"file", path}, {"message", why}});
+    log::error("could not write to the audit log", {{"file", path}, {"message", why}});
   });
   return audit;
 }

@@ -22,7 +22,8 @@ Status try_disk(const std::string& path) {
   const std::string read{std::istreambuf_iterator<char>(file), {}};
   std::error_code error;
   std::filesystem::remove(path, error);
-  if (read != written) return fail(ErrorCode::kIo, path + " came back other than it was written");
+  if (read != written)
+    return fail(ErrorCode::kIo, path + " differs from what was just written to it");
   return {};
 }
 

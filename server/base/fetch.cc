@@ -45,12 +45,16 @@ Result<std::string> fetch(const FetchOptions& options) {
   const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> curl(curl_easy_init(),
                                                                  &curl_easy_cleanup);
   if (started != CURLE_OK || curl == nullptr)
-    return fail(ErrorCode::kUnreachable, options.url + ": libcurl does not start");
+    return fail(ErrorCode::kUnreachable, options.url + ": cannot initialize libcurl");
   const std::string host = host_of(options.url);
-  if (host.empty()) return fail(ErrorCode::kBadArgument, options.url + " is no address (URL)");
+  if (host.empty())
+    return fail(ErrorCode::kBadArgument, options.url + " is not a valid URL",
+                "Specify a URL such as https://HOST/PATH.");
   const bool here = net::is_loopback({host, 0});
   if (!here && !options.url.starts_with("https://"))
-    return fail(ErrorCode::kBadArgument, options.url + ": only https is safe on the way here");
+    return fail(ErrorCode::kBadArgument,
+                options.url + ": plain HTTP is allowed only for loopback addresses",
+                "Specify an https:// URL.");
   std::string text;
   char why[CURL_ERROR_SIZE] = "";
   const auto set = [&](CURLoption option, auto value) {
@@ -81,7 +85,8 @@ Result<std::string> fetch(const FetchOptions& options) {
   const CURLcode result = curl_easy_perform(curl.get());
   if (result == CURLE_OK) return text;
   if (result == CURLE_WRITE_ERROR)
-    return fail(ErrorCode::kBadArgument, options.url + ": it is longer than 1 MiB");
+    return fail(ErrorCode::kBadArgument, options.url + ": the response is larger than 1 MiB",
+                "Specify the URL of the identity provider's key set (JWKS).");
   return fail(ErrorCode::kUnreachable,
               options.url + ": " + (*why != '\0' ? why : curl_easy_strerror(result)));
 }

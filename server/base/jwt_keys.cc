@@ -30,8 +30,12 @@ struct Free {
 };
 using Signed = std::unique_ptr<cjose_jws_t, Free>;
 
-std::unexpected<Error> refused(const std::string& why) {
-  return fail(ErrorCode::kUnauthorized, "the token of the identity provider is refused: " + why);
+std::unexpected<Error> refused(
+    const std::string& why,
+    std::string remedy =
+        "Obtain a token from the identity provider that this server is configured for.") {
+  return fail(ErrorCode::kUnauthorized, "the identity provider's token was rejected: " + why,
+              std::move(remedy));
 }
 
 std::string text_in(const Json& object, const std::string& name) {
@@ -64,7 +68,9 @@ std::vector<std::string> words_in(const Json& object, const std::string& name) {
 
 std::unexpected<Error> not_there_yet(const std::string& url) {
   return fail(ErrorCode::kUnreachable,
-              "the keys of the identity provider are still being fetched: " + url);
+              "the keys of the identity provider are still being fetched: " + url,
+              "Try again in a moment. If the error persists, check that the server can "
+              "reach that URL.");
 }
 
 Json claims_in(cjose_jws_t* token) {
@@ -109,7 +115,9 @@ Result<bool> JwtKeys::read_again() {
   std::string state = file_state(path);
   if (!state.empty() && state == seen_) return false;
   std::ifstream file(path);
-  if (!file.is_open()) return fail(ErrorCode::kBadArgument, path + ": it cannot be read");
+  if (!file.is_open())
+    return fail(ErrorCode::kBadArgument, path + ": the file cannot be read",
+                "Check the path in --jwt-keys and the file's permissions.");
   if (auto taken = take({std::istreambuf_iterator<char>(file), {}}); !taken)
     return std::unexpected(taken.error());
   seen_ = std::move(state);
@@ -128,7 +136,7 @@ void JwtKeys::keep_fetching(const std::stop_token& stop) {
     const Status taken = text ? take(*text) : std::unexpected(text.error());
     const std::string error = taken ? "" : taken.error().message;
     if (std::exchange(last_error, error) != error && !taken && !stop.stop_requested())
-      log::error("no new keys of the identity provider", {{"message", error}});
+      log::error("could not refresh the keys of the identity provider", {{"message", error}});
     std::unique_lock lock(mutex_);
     if (taken) keys_from_us_ = now_us;
     wanted_.wait_for(lock, stop, pause, [] { return false; });
@@ -139,11 +147,12 @@ void JwtKeys::keep_fetching(const std::stop_token& stop) {
 
 Status JwtKeys::take(const std::string& text) {
   const auto wrong = [&](const std::string& what) {
-    return fail(ErrorCode::kBadArgument, options_.keys_file + ": " + what);
+    return fail(ErrorCode::kBadArgument, options_.keys_file + ": " + what,
+                "Specify the identity provider's key set (JWKS) with --jwt-keys.");
   };
   const Json set = Json::parse(text, nullptr, false);
   if (!set.is_object() || !set.contains("keys") || !set["keys"].is_array())
-    return wrong("it is no set of keys: {\"keys\":[…]}");
+    return wrong("not a JSON Web Key Set: expected {\"keys\":[…]}");
   auto keys = std::make_unique<Keys>();
   for (const Json& one : set["keys"]) {
     // Others are for encryption, or of kinds that are not used here.
@@ -153,13 +162,14 @@ Status JwtKeys::take(const std::string& text) {
     cjose_err error{};
     Keys::Key key(cjose_jwk_import(key_text.c_str(), key_text.size(), &error));
     if (key == nullptr) {  // of a kind that others use (RFC 7517, 5)
-      log::warn("a key of the identity provider is of no use here",
+      log::warn("ignored an unusable key of the identity provider",
                 {{"key", text_in(one, "kid")}, {"message", error.message}});
       continue;
     }
     keys->all.push_back({text_in(one, "kid"), std::move(key)});
   }
-  if (keys->all.empty()) return wrong("it has no public key (RSA or EC) for signatures");
+  if (keys->all.empty())
+    return wrong("the key set contains no RSA or EC public key for signatures");
   const std::lock_guard lock(mutex_);
   keys_ = std::move(keys);
   return {};
@@ -171,7 +181,7 @@ Result<JwtClaims> JwtKeys::check(std::string_view token, TimeUs now_us) const {
   if (keys_ == nullptr) return not_there_yet(options_.keys_file);
   cjose_err error{};
   const Signed parsed(cjose_jws_import(token.data(), token.size(), &error));
-  if (parsed == nullptr) return refused("it is no signed token (JWS)");
+  if (parsed == nullptr) return refused("it is not a signed token (JWS)");
   cjose_header_t* const header = cjose_jws_get_protected(parsed.get());
   const auto said = [&](const char* name) {
     const char* value = cjose_header_get(header, name, &error);
@@ -179,7 +189,7 @@ Result<JwtClaims> JwtKeys::check(std::string_view token, TimeUs now_us) const {
   };
   const std::string algorithm = said("alg"), id = said("kid");
   if (algorithm != "RS256" && algorithm != "ES256")
-    return refused("it is signed with " + algorithm + ", not with RS256 or ES256");
+    return refused("it is signed with " + algorithm + ", but only RS256 and ES256 are supported");
   // A token names its key where there are several.
   const bool verified = std::ranges::any_of(keys_->all, [&](const Keys::One& one) {
     const bool fits = cjose_jwk_get_kty(one.key.get(), &error) ==
@@ -192,26 +202,29 @@ Result<JwtClaims> JwtKeys::check(std::string_view token, TimeUs now_us) const {
     wanted_.notify_one();
     if (fetcher_.joinable() && time_in(claims_in(parsed.get()), "iat") > keys_from_us_)
       return not_there_yet(options_.keys_file);
-    return refused("none of the keys in " + options_.keys_file + " has signed it");
+    return refused("its signature does not match any key in " + options_.keys_file);
   }
 
   const Json claims = claims_in(parsed.get());
   if (!claims.is_object()) return refused("it has no claims");
   if (text_in(claims, "iss") != options_.issuer)
-    return refused("it is issued by '" + text_in(claims, "iss") + "'");
+    return refused("it has the wrong issuer, '" + text_in(claims, "iss") + "'");
   if (!options_.audience.empty() &&
       std::ranges::count(words_in(claims, "aud"), options_.audience) == 0)
-    return refused("it is for somebody else than " + options_.audience);
+    return refused("its audience does not include " + options_.audience);
   JwtClaims out{.user = text_in(claims, options_.user_claim),
                 .roles = words_in(claims, options_.roles_claim),
                 .expires_us = time_in(claims, "exp")};
   // Others name nobody here.
   std::erase_if(out.roles, [](const std::string& role) { return !check_identity_name(role); });
   if (out.roles.size() > kMostRoles) out.roles.resize(kMostRoles);
-  if (out.user.empty()) return refused("it has no claim " + options_.user_claim);
-  if (out.expires_us == 0) return refused("it never expires");
-  if (out.expires_us + kLeewayUs <= now_us) return refused("it has expired");
-  if (time_in(claims, "nbf") > now_us + kLeewayUs) return refused("it is not valid yet");
+  if (out.user.empty()) return refused("it lacks the claim " + options_.user_claim);
+  if (out.expires_us == 0) return refused("it has no expiry time");
+  if (out.expires_us + kLeewayUs <= now_us)
+    return refused("it has expired", "Obtain a new token from the identity provider.");
+  if (time_in(claims, "nbf") > now_us + kLeewayUs)
+    return refused("it is not valid yet",
+                   "Check the clocks of the server and the identity provider.");
   return out;
 }
 

@@ -1,5 +1,7 @@
 #include "server/base/storage_trouble.h"
 
+#include "protocol/base/count_text.h"
+
 namespace andyx::server {
 namespace {
 
@@ -10,24 +12,25 @@ StorageTrouble hindrance(const storage::ShardStatus& status, const std::string& 
   if (status.error == ErrorCode::kStorageFailed &&
       status.state.find("Corruption") != std::string::npos) {
     return {"the storage in " + data_dir + " has stopped (" + status.state + ')',
-            "a file of the database is damaged, and so is its copy: start the node once with "
-            "--accept-data-loss, and look at the disk (smartctl)"};
+            "a database file and its mirror are both corrupt: start the node once "
+            "with --accept-data-loss, and check the disk (smartctl)"};
   }
   if (status.error == ErrorCode::kStorageFailed) {
     return {"the storage in " + data_dir + " has stopped (" + status.state + ')',
-            "nothing that was acknowledged is lost; look at the disk (dmesg, smartctl): the node "
-            "restarts by itself once the disk takes writes again, and may be restarted before"};
+            "no acknowledged messages are lost; check the disk (dmesg, smartctl). "
+            "The node restarts automatically once the disk accepts writes again, or "
+            "you can restart it earlier"};
   }
   if (status.error == ErrorCode::kDiskFull) {
-    return {"the disk of " + data_dir + " is full, " + std::to_string(status.free_bytes) +
-                " bytes are free, less than --min-free-bytes",
-            "delete topics or subscriptions that nobody needs, shorten retention, or enlarge the "
-            "disk; reading, acknowledging and deleting go on"};
+    return {"the disk of " + data_dir + " is full: only " + std::to_string(status.free_bytes) +
+                " bytes are free, which is less than --min-free-bytes",
+            "delete unused topics or subscriptions, shorten retention, or enlarge "
+            "the disk; reading, acknowledging and deleting still work"};
   }
   if (status.sync_running_us > kSlowSyncUs) {
-    return {"the disk of " + data_dir + " has not finished a write for " +
+    return {"the disk of " + data_dir + " has not completed a write for " +
                 std::to_string(status.sync_running_us / 1'000'000) + " s",
-            "look at the disk (dmesg, smartctl), and at who else uses it"};
+            "check the disk (dmesg, smartctl) and the other processes that use it"};
   }
   return {};
 }
@@ -37,10 +40,11 @@ StorageTrouble hindrance(const storage::ShardStatus& status, const std::string& 
 StorageTrouble storage_trouble(const storage::ShardStatus& status, const std::string& data_dir) {
   StorageTrouble trouble = hindrance(status, data_dir);
   if (!trouble.problem.empty() || status.lost_stretches == 0) return trouble;
-  return {std::to_string(status.lost_stretches) + " stretches of messages in " + data_dir +
-              " are damaged",
-          "they are fetched from other copies: start the nodes that have them, or drain those that "
-          "are gone for good; topic describe names what no copy has; look at the disk (smartctl)"};
+  return {count_text(status.lost_stretches, "range") + " of corrupt messages found in " + data_dir,
+          "corrupt messages are fetched from other replicas: start the nodes that "
+          "have them, and drain any that are permanently lost. andyx-cli topic "
+          "describe lists messages that no replica has. Also check the disk "
+          "(smartctl)"};
 }
 
 std::string why_it_stores_nothing(const storage::ShardStatus& status, const std::string& data_dir) {

@@ -8,7 +8,8 @@ namespace andyx::server {
 
 Status check_position(const protocol::Start& position) {
   if (position.kind() <= protocol::StartKind::MAX) return {};
-  return fail(ErrorCode::kBadArgument, "unknown position");
+  return fail(ErrorCode::kBadArgument, "the kind of position is unknown",
+              "Specify earliest, latest, an offset or a time.");
 }
 
 Result<std::vector<std::uint32_t>> named_partitions(const Topic& topic, std::int32_t partition,
@@ -32,7 +33,7 @@ void at_position_here(CoreLoop& here, const AtPosition& what, StatusDone done) {
       here, [outcome, count, wanted = what.partitions.size(), done = std::move(done)]() mutable {
         if (auto error = outcome->get()) return done(std::unexpected(*error));
         if (count->load() == wanted) return done({});
-        done(fail(ErrorCode::kNotMain, "not all of the partitions are open at their main"));
+        done(fail(ErrorCode::kNotMain, "some of the partitions are not open on their main yet"));
       });
   const auto visit = [only = std::make_shared<const std::vector<std::uint32_t>>(what.partitions),
                       at = what.position, work = what.work, outcome, count,

@@ -24,13 +24,24 @@ std::string host_of(const std::string& peer) {
 }
 
 std::unexpected<Error> wrong() {
-  return fail(ErrorCode::kUnauthorized, "the name or the secret is wrong, or has expired");
+  return fail(ErrorCode::kUnauthorized,
+              "authentication failed: the user name, password or token is incorrect",
+              "Check the user name and password, or the token. If they were changed or "
+              "deleted, ask an administrator for new credentials.");
 }
 
 }  // namespace
 
 bool has_expired(const Identity& identity) {
   return identity.spec.expires_us != 0 && identity.spec.expires_us <= net::wall_time_us();
+}
+
+Error expired_error(const Identity& identity) {
+  const IdentitySpec& spec = identity.spec;
+  return {.code = ErrorCode::kUnauthorized,
+          .message = (spec.token ? "token " : "user ") + spec.name + " has expired",
+          .specific_remedy = spec.token ? "Ask an administrator for a new token."
+                                        : "Ask an administrator to extend the user's expiry time."};
 }
 
 std::string Authentication::counted_as() const {
@@ -55,15 +66,20 @@ Result<Authentication::Answer> Authentication::begin(Session& session, std::stri
   if (mechanism_ == mechanism::kBearer && node.jwt) return take_bearer(session, data);
   if (!of_cluster && mechanism_ != mechanism::kScram) {
     return fail(ErrorCode::kUnauthorized,
-                "this server knows the mechanism " + std::string(mechanism::kScram) +
-                    (node.jwt ? " and " + std::string(mechanism::kBearer)
-                              : " only: tokens of identity providers need --jwt-keys"));
+                "unsupported authentication mechanism: this server supports " +
+                    std::string(mechanism::kScram) +
+                    (node.jwt ? " and " + std::string(mechanism::kBearer) : " only"),
+                "Authenticate with a supported mechanism. To use tokens from an identity "
+                "provider, the server must be started with --jwt-keys.");
   }
   auto begun = auth::ScramServer::begin(data);
   if (!begun) return std::unexpected(begun.error());
   if (begun->name().size() > limits::kMaxNameBytes) return wrong();
   if (!of_cluster && !begun->acting_for().empty() && begun->acting_for() != begun->name())
-    return fail(ErrorCode::kUnauthorized, begun->name() + " may not speak for anybody else");
+    return fail(ErrorCode::kUnauthorized,
+                begun->name() + " is not allowed to act on behalf of another user",
+                "Leave the authorization identity empty, or authenticate as the other "
+                "user.");
   scram_ = std::move(*begun);
   asked_for_ = scram_->name();
   if (of_cluster) return Answer{.data = scram_->challenge(node.cluster_verifier)};
@@ -81,10 +97,14 @@ Result<Authentication::Answer> Authentication::take_bearer(Session& session,
   asked_for_.clear();
   const std::size_t at = data.find(kField);
   if (at == std::string_view::npos)
-    return fail(ErrorCode::kUnauthorized, "there is no bearer token in the request");
+    return fail(ErrorCode::kUnauthorized,
+                "authentication failed: the request contains no bearer token",
+                "Send the token in the field auth=Bearer, as RFC 7628 describes.");
   // Whoever reads it on the way could use it.
   if (!session.encrypted() && !net::is_loopback({.host = host_of(session.peer())}))
-    return fail(ErrorCode::kNotEncrypted, "tokens of an identity provider are taken with TLS only");
+    return fail(ErrorCode::kNotEncrypted,
+                "tokens from an identity provider are accepted only over TLS",
+                "Connect with TLS, so that the token cannot be read in transit.");
   data.remove_prefix(at + kField.size());
   const auto claims =
       session.loop().node().jwt->check(data.substr(0, data.find('\1')), net::wall_time_us());
@@ -110,8 +130,9 @@ Result<Authentication::Answer> Authentication::finish(Session& session, std::str
   }
   // It may have changed since it was asked.
   const auto identity = session.image().identities.find(std::string_view(scram.name()));
-  if (!identity || identity->spec.verifier != scram.verifier() || has_expired(*identity))
-    return wrong();
+  if (!identity || identity->spec.verifier != scram.verifier()) return wrong();
+  // Only a client that has proved the secret learns that it has expired.
+  if (has_expired(*identity)) return std::unexpected(expired_error(*identity));
   session.speaks_as(identity);
   return Answer{.data = std::move(*last), .done = true, .expires_us = identity->spec.expires_us};
 }
@@ -133,9 +154,9 @@ void authenticate(Session& session, std::string_view mechanism, std::string_view
   const std::string from = host_of(session.peer()) + ' ' + exchange.counted_as();
   if (!answer) {
     if (exchange.guessed()) here.failed_attempts().failed(from, now_ms);
-    log::info("not authenticated", {{"peer", session.peer()},
-                                    {"user", exchange.asked_for()},
-                                    {"message", answer.error().message}});
+    log::info("authentication failed", {{"peer", session.peer()},
+                                        {"user", exchange.asked_for()},
+                                        {"message", answer.error().message}});
     tell_audit(session, "authenticate", exchange.asked_for(), std::unexpected(answer.error()));
     return done(std::move(answer));
   }
@@ -201,9 +222,11 @@ Status check_metadata_age(const Node& node) {
   if (now_ms < heard_ms + node.config.access.grace_ms) return {};
   // Another node may have heard.
   return fail(ErrorCode::kNoController,
-              "this node has not heard of the metadata for " +
-                  std::to_string((now_ms - heard_ms) / 1'000) +
-                  " s, so it does not know any more who may do what (--auth-grace-ms)");
+              "this node cannot verify credentials or permissions: it has had no "
+              "contact with the controller for " +
+                  std::to_string((now_ms - heard_ms) / 1'000) + " s, which exceeds --auth-grace-ms",
+              "Connect to another node, or restore this node's connection to the "
+              "controller.");
 }
 
 }  // namespace andyx::server

@@ -86,6 +86,8 @@ void know_by_certificate(const Session& session, const std::vector<net::Certifie
                          Speaker& speaker);
 
 bool has_expired(const Identity& identity);
+// Returns the error for a client whose user or token has expired.
+Error expired_error(const Identity& identity);
 // Why nobody is taken: this node has not heard of the metadata for too long.
 Status check_metadata_age(const Node& node);
 

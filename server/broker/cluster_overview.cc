@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "server/base/storage_trouble.h"
 #include "server/broker/loop_load.h"
 #include "server/broker/over_mains.h"
@@ -44,9 +45,9 @@ NodeReport report_of_itself(CoreLoop& here) {
 std::string store_of(const Node& node, std::size_t voters) {
   if (!node.metadata_store.empty() || voters == 0) return node.metadata_store;
   const std::size_t spare = (voters - 1) / 2;
-  return "Raft, on the disks of " + std::to_string(voters) + (voters == 1 ? " node" : " nodes") +
-         (spare == 0 ? ": none of them may be lost"
-                     : ": " + std::to_string(spare) + " of them may be lost");
+  return "Raft on " + count_text(voters, "node") +
+         (spare == 0 ? " (does not tolerate the loss of a node)"
+                     : " (tolerates the loss of " + count_text(spare, "node") + ")");
 }
 
 // Most images are asked about more than once.
@@ -96,8 +97,9 @@ void ask_controller(Session& session, ToController elsewhere, Locally locally) {
   if (node.controller->leading()) return locally({});
   const NodeId to = node.controller->leader();
   if (to == 0 || to == node.config.node_id)
-    return locally("there is none now, or it is only just becoming it");
-  if (session.node_id() != 0) return locally("it is node " + std::to_string(to) + " by now");
+    return locally("no controller has been elected, or the new one is not ready yet");
+  if (session.node_id() != 0)
+    return locally("node " + std::to_string(to) + " is now the controller");
   call_node(here, to, elsewhere.question, limits::kNodeGatherMs,
             [to, answered = std::move(elsewhere.answered),
              locally = std::move(locally)](const Result<NodeFrame>& answer) mutable {
@@ -128,7 +130,7 @@ void advise_stop(Session& session, NodeId node, ToController elsewhere,
       session, std::move(elsewhere),
       [&loop, node, here = std::move(here)](const std::string& silence) mutable {
         if (!silence.empty())
-          return here({.safe = false, .why = "the controller does not answer: " + silence});
+          return here({.safe = false, .why = "the controller did not respond: " + silence});
         with_members(loop, [&loop, node, here = std::move(here)](const Members& members) mutable {
           here(safe_to_stop(loop.image(), node, members.voters));
         });

@@ -29,8 +29,10 @@ namespace {
 Status check_metadata_store(const Image& image, const NodeSpec& node) {
   if (node.peer_port == 0 || !metadata_in_database(image)) return {};
   return fail(ErrorCode::kBadArgument,
-              "this cluster keeps its metadata in a database: start the node with --roles broker, "
-              "or with the --metadata-store of the others");
+              "this cluster stores its metadata in a database, but the joining node is "
+              "configured for Raft",
+              "Start the node with --roles broker, or with the same --metadata-store "
+              "as the other metadata nodes.");
 }
 
 // What can be told here, before anything is proposed.
@@ -38,13 +40,15 @@ Status check_joining(const Image& image, const NodeSpec& node, const std::string
   const std::string cluster = image.cluster_id.text();
   if (!cluster_id.empty() && cluster_id != cluster) {
     return fail(ErrorCode::kWrongCluster,
-                "this is cluster " + cluster + ", the data directory of node " +
-                    std::to_string(node.node_id) + " belongs to cluster " + cluster_id);
+                "this is cluster " + cluster + ", but the data directory of node " +
+                    std::to_string(node.node_id) + " belongs to cluster " + cluster_id,
+                "Specify a node of the right cluster with --join, or start the node with "
+                "an empty data directory.");
   }
   const auto known = image.find_node(node.node_id);
   if (known != nullptr && known->disk_id != node.disk_id) {
     return fail(ErrorCode::kNodeConflict, "node id " + std::to_string(node.node_id) +
-                                              " is taken by the node at " +
+                                              " is already used by the node at " +
                                               net::Address{known->host, known->port}.text() +
                                               " with disk id " + known->disk_id.text());
   }
@@ -67,15 +71,16 @@ void take_in(Session& session, NodeSpec node, const std::string& cluster_id,
 
 void take_heartbeat(Session& session, NodeReport report, Done<NodeSessions::Answer> done) {
   session.carries_heartbeats();
-  on_control_loop(session.loop(), [id = session.node_id(), incarnation = session.node_incarnation(),
-                                   report = std::move(report),
-                                   done = std::move(done)](Result<Node*> node) mutable {
-    if (!node) return done(std::unexpected(node.error()));
-    if (NodeSessions* const sessions = (*node)->sessions)
-      return done(sessions->heartbeat(id, incarnation, report));
-    done(fail(ErrorCode::kNotController,
-              "node " + std::to_string((*node)->config.node_id) + " keeps no sessions of nodes"));
-  });
+  on_control_loop(session.loop(),
+                  [id = session.node_id(), incarnation = session.node_incarnation(),
+                   report = std::move(report), done = std::move(done)](Result<Node*> node) mutable {
+                    if (!node) return done(std::unexpected(node.error()));
+                    if (NodeSessions* const sessions = (*node)->sessions)
+                      return done(sessions->heartbeat(id, incarnation, report));
+                    done(fail(ErrorCode::kNotController,
+                              "node " + std::to_string((*node)->config.node_id) +
+                                  " is not the controller and does not accept heartbeats"));
+                  });
 }
 
 // ---- Subscriptions ----

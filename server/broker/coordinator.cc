@@ -107,7 +107,7 @@ void Coordinator::revoke(const Revokes& revokes, std::uint64_t until_ms) {
   }
   for (const auto& [node, share] : by_main) {
     if (node == 0) {
-      revoked(share, until_ms, fail(ErrorCode::kNotMain, "no node is main"));
+      revoked(share, until_ms, fail(ErrorCode::kNotMain, "the partition currently has no main"));
     } else if (node != loop_.node().config.node_id) {
       revoke_on_node(node, share, until_ms);
     } else {

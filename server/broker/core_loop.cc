@@ -149,8 +149,10 @@ void CoreLoop::every_second() {
                          Session& session) { session.check_expiry(now_us, fresh); });
   if (index_ == 0 && node_.audit) {
     if (const std::size_t lost = node_.audit->take_lost(); lost > 0)
-      log::warn("the audit log lacks lines: they came faster than they were written",
-                {{"lines", lost}});
+      log::warn(
+          "audit events were dropped because they arrived faster than they could "
+          "be written",
+          {{"lines", lost}});
   }
   watch_clock();
   load_.sample();
@@ -211,7 +213,7 @@ void CoreLoop::send_away(const Error& why) {
 
 void CoreLoop::close_sessions(net::Task closed) {
   closed_ = std::move(closed);
-  send_away({ErrorCode::kShuttingDown, "the node stops"});
+  send_away({ErrorCode::kShuttingDown, "the node is shutting down"});
   if (sessions_.empty() && closed_) std::exchange(closed_, {})();
 }
 
@@ -253,7 +255,7 @@ Status CoreLoop::open_partitions(std::shared_ptr<const Image> image) {
       if (&node_.loop_of(record.partition_id) != this) continue;
       if (!holds(record)) {
         if (auto freed = free_leftover(record); !freed)
-          log::warn("copy not freed",
+          log::warn("could not delete a replica that is no longer assigned to this node",
                     {{"topic", topic->name.path()}, {"error", freed.error().message}});
       } else if (!open_partition(topic.item(), record)) {
         const auto shard = node_.shard->status();
@@ -284,13 +286,15 @@ bool CoreLoop::open_partition(const std::shared_ptr<const Topic>& topic,
   auto partition = Partition::open(*this, topic, record, replication_record(*image_, record));
   if (!partition) {
     const std::string& why = partition.error().message;
-    log::error("partition not opened: it is not served, all others are",
-               {{"topic", topic->name.path()},
-                {"partition", record.index},
-                {"error", why},
-                {"remedy",
-                 "start the node once with --accept-data-loss: what its copy lacks then is fetched "
-                 "from others"}});
+    log::error(
+        "could not open a partition, so it is unavailable on this node; other "
+        "partitions are not affected",
+        {{"topic", topic->name.path()},
+         {"partition", record.index},
+         {"error", why},
+         {"remedy",
+          "start the node once with --accept-data-loss; the missing messages are "
+          "then fetched from other replicas"}});
     unopened_[record.partition_id] = why;
     healing_.tell_damaged();
     return false;
@@ -399,8 +403,8 @@ void CoreLoop::change_topic(const Topic& before, const std::shared_ptr<const Top
     open_topic(topic);
   }
   if (before.effective.tenant_active && !topic->effective.tenant_active) {
-    end_attached(*topic,
-                 {ErrorCode::kTenantInactive, topic->name.path() + ": its tenant was deactivated"});
+    end_attached(*topic, {ErrorCode::kTenantInactive,
+                          topic->name.path() + ": the topic's tenant was deactivated"});
   }
   end_coordinators(topic->id, topic.get());
   // Who has a producer open takes its place anew where it is now.
@@ -449,11 +453,13 @@ std::optional<Error> CoreLoop::end_of(const Coordinator& coordinator, const Topi
                  "subscription " + coordinator.name() + " was deleted"};
   }
   const PartitionRecord& partition = present->partitions()[record->coordinator];
-  if (auto here = check_main(partition, node_.config.node_id, "its coordinator"); !here)
+  if (auto here = check_main(partition, node_.config.node_id, "the subscription's coordinator");
+      !here)
     return here.error();
   if (partition.main_epoch == coordinator.main_epoch()) return std::nullopt;
   // Perhaps another node was main in between: its coordinator has given higher epochs.
-  return Error{ErrorCode::kNotMain, "its coordinator has begun anew", node_.config.node_id};
+  return Error{ErrorCode::kNotMain, "the subscription's coordinator was restarted",
+               node_.config.node_id};
 }
 
 void CoreLoop::end_coordinators(TopicId topic, const Topic* present) {

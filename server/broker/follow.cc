@@ -18,7 +18,9 @@ Status check_versions(const Silent& silent) {
   for (const auto& [node, error] : silent) {
     if (error.code != ErrorCode::kUnsupportedVersion) continue;
     return fail(ErrorCode::kUnsupportedVersion,
-                "node " + std::to_string(node) + " is of a version without this: upgrade it first");
+                "node " + std::to_string(node) +
+                    " runs an older version that does not support this operation",
+                "Upgrade all nodes of the cluster, then try again.");
   }
   return {};
 }
@@ -31,7 +33,7 @@ void ask_nodes(CoreLoop& here, Position version, std::uint32_t within_ms,
   for (const NodeRecord& node : here.image().nodes) {
     if (node.id == here.node().config.node_id) continue;
     if (!node.alive || here.links() == nullptr) {
-      silent->emplace_back(node.id, Error{ErrorCode::kUnreachable, "it is offline"});
+      silent->emplace_back(node.id, Error{ErrorCode::kUnreachable, "the node is offline"});
       continue;
     }
     const auto fill = [version](flatbuffers::FlatBufferBuilder& builder) {

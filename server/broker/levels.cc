@@ -39,9 +39,11 @@ Status check_here(const Node& node, std::string_view key, std::string_view value
   if (key != setting::kMaxMessageBytes || value.empty()) return {};
   const std::uint64_t limit = node.config.max_message_bytes;
   if (number_of(value) <= limit) return {};
-  return fail(ErrorCode::kBadArgument, std::string(key) + " is at most " + std::to_string(limit) +
-                                           ", the max-message-bytes of the node, not " +
-                                           std::to_string(number_of(value)));
+  return fail(ErrorCode::kBadArgument,
+              std::string(key) + " must be at most " + std::to_string(limit) +
+                  " (the node's max-message-bytes), but is " + std::to_string(number_of(value)),
+              "Specify a smaller value, or raise max-message-bytes in the "
+              "configuration of every node.");
 }
 
 Result<LevelDescription> describe(const CoreLoop& here, const LevelPath& path) {
@@ -69,8 +71,7 @@ StatusDone then_describe(Session& session, LevelPath path, Done<LevelDescription
 Status check_quotas(Session& session) {
   if (session.is_node()) return {};
   Status may = session.loop().access().check(session, Right::kOperate, Place::cluster());
-  if (!may)
-    may.error().message.insert(0, "quotas are set by who administers the cluster (--admin '*'): ");
+  if (!may) may.error().message.insert(0, "only a cluster administrator can set quotas: ");
   return may;
 }
 

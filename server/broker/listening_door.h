@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/net/local.h"
 #include "protocol/net/tcp.h"
@@ -120,8 +121,12 @@ class ListeningDoor : public Door {
     placed.session().require_encryption(encrypted);
     if (full && !refuse_stranger(kPatienceMs)) {
       return placed.close_with_error(
-          {ErrorCode::kTooManyConnections,
-           "all " + std::to_string(node.config.max_connections) + " connections are taken"});
+          {.code = ErrorCode::kTooManyConnections,
+           .message = "the server is full: it has reached its limit of " +
+                      count_text(node.config.max_connections, "connection"),
+           .specific_remedy =
+               "Close unused connections or try again later. An administrator can raise "
+               "the server option max-connections."});
     }
     strangers_.emplace(placed.session().id(), loop_.net_loop().now_ms());
     if (strangers_.size() > limits::kMaxStrangersPerLoop) refuse_stranger(0);
@@ -134,8 +139,13 @@ class ListeningDoor : public Door {
     if (loop_.net_loop().now_ms() - since_ms < patience_ms) return false;
     strangers_.erase(strangers_.begin());
     if (Connection* first = find(id)) {
-      first->close_with_error({ErrorCode::kTooManyConnections,
-                               "others connect, and here nobody has said yet who speaks"});
+      first->close_with_error(
+          {.code = ErrorCode::kTooManyConnections,
+           .message = "the server is full: it closed this connection, which had not completed "
+                      "its handshake, to make room for a new one",
+           .specific_remedy =
+               "Connect again, and send the hello and any credentials immediately. An "
+               "administrator can raise the server option max-connections."});
     }
     return true;
   }

@@ -21,11 +21,13 @@ std::vector<MainShare> shares_of_mains(const Topic& topic, std::uint32_t from, s
 Status check_main(const PartitionRecord& partition, NodeId self, const std::string& what) {
   if (partition.main == self && self != 0) return {};
   const std::string needed =
-      what + " is at the main of partition " + std::to_string(partition.index);
+      what + " runs on the main of partition " + std::to_string(partition.index);
   if (partition.main == 0)
-    return std::unexpected(Error{ErrorCode::kNotMain, needed + ", which has none now"});
-  return std::unexpected(Error{
-      ErrorCode::kNotMain, needed + ", node " + std::to_string(partition.main), partition.main});
+    return std::unexpected(
+        Error{ErrorCode::kNotMain, needed + ", but that partition currently has no main"});
+  return std::unexpected(Error{ErrorCode::kNotMain,
+                               needed + ", which is node " + std::to_string(partition.main),
+                               partition.main});
 }
 
 bool ask_again(ErrorCode code) {

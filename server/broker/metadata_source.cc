@@ -20,7 +20,7 @@ void with_pulls(Session& session, Done<T> done, Work work) {
         if (!node) return done(std::unexpected(node.error()));
         if (const auto& pulls = (*node)->metadata_pulls) return work(*pulls, std::move(done));
         done(fail(ErrorCode::kNotController, "node " + std::to_string((*node)->config.node_id) +
-                                                 " has no metadata log to read"));
+                                                 " does not store the metadata log"));
       });
 }
 
@@ -33,8 +33,10 @@ Result<MetadataPulls::Part> backup_part(Node& node, Position version, std::size_
     node.backup_version = image->position;
   } else if (node.backup == nullptr || node.backup_version != version ||
              offset >= node.backup->size()) {
-    return fail(ErrorCode::kOffsetOutOfRange, "the backup of version " + std::to_string(version) +
-                                                  " is not here any more: begin anew");
+    return fail(ErrorCode::kOffsetOutOfRange,
+                "the backup of metadata version " + std::to_string(version) +
+                    " is no longer available on this node",
+                "Start the backup again from the beginning.");
   }
   const std::size_t size = std::min(limits::kMaxMetadataPartBytes, node.backup->size() - offset);
   MetadataPulls::Part part{node.backup_version, node.backup, offset, size};

@@ -20,7 +20,7 @@ CoreLoop& producer_home(Node& node, const Topic& topic) {
 
 Status check_producer_home(const Node& node, const Topic& topic) {
   return check_main(topic.partitions().front(), node.config.node_id,
-                    "the home of the topic's producers");
+                    "the registry of the topic's named producers");
 }
 
 // ---- Opening ----
@@ -51,7 +51,7 @@ Status check_resumed(const Topic& topic, const Opening& opening) {
   const auto record = topic.producers.find(std::string_view(opening.key.name));
   if (!record || record->producer_id != opening.resumed_id) return fenced("it was deleted");
   if (record->epoch != opening.resumed_epoch || record->session != opening.who.session) {
-    return fenced("it was opened again since, with epoch " + std::to_string(record->epoch));
+    return fenced("it has since been reopened with epoch " + std::to_string(record->epoch));
   }
   return {};
 }
@@ -78,9 +78,9 @@ void settle(Opening opening, const ProducerOpened& producer, OpenDone done) {
     opening.who.producer_id = producer.id;
     places.add(opening.key, opening.who);
   } else if (!places.opened(opening.key, opening.who.connection, producer.id)) {
-    return done(fail(
-        ErrorCode::kProducerFenced,
-        "producer " + opening.key.name + ": the same session has opened it on another connection"));
+    return done(fail(ErrorCode::kProducerFenced,
+                     "producer " + opening.key.name +
+                         ": the same session has reopened it on another connection"));
   }
   opening.here->net_loop().post(
       [opening = std::move(opening), producer, done = std::move(done)]() mutable {
@@ -103,12 +103,14 @@ void when_fenced(Opening opening, const ProducerOpened& producer, OpenDone done)
               [opening = std::move(opening), producer,
                done = std::move(done)](const Status& fenced) mutable {
                 if (fenced) return settle(std::move(opening), producer, std::move(done));
-                refuse(opening,
-                       {fenced.error().code,
-                        "producer " + opening.key.name +
-                            ": what an earlier one may still write is not fenced everywhere: " +
-                            fenced.error().message},
-                       std::move(done));
+                refuse(
+                    opening,
+                    {.code = fenced.error().code,
+                     .message = "producer " + opening.key.name +
+                                ": the previous instance could not be fenced on all partitions: " +
+                                fenced.error().message,
+                     .specific_remedy = fenced.error().specific_remedy},
+                    std::move(done));
               });
 }
 
@@ -157,15 +159,21 @@ void raise_epoch(Opening opening, OpenDone done) {
 Status check_request(Session& session, const NamedProducerRequest& request) {
   if (auto named = check_name(request.name, "the producer name"); !named) return named;
   if (request.topic.empty())
-    return fail(ErrorCode::kBadArgument, "a producer with a name states its topic");
+    return fail(ErrorCode::kBadArgument, "a named producer requires a topic",
+                "Specify the topic when you open a named producer.");
   if (request.instance > ProducerInstance::MAX)
-    return fail(ErrorCode::kBadArgument, "a producer is single or multiple");
+    return fail(ErrorCode::kBadArgument, "the producer's instance type is unknown",
+                "Specify the instance type single or multiple.");
   if (request.instance == ProducerInstance::single && request.session == 0)
-    return fail(ErrorCode::kBadArgument, "a single producer states a session other than 0");
+    return fail(ErrorCode::kBadArgument, "a producer of instance type single requires a session id",
+                "Specify a random session id other than 0.");
   if (session.producers().size() >= limits::kMaxNamedProducersPerConnection) {
     return fail(ErrorCode::kLimitReached,
-                "the connection has " + std::to_string(limits::kMaxNamedProducersPerConnection) +
-                    " named producers open, the most that it may have");
+                "this connection has reached its limit of " +
+                    std::to_string(limits::kMaxNamedProducersPerConnection) +
+                    " open named producers",
+                "Close producers that you no longer need, or open the producer on "
+                "another connection.");
   }
   return {};
 }
@@ -320,7 +328,8 @@ void create_named_producer(Session& session, const std::string& topic, const std
         auto now = here.image().find_topic(id);
         auto record = now ? now->producers.find(std::string_view(name)) : nullptr;
         if (!record)
-          return done(fail(ErrorCode::kUnknownProducer, "producer " + name + " was deleted"));
+          return done(fail(ErrorCode::kUnknownProducer, "producer " + name + " was deleted",
+                           "Create the producer again."));
         describe(here, *now, {std::move(record)}, std::move(done));
       }));
 }
@@ -368,7 +377,8 @@ void list_named_producers(Session& session, const std::string& topic, const std:
     NamedProducers out;
     for (const auto& record : records_behind(*topic, after))
       out.entries.push_back(entry_of(*record, 0));
-    out.note = "who has them open is not known: " + main_is_silent(node, error);
+    out.note =
+        "cannot determine which clients have these producers open: " + main_is_silent(node, error);
     return out;
   };
   if (node == 0) return done(without(home.error()));

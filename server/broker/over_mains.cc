@@ -36,7 +36,8 @@ class Asking : public std::enable_shared_from_this<Asking> {
     auto all = std::make_shared<OnLastRelease>(
         here_, [self = shared_from_this(), outcome] { self->answered(outcome->get()); });
     if (question_.to != kAllPartitions && topic->partitions().size() < question_.to)
-      outcome->note(fail(ErrorCode::kNotMain, "this node does not know all the partitions yet"));
+      outcome->note(fail(ErrorCode::kNotMain,
+                         "this node has not yet received the metadata of all partitions"));
     for (MainShare& share : shares_of_mains(*topic, question_.from, question_.to)) {
       std::erase_if(share.partitions, [this](std::uint32_t index) { return yes_.contains(index); });
       if (share.partitions.empty()) continue;
@@ -64,7 +65,9 @@ class Asking : public std::enable_shared_from_this<Asking> {
               [self = shared_from_this(), share, outcome, all](const Result<NodeFrame>& answer) {
                 if (answer) return self->heard(share, {}, *outcome);
                 const std::string who = "node " + std::to_string(share.node) + ": ";
-                self->heard(share, fail(answer.error().code, who + answer.error().message),
+                self->heard(share,
+                            fail(answer.error().code, who + answer.error().message,
+                                 answer.error().specific_remedy),
                             *outcome);
               });
   }
@@ -79,9 +82,11 @@ class Asking : public std::enable_shared_from_this<Asking> {
     if (!ask_again(error->code)) return done_(std::unexpected(*error));
     const std::uint64_t now_ms = here_.net_loop().now_ms();
     if (now_ms >= until_ms_) {
-      return done_(fail(ErrorCode::kTimedOut, "not every main has answered in " +
-                                                  std::to_string(question_.within_ms) +
-                                                  " ms; last, " + error->message));
+      return done_(fail(ErrorCode::kTimedOut,
+                        "not all mains responded within " + std::to_string(question_.within_ms) +
+                            " ms; last error: " + error->message,
+                        "Check that the nodes that hold the topic's partitions are running, then "
+                        "try again."));
     }
     here_.deadlines().add(now_ms + limits::kMainsRetryMs, alive_,
                           [self = shared_from_this()] { self->ask(); });
@@ -100,8 +105,8 @@ class Asking : public std::enable_shared_from_this<Asking> {
 void call_node(CoreLoop& here, NodeId to, const NodeLinks::Fill& fill, std::uint32_t timeout_ms,
                NodeLinks::Done done) {
   if (NodeLinks* links = here.links()) return links->call(to, fill, timeout_ms, std::move(done));
-  done(fail(ErrorCode::kUnreachable,
-            "this node has no links to node " + std::to_string(to) + " or any other"));
+  done(fail(ErrorCode::kUnreachable, "cannot reach node " + std::to_string(to) +
+                                         ": this node has no connections to other nodes"));
 }
 
 frame::OutFrame renumbered(const NodeFrame& answer, std::uint64_t correlation_id) {
@@ -119,8 +124,11 @@ void after_image(CoreLoop& here, Position version, StatusDone done) {
   auto all = std::make_shared<OnLastRelease>(
       here, [reached, loops, version, done = std::move(done)]() mutable {
         if (reached->load() == loops) return done({});
-        done(fail(ErrorCode::kTimedOut, "this node does not know version " +
-                                            std::to_string(version) + " of the metadata yet"));
+        done(fail(ErrorCode::kTimedOut,
+                  "this node has not yet received version " + std::to_string(version) +
+                      " of the metadata",
+                  "Try again. If the error persists, check this node's connection to the "
+                  "controller."));
       });
   for (auto& loop : here.node().loops) {
     auto wait = [owner = loop.get(), version, reached, all] {
@@ -163,7 +171,7 @@ void gather(CoreLoop& here, const std::shared_ptr<const Topic>& topic, MainsGath
   for (const MainShare& share : shares_of_mains(*topic)) {
     if (share.node == here.node().config.node_id) continue;
     if (share.node == 0) {
-      gathering.answered(share, fail(ErrorCode::kNotMain, "no node is main"));
+      gathering.answered(share, fail(ErrorCode::kNotMain, "the partition currently has no main"));
       continue;
     }
     const auto fill = [&](flatbuffers::FlatBufferBuilder& builder) {
@@ -195,7 +203,8 @@ Error said_by(NodeId node, const Error& error) {
 }
 
 Error not_understood(NodeId node) {
-  return {ErrorCode::kInternal, "node " + std::to_string(node) + " gave an answer of another kind"};
+  return {ErrorCode::kInternal,
+          "node " + std::to_string(node) + " sent a response of an unexpected type"};
 }
 
 }  // namespace andyx::server

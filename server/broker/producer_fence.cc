@@ -14,13 +14,16 @@ Status check_fence(const ProducerFences& fences, const batch::Header& header) {
   if (fence->epoch == kFencedForGood) return fail(ErrorCode::kProducerFenced, who + " was deleted");
   if (header.producer_epoch < fence->epoch) {
     return fail(ErrorCode::kProducerFenced,
-                who + " epoch " + std::to_string(header.producer_epoch) +
-                    ": it was opened again since, with epoch " + std::to_string(fence->epoch));
+                who + " with epoch " + std::to_string(header.producer_epoch) +
+                    " was fenced: it has since been reopened with epoch " +
+                    std::to_string(fence->epoch));
   }
   if (header.producer_epoch - fence->epoch >= limits::kProducerEpochsPerOpen) {
-    return fail(ErrorCode::kBadArgument, who + " epoch " + std::to_string(header.producer_epoch) +
-                                             " was never given out; the last open gave " +
-                                             std::to_string(fence->epoch));
+    return fail(ErrorCode::kBadArgument,
+                who + " uses epoch " + std::to_string(header.producer_epoch) +
+                    ", which was never assigned; the latest assigned epoch is " +
+                    std::to_string(fence->epoch),
+                "Open the producer again, and use the epoch from the response.");
   }
   return {};
 }

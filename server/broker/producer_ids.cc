@@ -92,7 +92,9 @@ void ProducerIds::mark() {
            put_durably(*shard_, kProducerIdsKey,
                        std::string(reinterpret_cast<const char*>(&row), sizeof row)));
   });
-  if (!begun) marked(to, end, fail(ErrorCode::kOverloaded, "too much is being read and written"));
+  if (!begun)
+    marked(to, end,
+           fail(ErrorCode::kOverloaded, "cannot reserve producer ids: the disk I/O queue is full"));
 }
 
 void ProducerIds::marked(ProducerId to, ProducerId end, const Status& status) {

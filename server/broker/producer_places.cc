@@ -17,9 +17,10 @@ Status ProducerPlaces::take(const ProducerKey& key, Holder who, TimeUs now_us) {
   }
   const std::string age_s =
       std::to_string(std::max<TimeUs>(now_us - holder.since_us, 0) / 1'000'000);
-  return fail(ErrorCode::kProducerBusy, "producer " + key.name + " is single, and " +
-                                            (holder.producer_id == 0 ? "being opened" : "open") +
-                                            " since " + age_s + " s by " + holder.peer);
+  return fail(ErrorCode::kProducerBusy,
+              "producer " + key.name + " has instance type single and " +
+                  (holder.producer_id == 0 ? "is already being opened" : "is already open") +
+                  " (for " + age_s + " s) by " + holder.peer);
 }
 
 bool ProducerPlaces::opened(const ProducerKey& key, std::uint64_t connection, ProducerId id) {

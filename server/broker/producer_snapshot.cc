@@ -21,7 +21,7 @@ Status replay_producers(storage::StorageShard& shard, PartitionId id, Offset fro
     if (!batches) return std::unexpected(batches.error());
     if (batches->empty())
       return fail(ErrorCode::kCorrupt, "the log ends at offset " + std::to_string(from) +
-                                           ", before its end " + std::to_string(end));
+                                           ", but is expected to end at " + std::to_string(end));
     for (const SharedBytes& bytes : *batches) {
       auto header = batch::read_header(bytes.span());
       if (!header) return std::unexpected(header.error());

@@ -220,7 +220,7 @@ void PullSessions::short_tick() {
 void PullSessions::on_push(NodeId from, NodeFrame frame) {
   const auto* body = frame.frame->body_as_ReplicaAnswer();
   if (body == nullptr) {
-    log::warn("a node pushed what is no answer to a replica", {{"node", from}});
+    log::warn("ignored an unexpected frame on a replication connection", {{"node", from}});
     return;
   }
   if (Partition* found = loop_.find_copy(body->partition_id()))

@@ -15,11 +15,12 @@ Result<Partition*> find_here(CoreLoop& owner, PartitionId id, Position known_at)
   if (auto* found = owner.find_partition(id)) return found;
   // Images reach the loops one after the other: the partition may be newer than this loop's.
   if (owner.image().position < known_at)
-    return fail(ErrorCode::kNotMain, "the partition is being opened");
+    return fail(ErrorCode::kNotMain, "the partition is still being opened");
   if (auto* copy = owner.find_copy(id)) return std::unexpected(copy->not_main());
   if (const auto why = owner.unopened().find(id); why != owner.unopened().end())
     return fail(ErrorCode::kCorrupt, "the partition cannot be opened: " + why->second);
-  return fail(ErrorCode::kUnknownPartition, "the partition is not open on this node");
+  return fail(ErrorCode::kUnknownPartition, "the partition is not open on this node",
+              "Refresh the topic's metadata and try again.");
 }
 
 }  // namespace
@@ -27,17 +28,18 @@ Result<Partition*> find_here(CoreLoop& owner, PartitionId id, Position known_at)
 void with_partition(CoreLoop& here, TopicId topic, std::uint32_t partition, PartitionWork work) {
   const PartitionRecord* record = here.image().find_partition(topic, partition);
   if (record == nullptr) {
-    return work(here.image().find_topic(topic) == nullptr
-                    ? fail(ErrorCode::kUnknownTopic, "no topic has the id " + std::to_string(topic))
-                    : fail(ErrorCode::kUnknownPartition,
-                           "the topic has no partition " + std::to_string(partition)));
+    return work(
+        here.image().find_topic(topic) == nullptr
+            ? fail(ErrorCode::kUnknownTopic, "there is no topic with id " + std::to_string(topic))
+            : fail(ErrorCode::kUnknownPartition,
+                   "the topic has no partition " + std::to_string(partition)));
   }
   if (record->main != here.node().config.node_id) {
-    return work(std::unexpected(Error{ErrorCode::kNotMain,
-                                      record->main == 0
-                                          ? "the partition has no main at present"
-                                          : "the main is node " + std::to_string(record->main),
-                                      record->main}));
+    return work(std::unexpected(
+        Error{ErrorCode::kNotMain,
+              record->main == 0 ? "the partition currently has no main"
+                                : "the partition's main is node " + std::to_string(record->main),
+              record->main}));
   }
   CoreLoop& owner = here.node().loop_of(record->partition_id);
   const PartitionId id = record->partition_id;
@@ -47,7 +49,8 @@ void with_partition(CoreLoop& here, TopicId topic, std::uint32_t partition, Part
   auto held = std::make_shared<PartitionWork>(std::move(work));
   if (!owner.net_loop().try_post(
           [&owner, id, known_at, held] { (*held)(find_here(owner, id, known_at)); })) {
-    (*held)(fail(ErrorCode::kOverloaded, "the mailbox of the partition's loop is full"));
+    (*held)(
+        fail(ErrorCode::kOverloaded, "the request queue of the partition's event loop is full"));
   }
 }
 
@@ -55,7 +58,7 @@ void on_control_loop(CoreLoop& here, ControlWork work) {
   Node& node = here.node();
   auto held = std::make_shared<ControlWork>(std::move(work));
   if (!node.control_loop->try_post([&node, held] { (*held)(&node); }))
-    (*held)(fail(ErrorCode::kOverloaded, "the mailbox of the control loop is full"));
+    (*held)(fail(ErrorCode::kOverloaded, "the request queue of the control loop is full"));
 }
 
 Status check_active(const Topic& topic) {

@@ -64,7 +64,8 @@ Quotas joined_quotas(const Image& image, const std::vector<std::string>& names) 
 Status Session::speaks_with_roles(const std::string& name, std::vector<std::string> roles,
                                   TimeUs expires_us) {
   if (auto good = check_identity_name(name); !good)
-    return fail(ErrorCode::kUnauthorized, good.error().message);
+    return fail(ErrorCode::kUnauthorized, good.error().message,
+                "Configure the identity provider to put a valid user name in its tokens.");
   if (std::ranges::find(roles, name) == roles.end()) roles.push_back(name);
   Identity identity{.created_us = 0,
                     .spec = {.name = name,
@@ -116,7 +117,10 @@ Status Session::proved_cluster(std::string_view acting_for) {
   if (acting_for.contains(kBetween)) return speaks_as_told(acting_for);
   const auto identity = image().identities.find(acting_for);
   if (!identity)
-    return fail(ErrorCode::kUnauthorized, "this node does not know " + std::string(acting_for));
+    return fail(ErrorCode::kUnauthorized,
+                "the user or token " + std::string(acting_for) + " is unknown on this node",
+                "If it was created a moment ago, try again. Otherwise, check that it has "
+                "not been deleted.");
   speaks_as(identity);
   return {};
 }
@@ -151,8 +155,10 @@ void Session::access_changed() {
     const bool same_secret = now && (now->spec.verifier == identity()->spec.verifier ||
                                      now->spec.verifier == next_secret_);
     if (!same_secret) {
-      return events_->end({ErrorCode::kUnauthorized,
-                           identity()->spec.name + " was deleted, or has another secret now"});
+      return events_->end(
+          {.code = ErrorCode::kUnauthorized,
+           .message = identity()->spec.name + " was deleted, or its password or token was changed",
+           .specific_remedy = "Connect again with current credentials."});
     }
     speaker_.identity = now;
   }
@@ -185,10 +191,11 @@ void Session::check_expiry(TimeUs now_us, const Status& fresh) {
   if (!fresh) return events_->end(fresh.error());
   const auto has_ended = [now_us](TimeUs end_us) { return end_us != 0 && now_us >= end_us; };
   if (has_ended(identity()->spec.expires_us))
-    events_->end({ErrorCode::kUnauthorized, identity()->spec.name + " has expired"});
+    events_->end(expired_error(*identity()));
   else if (has_ended(speaker_.expires_us))
-    events_->end(
-        {ErrorCode::kUnauthorized, "the certificate of " + identity()->spec.name + " has expired"});
+    events_->end({.code = ErrorCode::kUnauthorized,
+                  .message = "the client certificate of " + identity()->spec.name + " has expired",
+                  .specific_remedy = "Renew the client certificate and connect again."});
 }
 
 // ---- Streams ----
@@ -196,9 +203,11 @@ void Session::check_expiry(TimeUs now_us, const Status& fresh) {
 Status Session::add_stream(std::uint32_t number, const Stream& stream) {
   close_stream(number);
   if (streams_.size() >= limits::kMaxStreamsPerConnection) {
-    return fail(ErrorCode::kLimitReached, "a connection has at most " +
-                                              std::to_string(limits::kMaxStreamsPerConnection) +
-                                              " streams");
+    return fail(ErrorCode::kLimitReached,
+                "this connection has reached its limit of " +
+                    std::to_string(limits::kMaxStreamsPerConnection) + " streams",
+                "Close consumers that you no longer need, or spread them over several "
+                "connections.");
   }
   streams_.emplace(number, stream);
   return {};

@@ -32,8 +32,10 @@ Result<bool> Usage::Share::connect() {
   if (!allowance_ || connected_) return false;
   connected_ = allowance_->connect();
   if (connected_) return true;
-  return fail(ErrorCode::kLimitReached, allowance_->text_of(quota_of(&Quotas::connections)) +
-                                            ": this node has as many already");
+  return fail(ErrorCode::kLimitReached,
+              allowance_->text_of(quota_of(&Quotas::connections)) +
+                  ": the connection quota has been reached on this node",
+              "Close unused connections, or ask an administrator to raise the quota.");
 }
 
 void Usage::find_user() {
@@ -87,7 +89,7 @@ void Usage::use(const Share& share, std::uint64_t Quotas::* what, std::uint64_t 
   waits_for_ = share.allowance();
   quota_ = wait.quota;
   if (waits_for_->not_said_lately(now_ns))
-    log::info("slowed down", {{"quota", why()}, {"peer", session_.peer()}});
+    log::info("client throttled", {{"quota", why()}, {"peer", session_.peer()}});
 }
 
 std::array<Usage::Share*, 2> Usage::shares_of(const Place& place) {

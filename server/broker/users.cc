@@ -36,7 +36,7 @@ std::string text_of(const Grants& grants, const auth::Verifier& secret, TimeUs e
 }
 
 Error unknown(const std::string& name) {
-  return {ErrorCode::kUnknownIdentity, "there is no user or token " + name};
+  return {ErrorCode::kUnknownIdentity, "there is no user or token named " + name};
 }
 
 void change_users(CoreLoop& here, std::string name, Wish wish, Done<UserChange> done) {

@@ -24,10 +24,11 @@ void ControllerLink::propose(NodeId to, const Uuid& command_id, std::vector<std:
     if (!answer) return done(std::unexpected(std::move(answer.error())));
     const auto* body = answer->frame->body_as_ControllerProposeReply();
     if (body == nullptr)
-      return done(fail(ErrorCode::kConnectionLost, "the answer to a proposal is none"));
+      return done(fail(ErrorCode::kConnectionLost, "unexpected response to a metadata proposal"));
     done(ProposalAnswer{body->version(), body->result()});
   };
-  if (links_ == nullptr) return answered(fail(ErrorCode::kShuttingDown, "this node stops"));
+  if (links_ == nullptr)
+    return answered(fail(ErrorCode::kShuttingDown, "this node is shutting down"));
   // What the controller refuses is its answer: nobody else is asked then.
   if (to != 0) return links_->call(to, fill, kTimeoutMs, std::move(answered));
   peers_->ask_controller(to, fill, protocol::Body::ControllerProposeReply, kTimeoutMs,

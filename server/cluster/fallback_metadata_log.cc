@@ -29,7 +29,7 @@ class FallbackMetadataLog final : public MetadataLog {
     auto some = [this, from, max_bytes](LogDone<Result<std::vector<LogEntry>>> answer) {
       others_->read(from, max_bytes, [answer = std::move(answer)](auto entries) mutable {
         if (entries && entries->empty())
-          return answer(fail(ErrorCode::kUnreachable, "there is nothing more"));
+          return answer(fail(ErrorCode::kUnreachable, "the other nodes have no newer metadata"));
         answer(std::move(entries));
       });
     };

@@ -37,7 +37,7 @@ struct MetadataPeers::Asking {
   std::size_t tried = 0;   // of peers_, from current_ on
   bool from_list = false;  // the question under way
   int redirects = 0;
-  Error last{ErrorCode::kUnreachable, "this node knows of no other node that has the metadata"};
+  Error last{ErrorCode::kUnreachable, "this node knows no other metadata node"};
 };
 
 std::shared_ptr<MetadataPeers> MetadataPeers::create(NodeLinks& links, NodeId self,
@@ -97,7 +97,8 @@ void MetadataPeers::start(NodeId first, bool follow, const NodeLinks::Fill& fill
 }
 
 void MetadataPeers::try_one(std::shared_ptr<Asking> asking) {
-  if (links_ == nullptr) return asking->done(fail(ErrorCode::kShuttingDown, "this node stops"));
+  if (links_ == nullptr)
+    return asking->done(fail(ErrorCode::kShuttingDown, "this node is shutting down"));
   Peer peer;
   asking->from_list = asking->next_node == 0;
   if (asking->from_list) {
@@ -122,12 +123,13 @@ void MetadataPeers::answered(std::shared_ptr<Asking> asking, Result<NodeFrame> a
       current_ = (current_ + asking->tried - 1) % peers_.size();
     return asking->done(std::move(answer));
   }
-  if (links_ == nullptr) return asking->done(fail(ErrorCode::kShuttingDown, "this node stops"));
+  if (links_ == nullptr)
+    return asking->done(fail(ErrorCode::kShuttingDown, "this node is shutting down"));
   Error error;
   if (answer) {
-    error = {ErrorCode::kBadFrame, std::string("the answer is a ") +
+    error = {ErrorCode::kBadFrame, std::string("the response has type ") +
                                        protocol::EnumNameBody(answer->frame->body_type()) +
-                                       ", not a " + protocol::EnumNameBody(asking->expected)};
+                                       ", expected " + protocol::EnumNameBody(asking->expected)};
   } else {
     error = answer.error();
   }

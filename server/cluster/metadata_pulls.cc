@@ -10,7 +10,7 @@ namespace andyx::server {
 namespace {
 
 constexpr std::uint64_t kKeepSnapshotMs = 30'000;  // after its last part was read
-const Error kStops{ErrorCode::kShuttingDown, "this node stops"};
+const Error kStops{ErrorCode::kShuttingDown, "this node is shutting down"};
 
 }  // namespace
 
@@ -39,8 +39,8 @@ void MetadataPulls::pull(Position from, std::size_t max_bytes, std::uint32_t max
   if (from < tail_) return read(std::move(pull));
   if (max_wait_ms == 0) return pull.done(Entries{.entries = {}, .tail = tail_});
   if (parked_.size() >= limits::kMaxParkedMetadataPulls) {
-    return pull.done(fail(ErrorCode::kOverloaded,
-                          std::to_string(parked_.size()) + " nodes wait for metadata already"));
+    return pull.done(fail(ErrorCode::kOverloaded, std::to_string(parked_.size()) +
+                                                      " nodes are already waiting for metadata"));
   }
   parked_.push_back(std::move(pull));
   arm();
@@ -131,7 +131,8 @@ void MetadataPulls::part(Position version, std::size_t offset, std::size_t max_b
   if (served_.bytes == nullptr || served_.version != version || offset >= served_.bytes->size()) {
     return done(fail(ErrorCode::kOffsetOutOfRange,
                      "byte " + std::to_string(offset) + " of the snapshot of version " +
-                         std::to_string(version) + " is not here: begin with the newest"));
+                         std::to_string(version) +
+                         " is no longer available; start again with the latest snapshot"));
   }
   served_ms_ = loop_.now_ms();
   arm();

@@ -52,13 +52,14 @@ frame::Body NodeLink::write_hello(flatbuffers::FlatBufferBuilder& builder) {
 Status NodeLink::hello_answered(NodeFrame frame) {
   if (const auto* refused = frame.frame->body_as_ErrorReply()) {
     Error error = link::error_of(*refused);
-    error.message = address().text() + " refuses: " + error.message;
+    error.message = address().text() + " rejected the connection: " + error.message;
     return std::unexpected(std::move(error));
   }
   const auto* hello = frame.frame->body_as_HelloReply();
   if (hello == nullptr || hello->version() > frame::kProtocolVersion) {
     return fail(ErrorCode::kUnsupportedVersion,
-                address().text() + ": the answer to hello is none of a version up to " +
+                address().text() +
+                    ": the response to Hello is invalid or has a protocol version above " +
                     std::to_string(frame::kProtocolVersion));
   }
   peer_ = {.cluster_id = hello->cluster_id() == nullptr ? "" : hello->cluster_id()->str(),
@@ -67,18 +68,17 @@ Status NodeLink::hello_answered(NodeFrame frame) {
            .abilities = hello->abilities()};
   if (options_.must_prove && options_.credentials && !wants_proof()) {
     return fail(ErrorCode::kUnauthorized,
-                address().text() +
-                    " does not know the secret of the cluster: give it the same "
-                    "--cluster-secret-file");
+                address().text() + " is not configured with a cluster secret",
+                "Start all nodes with the same --cluster-secret-file.");
   }
   return check_peer();
 }
 
 Status NodeLink::check_peer() const {
   if (!pin_.cluster_id.is_zero() && peer_.cluster_id != pin_.cluster_id.text()) {
-    return fail(ErrorCode::kWrongCluster, address().text() + " belongs to cluster " +
-                                              peer_.cluster_id + ", this node to " +
-                                              pin_.cluster_id.text());
+    return fail(ErrorCode::kWrongCluster,
+                address().text() + " belongs to cluster " + peer_.cluster_id +
+                    ", but this node belongs to cluster " + pin_.cluster_id.text());
   }
   if (pin_.node == 0) return {};
   // Whoever is there: the node that is meant cannot be reached there. Nobody has refused us.
@@ -88,10 +88,11 @@ Status NodeLink::check_peer() const {
                                              std::to_string(pin_.node));
   }
   if (peer_.incarnation < pin_.incarnation) {
-    return fail(ErrorCode::kUnreachable,
-                address().text() + ": node " + std::to_string(pin_.node) +
-                    " answers as incarnation " + std::to_string(peer_.incarnation) +
-                    ", which ended before " + std::to_string(pin_.incarnation) + " began");
+    return fail(ErrorCode::kUnreachable, address().text() + ": node " + std::to_string(pin_.node) +
+                                             " responded with incarnation " +
+                                             std::to_string(peer_.incarnation) +
+                                             ", which is older than the current incarnation " +
+                                             std::to_string(pin_.incarnation));
   }
   return {};
 }
@@ -114,7 +115,7 @@ void NodeLink::repin(net::Address to, NodePin pin) {
   if (moved && state() == State::kConnecting) return connect();  // gives the attempt up
   if (moved && (state() == State::kHello || up())) {
     lost({ErrorCode::kConnectionLost,
-          "node " + std::to_string(pin_.node) + " is at " + address().text() + " now"});
+          "node " + std::to_string(pin_.node) + " has moved to " + address().text()});
   } else if (up()) {
     if (auto fits = check_peer(); !fits) lost(fits.error());
   }
@@ -152,14 +153,14 @@ Status NodeLink::check(std::uint64_t abilities) const {
       unsent_bytes() < limits::kMaxNodeLinkQueuedBytes)
     return {};
   return fail(ErrorCode::kOverloaded, address().text() + ": " + std::to_string(open_requests()) +
-                                          " requests are open and " +
+                                          " requests are in flight and " +
                                           std::to_string(unsent_bytes()) +
-                                          " bytes wait to be sent");
+                                          " bytes are waiting to be sent");
 }
 
 Error NodeLink::unable_error() const {
   return {ErrorCode::kUnsupportedVersion,
-          address().text() + " is of an earlier version, which does not know this request"};
+          address().text() + " runs an older version that does not support this request"};
 }
 
 void NodeLink::call(std::uint64_t id, std::uint64_t abilities, frame::OutFrame frame,

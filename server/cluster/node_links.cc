@@ -76,7 +76,7 @@ class Links final : public NodeLinks, public NodeLink::Owner {
 Links::~Links() {
   closing_ = true;
   self_.reset();
-  const Error reason{ErrorCode::kShuttingDown, "this node stops"};
+  const Error reason{ErrorCode::kShuttingDown, "this node is shutting down"};
   for (auto& [node, link] : links_) link->end(reason);
   for (auto& [address, guest] : guests_) guest.link->end(reason);
   for (auto& refused : std::exchange(refused_, {}))
@@ -149,7 +149,7 @@ void Links::forget_guests() {
     auto link = std::move(guest.link);
     logged_.erase(it->first);
     it = guests_.erase(it);
-    retire(std::move(link), {ErrorCode::kConnectionLost, "not used any more"});
+    retire(std::move(link), {ErrorCode::kConnectionLost, "the connection is no longer used"});
   }
   if (guests_.empty()) forget_timer_->stop();
 }
@@ -179,24 +179,26 @@ void Links::call(NodeId to, const Fill& fill, std::uint32_t timeout_ms, Done don
 
 void Links::call_able(NodeId to, std::uint64_t abilities, const Fill& fill,
                       std::uint32_t timeout_ms, Done done) {
-  if (closing_) return done(fail(ErrorCode::kShuttingDown, "this node stops"));
+  if (closing_) return done(fail(ErrorCode::kShuttingDown, "this node is shutting down"));
   NodeLink* link = link_to(to);
   if (link == nullptr) {
-    return refuse_later(std::move(done), {ErrorCode::kUnreachable,
-                                          "this node knows of no node " + std::to_string(to)});
+    return refuse_later(std::move(done),
+                        {ErrorCode::kUnreachable,
+                         "this node does not know the address of node " + std::to_string(to)});
   }
   submit(*link, abilities, fill, timeout_ms, std::move(done));
 }
 
 void Links::call(const net::Address& to, const Fill& fill, std::uint32_t timeout_ms, Done done) {
-  if (closing_) return done(fail(ErrorCode::kShuttingDown, "this node stops"));
+  if (closing_) return done(fail(ErrorCode::kShuttingDown, "this node is shutting down"));
   const std::string key = to.text();
   auto found = guests_.find(key);
   if (found == guests_.end()) {
     if (guests_.size() >= limits::kMaxNodes) {
-      return refuse_later(std::move(done), {ErrorCode::kOverloaded,
-                                            "connections to " + std::to_string(guests_.size()) +
-                                                " addresses are open"});
+      return refuse_later(
+          std::move(done),
+          {ErrorCode::kOverloaded, "the limit of " + std::to_string(guests_.size()) +
+                                       " connections to unregistered nodes has been reached"});
     }
     if (guests_.empty()) {
       forget_timer_->start(kForgetAddressAfterMs, kForgetAddressAfterMs,
@@ -226,7 +228,7 @@ void Links::submit(NodeLink& link, std::uint64_t needs, const Fill& fill, std::u
   if (frame.size_bytes() > limits::kMaxFrameBytes) {
     return refuse_later(std::move(done), {ErrorCode::kFrameTooLarge,
                                           "a request of " + std::to_string(frame.size_bytes()) +
-                                              " bytes fits into no frame"});
+                                              " bytes exceeds the maximum frame size"});
   }
   link.call(id, needs, std::move(frame), timeout_ms, std::move(done));
 }

@@ -11,10 +11,11 @@ namespace {
 
 constexpr int kSnapshotAttempts = 5;  // when it was replaced while it was read, or its node went
 
-Error stops() { return {ErrorCode::kShuttingDown, "this node stops"}; }
+Error stops() { return {ErrorCode::kShuttingDown, "this node is shutting down"}; }
 Error read_only() {
   return {ErrorCode::kNotController,
-          "this node runs no metadata role: it follows the log and cannot write it"};
+          "this node does not have the metadata role, so it cannot write to the "
+          "metadata log"};
 }
 
 template <typename Table>
@@ -100,13 +101,15 @@ Result<RemoteMetadataLog::Puller::Entries> RemoteMetadataLog::Puller::entries_of
   const auto* wire = reply.entries();
   const std::size_t count = wire == nullptr ? 0 : wire->size();
   if (count == 0 && reply.snapshot_version() > from) {
-    return fail(ErrorCode::kOffsetOutOfRange, "position " + std::to_string(from) +
-                                                  " was forgotten: the snapshot is of " +
-                                                  std::to_string(reply.snapshot_version()));
+    return fail(ErrorCode::kOffsetOutOfRange,
+                "position " + std::to_string(from) +
+                    " has been compacted; the snapshot is at position " +
+                    std::to_string(reply.snapshot_version()));
   }
   if (count > 0 && reply.from() != from) {
-    return fail(ErrorCode::kBadFrame, "entries from " + std::to_string(reply.from()) +
-                                          " came where " + std::to_string(from) + " was asked for");
+    return fail(ErrorCode::kBadFrame, "received entries from position " +
+                                          std::to_string(reply.from()) +
+                                          ", but requested position " + std::to_string(from));
   }
   for (std::size_t i = 0; i < count; ++i) {
     const auto* bytes = wire->Get(static_cast<flatbuffers::uoffset_t>(i))->bytes();
@@ -229,10 +232,11 @@ Result<bool> RemoteMetadataLog::Puller::take_part(ImageSnapshotBytes& sofar,
                     sofar.bytes.size() + size <= part.total_bytes();
   if (!fits) {
     return fail(ErrorCode::kBadFrame,
-                std::to_string(size) + " bytes from " + std::to_string(part.offset()) + " of " +
-                    std::to_string(part.total_bytes()) + " of the snapshot " +
-                    std::to_string(part.version()) + " do not go on from byte " +
-                    std::to_string(sofar.bytes.size()) + " of " + std::to_string(sofar.position));
+                std::to_string(size) + " bytes at offset " + std::to_string(part.offset()) +
+                    " (of " + std::to_string(part.total_bytes()) + " in total) of snapshot " +
+                    std::to_string(part.version()) + " do not continue from byte " +
+                    std::to_string(sofar.bytes.size()) + " of snapshot " +
+                    std::to_string(sofar.position));
   }
   sofar.position = part.version();
   sofar.bytes.insert(sofar.bytes.end(), part.bytes()->begin(), part.bytes()->end());

@@ -76,7 +76,7 @@ auto topic_answer(TopicName name, Controller::TopicDone done) {
     if (!c.status) return done(std::unexpected(std::move(c.status.error())));
     auto topic = c.image->find_topic(static_cast<TopicId>(c.result));
     if (topic) return done(std::move(topic));
-    done(fail(ErrorCode::kUnknownTopic, "topic " + name.path() + " was deleted again"));
+    done(fail(ErrorCode::kUnknownTopic, "topic " + name.path() + " was deleted concurrently"));
   };
 }
 
@@ -88,7 +88,7 @@ auto subscription_answer(TopicName topic, std::string name, Controller::Subscrip
     auto found = of ? of->subscriptions.find(std::string_view(name)) : nullptr;
     if (found && found->id == c.result) return done(std::move(found));
     done(fail(ErrorCode::kUnknownSubscription,
-              "subscription " + name + " on topic " + topic.path() + " was deleted again"));
+              "subscription " + name + " on topic " + topic.path() + " was deleted concurrently"));
   };
 }
 
@@ -172,7 +172,8 @@ void Controller::open_producer(TopicName topic, ProducerSpec spec, ProducerDone 
     auto record = of ? of->producers.find(std::string_view(name)) : nullptr;
     if (record) return done(OpenedProducer{c.result, std::move(record)});
     done(fail(ErrorCode::kUnknownProducer,
-              "producer " + name + " on topic " + topic.path() + " was deleted again"));
+              "producer " + name + " on topic " + topic.path() + " was deleted concurrently",
+              "Open the producer again."));
   });
 }
 
@@ -191,9 +192,7 @@ void Controller::propose(Wish wish, StatusDone done) {
 void Controller::decide(Wish wish, StatusDone done) {
   const ControllerEpoch epoch = shell_->epoch_;
   if (epoch == 0) {
-    return done(fail(ErrorCode::kNotController,
-                     "this node decides nothing: another one, or none, "
-                     "is the controller"));
+    return done(fail(ErrorCode::kNotController, "this node is not the controller"));
   }
   shell_->propose(std::move(wish), status_answer(std::move(done)), epoch);
 }

@@ -20,7 +20,7 @@ bool is_final(ErrorCode code) {
 
 Error no_longer_decides() {
   return {ErrorCode::kNotController,
-          "this node was the controller when it decided that, and is no more"};
+          "this node stopped being the controller before the change was applied"};
 }
 
 }  // namespace
@@ -35,13 +35,14 @@ void ControllerCore::start() {
 void ControllerCore::propose(Proposal proposal) {
   if (failure_) return refuse(proposal, *failure_);
   if (stopping_) {
-    return refuse(proposal, {ErrorCode::kShuttingDown, "the controller is stopping"});
+    return refuse(proposal, {ErrorCode::kShuttingDown, "the controller is shutting down"});
   }
   if (!leader_.here) return hand_on(std::move(proposal));
   if (pending() >= options_.max_pending) {
-    return refuse(proposal, {ErrorCode::kOverloaded, std::to_string(pending()) +
-                                                         " changes of the metadata are waiting, "
-                                                         "the most that the controller takes"});
+    return refuse(proposal,
+                  {ErrorCode::kOverloaded,
+                   std::to_string(pending()) +
+                       " metadata changes are already pending, which is the controller's limit"});
   }
   waiting_.push_back(std::move(proposal));
   pump();
@@ -49,7 +50,7 @@ void ControllerCore::propose(Proposal proposal) {
 
 void ControllerCore::stop() {
   stopping_ = true;
-  refuse_waiting({ErrorCode::kShuttingDown, "the controller is stopping"});
+  refuse_waiting({ErrorCode::kShuttingDown, "the controller is shutting down"});
   maybe_stopped();
 }
 
@@ -239,7 +240,7 @@ void ControllerCore::on_put_snapshot(Position position, const Status& status) {
 void ControllerCore::maybe_stopped() {
   const bool busy = append_in_flight_ || snapshot_in_flight_ || asked_ != Asked::kNothing;
   if (!stopping_ || busy) return;
-  refuse_waiting({ErrorCode::kShuttingDown, "the controller is stopping"});
+  refuse_waiting({ErrorCode::kShuttingDown, "the controller is shutting down"});
   actions_.stopped = true;
 }
 
@@ -290,7 +291,7 @@ bool passes(ErrorCode code) {
 }
 
 Error went_back(std::string what) {
-  return {ErrorCode::kDataLoss, std::move(what) + ": it went back"};
+  return {ErrorCode::kDataLoss, std::move(what) + "; the log has lost committed entries"};
 }
 
 }  // namespace
@@ -384,7 +385,7 @@ void ControllerCore::on_campaign(Result<ControllerEpoch> epoch) {
     return;
   }
   if (*epoch <= highest_epoch_) {
-    return fail_for_good(went_back("the metadata log gave epoch " + std::to_string(*epoch) +
+    return fail_for_good(went_back("the metadata log returned epoch " + std::to_string(*epoch) +
                                    " after epoch " + std::to_string(highest_epoch_)));
   }
   highest_epoch_ = *epoch;
@@ -402,21 +403,21 @@ void ControllerCore::on_get_snapshot(Result<std::optional<ImageSnapshotBytes>> s
   const Position position = *snapshot ? (*snapshot)->position : 0;
   if (trimmed_ && position <= image_->position) {
     return fail_for_good(went_back("the metadata log has no entry at " +
-                                   std::to_string(image_->position) + " and its snapshot is of " +
-                                   std::to_string(position)));
+                                   std::to_string(image_->position) +
+                                   " and its snapshot is at position " + std::to_string(position)));
   }
   if (*snapshot && position >= image_->position) {
     auto image = decode_snapshot((*snapshot)->bytes);
     if (!image) return fail_for_good(std::move(image.error()));
     if ((*image)->position != position) {
-      return fail_for_good({ErrorCode::kCorrupt, "the metadata snapshot for position " +
-                                                     std::to_string(position) + " is of position " +
-                                                     std::to_string((*image)->position)});
+      return fail_for_good(
+          {ErrorCode::kCorrupt, "the metadata snapshot for position " + std::to_string(position) +
+                                    " contains position " + std::to_string((*image)->position)});
     }
     if (!image_->cluster_id.is_zero() && (*image)->cluster_id != image_->cluster_id) {
-      return fail_for_good({ErrorCode::kWrongCluster, "the metadata snapshot is of cluster " +
+      return fail_for_good({ErrorCode::kWrongCluster, "the metadata snapshot belongs to cluster " +
                                                           (*image)->cluster_id.text() +
-                                                          ", not of " + image_->cluster_id.text()});
+                                                          ", not to " + image_->cluster_id.text()});
     }
     publish(std::move(*image));
     entries_since_snapshot_ = 0;
@@ -437,7 +438,7 @@ void ControllerCore::on_tail(Result<Position> tail) {
   }
   if (*tail < image_->position) {
     return fail_for_good(went_back("the metadata log ends at " + std::to_string(*tail) +
-                                   ", but was known up to " + std::to_string(image_->position)));
+                                   ", but previously reached " + std::to_string(image_->position)));
   }
   if (epoch_ != 0) read_until_ = *tail;
   advance();
@@ -465,7 +466,7 @@ void ControllerCore::on_read(Result<std::vector<LogEntry>> entries) {
     if (read_until_ && image_->position < *read_until_) {
       return fail_for_good({ErrorCode::kDataLoss,
                             "the metadata log has no entry at " + std::to_string(image_->position) +
-                                ", but its tail is " + std::to_string(*read_until_)});
+                                ", but it ends at " + std::to_string(*read_until_)});
     }
     caught_up_ = true;
     hinted_ = std::min(hinted_, image_->position);
@@ -481,8 +482,9 @@ void ControllerCore::apply_all(const std::vector<LogEntry>& entries) {
   auto image = image_;
   for (const LogEntry& entry : entries) {
     if (entry.position != image->position) {
-      return fail_for_good({ErrorCode::kCorrupt, "the metadata log gave the entry at " +
-                                                     std::to_string(entry.position) + " for " +
+      return fail_for_good({ErrorCode::kCorrupt, "the metadata log returned the entry at " +
+                                                     std::to_string(entry.position) +
+                                                     " instead of " +
                                                      std::to_string(image->position)});
     }
     auto applied = apply_entry(*image, entry.bytes);

@@ -64,7 +64,7 @@ void Controller::Shell::follow_log() {
 void Controller::Shell::stop(std::move_only_function<void()> stopped) {
   on_stopped_.push_back(std::move(stopped));
   stopping_ = true;
-  relay_.stop({ErrorCode::kShuttingDown, "the controller is stopping"});
+  relay_.stop({ErrorCode::kShuttingDown, "the controller is shutting down"});
   relay_turn();
   core_.stop();
   act();
@@ -77,18 +77,19 @@ void Controller::Shell::propose(Wish wish, OnCompletion done, ControllerEpoch de
     propose_on_loop(Uuid::random(), std::move(wish), {std::move(*shared)}, false, decided_in);
   });
   if (posted) return;
-  (*shared)({.status = fail(ErrorCode::kOverloaded,
-                            "the control loop has too much to do, or has stopped")});
+  (*shared)(
+      {.status = fail(ErrorCode::kOverloaded, "the control loop is overloaded or has stopped")});
 }
 
 void Controller::Shell::propose_on_loop(Uuid command_id, Wish wish, Open open, bool lasting,
                                         ControllerEpoch decided_in) {
   if (open_.size() >= options_.max_pending) {
-    return open.done({.status = fail(ErrorCode::kOverloaded,
-                                     std::to_string(open_.size()) +
-                                         " changes of the metadata are waiting, the most that the "
-                                         "controller takes"),
-                      .image = core_.image()});
+    return open.done(
+        {.status =
+             fail(ErrorCode::kOverloaded,
+                  std::to_string(open_.size()) +
+                      " metadata changes are already pending, which is the controller's limit"),
+         .image = core_.image()});
   }
   const std::uint64_t ticket = next_ticket_++;
   open_.emplace(ticket, std::move(open));
@@ -109,14 +110,14 @@ void Controller::Shell::propose_for(const Uuid& command_id, Wish wish, AnswerDon
     propose_on_loop(command_id, std::move(wish), {to_answer, true});
   });
   if (posted) return;
-  (*answer)(fail(ErrorCode::kOverloaded, "the control loop has too much to do, or has stopped"));
+  (*answer)(fail(ErrorCode::kOverloaded, "the control loop is overloaded or has stopped"));
 }
 
 Error Controller::Shell::not_leading() const {
   const NodeId node = core_.leader().here ? 0 : core_.leader().node;
   if (node == 0) {
     return {ErrorCode::kNoController,
-            "node " + std::to_string(options_.node.node_id) + " knows of no controller now"};
+            "node " + std::to_string(options_.node.node_id) + " currently knows no controller"};
   }
   return {ErrorCode::kNotController, "node " + std::to_string(node) + " is the controller", node};
 }
@@ -177,11 +178,18 @@ void Controller::Shell::hand_on(std::vector<Proposal> proposals) {
     if (open == open_.end()) continue;
     if (open->second.passed_on) {
       const Error why =
-          proposal.perhaps_done ? Error{ErrorCode::kTimedOut, "it is perhaps done"} : not_leading();
+          proposal.perhaps_done
+              ? Error{.code = ErrorCode::kTimedOut,
+                      .message =
+                          "the controller changed, so the metadata change may or may not have been "
+                          "applied",
+                      .specific_remedy =
+                          "Check whether the change took effect before you repeat it."}
+              : not_leading();
       complete({.ticket = proposal.ticket, .status = std::unexpected(why)});
     } else if (stopping_) {
       complete({.ticket = proposal.ticket,
-                .status = fail(ErrorCode::kShuttingDown, "the controller is stopping"),
+                .status = fail(ErrorCode::kShuttingDown, "the controller is shutting down"),
                 .image = core_.image()});
     } else {
       relay_.hand_on(std::move(proposal), loop_.now_ms());

@@ -33,7 +33,10 @@ Result<ImageBackup> read_backup(ByteSpan bytes) {
   const BackupHead& head = file->head;
   const bool fits = (*image)->position == head.version && (*image)->hash() == head.image_hash &&
                     bytes_of((*image)->cluster_id) == head.cluster_id;
-  if (!fits) return fail(ErrorCode::kCorrupt, "its head speaks of other metadata than it holds");
+  if (!fits)
+    return fail(ErrorCode::kCorrupt,
+                "the backup is corrupt: its header does not match its metadata",
+                "Use another backup.");
   return ImageBackup{head, std::move(*image)};
 }
 

@@ -38,7 +38,8 @@ class MemoryMetadataLog final : public MetadataLog {
             LogDone<Result<std::vector<LogEntry>>> done) override {
     done(with_lock(*store_, [&](MemoryMetadataStore& s) -> Result<std::vector<LogEntry>> {
       if (from < s.start || from > s.end()) {
-        return fail(ErrorCode::kOffsetOutOfRange, "no entry at " + std::to_string(from));
+        return fail(ErrorCode::kOffsetOutOfRange,
+                    "the metadata log has no entry at position " + std::to_string(from));
       }
       std::vector<LogEntry> out;
       std::size_t bytes = 0;
@@ -57,7 +58,7 @@ class MemoryMetadataLog final : public MetadataLog {
   void put_snapshot(ImageSnapshotBytes snapshot, LogDone<Status> done) override {
     done(with_lock(*store_, [&](MemoryMetadataStore& s) -> Status {
       if (snapshot.position > s.end()) {
-        return fail(ErrorCode::kBadArgument, "a snapshot behind the tail");
+        return fail(ErrorCode::kBadArgument, "the snapshot is beyond the end of the metadata log");
       }
       if (!s.snapshot || s.snapshot->position < snapshot.position) s.snapshot = std::move(snapshot);
       return {};
@@ -74,7 +75,8 @@ class MemoryMetadataLog final : public MetadataLog {
   void trim(Position before, LogDone<Status> done) override {
     done(with_lock(*store_, [&](MemoryMetadataStore& s) -> Status {
       if (before > (s.snapshot ? s.snapshot->position : 0)) {
-        return fail(ErrorCode::kBadArgument, "no snapshot covers " + std::to_string(before));
+        return fail(ErrorCode::kBadArgument,
+                    "no snapshot covers position " + std::to_string(before));
       }
       for (; s.start < before; ++s.start) s.entries.pop_front();
       return {};
@@ -90,13 +92,20 @@ class MemoryMetadataLog final : public MetadataLog {
   static AppendResult append_locked(MemoryMetadataStore& s, Position expected,
                                     ControllerEpoch epoch, std::vector<EntryBytes> entries) {
     if (epoch != s.epoch) {
-      return {AppendOutcome::kFenced, s.end(), {ErrorCode::kNotMain, "the epoch has changed"}};
+      return {AppendOutcome::kFenced,
+              s.end(),
+              {ErrorCode::kNotMain, "the controller epoch is outdated"}};
     }
     if (expected != s.end()) {
-      return {AppendOutcome::kMismatch, s.end(), {ErrorCode::kOutOfSequence, "not the tail"}};
+      return {
+          AppendOutcome::kMismatch,
+          s.end(),
+          {ErrorCode::kOutOfSequence, "the append does not start at the end of the metadata log"}};
     }
     if (entries.empty() || entries.size() > limits::kMaxMetadataAppendEntries) {
-      return {AppendOutcome::kNotApplied, s.end(), {ErrorCode::kBadArgument, "number of entries"}};
+      return {AppendOutcome::kNotApplied,
+              s.end(),
+              {ErrorCode::kBadArgument, "the append has no entries or too many"}};
     }
     const Fault fault = std::exchange(s.next_append, Fault::kNone);
     if (fault == Fault::kNotApplied) {
@@ -107,7 +116,9 @@ class MemoryMetadataLog final : public MetadataLog {
       ++s.appends;
     }
     if (fault == Fault::kNone) return {AppendOutcome::kOk, s.end(), {}};
-    return {AppendOutcome::kIndeterminate, 0, {ErrorCode::kTimedOut, "no answer"}};
+    return {AppendOutcome::kIndeterminate,
+            0,
+            {ErrorCode::kTimedOut, "the metadata log did not respond"}};
   }
 
   std::shared_ptr<MemoryMetadataStore> store_;

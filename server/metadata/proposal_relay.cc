@@ -155,12 +155,16 @@ void ProposalRelay::give_up(std::uint64_t now_ms, const std::shared_ptr<const Im
 // That no node could be reached is not what the caller asked of any: it is that nobody decides.
 Error ProposalRelay::why_given_up(const Open& open, bool nobody_leads) {
   if (!nobody_leads && !open.last_error)
-    return {ErrorCode::kTimedOut, "the controller of the cluster has not answered in time"};
+    return {.code = ErrorCode::kTimedOut,
+            .message = "the controller did not respond in time",
+            .specific_remedy = "Check whether the change took effect before you repeat it."};
   if (!nobody_leads && open.last_error->code != ErrorCode::kUnreachable) return *open.last_error;
   Error error{ErrorCode::kNoController,
-              "the cluster decides nothing now: no controller can be reached"};
-  if (open.last_error) error.message += "; last: " + open.last_error->message;
-  if (open.proposal.perhaps_done) error.message += "; that may still be done when there is one";
+              "the cluster cannot change its metadata at the moment: no controller is "
+              "reachable"};
+  if (open.last_error) error.message += "; last error: " + open.last_error->message;
+  if (open.proposal.perhaps_done)
+    error.message += "; the change may still be applied once a controller is available";
   error.in_vain = nobody_leads;
   return error;
 }

@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/metadata_peer.h"
 
@@ -114,17 +115,18 @@ Error RaftMetadataLog::why_not(const raft::ProposalResult& result) const {
   if (closing_) return kClosing;
   if (auto failed = failure()) return std::move(*failed);
   if (result.leader == raft::kNone) {
-    return {ErrorCode::kNoController, "the voters of the metadata have no leader now"};
+    return {ErrorCode::kNoController, "the metadata voters currently have no leader"};
   }
   if (result.leader == self_) {
-    return {
-        ErrorCode::kOverloaded,
-        "this node leads the metadata's voters, but takes nothing now: its disk hangs, too much "
-        "waits, or it hands over"};
+    return {ErrorCode::kOverloaded,
+            "this node is the leader of the metadata voters but cannot accept "
+            "changes: its disk is stalled, too many changes are pending, or it is "
+            "transferring leadership"};
   }
-  return {ErrorCode::kNotController,
-          "node " + std::to_string(node_of(result.leader)) + " leads the metadata's voters",
-          node_of(result.leader)};
+  return {
+      ErrorCode::kNotController,
+      "node " + std::to_string(node_of(result.leader)) + " is the leader of the metadata voters",
+      node_of(result.leader)};
 }
 
 // Of a read.
@@ -132,14 +134,16 @@ Error RaftMetadataLog::why_not(const Error& error) const {
   if (closing_) return kClosing;
   if (auto failed = failure()) return std::move(*failed);
   if (error.code != ErrorCode::kNotMain) return error;
-  return {ErrorCode::kNoController, "the voters of the metadata have no leader now"};
+  return {ErrorCode::kNoController, "the metadata voters currently have no leader"};
 }
 
 // Of a proposal that may be applied later, or was.
 Error RaftMetadataLog::not_known(const char* what) const {
   if (closing_) return kClosing;
   if (auto failed = failure()) return std::move(*failed);
-  return {ErrorCode::kTimedOut, std::string("it is not known whether ") + what + " was decided"};
+  return {.code = ErrorCode::kTimedOut,
+          .message = std::string("it is unknown whether ") + what + " was committed",
+          .specific_remedy = "Check whether the change took effect before you repeat it."};
 }
 
 void RaftMetadataLog::campaign(NodeId node, std::uint32_t, LogDone<Result<ControllerEpoch>> done) {
@@ -152,42 +156,45 @@ void RaftMetadataLog::campaign(NodeId node, std::uint32_t, LogDone<Result<Contro
                      case raft::ProposalOutcome::kLost:
                        return done(std::unexpected(why_not(result)));
                      case raft::ProposalOutcome::kIndeterminate:
-                       return done(std::unexpected(not_known("the campaign")));
+                       return done(std::unexpected(not_known("the controller election")));
                    }
                  });
 }
 
 void RaftMetadataLog::append(Position expected, ControllerEpoch epoch,
                              std::vector<EntryBytes> entries, LogDone<AppendResult> done) {
-  const auto refuse = [&](ErrorCode code, std::string message) {
+  const auto refuse = [&](ErrorCode code, std::string message, std::string remedy = {}) {
     const Position tail = machine_->with_content([](auto& content) { return content.tail(); });
-    done({AppendOutcome::kNotApplied, tail, {code, std::move(message)}});
+    done({AppendOutcome::kNotApplied, tail,
+          fail(code, std::move(message), std::move(remedy)).error()});
   };
   const std::size_t count = entries.size();
   if (count == 0 || count > limits::kMaxMetadataAppendEntries) {
-    return refuse(ErrorCode::kBadArgument, std::to_string(count) + " entries in one append");
+    return refuse(ErrorCode::kBadArgument,
+                  count_text(count, "entry", "entries") +
+                      " cannot be appended to the metadata log in one request");
   }
   if (const auto refused = refuse_append_ ? refuse_append_(entries) : std::nullopt) {
-    return refuse(refused->code, refused->message);
+    return refuse(refused->code, refused->message, refused->specific_remedy);
   }
   SharedBytes bytes = encode_log_proposal(AppendProposal{expected, epoch, std::move(entries)});
   if (bytes.size() > limits::kMaxRaftEntryBytes) {
     return refuse(ErrorCode::kLimitReached, "an append of " + std::to_string(bytes.size()) +
-                                                " bytes to the metadata log; the limit is " +
+                                                " bytes to the metadata log exceeds the limit of " +
                                                 std::to_string(limits::kMaxRaftEntryBytes));
   }
-  host_->propose(std::move(bytes),
-                 [this, done = std::move(done)](const raft::ProposalResult& result) mutable {
-                   switch (result.outcome) {
-                     case raft::ProposalOutcome::kApplied:
-                       return done(std::get<AppendResult>(machine_->outcome_of(result.index)));
-                     case raft::ProposalOutcome::kNotProposed:
-                     case raft::ProposalOutcome::kLost:
-                       return done({AppendOutcome::kNotApplied, 0, why_not(result)});
-                     case raft::ProposalOutcome::kIndeterminate:
-                       return done({AppendOutcome::kIndeterminate, 0, not_known("the append")});
-                   }
-                 });
+  host_->propose(
+      std::move(bytes), [this, done = std::move(done)](const raft::ProposalResult& result) mutable {
+        switch (result.outcome) {
+          case raft::ProposalOutcome::kApplied:
+            return done(std::get<AppendResult>(machine_->outcome_of(result.index)));
+          case raft::ProposalOutcome::kNotProposed:
+          case raft::ProposalOutcome::kLost:
+            return done({AppendOutcome::kNotApplied, 0, why_not(result)});
+          case raft::ProposalOutcome::kIndeterminate:
+            return done({AppendOutcome::kIndeterminate, 0, not_known("the metadata change")});
+        }
+      });
 }
 
 void RaftMetadataLog::read(Position from, std::size_t max_bytes,

@@ -34,7 +34,7 @@ Result<std::vector<LogEntry>> MetadataLogContent::read(Position from, std::size_
   if (from < start || from > tail()) {
     return fail(ErrorCode::kOffsetOutOfRange,
                 "the metadata log holds entries " + std::to_string(start) + " to " +
-                    std::to_string(tail()) + ", asked for " + std::to_string(from));
+                    std::to_string(tail()) + ", but the request is for " + std::to_string(from));
   }
   std::vector<LogEntry> out;
   std::size_t bytes = 0;
@@ -47,9 +47,9 @@ Result<std::vector<LogEntry>> MetadataLogContent::read(Position from, std::size_
 
 Status MetadataLogContent::put_snapshot(ImageSnapshotBytes taken) {
   if (taken.position > tail()) {
-    return fail(ErrorCode::kBadArgument, "a metadata snapshot of position " +
-                                             std::to_string(taken.position) +
-                                             " of a log that ends at " + std::to_string(tail()));
+    return fail(ErrorCode::kBadArgument,
+                "the metadata snapshot at position " + std::to_string(taken.position) +
+                    " is beyond the end of the log, which is at " + std::to_string(tail()));
   }
   if (!snapshot || snapshot->position < taken.position) snapshot = std::move(taken);
   return {};
@@ -58,7 +58,7 @@ Status MetadataLogContent::put_snapshot(ImageSnapshotBytes taken) {
 Status MetadataLogContent::trim(Position before) {
   const Position covered = snapshot ? snapshot->position : 0;
   if (before > covered) {
-    return fail(ErrorCode::kBadArgument, "the metadata log is not trimmed to " +
+    return fail(ErrorCode::kBadArgument, "cannot trim the metadata log to position " +
                                              std::to_string(before) + ": its snapshot ends at " +
                                              std::to_string(covered));
   }

@@ -79,9 +79,10 @@ class Reader {
 };
 
 std::unexpected<Error> newer(const char* what, std::uint32_t version) {
-  return fail(ErrorCode::kUnsupportedVersion, std::string(what) + " has version " +
-                                                  std::to_string(version) +
-                                                  ", which this program does not know");
+  return fail(ErrorCode::kUnsupportedVersion,
+              std::string(what) + " has version " + std::to_string(version) +
+                  ", which this version of Andy X does not support",
+              "Upgrade this node.");
 }
 
 }  // namespace
@@ -124,7 +125,7 @@ Result<LogProposal> decode_log_proposal(ByteSpan bytes) {
       known = false;
   }
   if (known && in.finished()) return proposal;
-  return fail(ErrorCode::kCorrupt, "an entry of the metadata's Raft log is damaged");
+  return fail(ErrorCode::kCorrupt, "an entry of the metadata's Raft log is corrupt");
 }
 
 SharedBytes encode_log_content(const MetadataLogContent& content) {
@@ -158,7 +159,7 @@ SharedBytes encode_log_content(const MetadataLogContent& content) {
 
 Result<MetadataLogContent> decode_log_content(ByteSpan bytes) {
   const auto damaged = [] {
-    return fail(ErrorCode::kCorrupt, "a Raft snapshot of the metadata log is damaged");
+    return fail(ErrorCode::kCorrupt, "a Raft snapshot of the metadata log is corrupt");
   };
   if (bytes.size() < kContentHeadBytes) return damaged();
   Reader head(bytes.first(kContentHeadBytes));

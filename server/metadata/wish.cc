@@ -16,7 +16,10 @@ std::vector<std::uint8_t> encode_wish(const Wish& wish) {
 
 Result<Wish> decode_wish(ByteSpan bytes) {
   const auto damaged = [] {
-    return fail(ErrorCode::kBadArgument, "a change of the metadata that was passed on is damaged");
+    return fail(ErrorCode::kBadArgument,
+                "a metadata change that another node forwarded is malformed",
+                "Try again. If the error persists, report it together with the logs of "
+                "both nodes.");
   };
   const std::vector<std::uint8_t> aligned(bytes.begin(), bytes.end());
   flatbuffers::Verifier verifier(aligned.data(), aligned.size(), limits::kFrameVerifyDepth,
@@ -26,8 +29,10 @@ Result<Wish> decode_wish(ByteSpan bytes) {
   const bool known = from.number() > 0 && from.number() <= Wish::kAlternatives;
   if (from.version() > kWishVersion || !known) {
     return fail(ErrorCode::kUnsupportedVersion,
-                "a change of the metadata was passed on by a node of a newer version, " +
-                    std::to_string(from.version()) + ": upgrade this node as well");
+                "another node forwarded a metadata change that this node does not "
+                "support (format version " +
+                    std::to_string(from.version()) + ")",
+                "Upgrade all nodes of the cluster, then try again.");
   }
   auto wish = table::read_alternative<table::Format::kProposal, Wish>(verifier, from.number(),
                                                                       *from.members());

@@ -23,8 +23,13 @@ void handle(Session& session, const protocol::Authenticate& body, Reply reply) {
       body.mechanism() == nullptr ? std::string_view{} : body.mechanism()->string_view();
   const auto* data = body.data();
   if (data != nullptr && data->size() > kMaxPieceBytes) {
-    return reply.error({ErrorCode::kBadArgument, "a piece of a proof has at most " +
-                                                     std::to_string(kMaxPieceBytes) + " bytes"});
+    return reply.error(
+        {.code = ErrorCode::kBadArgument,
+         .message = "the authentication data exceeds the limit of " +
+                    std::to_string(kMaxPieceBytes) + " bytes",
+         .specific_remedy =
+             "Check that the credentials contain only the user name and password, or "
+             "the token."});
   }
   authenticate(session, mechanism,
                data == nullptr

@@ -77,7 +77,10 @@ void ClientConnection::authenticate(const protocol::Frame& root, SharedBytes fra
   handle(root, std::move(frame));
   bound_frames();
   if (relay_ && relay_->has_told() && session_.identity() != before)
-    close_with_error({ErrorCode::kConnectionLost, "another user speaks: connect again"});
+    close_with_error(
+        {.code = ErrorCode::kConnectionLost,
+         .message = "the connection was closed because it authenticated as a different user",
+         .specific_remedy = "Open a new connection for each user."});
 }
 
 void ClientConnection::relay_lost_node() {
@@ -92,12 +95,13 @@ void ClientConnection::on_frame(link::FrameConnection&, SharedBytes frame) {
   if (!verified) return close_with_error(verified.error());
   const protocol::Frame& root = **verified;
   if (session_.requires_encryption() && !connection_->encrypted()) {
-    return close_with_error(
-        {ErrorCode::kNotEncrypted, "this port takes TLS only: connect with it (andyx-cli --tls)"});
+    return close_with_error({.code = ErrorCode::kNotEncrypted,
+                             .message = "this port accepts only TLS connections",
+                             .specific_remedy = "Enable TLS in the client."});
   }
   if (!hello_done_ && root.body_type() != protocol::Body::Hello) {
     return close_with_error(
-        {ErrorCode::kHelloRequired, "the first frame of a connection is a hello"});
+        {ErrorCode::kHelloRequired, "the first frame on a connection must be Hello"});
   }
   if (root.body_type() == protocol::Body::Authenticate) return authenticate(root, std::move(frame));
   if (relay_ && is_known()) return pass_on(root, std::move(frame));
@@ -285,7 +289,7 @@ void ClientConnection::close(Error reason) {
 
 void ClientConnection::close_with_error(Error reason) {
   if (closing_) return;
-  log::info("connection refused",
+  log::info("connection rejected",
             {{"peer", session_.peer()}, {"error", reason.name()}, {"message", reason.message}});
   connection_->send(error_frame(0, reason));
   close(std::move(reason));
@@ -306,19 +310,25 @@ void ClientConnection::check_idle(std::uint64_t now_ms, std::uint32_t idle_timeo
   if (ended_ms_ != 0) {
     if (!late_.empty()) ended_ms_ = now_ms;  // it waits for a quota, not we for it
     if (now_ms - ended_ms_ > limits::kHalfClosedMs)
-      close({ErrorCode::kTimedOut, "the client has ended its side, and answers are late"});
+      close({ErrorCode::kTimedOut,
+             "the client closed its side of the connection, and the remaining "
+             "responses were not ready in time"});
     return;
   }
   if (!hello_done_) {
     if (now_ms - opened_ms_ <= limits::kHandshakeTimeoutMs) return;
-    return close_with_error(
-        {ErrorCode::kIdleTimeout,
-         "no hello within " + std::to_string(limits::kHandshakeTimeoutMs) + " ms"});
+    return close_with_error({.code = ErrorCode::kIdleTimeout,
+                             .message = "the client did not send Hello within " +
+                                        std::to_string(limits::kHandshakeTimeoutMs) + " ms",
+                             .specific_remedy = "Send Hello immediately after connecting."});
   }
   if (!is_known() && now_ms - opened_ms_ > limits::kHandshakeTimeoutMs) {
     return close_with_error(
-        {ErrorCode::kUnauthorized, "nobody has proved who speaks within " +
-                                       std::to_string(limits::kHandshakeTimeoutMs) + " ms"});
+        {.code = ErrorCode::kUnauthorized,
+         .message = "authentication required: the client did not authenticate within " +
+                    std::to_string(limits::kHandshakeTimeoutMs) + " ms",
+         .specific_remedy =
+             "Connect with a user name and password, a token or a client certificate."});
   }
   const bool stuck = takes_nothing(now_ms);
   const std::uint64_t allowed_ms = session_.has_claims()
@@ -326,8 +336,8 @@ void ClientConnection::check_idle(std::uint64_t now_ms, std::uint32_t idle_timeo
                                        : idle_timeout_ms;
   const std::uint64_t silent_ms = now_ms - std::max(connection_->last_received_ms(), opened_ms_);
   if (paused_ ? session_.has_claims() && stuck && silent_ms > allowed_ms : silent_ms > allowed_ms) {
-    close_with_error(
-        {ErrorCode::kIdleTimeout, "nothing received for " + std::to_string(silent_ms) + " ms"});
+    close_with_error({ErrorCode::kIdleTimeout, "nothing was received from the client for " +
+                                                   std::to_string(silent_ms) + " ms"});
   }
 }
 
@@ -335,11 +345,12 @@ void ClientConnection::on_stream_error(link::FrameConnection& connection, const 
   const auto foreign =
       hello_done_ ? std::nullopt : frame::foreign_protocol(connection.take_unread().span());
   if (!foreign) return close_with_error(error);
-  Error reason{ErrorCode::kBadFrame, std::string(frame::mistake_of(*foreign))};
+  Error reason = frame::mistake_of(*foreign);
   if (not_said_lately(*foreign))
-    log::warn("connection refused", {{"peer", session_.peer()}, {"message", reason.message}});
-  connection.send(*foreign == frame::ForeignProtocol::kHttp ? frame::http_refusal(reason.message)
-                                                            : error_frame(0, reason));
+    log::warn("connection rejected", {{"peer", session_.peer()}, {"message", reason.message}});
+  connection.send(*foreign == frame::ForeignProtocol::kHttp
+                      ? frame::http_refusal(reason.message + ". " + reason.specific_remedy)
+                      : error_frame(0, reason));
   close(std::move(reason));
 }
 
@@ -361,16 +372,16 @@ bool ClientConnection::owes_answers() const {
 
 void ClientConnection::end_when_answered() {
   if (ended_ms_ == 0 || owes_answers() || std::exchange(closing_, true)) return;
-  connection_->close(
-      limits::kHalfClosedMs,
-      {ErrorCode::kConnectionLost, session_.peer() + ": closed by the peer, and answered"});
+  connection_->close(limits::kHalfClosedMs,
+                     {ErrorCode::kConnectionLost,
+                      session_.peer() + ": closed by the peer; all responses were sent"});
 }
 
 void ClientConnection::on_closed(link::FrameConnection& connection, const Error& reason) {
   pushed_->gate.congested.store(false, std::memory_order_relaxed);  // nobody is to wait for it
   pushed_->gate.over_quota.store(false, std::memory_order_relaxed);
   if (!hello_done_ && !closing_ && reason.code == ErrorCode::kNotEncrypted) {
-    log::info("connection refused", {{"peer", connection.peer()}, {"message", reason.message}});
+    log::info("connection rejected", {{"peer", connection.peer()}, {"message", reason.message}});
   } else {
     log::debug("connection closed",
                {{"peer", connection.peer()}, {"client", client_name_}, {"reason", reason.message}});

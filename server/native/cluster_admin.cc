@@ -21,8 +21,8 @@ StatusDone then_tell(Reply reply) {
 Result<TopicName> check_target(const flatbuffers::String& topic, NodeId to) {
   auto name = TopicName::parse(topic.string_view());
   if (!name || to != 0) return name;
-  return fail(ErrorCode::kBadArgument,
-              "it has to be said which node is meant: ids are 1 or higher");
+  return fail(ErrorCode::kBadArgument, "no target node was specified",
+              "Specify the id of a node. Node ids start at 1.");
 }
 
 }  // namespace
@@ -34,7 +34,7 @@ void handle(Session& session, const protocol::NodeRemove& body, Reply reply) {
 void handle(Session& session, const protocol::NodeDrain& body, Reply reply) {
   const NodeId node = body.node_id();
   if (const std::string why = body.on() ? why_not_emptied(session.image(), node) : ""; !why.empty())
-    log::warn("a node is to drain, and " + why, {{"node", node}});
+    log::warn("a node was marked for draining, but " + why, {{"node", node}});
   propose(session, DrainNodeCommand{.node_id = node, .on = body.on()}, then_tell(std::move(reply)));
 }
 

@@ -21,13 +21,15 @@ Status check_node(const CoreLoop& here, NodeId self, std::uint64_t own_incarnati
   const std::string who = "node " + std::to_string(body.node_id());
   if (body.node_id() == self && body.incarnation() != own_incarnation) {
     return fail(ErrorCode::kNodeConflict,
-                "this is " + who + " itself: two servers were given the same node id");
+                "the connecting node has the same id as this server (" + who + ")",
+                "Give each server its own --node-id.");
   }
   const auto known = here.image().find_node(body.node_id());
   if (known == nullptr || known->incarnation <= body.incarnation()) return {};
   return fail(ErrorCode::kNodeConflict,
-              who + " was started again since: incarnation " + std::to_string(body.incarnation()) +
-                  " has ended, the cluster knows " + std::to_string(known->incarnation));
+              who + " has been restarted: incarnation " + std::to_string(body.incarnation()) +
+                  " is outdated, and the current one is " + std::to_string(known->incarnation),
+              "Stop the outdated process of that node.");
 }
 
 // Metadata that were recovered by force began another Raft group, and the one before is over: a
@@ -45,10 +47,10 @@ Status check_group(CoreLoop& here, const SaidGroup& said) {
   const std::uint64_t ours = std::max(node.metadata_group, here.image().group);
   if (theirs == ours) return {};
   const NodeId older = theirs < ours ? said.node : node.config.node_id;
-  Error over{ErrorCode::kWrongCluster,
-             "the metadata of this cluster were restored or recovered by force, and node " +
-                 std::to_string(older) +
-                 " has those of before: start it again, then it joins again"};
+  Error over{.code = ErrorCode::kWrongCluster,
+             .message = "the cluster's metadata was restored or forcibly recovered, and node " +
+                        std::to_string(older) + " still has the previous metadata",
+             .specific_remedy = "Restart that node. It then rejoins the cluster automatically."};
   const bool of_this_cluster = said.cluster_id == here.image().cluster_id.text();
   if (older == node.config.node_id && of_this_cluster) node.controller->give_up(over);
   return std::unexpected(std::move(over));
@@ -95,7 +97,8 @@ void know_speaker(ClientConnection& client, const protocol::Hello& body) {
 void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
   // Other nodes are let in: what this one still has under way may wait for them.
   if (client.session().loop().draining() && body.node_id() == 0)
-    return reply.error({ErrorCode::kShuttingDown, "the node stops and takes no new clients"});
+    return reply.error(
+        {ErrorCode::kShuttingDown, "the node is shutting down and does not accept new clients"});
   auto& node = client.session().loop().node();
   auto refuse = [&](Error error) {
     reply.error(error);
@@ -103,16 +106,16 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
   };
   if (body.min_version() > frame::kProtocolVersion ||
       body.max_version() < frame::kOldestProtocolVersion) {
-    return refuse({ErrorCode::kUnsupportedVersion,
-                   "this server speaks version " + std::to_string(frame::kOldestProtocolVersion) +
-                       " to " + std::to_string(frame::kProtocolVersion) + ", the client " +
-                       std::to_string(body.min_version()) + " to " +
-                       std::to_string(body.max_version())});
+    return refuse(
+        {ErrorCode::kUnsupportedVersion,
+         "this server supports protocol versions " + std::to_string(frame::kOldestProtocolVersion) +
+             " to " + std::to_string(frame::kProtocolVersion) + ", but the client supports " +
+             std::to_string(body.min_version()) + " to " + std::to_string(body.max_version())});
   }
   std::string cluster = client.session().loop().image().cluster_id.text();
   if (auto pinned = text_of(body.cluster_id()); !pinned.empty() && pinned != cluster) {
     return refuse({ErrorCode::kWrongCluster,
-                   "this is cluster " + cluster + ", the client asks for " + pinned});
+                   "this is cluster " + cluster + ", but the client expects cluster " + pinned});
   }
   if (body.node_id() != 0) {
     if (auto checked =

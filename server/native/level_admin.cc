@@ -83,8 +83,10 @@ void handle(Session& session, const protocol::ScopeList& body, Reply reply) {
     const auto after = LevelPath::parse(body.after()->string_view(), Level::kComponent);
     if (!after) return reply.error(after.error());
     if (after->level != all.level || !after->path.starts_with(all.path)) {
-      return reply.error({ErrorCode::kBadArgument,
-                          after->describe() + " is not directly in what is to be listed"});
+      return reply.error(
+          {.code = ErrorCode::kBadArgument,
+           .message = after->describe() + " is not a direct child of the path being listed",
+           .specific_remedy = "Continue the listing after the last path of the previous page."});
     }
     first = first_behind(image.scopes, *after);
   }

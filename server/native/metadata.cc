@@ -90,9 +90,10 @@ void handle(Session& session, const protocol::MetadataRequest& body, Reply reply
   std::vector<std::string> names;
   if (body.topics() != nullptr) {
     if (body.topics()->size() > kMaxTopicsPerRequest) {
-      return reply.error(
-          {ErrorCode::kLimitReached,
-           "more than " + std::to_string(kMaxTopicsPerRequest) + " topics in one request"});
+      return reply.error({.code = ErrorCode::kLimitReached,
+                          .message = "the request specifies more than " +
+                                     std::to_string(kMaxTopicsPerRequest) + " topics",
+                          .specific_remedy = "Split the topics over several requests."});
     }
     for (const auto* name : *body.topics()) names.push_back(name->str());
   }

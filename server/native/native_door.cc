@@ -52,7 +52,7 @@ void NativeDoor::take_over(MovingConnection moving) {
     return;
   }
   auto& placed = add(std::move(*connection));
-  log::debug("connection goes on at the loop that it produces to",
+  log::debug("connection moved to the event loop of the partition that it produces to",
              {{"peer", placed.session().peer()}, {"loop", loop_.index()}});
   placed.arrived(std::move(moving.client_name), std::move(moving.speaker), std::move(moving.frame));
 }

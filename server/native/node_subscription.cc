@@ -7,7 +7,10 @@ namespace andyx::server {
 void handle(Session& session, const protocol::SubscriptionRevoke& body, Reply reply) {
   if (body.partitions() == nullptr || body.epochs() == nullptr ||
       body.partitions()->size() != body.epochs()->size())
-    return reply.error({ErrorCode::kBadArgument, "a partition to revoke has one epoch"});
+    return reply.error(
+        {.code = ErrorCode::kBadArgument,
+         .message = "the lists of partitions and epochs are missing or differ in length",
+         .specific_remedy = "Specify one epoch for each partition to revoke."});
   std::vector<RevokedPartition> revoked;
   for (std::uint32_t i = 0; i < body.partitions()->size(); ++i)
     revoked.push_back({body.partitions()->Get(i), body.epochs()->Get(i)});

@@ -111,7 +111,7 @@ class Relay::Upstream final : public link::FrameHandler {
     hello_timer_ = loop.net_loop().timer();
     hello_timer_->start(kUpstreamHelloMs, 0, [this] {
       end({ErrorCode::kUnreachable,
-           "it did not answer the hello within " + std::to_string(kUpstreamHelloMs) + " ms"});
+           "no response to Hello within " + std::to_string(kUpstreamHelloMs) + " ms"});
     });
     connection_->send(frame_writer().write(0, [&](flatbuffers::FlatBufferBuilder& builder) {
       auto name = builder.CreateString(relay_.client_name_);
@@ -133,10 +133,12 @@ class Relay::Upstream final : public link::FrameHandler {
   void hello_answered(const protocol::Frame& root) {
     if (const auto* refused = root.body_as_ErrorReply()) {
       const std::string why = refused->message() ? refused->message()->str() : "no reason given";
-      return end({ErrorCode::kUnreachable, "it refused the connection: " + why});
+      return end({.code = ErrorCode::kUnreachable,
+                  .message = "the connection was rejected: " + why,
+                  .specific_remedy = refused->remedy() ? refused->remedy()->str() : ""});
     }
     const auto* hello = root.body_as_HelloReply();
-    if (hello == nullptr) return end({ErrorCode::kUnreachable, "it did not answer the hello"});
+    if (hello == nullptr) return end({ErrorCode::kUnreachable, "unexpected response to Hello"});
     const Session& session = relay_.client_.session();
     const Node& node = session.loop().node();
     const bool takes_it = (hello->abilities() & kTakesSecret) != 0;
@@ -171,8 +173,10 @@ class Relay::Upstream final : public link::FrameHandler {
 
   void end(const Error& reason) {
     if (std::exchange(ended_, true)) return;
-    const Error told{reason.code, "node " + std::to_string(node_) + " at " + address_.text() +
-                                      ": " + reason.message};
+    const Error told{.code = reason.code,
+                     .message = "node " + std::to_string(node_) + " at " + address_.text() + ": " +
+                                reason.message,
+                     .specific_remedy = reason.specific_remedy};
     if (up_)
       relay_.lost(*this, told);
     else
@@ -219,7 +223,10 @@ void Relay::on_frame(const protocol::Frame& root, SharedBytes frame) {
     case RelayRoute::Kind::kAll:
       return to_all(root, std::move(frame));
     case RelayRoute::Kind::kRefused:
-      return client_.close_with_error({ErrorCode::kUnknownBody, "a second hello"});
+      return client_.close_with_error(
+          {.code = ErrorCode::kUnknownBody,
+           .message = "Hello was sent twice on this connection",
+           .specific_remedy = "Send Hello only as the first frame of a connection."});
   }
 }
 
@@ -245,8 +252,8 @@ void Relay::to_node(NodeId node, const protocol::Frame& root, SharedBytes frame)
   auto* there = node == 0 ? nullptr : upstream(node);
   if (there == nullptr) {
     return refuse(root, {ErrorCode::kNotMain,
-                         node == 0 ? "no node can take this now"
-                                   : "node " + std::to_string(node) + " is not known here"});
+                         node == 0 ? "no node is currently available for this request"
+                                   : "node " + std::to_string(node) + " is unknown to this proxy"});
   }
   there->send(std::move(frame), root.correlation_id(), false);
 }

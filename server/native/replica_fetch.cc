@@ -16,7 +16,10 @@ constexpr std::uint32_t kMaxFetchWaitMs = 30'000;
 
 void handle(Session& session, const protocol::ReplicaFetch& body, Reply reply) {
   if (session.node_id() != body.node_id()) {
-    return reply.end_connection({ErrorCode::kUnauthorized, "a node pulls replicas as itself only"});
+    return reply.end_connection(
+        {.code = ErrorCode::kUnauthorized,
+         .message = "a node can fetch replicas only under its own node id",
+         .specific_remedy = "Specify the same node id in Hello and in ReplicaFetch."});
   }
   const std::shared_ptr<ReplicaLink> link = reply.pushed_frames();
   reply.none();

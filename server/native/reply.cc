@@ -41,7 +41,7 @@ Reply& Reply::operator=(Reply&& other) noexcept {
 
 Reply::~Reply() {
   if (home_ != nullptr)
-    error({ErrorCode::kTimedOut, "the node stopped before the outcome was known"});
+    error({ErrorCode::kTimedOut, "the node shut down before the outcome of the request was known"});
 }
 
 std::shared_ptr<PushedFrames> Reply::pushed_frames() const {

@@ -231,12 +231,14 @@ RelayRoute relay_route(const Image& image, const protocol::Frame& root) {
 bool require_node(const Session& session, Reply& reply) {
   if (session.is_node()) return true;
   reply.error(
-      {ErrorCode::kUnauthorized,
-       session.node_id() == 0
-           ? "only nodes of the cluster may send this: the hello of this connection names none"
-           : "only nodes that know the secret of the cluster may send this: give node " +
-                 std::to_string(session.node_id()) +
-                 " and this one the same --cluster-secret-file"});
+      {.code = ErrorCode::kUnauthorized,
+       .message = session.node_id() == 0
+                      ? "only cluster nodes may send this request, and this connection did not "
+                        "specify a node id"
+                      : "only authenticated cluster nodes may send this request, and node " +
+                            std::to_string(session.node_id()) + " has not authenticated",
+       .specific_remedy = "Clients must not send this request. Start all nodes with the same "
+                          "--cluster-secret-file."});
   return false;
 }
 
@@ -262,7 +264,8 @@ Status check_name(const Session& session, const protocol::Frame& root) {
                          std::string_view what) -> Status {
     if (only.empty() || (name != nullptr && name->string_view() == only)) return {};
     return fail(ErrorCode::kUnauthorized,
-                spec.name + " may use the " + std::string(what) + ' ' + only + " only");
+                spec.name + " is restricted to the " + std::string(what) + ' ' + only,
+                "Use that name, or use credentials without this restriction.");
   };
   if (const auto* open = root.body_as_ProducerOpen())
     return check(spec.producer, open->name(), "producer");
@@ -347,12 +350,14 @@ bool has_to_wait(Session& session, const protocol::Frame& root) {
 void handle_request(Session& session, const protocol::Frame& root, SharedBytes frame, Reply reply) {
   // Other nodes go on: what this one still has under way may wait for them.
   if (session.loop().draining() && session.node_id() == 0)
-    return reply.error({ErrorCode::kShuttingDown, "the node stops and takes no new requests"});
+    return reply.error(
+        {ErrorCode::kShuttingDown, "the node is shutting down and does not accept new requests"});
   const RequestKind* kind = find_request(root.body_type());
   if (kind == nullptr) {
-    return reply.end_connection(
-        {ErrorCode::kUnknownBody,
-         std::string("a client does not send ") + protocol::EnumNameBody(root.body_type())});
+    return reply.end_connection({.code = ErrorCode::kUnknownBody,
+                                 .message = std::string("clients must not send frames of type ") +
+                                            protocol::EnumNameBody(root.body_type()),
+                                 .specific_remedy = "Send only request frames."});
   }
   ++session.loop().counters().requests[static_cast<std::uint8_t>(kind->body)];
   if (kind->right == Right::kNode && !require_node(session, reply)) return;

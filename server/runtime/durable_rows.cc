@@ -24,7 +24,7 @@ Status write_durably(storage::StorageShard& shard, storage::WriteGroup group) {
   const std::string key = group.puts.front().key;
   if (auto submitted = shard.submit(std::move(group), write); !submitted) return submitted;
   if (auto error = write.wait(); error != ErrorCode::kOk)
-    return fail(error, "the row " + key.substr(0, 1) + "… could not be written");
+    return fail(error, "could not write the row with key prefix " + key.substr(0, 1));
   return {};
 }
 
@@ -37,14 +37,14 @@ Status write_durably(storage::StorageShard& shard, std::vector<storage::StatePut
 Status put_durably(storage::StorageShard& shard, const char* key, std::string value) {
   auto written = write_durably(shard, {{storage::Table::kMeta, key, std::move(value)}});
   if (!written)
-    return fail(written.error().code, std::string("the ") + key + " could not be written");
+    return fail(written.error().code, std::string("could not write the stored value ") + key);
   return {};
 }
 
 Status remove_durably(storage::StorageShard& shard, const char* key) {
   auto removed = write_durably(shard, {{storage::Table::kMeta, key, std::nullopt}});
   if (!removed)
-    return fail(removed.error().code, std::string("the ") + key + " could not be removed");
+    return fail(removed.error().code, std::string("could not remove the stored value ") + key);
   return {};
 }
 

@@ -151,7 +151,7 @@ class BoundedStore final : public MetadataStore {
     return silent();
   }
   std::unexpected<Error> silent() const {
-    return fail(ErrorCode::kTimedOut, name_ + " does not answer");
+    return fail(ErrorCode::kTimedOut, name_ + " did not respond in time");
   }
 
   const std::function<std::unique_ptr<MetadataStore>()> make_;

@@ -37,11 +37,11 @@ Error error_of(SQLSMALLINT kind, SQLHANDLE handle) {
   SQLSMALLINT size = 0;
   if (!SQL_SUCCEEDED(SQLGetDiagRec(kind, handle, 1, state.data(), &native, message.data(),
                                    static_cast<SQLSMALLINT>(message.size()), &size)))
-    return {ErrorCode::kConnectionLost, "the database says no reason"};
+    return {ErrorCode::kConnectionLost, "the database reported an error without details"};
   const std::string code(reinterpret_cast<const char*>(state.data()));
   std::string text(reinterpret_cast<const char*>(message.data()));
   std::ranges::replace(text, '\n', ' ');
-  return {code_of(code), "the database says " + code + ": " + text};
+  return {code_of(code), "the database reported " + code + ": " + text};
 }
 
 // The drivers' SQLSTATEs say little of it: PostgreSQL's calls all 08001, MariaDB's all HY000, and
@@ -131,7 +131,7 @@ Result<std::string> column(const Statement& statement, SQLUSMALLINT place) {
 Result<std::unique_ptr<OdbcConnection>> OdbcConnection::open(const std::string& connection_string) {
   std::unique_ptr<OdbcConnection> connection(new OdbcConnection);
   if (!SQL_SUCCEEDED(SQLAllocHandle(SQL_HANDLE_ENV, nullptr, &connection->environment_)))
-    return fail(ErrorCode::kUnreachable, "the ODBC driver manager does not start");
+    return fail(ErrorCode::kUnreachable, "cannot initialize the ODBC driver manager");
   SQLSetEnvAttr(connection->environment_, SQL_ATTR_ODBC_VERSION, as_pointer(SQL_OV_ODBC3), 0);
   SQLAllocHandle(SQL_HANDLE_DBC, connection->environment_, &connection->connection_);
   SQLHANDLE handle = connection->connection_;

@@ -41,7 +41,7 @@ const std::vector<Dialect>& dialects() {
        "set innodb_flush_log_at_trx_commit = 1"},
       {"SELECT @@log_bin = 0 OR @@sync_binlog = 1", "1", "set sync_binlog = 1"},
       {"SELECT @@max_allowed_packet >= 16000000", "1", "set max_allowed_packet = 16M"},
-      {"SELECT @@read_only", "0", "name the primary"}};
+      {"SELECT @@read_only", "0", "connect to the primary instead"}};
   static const std::vector<Dialect> all{
       {.product = "PostgreSQL",
        .bytes = "BYTEA",
@@ -51,7 +51,7 @@ const std::vector<Dialect>& dialects() {
        .begin = {"SET synchronous_commit = on", "SET idle_in_transaction_session_timeout = 3000"},
        .settings = {{"SHOW fsync", "on", "set fsync = on"},
                     {"SELECT CASE WHEN pg_is_in_recovery() THEN 'replica' ELSE 'primary' END",
-                     "primary", "name the primary"},
+                     "primary", "connect to the primary instead"},
                     {"SHOW default_transaction_read_only", "off",
                      "set default_transaction_read_only = off"}}},
       {.product = "MariaDB",
@@ -87,9 +87,8 @@ Result<const Dialect*> dialect_of(const OdbcConnection& database) {
   for (const Dialect& dialect : dialects()) {
     if (database.product().starts_with(dialect.product)) return &dialect;
   }
-  return fail(ErrorCode::kBadArgument, "the metadata cannot be kept in " + database.product() +
-                                           ": PostgreSQL, MariaDB, MySQL, SQLite and Microsoft SQL "
-                                           "Server are known");
+  return fail(ErrorCode::kBadArgument, "the metadata cannot be stored in " + database.product(),
+              "Use PostgreSQL, MariaDB, MySQL, SQLite or Microsoft SQL Server.");
 }
 
 std::vector<std::string> tables(const Dialect& dialect) {
@@ -160,13 +159,16 @@ class OdbcStore final : public MetadataStore {
         "snapshot_position FROM andyx_metadata WHERE cluster_id = ?",
         {cluster_});
     if (!found) return std::unexpected(found.error());
-    if (found->rows.empty()) return fail(ErrorCode::kDataLoss, name() + ": its row is gone");
+    if (found->rows.empty())
+      return fail(ErrorCode::kDataLoss,
+                  name() + ": this cluster's row is missing from the table andyx_metadata");
     const auto& row = found->rows.front();
     if (number(row[0]) > kMetadataStoreFormat) {
       return fail(ErrorCode::kUnsupportedVersion,
-                  name() + " holds metadata of format " + row[0] +
-                      ", written by a later version; this one knows " +
-                      std::to_string(kMetadataStoreFormat));
+                  name() + " contains metadata in format " + row[0] +
+                      ", which a later version wrote; this version supports format " +
+                      std::to_string(kMetadataStoreFormat),
+                  "Upgrade this node.");
     }
     StoreHead head;
     head.claim = {.token = row[1],
@@ -282,7 +284,7 @@ class OdbcStore final : public MetadataStore {
           {cluster_, snapshot.position + 1, part});
       if (!found) return std::unexpected(found.error());
       if (found->rows.empty() && part == 0)  // a newer one has come meanwhile
-        return fail(ErrorCode::kUnreachable, "the snapshot has been replaced");
+        return fail(ErrorCode::kUnreachable, "the snapshot was replaced while it was being read");
       const std::string bytes = found->text();
       snapshot.bytes.insert(snapshot.bytes.end(), bytes.begin(), bytes.end());
       if (bytes.size() < kSnapshotPartBytes) return snapshot;
@@ -301,8 +303,8 @@ class OdbcStore final : public MetadataStore {
 
   std::string name() const override { return name_ + " through ODBC"; }
   std::string worth() const override {
-    return "as durable as the commits of that database; a failover to a replica that is behind can "
-           "lose confirmed metadata";
+    return "as durable as that database's commits; a failover to a lagging database "
+           "replica can lose committed metadata";
   }
 
  private:
@@ -334,8 +336,9 @@ class OdbcStore final : public MetadataStore {
     database_->rollback();
     if (answer->text() == setting.wanted) return {};
     return fail(ErrorCode::kBadArgument,
-                name_ + " would lose metadata that it has confirmed: " + setting.question + " is " +
-                    answer->text() + "; " + setting.change);
+                name_ + " is not configured to store metadata durably: " + setting.question +
+                    " returns " + answer->text(),
+                std::string("To use this database, ") + setting.change + ".");
   }
 
   Status make_tables(const Dialect& dialect) {
@@ -346,10 +349,10 @@ class OdbcStore final : public MetadataStore {
       if (auto made = database_->run(table); !made) {
         database_->rollback();
         return fail(ErrorCode::kBadArgument,
-                    name_ + " has no tables for the metadata that can be read (" +
-                        there.error().message + "), and they cannot be made (" +
-                        made.error().message +
-                        "); andyx-server metadata schema prints them, and what to grant");
+                    name_ + ": the metadata tables cannot be read (" + there.error().message +
+                        ") or created (" + made.error().message + ")",
+                    "Run andyx-server metadata schema to print the statements that create "
+                    "the tables and grant access to them.");
       }
     }
     return database_->commit();
@@ -446,7 +449,7 @@ Result<std::string> odbc_store_schema(const std::string& connection,
   if (!dialect) return std::unexpected(dialect.error());
   std::string text;
   for (const std::string& table : tables(**dialect)) text += table + ";\n";
-  text += "-- and for the user of Andy X, where that is another one:\n";
+  text += "-- If Andy X connects as a different user, also run:\n";
   for (const char* name : {"andyx_metadata", "andyx_metadata_entries", "andyx_metadata_snapshots"})
     text += "-- GRANT SELECT, INSERT, UPDATE, DELETE ON " + std::string(name) + " TO ...;\n";
   return text;

@@ -53,7 +53,8 @@ Result<std::unique_ptr<MetadataStore>> open_metadata_store(const MetadataStoreCo
 Result<std::string> metadata_schema(const MetadataStoreConfig& config) {
   if (config.url.starts_with(kOdbc))
     return odbc_store_schema(config.url.substr(kOdbc.size()), password_of(config));
-  return fail(ErrorCode::kBadArgument, "only odbc: databases have tables");
+  return fail(ErrorCode::kBadArgument, "only ODBC metadata stores have a schema",
+              "Specify a store that starts with odbc:. Raft and Redis need no tables.");
 }
 
 }  // namespace andyx::server

@@ -31,7 +31,7 @@ Error error_of(const std::string& where, std::string_view said) {
   if (kind == "READONLY" || kind == "LOADING" || kind == "MASTERDOWN")
     code = ErrorCode::kUnreachable;
   if (kind == "OOM" || kind == "MISCONF") code = ErrorCode::kDiskFull;
-  return {code, where + " answers: " + std::string(said)};
+  return {code, where + " returned an error: " + std::string(said)};
 }
 
 void add_request(std::string& bytes, const RedisConnection::Words& words) {
@@ -61,9 +61,9 @@ Result<RedisTarget> RedisTarget::parse(const std::string& url) {
   const bool number = std::ranges::all_of(path, [](char c) { return c >= '0' && c <= '9'; });
   if (target.host.empty() || !number || (scheme != "redis" && scheme != "rediss") ||
       !part_of(parsed.get(), CURLUPART_QUERY).empty()) {
-    return fail(ErrorCode::kBadArgument,
-                "the metadata store is no redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE]; signs "
-                "like @ and / in a password are written as %40 and %2F");
+    return fail(ErrorCode::kBadArgument, "the metadata store is not a valid Redis URL",
+                "Specify redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE]. In a password, "
+                "write @ as %40 and / as %2F.");
   }
   target.tls = scheme == "rediss";
   target.user = part_of(parsed.get(), CURLUPART_USER);
@@ -83,7 +83,7 @@ std::string RedisTarget::text() const {
 Result<std::unique_ptr<RedisConnection>> RedisConnection::open(const RedisTarget& target) {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
   CURL* curl = started == CURLE_OK ? curl_easy_init() : nullptr;
-  if (curl == nullptr) return fail(ErrorCode::kUnreachable, "libcurl does not start");
+  if (curl == nullptr) return fail(ErrorCode::kUnreachable, "cannot initialize libcurl");
   std::unique_ptr<RedisConnection> connection(new RedisConnection(target, curl));
   const std::string url =
       (target.tls ? "https://" : "http://") + target.host + ":" + std::to_string(target.port);
@@ -167,7 +167,7 @@ Status RedisConnection::wait(short events) const {
   curl_easy_getinfo(curl_, CURLINFO_ACTIVESOCKET, &socket);
   pollfd ready{.fd = socket, .events = events, .revents = 0};
   if (poll(&ready, 1, kSilenceMs) > 0) return {};
-  return fail(ErrorCode::kTimedOut, where_ + " does not answer");
+  return fail(ErrorCode::kTimedOut, where_ + " did not respond in time");
 }
 
 Status RedisConnection::send(std::string_view bytes) {
@@ -189,14 +189,14 @@ Result<RedisReply> RedisConnection::receive() {
   for (;;) {
     void* reply = nullptr;
     if (redisReaderGetReply(reader_, &reply) != REDIS_OK)
-      return fail(ErrorCode::kConnectionLost, where_ + " does not speak the protocol of Redis");
+      return fail(ErrorCode::kConnectionLost, where_ + " does not use the Redis protocol");
     if (reply != nullptr) return RedisReply(static_cast<redisReply*>(reply));
     std::size_t received = 0;
     const CURLcode result = curl_easy_recv(curl_, buffer.data(), buffer.size(), &received);
     if (result == CURLE_AGAIN) {
       if (auto ready = wait(POLLIN); !ready) return std::unexpected(ready.error());
     } else if (result != CURLE_OK || received == 0) {
-      return fail(ErrorCode::kConnectionLost, where_ + " has closed the connection");
+      return fail(ErrorCode::kConnectionLost, where_ + " closed the connection");
     } else {
       redisReaderFeed(reader_, buffer.data(), received);
     }

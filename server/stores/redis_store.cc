@@ -80,9 +80,10 @@ class RedisStore final : public MetadataStore {
     const auto format = number_of(*fields[0]);
     if (format > kMetadataStoreFormat) {
       return fail(ErrorCode::kUnsupportedVersion,
-                  target_.text() + " holds metadata of format " + std::to_string(format) +
-                      ", written by a later version; this one knows " +
-                      std::to_string(kMetadataStoreFormat));
+                  target_.text() + " contains metadata in format " + std::to_string(format) +
+                      ", which a later version wrote; this version supports format " +
+                      std::to_string(kMetadataStoreFormat),
+                  "Upgrade this node.");
     }
     StoreHead head;
     head.claim = {.token = std::string(text_of(*fields[1])),
@@ -162,7 +163,9 @@ class RedisStore final : public MetadataStore {
       if (!named) return std::unexpected(named.error());
       if (*named) return {};
     }
-    return fail(ErrorCode::kOverloaded, target_.text() + ": other snapshots come all the time");
+    return fail(
+        ErrorCode::kOverloaded,
+        target_.text() + ": could not store the snapshot because of repeated concurrent changes");
   }
 
   Result<std::optional<ImageSnapshotBytes>> get_snapshot() override {
@@ -172,7 +175,7 @@ class RedisStore final : public MetadataStore {
     auto reply = call({"GET", image_key(*now->snapshot)});
     if (!reply) return std::unexpected(reply.error());
     if ((*reply)->type == REDIS_REPLY_NIL)  // a newer one has come meanwhile
-      return fail(ErrorCode::kUnreachable, "the snapshot has been replaced");
+      return fail(ErrorCode::kUnreachable, "the snapshot was replaced while it was being read");
     const std::string_view bytes = text_of(**reply);
     return ImageSnapshotBytes{*now->snapshot, {bytes.begin(), bytes.end()}};
   }
@@ -190,7 +193,8 @@ class RedisStore final : public MetadataStore {
       if (!trimmed) return std::unexpected(trimmed.error());
       if (*trimmed) return {};
     }
-    return fail(ErrorCode::kOverloaded, target_.text() + ": others trim all the time");
+    return fail(ErrorCode::kOverloaded,
+                target_.text() + ": could not trim the log because of repeated concurrent changes");
   }
 
   Status begin_anew(const StoreClaim& claim, Position snapshot) override {
@@ -209,12 +213,13 @@ class RedisStore final : public MetadataStore {
 
   std::string name() const override { return kind_ + " at " + target_.text(); }
   std::string worth() const override {
-    return "durable on this one server; a failover to a replica can lose confirmed metadata";
+    return "durable on this server only; a failover to a replica can lose committed "
+           "metadata";
   }
 
  private:
   std::unexpected<Error> unexpected_reply() const {
-    return fail(ErrorCode::kCorrupt, target_.text() + " gives an answer of another kind");
+    return fail(ErrorCode::kCorrupt, target_.text() + " sent a response of an unexpected type");
   }
 
   Result<RedisReply> call(const std::vector<std::string_view>& words) {
@@ -261,7 +266,8 @@ class RedisStore final : public MetadataStore {
       if (!done) return given_up(done.error());
       if (*done) return true;
     }
-    return fail(ErrorCode::kOverloaded, target_.text() + ": others change it all the time");
+    return fail(ErrorCode::kOverloaded,
+                target_.text() + ": could not write because of repeated concurrent changes");
   }
 
   // With what was begun.
@@ -337,9 +343,10 @@ class RedisStore final : public MetadataStore {
   Result<std::string> setting(std::string_view name) {
     auto reply = connection_->call({"CONFIG", "GET", name});
     if (!reply) {
-      return fail(reply.error().code, reply.error().message +
-                                          "; Andy X has to read the settings of the store: allow "
-                                          "this user CONFIG GET");
+      return fail(reply.error().code,
+                  reply.error().message +
+                      "; Andy X must read the store's settings to verify that it is durable",
+                  "Allow this user to run CONFIG GET.");
     }
     return (*reply)->elements == 2 ? std::string(text_of(*(*reply)->element[1])) : std::string{};
   }
@@ -349,9 +356,9 @@ class RedisStore final : public MetadataStore {
     if (!value) return std::unexpected(value.error());
     if (*value == safe) return {};
     return fail(ErrorCode::kBadArgument,
-                target_.text() + " would lose metadata that it has confirmed: its setting " +
-                    std::string(name) + " is " + (value->empty() ? "not set" : *value) +
-                    "; set it to " + safe);
+                target_.text() + " is not configured to store metadata durably: its setting " +
+                    std::string(name) + " is " + (value->empty() ? "not set" : *value),
+                "Set " + std::string(name) + " to " + safe + " on that server.");
   }
 
   Status check_server() {
@@ -359,7 +366,8 @@ class RedisStore final : public MetadataStore {
     if (!info) return std::unexpected(info.error());
     const std::string lines = "\n" + std::string(text_of(**info));
     if (line_of(lines, "role") == "slave")
-      return fail(ErrorCode::kBadArgument, target_.text() + " is a replica: name the primary");
+      return fail(ErrorCode::kBadArgument, target_.text() + " is a replica",
+                  "Specify the primary with --metadata-store.");
     const std::string_view garnet = line_of(lines, "garnet_version");
     const std::string_view valkey = line_of(lines, "valkey_version");
     commits_by_command_ = !garnet.empty();

@@ -113,26 +113,35 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
       }
     }
     lose(before.holder);
-    return std::unexpected(
-        Error{ErrorCode::kNotController,
-              "node " + std::to_string(before.holder) + " holds the metadata log", before.holder});
+    return std::unexpected(Error{ErrorCode::kNotController,
+                                 "node " + std::to_string(before.holder) + " is the controller",
+                                 before.holder});
   }
 
   AppendResult write(Position expected, ControllerEpoch epoch,
                      const std::vector<EntryBytes>& entries) {
     if (entries.empty() || entries.size() > limits::kMaxMetadataAppendEntries) {
-      return {AppendOutcome::kNotApplied, known_, {ErrorCode::kBadArgument, "number of entries"}};
+      return {AppendOutcome::kNotApplied,
+              known_,
+              {ErrorCode::kBadArgument, "the append has no entries or too many"}};
     }
     const StoreClaim own = held();
     if (own.token.empty() || own.epoch != epoch)
-      return {AppendOutcome::kFenced, known_, {ErrorCode::kNotController, "another epoch holds"}};
+      return {AppendOutcome::kFenced,
+              known_,
+              {ErrorCode::kNotController, "the controller epoch is outdated"}};
     const std::uint64_t asked_ms = boottime_ms();
     const auto written = store_->append(expected, own.token, entries);
     if (noted(written); !written) {
       const Error why = for_now(written.error());
       if (perhaps_done(why.code)) return {AppendOutcome::kIndeterminate, 0, why};
       if (why.code != ErrorCode::kUnreachable) return {AppendOutcome::kNotApplied, 0, why};
-      Error refused{ErrorCode::kNoController, "the cluster decides nothing now: " + why.message};
+      Error refused{
+          .code = ErrorCode::kNoController,
+          .message = "the cluster cannot change its metadata at the moment: " + why.message,
+          .specific_remedy =
+              "Try again when the metadata store is available. Producing and consuming "
+              "continue meanwhile."};
       refused.in_vain = written.error().code != ErrorCode::kUnreachable;  // it runs, and says no
       return {AppendOutcome::kNotApplied, 0, refused};
     }
@@ -146,10 +155,14 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     const auto head = look_at_head();
     if (!head) return {AppendOutcome::kNotApplied, 0, head.error()};
     if (head->claim.token == own.token)
-      return {AppendOutcome::kMismatch, head->end, {ErrorCode::kOutOfSequence, "not the tail"}};
+      return {
+          AppendOutcome::kMismatch,
+          head->end,
+          {ErrorCode::kOutOfSequence, "the append does not start at the end of the metadata log"}};
     lose(head->claim.holder);
-    return {
-        AppendOutcome::kFenced, head->end, {ErrorCode::kNotController, "another node holds it"}};
+    return {AppendOutcome::kFenced,
+            head->end,
+            {ErrorCode::kNotController, "another node has become the controller"}};
   }
 
   // Up to where the log is known to go. More of it is found by look(), which tells those who
@@ -172,7 +185,8 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     }
     if (out.empty() && away_) return std::unexpected(*away_);
     if (!out.empty() || from == known_) return out;
-    return fail(ErrorCode::kOffsetOutOfRange, "no entry at " + std::to_string(from));
+    return fail(ErrorCode::kOffsetOutOfRange,
+                "the metadata log has no entry at position " + std::to_string(from));
   }
 
   // A request of the holder's that was given up may be on its way still: under another token it
@@ -197,7 +211,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     const auto head = look_at_head();
     if (!head) return std::unexpected(head.error());
     if (snapshot.position > head->end)
-      return fail(ErrorCode::kBadArgument, "a snapshot behind the tail");
+      return fail(ErrorCode::kBadArgument, "the snapshot is beyond the end of the metadata log");
     if (head->snapshot && *head->snapshot >= snapshot.position) return {};
     Status kept = put_parts(*store_, snapshot, [this] { beat(); });
     if (kept) kept = store_->put_snapshot(snapshot.position);
@@ -208,7 +222,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     const auto head = look_at_head();
     if (!head) return std::unexpected(head.error());
     if (before > head->snapshot.value_or(0))
-      return fail(ErrorCode::kBadArgument, "no snapshot covers " + std::to_string(before));
+      return fail(ErrorCode::kBadArgument, "no snapshot covers position " + std::to_string(before));
     for (Position to = head->start; to < before;) {
       to = std::min(before, to + kTrimmedAtOnce);
       if (auto trimmed = store_->trim(to); !trimmed)
@@ -386,11 +400,12 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     std::erase_if(reason,
                   [](char c) { return c >= '0' && c <= '9'; });  // times, ports of one's own
     if (std::exchange(said_, reason) == reason) return;
-    if (!trouble) return log::info("the metadata store works again", {{"store", store_->name()}});
+    if (!trouble)
+      return log::info("the metadata store is available again", {{"store", store_->name()}});
     log::warn(
-        "this node cannot use the metadata store: while no other one can, the cluster decides "
-        "nothing, and messages go on",
-        {{"store", store_->name()}, {"message", trouble->message}});
+        "this node cannot use the metadata store; unless another node can, "
+        "metadata changes fail, but producing and consuming continue",
+        {{"store", store_->name()}, {"message", trouble->message}, {"remedy", trouble->remedy()}});
   }
 
   // It never goes back.
@@ -399,12 +414,13 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     if (!head) return std::unexpected(for_now(head.error()));
     if (head->end < known_) {
       return fail(ErrorCode::kDataLoss,
-                  store_->name() + " has lost metadata that it had confirmed: it ends at version " +
-                      std::to_string(head->end) + ", and had version " + std::to_string(known_));
+                  store_->name() + " has lost committed metadata: it ends at version " +
+                      std::to_string(head->end) + ", but previously had version " +
+                      std::to_string(known_));
     }
     if (head->claim.holder == kMovedAway) {
       return fail(ErrorCode::kUnreachable,
-                  "the metadata have moved away from " + store_->name() + " to another store");
+                  "the metadata has been moved from " + store_->name() + " to another store");
     }
     if (head->end > known_) {
       latest_.clear();

@@ -118,7 +118,8 @@ void check_crc32c() {
   static constexpr Vector kVectors[] = {{"123456789", 9, 0xE3069283u}, {kZeros, 32, 0x8A9136AAu}};
   for (const Vector& vector : kVectors) {
     if (extend_crc32c(0, vector.text, vector.size) != vector.crc) {
-      std::fputs("crc32c gives a wrong value on this CPU; refusing to write\n", stderr);
+      std::fputs("the CRC32C self-test failed on this CPU; aborting to protect stored data\n",
+                 stderr);
       std::abort();
     }
   }

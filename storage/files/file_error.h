@@ -13,7 +13,7 @@ inline std::unexpected<Error> file_error(const rocksdb::Status& status, const st
   const ErrorCode code = status.IsCorruption() ? ErrorCode::kCorrupt
                          : status.IsNoSpace()  ? ErrorCode::kDiskFull
                                                : ErrorCode::kIo;
-  return fail(code, what + ": " + status.ToString());
+  return fail(code, "cannot " + what + ": " + status.ToString());
 }
 
 }  // namespace andyx::files

@@ -100,7 +100,7 @@ Status read_from_disk(const std::string& path) {
   if (!file.open()) return io_error("open", path);
   if (in_memory(file.fd())) return {};
   struct stat found;
-  if (::fstat(file.fd(), &found) != 0) return io_error("look at", path);
+  if (::fstat(file.fd(), &found) != 0) return io_error("stat", path);
   const auto size = static_cast<std::uint64_t>(found.st_size);
   // Its answer does not matter: what could not be written is not on the disk, which is read next.
   (void)::fsync(file.fd());

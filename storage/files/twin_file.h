@@ -30,7 +30,7 @@ class TwinFile : public rocksdb::FSWritableFileOwnerWrapper {
   // Only for direct writes, which none of our databases has.
   rocksdb::IOStatus PositionedAppend(const rocksdb::Slice&, std::uint64_t,
                                      const rocksdb::IOOptions&, rocksdb::IODebugContext*) final {
-    return rocksdb::IOStatus::NotSupported("a write in the middle of a file with a copy");
+    return rocksdb::IOStatus::NotSupported("positioned writes to a mirrored file");
   }
   rocksdb::IOStatus PositionedAppend(const rocksdb::Slice& data, std::uint64_t at,
                                      const rocksdb::IOOptions& options,

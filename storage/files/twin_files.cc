@@ -110,7 +110,7 @@ IOStatus TwinFiles::ReopenWritableFile(const std::string& path, const FileOption
 IOStatus TwinFiles::ReuseWritableFile(const std::string& path, const std::string&,
                                       const FileOptions&, std::unique_ptr<rocksdb::FSWritableFile>*,
                                       IODebugContext*) {
-  return IOStatus::NotSupported("a WAL file is not used twice: " + path);
+  return IOStatus::NotSupported("WAL files cannot be reused: " + path);
 }
 
 IOStatus TwinFiles::NewDirectory(const std::string& path, const IOOptions& options,

@@ -11,6 +11,7 @@
 #include <tuple>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "storage/files/file_error.h"
 #include "storage/files/whole_file.h"
 
@@ -94,8 +95,8 @@ Result<Mended> TwinMender::heal(bool whole_tables) {
   if (status) status = heal_current();
   if (!status) return std::unexpected(status.error());
   if (first_copies_ > 0) {
-    note(place_.copy, "holds second copies of " + std::to_string(first_copies_) + " files of " +
-                          place_.directory + " now");
+    note(place_.copy, "now contains mirrors of " + count_text(first_copies_, "file") + " in " +
+                          place_.directory);
   }
   return std::move(mended_);
 }
@@ -107,7 +108,7 @@ Status TwinMender::replace(const std::string& from, const std::string& to, std::
   if (missing && !had_copies_ && to.starts_with(place_.copy + "/")) {
     ++first_copies_;
   } else {
-    note(to, missing ? "was missing" : "was damaged or cut short");
+    note(to, missing ? "was missing" : "was corrupt or truncated");
   }
   return {};
 }
@@ -183,14 +184,14 @@ Status TwinMender::heal_current() {
   }
   if (newest.empty()) return {};  // a new database
   if (damaged_manifests_.contains(newest)) {
-    return fail(ErrorCode::kCorrupt,
-                place_.first(newest) + " is damaged, and so is its copy " + place_.second(newest));
+    return fail(ErrorCode::kCorrupt, place_.first(newest) + " is corrupt, and so is its mirror " +
+                                         place_.second(newest));
   }
   const std::string paths[] = {first, second};
   for (std::size_t i = 0; i < 2; ++i) {
     if (manifests[i] == newest) continue;
     if (Status put = put_file(fs_, paths[i], newest + "\n"); !put) return put;
-    if (had_copies_ || i == 0) note(paths[i], "was missing or damaged");
+    if (had_copies_ || i == 0) note(paths[i], "was missing or corrupt");
   }
   return {};
 }
@@ -256,7 +257,7 @@ Status TwinMender::heal_table(const std::string& name, bool whole) {
     const Status replaced =
         take_first ? replace(first, second, kAll) : replace(second, first, kAll);
     if (!replaced && take_first && replaced.error().code == ErrorCode::kDiskFull) {
-      note(first, "has no second copy: the disk is full");
+      note(first, "has no mirror because the disk is full");
       return {};
     }
     if (!replaced) return replaced;
@@ -301,7 +302,7 @@ Status TwinMender::check_table(const std::string& name, const Pace& pace) {
   // RocksDB may hold the damaged file open: what is right has to come into that one.
   const auto size = size_of(to);
   if (size && *size <= sum->size && patch(from, to, {0, sum->size}) && sum_of(to, {}) == sum) {
-    note(to, "was damaged, and was mended in place");
+    note(to, "was corrupt and has been repaired in place");
     return {};
   }
   return replace(from, to, kAll);
@@ -317,7 +318,7 @@ Status TwinMender::check_records(const std::string& name) {
     for (const Stretch& stretch : damaged.walked.damages) {
       if (other.walked.whole_bytes < stretch.end) break;
       if (Status patched = patch(other.path, damaged.path, stretch); !patched) return patched;
-      note(damaged.path, "was damaged, and was mended in place");
+      note(damaged.path, "was corrupt and has been repaired in place");
     }
   }
   return {};
@@ -341,7 +342,7 @@ Status TwinMender::patch(const std::string& from, const std::string& to, Stretch
   }
   if (status.ok()) status = wrong->Fsync(io, nullptr);
   if (status.ok()) status = wrong->Close(io, nullptr);
-  if (!status.ok()) return file_error(status, "mend " + to + " from " + from);
+  if (!status.ok()) return file_error(status, "repair " + to + " from " + from);
   return {};
 }
 

@@ -25,7 +25,7 @@ Result<std::optional<std::string>> read_twin_text(
   for (std::size_t i = 0; i < 2; ++i) {
     if (texts[i] == right) continue;
     if (Status put = put_file(fs, *paths[i], *right); !put) return std::unexpected(put.error());
-    if (had_copies || i == 0) mended.push_back(*paths[i] + " was missing or damaged");
+    if (had_copies || i == 0) mended.push_back(*paths[i] + " was missing or corrupt");
   }
   return right;
 }

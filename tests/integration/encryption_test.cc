@@ -135,7 +135,7 @@ TEST_CASE("a new certificate is taken without a restart, at SIGHUP") {
   CHECK(wait_until([&] {
     return cli.run(with(tls, {"topic", "list"})).err.find("mismatch") != std::string::npos;
   }));
-  CHECK(server.log().find("the certificate was read again") != std::string::npos);
+  CHECK(server.log().find("reloaded the certificate") != std::string::npos);
 }
 
 }  // namespace

@@ -54,10 +54,10 @@ TEST_CASE("a failed sync is said with its remedy, and the node begins anew when 
   CHECK(cli.run({"--timeout", "2000", "produce", "t"}, "maybe\n").exit_code != kDone);
   const std::string named = "the storage in " + server.data_dir() + " has stopped";
   CHECK(wait_until([&] { return says(server.log(), named); }));
-  CHECK(says(server.log(), "look at the disk"));
+  CHECK(says(server.log(), "check the disk"));
   const Json storage = cli.json({"node", "status"}).at("storage")[0];
   CHECK(says(storage.at("problem"), named));
-  CHECK(says(storage.at("remedy"), "look at the disk"));
+  CHECK(says(storage.at("remedy"), "check the disk"));
   const Json cluster = cli.json({"cluster", "status"});
   CHECK(cluster.at("status") != "online");
   CHECK(says(cluster.at("note"), named));
@@ -135,7 +135,7 @@ TEST_CASE("a directory that cannot be written is not taken for one that is in us
   REQUIRE(disk.make_read_only());
   server.launch();
   REQUIRE(wait_until([&] { return !server.running(); }));
-  CHECK(says(server.log(), "nothing can be written in the data directory"));
+  CHECK(says(server.log(), "cannot write to the data directory"));
   CHECK(says(server.log(), "Read-only file system"));
 }
 

@@ -81,7 +81,7 @@ TEST_CASE("a client learns that the node behind its gateway takes connections an
   const auto listed = Cli(balancer).run({"--timeout", "9000", "topic", "list"});
   broker.process().send_signal(SIGCONT);
   CHECK(listed.exit_code != 0);
-  CHECK(listed.err.find("did not answer the hello") != std::string::npos);
+  CHECK(listed.err.find("no response to Hello") != std::string::npos);
 }
 
 }  // namespace

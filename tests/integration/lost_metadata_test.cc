@@ -151,7 +151,7 @@ TEST_CASE_FIXTURE(Alone, "logs that restored metadata do not know are kept until
       {server_binary(), "metadata", "restore", before, "--force", "--data-dir", server.data_dir()});
   check_serves();
   CHECK(cli.json({"topic", "list"}).at("topics").size() == 2);
-  CHECK(server.log().find("logs are kept") != std::string::npos);
+  CHECK(server.log().find("keeping logs") != std::string::npos);
   for (int start = 0; start < 2; ++start) {  // by every later start, too
     stop();
     server.start();
@@ -166,7 +166,7 @@ TEST_CASE_FIXTURE(Alone, "logs that restored metadata do not know are kept until
   SUBCASE("their space is freed") {
     follow(advised(server.log(), "free-kept-logs"));
     server.start();
-    CHECK(server.log().find("log of a deleted topic dropped") != std::string::npos);
+    CHECK(server.log().find("removed the log of a deleted topic") != std::string::npos);
     CHECK(cli.ok({"read", "a"}) == "one\n");
     CHECK(cli.ok({"read", "new"}) == "1\n");
   }
@@ -240,7 +240,7 @@ TEST_CASE("acknowledged metadata outlive that each voter, one after the other, l
     }
     Cli(cluster.node(other)).ok({"topic", "create", "without-" + std::to_string(topics++)});
     node.start();
-    CHECK(node.log().find("joins the metadata's voters anew") != std::string::npos);
+    CHECK(node.log().find("rejoining the metadata voters") != std::string::npos);
     REQUIRE(wait_until([&] { return cluster.is_whole(other); }));
     for (std::size_t asked = 1; asked <= 3; ++asked) {
       CAPTURE(asked);
@@ -319,7 +319,7 @@ TEST_CASE("a copy whose end cannot be proved leads nothing, unless it is the onl
   third.kill_now();
   lose_watermark(third.data_dir());
   third.start();
-  CHECK(third.log().find("in no in-sync set until they have caught up") != std::string::npos);
+  CHECK(third.log().find("stay out of the in-sync sets") != std::string::npos);
   CHECK(partitions("alone")[alone].at("main") == 3);
   const Json left = partitions("both")[shared];
   CHECK(left.at("in_sync").empty());

@@ -31,7 +31,8 @@ TEST_CASE("metadata in Redis: the controller may die, and the store be away for 
   cluster.add("broker");
   const Cli cli(cluster.node(3));
   CHECK(wait_until([&] { return cli.json({"cluster", "status"}).at("status") == "online"; }));
-  CHECK(cli.ok({"cluster", "status"}).contains("metadata in Redis "));
+  CHECK(
+      cli.json({"cluster", "status"}).at("metadata_store").get<std::string>().starts_with("Redis"));
   cli.ok({"topic", "create", "orders", "--replication-factor", "2"});
   cli.ok({"produce", "orders", "--acks", "quorum"}, "one\n");
 
@@ -58,7 +59,7 @@ TEST_CASE("metadata in Redis: the controller may die, and the store be away for 
                 "--peer-listen", "127.0.0.1:" + std::to_string(free_port()), "--node-id", "9",
                 "--join", cluster.node(3).address()}});
   CHECK(other.exit_code == 1);
-  CHECK(other.err.contains("keeps its metadata in a database"));
+  CHECK(other.err.contains("stores its metadata in a database"));
 }
 
 TEST_CASE("a node that alone cannot use the store follows through the others") {
@@ -79,7 +80,7 @@ TEST_CASE("a node that alone cannot use the store follows through the others") {
   CHECK(cli.ok({"read", "orders"}) == "one\n");
 
   redis.ask({"ACL", "SETUSER", "three", "on"});
-  CHECK(wait_until([&] { return nodes.node(3).log().contains("the metadata store works again"); }));
+  CHECK(wait_until([&] { return nodes.node(3).log().contains("store is available again"); }));
 }
 
 TEST_CASE("a store that takes nothing: requests are refused, and the log says why") {
@@ -137,10 +138,10 @@ TEST_CASE("metadata move from Raft to a database, and back, with all that they h
   SUBCASE("Redis") { database = std::make_unique<RedisServer>(); }
   SUBCASE("PostgreSQL") { database = start_database("postgresql"); }
   const std::string url = database->url();
-  for (const int id : {1, 2, 3}) CHECK(copy(id, "raft", url).contains("has them"));
+  for (const int id : {1, 2, 3}) CHECK(copy(id, "raft", url).contains("contains the metadata"));
   nodes.prepare(1, {}).launch();
   CHECK(nodes.node(1).process().wait() == 1);
-  CHECK(nodes.node(1).log().contains("keeps its metadata in a database"));
+  CHECK(nodes.node(1).log().contains("stores its metadata in a database"));
 
   start_all({"--metadata-store", url});
   {
@@ -157,7 +158,7 @@ TEST_CASE("metadata move from Raft to a database, and back, with all that they h
   CHECK(copy(1, url, "raft").contains("as the only voter"));
   nodes.prepare(2, {"--metadata-store", url}).launch();  // who was not told of that
   CHECK(nodes.node(2).process().wait() == 1);
-  CHECK(nodes.node(2).log().contains("have moved away"));
+  CHECK(nodes.node(2).log().contains("has been moved"));
   for (const int id : {1, 2, 3}) nodes.start(id, {});  // the others take them from the first
   CHECK(voters_are_three());
   const Cli cli(nodes.node(3));
@@ -181,7 +182,7 @@ TEST_CASE("metadata are not moved from under a controller that does nothing but 
       run_command({.argv = {server_binary(), "metadata", "copy", "--from", redis.url(), "--to",
                             "raft", "--data-dir", cluster.node(2).data_dir(), "--node-id", "2"}});
   CHECK(copied.exit_code == kRefused);
-  CHECK(copied.err.contains("node 1 runs, and decides"));
+  CHECK(copied.err.contains("node 1 is still running"));
 }
 
 TEST_CASE("a store that falls back to older metadata is noticed, and costs no message") {
@@ -205,13 +206,13 @@ TEST_CASE("a store that falls back to older metadata is noticed, and costs no me
   redis.go_back();  // as a replica that was behind, and is the primary now
   redis.start();
   for (const int id : {1, 2, 3}) {
-    CHECK(wait_until([&] { return nodes.node(id).log().contains("has lost metadata that"); }));
+    CHECK(wait_until([&] { return nodes.node(id).log().contains("lost committed metadata"); }));
     if (id == 1) CHECK(wait_until([&] { return ready().contains("serves no clients any more"); }));
     nodes.node(id).terminate();
   }
   nodes.prepare(1, store).launch();
   CHECK(nodes.node(1).process().wait() == 1);
-  CHECK(nodes.node(1).log().contains("has older metadata"));
+  CHECK(nodes.node(1).log().contains("outdated metadata"));
 
   const CommandResult copied = run_command(
       {.argv = {server_binary(), "metadata", "copy", "--from", "kept", "--to", redis.url(),

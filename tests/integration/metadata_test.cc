@@ -90,7 +90,7 @@ TEST_CASE("the survivor of a lost majority goes on alone, and the others join it
 
   cli.refused(ErrorCode::kDataLoss, recover(first.server.data_dir(), false));
   const std::string said = cli.ok(recover(first.server.data_dir(), true));
-  CHECK(said.find("node 1 is the only voter now") != std::string::npos);
+  CHECK(said.find("node 1 is now the only voter") != std::string::npos);
   first.server.start();
   CHECK(cli.json({"cluster", "status"}).at("voters") == Json{1});
   CHECK(cli.ok({"read", "here"}) == "first\nstill\n");
@@ -105,7 +105,7 @@ TEST_CASE("the survivor of a lost majority goes on alone, and the others join it
 
   // With its disk: of a group that is over. Without: not itself any more.
   second.server.start();
-  CHECK(second.server.log().find("it joins again") != std::string::npos);
+  CHECK(second.server.log().find("rejoining the cluster") != std::string::npos);
   wait_until([&] {
     const Json status = Cli(second.server).json({"cluster", "status"});
     return status.at("controller") == 1 && status.at("nodes")[1].at("status") == "online";

@@ -15,7 +15,7 @@ constexpr std::uint32_t kPartitions = 8;
 constexpr int kRounds = 40;
 
 std::size_t moves(const ServerProcess& server) {
-  const std::string log = server.log(), word = "goes on at the loop";
+  const std::string log = server.log(), word = "connection moved to the event loop";
   std::size_t count = 0;
   for (std::size_t at = log.find(word); at != std::string::npos; at = log.find(word, at + 1))
     ++count;

@@ -136,7 +136,7 @@ TEST_CASE("a hung fsync fences the shard; what the disk does later is ignored") 
     CHECK(results[i].token == i);
     CHECK(results[i].error == ErrorCode::kStorageFailed);
   }
-  check_fenced(*shard, "hanging");
+  check_fenced(*shard, "stalled");
   SUBCASE("released before it is closed") {
     fixture.disk->release();
     CHECK(shard->close().error().code == ErrorCode::kStorageFailed);

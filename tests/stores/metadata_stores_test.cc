@@ -238,11 +238,10 @@ TEST_CASE("a Redis that would lose what it confirms is refused, and the setting 
     const auto store = open(redis.url());
     REQUIRE_FALSE(store);
     CHECK(store.error().code == ErrorCode::kBadArgument);
-    return store.error().message;
+    return store.error().message + ". " + std::string(store.error().remedy());
   };
-  CHECK(
-      refusal({"--appendfsync", "everysec"}).contains("appendfsync is everysec; set it to always"));
-  CHECK(refusal({"--appendonly", "no"}).contains("appendonly is no; set it to yes"));
+  CHECK(refusal({"--appendfsync", "everysec"}).contains("everysec. Set appendfsync to always"));
+  CHECK(refusal({"--appendonly", "no"}).contains("is no. Set appendonly to yes"));
   CHECK(refusal({"--maxmemory-policy", "allkeys-lru"}).contains("maxmemory-policy"));
   CHECK(refusal({"--replicaof", "127.0.0.1 1"}).contains("is a replica"));
 }

@@ -178,13 +178,13 @@ TEST_CASE("a client says why there is no TLS") {
   Caller caller;
   {
     EchoServer plain(std::nullopt);
-    CHECK(has(why(caller.connect(plain.address(), trusts)), "speaks no TLS"));
+    CHECK(has(why(caller.connect(plain.address(), trusts)), "does not use TLS"));
   }
   {
     EchoServer server(certificates.issue("server"));
     CHECK(has(why(caller.connect(server.address("localhost"), trusts)), "hostname mismatch"));
     CHECK(has(why(caller.connect(server.address(), {.files = {.authorities = others.authority()}})),
-              "refused: "));
+              "rejected: "));
     CHECK(caller.connect(server.address("localhost"), {.files = {}, .verify = false}).has_value());
   }
   {

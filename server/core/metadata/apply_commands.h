@@ -7,8 +7,8 @@
 
 namespace andyx::server {
 
-inline Outcome refused(ErrorCode code, std::string message) {
-  return {.status = fail(code, std::move(message))};
+inline Outcome refused(ErrorCode code, std::string message, std::string remedy = {}) {
+  return {.status = fail(code, std::move(message), std::move(remedy))};
 }
 inline Outcome unknown_topic(TopicId id) {
   return refused(ErrorCode::kUnknownTopic, "there is no topic with id " + std::to_string(id));

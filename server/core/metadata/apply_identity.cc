@@ -9,8 +9,10 @@ namespace {
 
 Status check_bytes(std::string_view what, std::string_view text, std::size_t most) {
   if (text.size() <= most) return {};
-  return fail(ErrorCode::kBadArgument, std::string(what) + " has at most " + std::to_string(most) +
-                                           " bytes, not " + std::to_string(text.size()));
+  return fail(ErrorCode::kBadArgument,
+              std::string(what) + " must be at most " + std::to_string(most) +
+                  " bytes long, but has " + std::to_string(text.size()),
+              "Specify a shorter value.");
 }
 
 Status check_verifier(const auth::Verifier& verifier) {
@@ -20,21 +22,24 @@ Status check_verifier(const auth::Verifier& verifier) {
       verifier.salt.size() >= 8 && verifier.salt.size() <= 64 &&
       verifier.stored_key.size() == kKeyBytes && verifier.server_key.size() == kKeyBytes)
     return {};
-  return fail(ErrorCode::kBadArgument,
-              "what is kept of a secret is of SCRAM-SHA-256: a salt of 8 to 64 bytes, " +
-                  std::to_string(auth::kIterations) + " to " +
-                  std::to_string(auth::kMostIterations) + " rounds, two keys of 32 bytes");
+  return fail(ErrorCode::kBadArgument, "the credential is not a valid SCRAM-SHA-256 verifier",
+              "Specify a salt of 8 to 64 bytes, " + std::to_string(auth::kIterations) + " to " +
+                  std::to_string(auth::kMostIterations) +
+                  " iterations and two keys of 32 bytes each.");
 }
 
 Status check_grants(const Grants& grants) {
   if (grants.size() > limits::kMaxGrants)
-    return fail(ErrorCode::kLimitReached,
-                "a user has rights in at most " + std::to_string(limits::kMaxGrants) + " places");
+    return fail(
+        ErrorCode::kLimitReached,
+        "a user or token can have at most " + std::to_string(limits::kMaxGrants) + " grants",
+        "Grant permissions on a tenant, product or component instead of on each "
+        "topic.");
   for (const Grant& grant : grants) {
     if (auto good = check_place(grant.place); !good) return good;
     if ((grant.roles & ~(role::kAll | role::kRemoved)) != 0)
-      return fail(ErrorCode::kBadArgument,
-                  "roles are a sum of 1 (admin), 2 (produce), 4 (consume)");
+      return fail(ErrorCode::kBadArgument, "a grant contains an unknown role",
+                  "Specify a sum of 1 (admin), 2 (produce) and 4 (consume).");
   }
   return {};
 }
@@ -49,14 +54,15 @@ Grants changed(Grants grants, const Grants& changes) {
 }
 
 Outcome unknown_identity(std::string_view name) {
-  return refused(ErrorCode::kUnknownIdentity,
-                 "there is no user or token " + std::string(name.substr(0, limits::kMaxNameBytes)));
+  return refused(
+      ErrorCode::kUnknownIdentity,
+      "there is no user or token named " + std::string(name.substr(0, limits::kMaxNameBytes)));
 }
 
 // Whoever decided on it has looked at its rights.
 Outcome changed_meanwhile(std::string_view name) {
   return refused(ErrorCode::kOverloaded,
-                 std::string(name) + " was changed at the same moment by somebody else");
+                 std::string(name) + " was modified concurrently by another request", "Try again.");
 }
 
 void put_identity(Image& image, TimeUs created_us, IdentitySpec spec) {
@@ -68,20 +74,23 @@ void put_identity(Image& image, TimeUs created_us, IdentitySpec spec) {
 Outcome CreateIdentityCommand::apply(Image& image, TimeUs time_us) const {
   for (const Status& good :
        {check_identity_name(spec.name), check_verifier(spec.verifier), check_grants(spec.grants),
-        check_bytes("a description", spec.description, limits::kMaxDescriptionBytes),
-        check_bytes("the name of a producer", spec.producer, limits::kMaxNameBytes),
-        check_bytes("the name of a subscription", spec.subscription, limits::kMaxNameBytes)}) {
+        check_bytes("the description", spec.description, limits::kMaxDescriptionBytes),
+        check_bytes("the producer name", spec.producer, limits::kMaxNameBytes),
+        check_bytes("the subscription name", spec.subscription, limits::kMaxNameBytes)}) {
     if (!good) return {.status = good};
   }
   if (spec.expires_us != 0 && spec.expires_us <= time_us)
-    return refused(ErrorCode::kBadArgument, spec.name + " would have expired already");
+    return refused(ErrorCode::kBadArgument,
+                   spec.name + " cannot be created with an expiry time in the past",
+                   "Specify an expiry time in the future, or none.");
   if (image.identities.find(std::string_view(spec.name)))
     return refused(ErrorCode::kIdentityExists,
-                   "there is a user or token " + spec.name + " already");
+                   "a user or token named " + spec.name + " already exists");
   if (image.identities.size() >= limits::kMaxIdentities)
-    return refused(ErrorCode::kLimitReached, "the cluster has " +
-                                                 std::to_string(image.identities.size()) +
-                                                 " users and tokens, and takes no more");
+    return refused(ErrorCode::kLimitReached,
+                   "the cluster has reached its limit of " +
+                       std::to_string(image.identities.size()) + " users and tokens",
+                   "Delete users or tokens that are no longer needed.");
   IdentitySpec made = spec;
   made.grants = changed({}, spec.grants);
   put_identity(image, time_us, std::move(made));

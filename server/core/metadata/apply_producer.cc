@@ -34,12 +34,14 @@ Status check_new(const Topic& topic, std::string_view name, protocol::ProducerIn
   if (instance > protocol::ProducerInstance::MAX) {
     return fail(
         ErrorCode::kBadArgument,
-        "producer instance " + std::to_string(static_cast<unsigned>(instance)) + " is not known");
+        "producer instance type " + std::to_string(static_cast<unsigned>(instance)) + " is unknown",
+        "Specify the instance type single or multiple.");
   }
   if (topic.producers.size() >= limits::kMaxNamedProducersPerTopic) {
-    return fail(ErrorCode::kLimitReached, "topic " + topic.name.path() + " has " +
-                                              std::to_string(topic.producers.size()) +
-                                              " named producers, the most that it may have");
+    return fail(ErrorCode::kLimitReached,
+                "topic " + topic.name.path() + " has reached its limit of " +
+                    std::to_string(topic.producers.size()) + " named producers",
+                "Delete named producers that are no longer needed.");
   }
   return {};
 }
@@ -47,9 +49,9 @@ Status check_new(const Topic& topic, std::string_view name, protocol::ProducerIn
 Status check_instance(const Topic& topic, const ProducerRecord& record,
                       protocol::ProducerInstance instance) {
   if (record.instance == instance) return {};
-  return fail(
-      ErrorCode::kProducerConflict,
-      describe(topic, record.name) + " is " + protocol::EnumNameProducerInstance(record.instance));
+  return fail(ErrorCode::kProducerConflict,
+              describe(topic, record.name) + " was created with instance type " +
+                  protocol::EnumNameProducerInstance(record.instance));
 }
 
 ProducerRecord create(Image& image, Topic& topic, const std::string& name,
@@ -99,8 +101,8 @@ Outcome OpenProducerCommand::apply(Image& image, TimeUs time_us) const {
   }
   const bool single = instance == protocol::ProducerInstance::single;
   if (single && there && there->epoch > kLastEpoch) {
-    return refused(ErrorCode::kLimitReached,
-                   describe(*topic, name) + " has no epochs left: delete it");
+    return refused(ErrorCode::kLimitReached, describe(*topic, name) + " has used all of its epochs",
+                   "Delete the producer and create it again.");
   }
   if (single && there && there->epoch > 0 && there->session == session) {
     return {.status = {}, .result = there->producer_id};
@@ -111,7 +113,7 @@ Outcome OpenProducerCommand::apply(Image& image, TimeUs time_us) const {
   if (single && known_epoch != kAnyProducerEpoch && known_epoch != epoch) {
     return refused(ErrorCode::kProducerBusy,
                    describe(*topic, name) +
-                       " was opened by another session meanwhile: it has epoch " +
+                       " was opened concurrently by another session: its epoch is " +
                        std::to_string(epoch) + ", not " + std::to_string(known_epoch));
   }
   Topic changed = *topic;
@@ -134,7 +136,8 @@ Outcome DeleteProducerCommand::apply(Image& image, TimeUs) const {
   const auto there = topic->producers.find(std::string_view(name));
   if (!there) {
     return refused(ErrorCode::kUnknownProducer,
-                   "topic " + topic->name.path() + " has no producer " + name);
+                   "topic " + topic->name.path() + " has no producer named " + name,
+                   "Check the name against the topic's list of named producers.");
   }
   Topic changed = *topic;
   changed.producers.erase(std::string_view(name));

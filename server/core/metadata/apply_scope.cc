@@ -26,16 +26,19 @@ Status check_switch(const Image& image, const LevelPath& path) {
   if (key.empty()) return {};
   const auto said = find_setting_value(image, path.parent(), key);
   if (!said || is_on(said->value)) return {};
-  return fail(ErrorCode::kCreationNotAllowed, "there is no " + path.describe() + ", and " +
-                                                  std::string(key) + " is false on " +
-                                                  said->origin);
+  return fail(ErrorCode::kCreationNotAllowed,
+              "there is no " + path.describe() +
+                  ", and it cannot be created automatically, because " + std::string(key) +
+                  " is false on " + said->origin);
 }
 
 Status check_room(const Image& image, std::size_t more) {
   if (image.scopes.size() + more <= limits::kMaxScopes) return {};
-  return fail(ErrorCode::kLimitReached, "the cluster has " + std::to_string(image.scopes.size()) +
-                                            " tenants, products and components, and takes " +
-                                            std::to_string(limits::kMaxScopes));
+  return fail(ErrorCode::kLimitReached,
+              "the cluster has " + std::to_string(image.scopes.size()) +
+                  " tenants, products and components, and the limit is " +
+                  std::to_string(limits::kMaxScopes),
+              "Delete tenants, products or components that are no longer needed.");
 }
 
 void put_scope(Image& image, Scope scope) {
@@ -44,16 +47,17 @@ void put_scope(Image& image, Scope scope) {
 
 Status check_create(const Image& image, const CreateScopeCommand& command, const LevelPath& path) {
   if (image.scopes.find(path)) {
-    return fail(ErrorCode::kScopeExists, path.describe() + " exists already");
+    return fail(ErrorCode::kScopeExists, path.describe() + " already exists");
   }
   if (path.level != Level::kTenant && !image.scopes.find(path.parent())) {
     return fail(ErrorCode::kUnknownScope, "there is no " + path.parent().describe() +
-                                              " that could hold the " + path.describe());
+                                              " in which to create " + path.describe());
   }
   if (command.description.size() > limits::kMaxDescriptionBytes) {
     return fail(ErrorCode::kBadArgument,
-                "a description has at most " + std::to_string(limits::kMaxDescriptionBytes) +
-                    " bytes, not " + std::to_string(command.description.size()));
+                "the description must be at most " + std::to_string(limits::kMaxDescriptionBytes) +
+                    " bytes long, but has " + std::to_string(command.description.size()),
+                "Specify a shorter description.");
   }
   return check_room(image, 1);
 }
@@ -66,7 +70,7 @@ Status check_levels(const Image& image, const TopicName& topic, bool automatic) 
   const LevelPath tenant = product.parent();
   if (const auto found = image.scopes.find(tenant); found && !found->active) {
     return fail(ErrorCode::kTenantInactive,
-                "no topic is created: " + tenant.describe() + " is deactivated");
+                "cannot create the topic: " + tenant.describe() + " is deactivated");
   }
   std::size_t missing = 0;
   for (const LevelPath* level : {&tenant, &product, &component}) {
@@ -103,8 +107,9 @@ Outcome DeleteScopeCommand::apply(Image& image, TimeUs) const {
   if (!where) return {.status = std::unexpected(where.error())};
   if (auto status = check_exists(image, *where); !status) return {.status = status};
   if (const std::uint32_t children = count_children(image, *where); children > 0) {
-    return refused(ErrorCode::kNotEmpty, where->describe() + " holds " + std::to_string(children) +
-                                             " " + std::string(level_name(below(where->level))) +
+    return refused(ErrorCode::kNotEmpty, where->describe() + " is not empty: it contains " +
+                                             std::to_string(children) + " " +
+                                             std::string(level_name(below(where->level))) +
                                              (children == 1 ? "" : "s"));
   }
   image.scopes.erase(*where);

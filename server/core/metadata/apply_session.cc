@@ -14,9 +14,11 @@ Result<std::shared_ptr<const NodeRecord>> find_incarnation(const Image& image,
   const std::string which = "node " + std::to_string(command.node_id);
   if (!node) return fail(ErrorCode::kUnknownNode, "the cluster has no " + which);
   if (node->incarnation == command.incarnation) return node;
-  return fail(ErrorCode::kBadArgument, which + " has incarnation " +
-                                           std::to_string(node->incarnation) + " by now, not " +
-                                           std::to_string(command.incarnation));
+  return fail(ErrorCode::kBadArgument,
+              which + " now has incarnation " + std::to_string(node->incarnation) + ", not " +
+                  std::to_string(command.incarnation),
+              "The node was restarted, so this request is outdated. No action is "
+              "needed.");
 }
 
 void put_alive(Image& image, const NodeRecord& node, bool alive) {

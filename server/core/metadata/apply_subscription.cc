@@ -8,9 +8,10 @@ namespace {
 
 Status check_values(const SubscriptionSpec& spec) {
   const auto out_of_range = [](std::string_view what, auto value) {
-    return fail(ErrorCode::kBadArgument, "subscription " + std::string(what) + " " +
-                                             std::to_string(static_cast<unsigned>(value)) +
-                                             " is not known");
+    return fail(ErrorCode::kBadArgument,
+                "subscription " + std::string(what) + " " +
+                    std::to_string(static_cast<unsigned>(value)) + " is unknown",
+                "Specify a value that the protocol defines, or upgrade the server.");
   };
   if (spec.type > protocol::SubscriptionType::MAX) {
     return out_of_range("type", spec.type);
@@ -22,11 +23,15 @@ Status check_values(const SubscriptionSpec& spec) {
     return out_of_range("start", spec.start_kind);
   }
   if (spec.start_value < 0) {
-    return fail(ErrorCode::kBadArgument, "the start of a subscription is not negative, as " +
-                                             std::to_string(spec.start_value) + " is");
+    return fail(ErrorCode::kBadArgument,
+                "the start position of a subscription must not be negative, but is " +
+                    std::to_string(spec.start_value),
+                "Specify an offset or a time of 0 or more.");
   }
   if (spec.key_ordered && spec.type != protocol::SubscriptionType::shared) {
-    return fail(ErrorCode::kBadArgument, "only a shared subscription can be key-ordered");
+    return fail(ErrorCode::kBadArgument, "only a shared subscription can be key-ordered",
+                "Specify the type shared, or omit key ordering. The other types already "
+                "deliver each partition in order.");
   }
   return {};
 }
@@ -44,22 +49,24 @@ Status check_create(const Image& image, const Topic& topic, const SubscriptionSp
     if (existing->type != spec.type || existing->mode != spec.mode ||
         existing->key_ordered != spec.key_ordered) {
       return fail(ErrorCode::kSubscriptionConflict,
-                  which + " is " + protocol::EnumNameSubscriptionType(existing->type) + " and " +
+                  which + " already exists with type " +
+                      protocol::EnumNameSubscriptionType(existing->type) + " and mode " +
                       protocol::EnumNameSubscriptionMode(existing->mode) +
                       (existing->key_ordered ? ", key-ordered" : ""));
     }
-    return fail(ErrorCode::kSubscriptionExists, which + " exists already");
+    return fail(ErrorCode::kSubscriptionExists, which + " already exists");
   }
   if (topic.subscriptions.size() >= limits::kMaxSubscriptionsPerTopic) {
     return fail(ErrorCode::kLimitReached,
-                "topic " + topic.name.path() + " has " +
-                    std::to_string(topic.subscriptions.size()) +
-                    " subscriptions, the most that max-subscriptions-per-topic allows");
+                "topic " + topic.name.path() + " has reached its limit of " +
+                    std::to_string(topic.subscriptions.size()) + " subscriptions",
+                "Delete subscriptions that are no longer needed.");
   }
   if (image.subscription_count >= limits::kMaxSubscriptions) {
     return fail(ErrorCode::kLimitReached,
-                "the cluster has " + std::to_string(image.subscription_count) +
-                    " subscriptions, the most that max-subscriptions allows");
+                "the cluster has reached its limit of " + std::to_string(image.subscription_count) +
+                    " subscriptions",
+                "Delete subscriptions that are no longer needed.");
   }
   return {};
 }

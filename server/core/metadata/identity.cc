@@ -42,7 +42,9 @@ Status check_identity_name(std::string_view name) {
   if (!name.empty() && name.size() <= limits::kMaxNameBytes && std::ranges::all_of(name, allowed))
     return {};
   return fail(ErrorCode::kBadArgument,
-              "the name of a user has 1 to 128 letters, digits and . _ - @ + : only");
+              "invalid user or token name: it must have 1 to 128 characters, using "
+              "only letters, digits and . _ - @ + :",
+              "Specify a name such as alice or billing@example.com.");
 }
 
 Status check_place(std::string_view place) {
@@ -52,10 +54,11 @@ Status check_place(std::string_view place) {
   // "shop/*" is all that is in it.
   const std::string whole = std::string(named) + (open && named.ends_with('/') ? "x" : "");
   if (const auto path = LevelPath::parse(whole); path && path->path == whole) return {};
-  return fail(ErrorCode::kBadName,
-              "a place is *, TENANT, TENANT/PRODUCT, TENANT/PRODUCT/COMPONENT or one with /TOPIC, "
-              "perhaps with * at its end, not '" +
-                  std::string(place.substr(0, limits::kMaxNameBytes)) + "'");
+  return fail(
+      ErrorCode::kBadName,
+      "invalid resource in a grant: '" + std::string(place.substr(0, limits::kMaxNameBytes)) + "'",
+      "Specify *, TENANT, TENANT/PRODUCT, TENANT/PRODUCT/COMPONENT or "
+      "TENANT/PRODUCT/COMPONENT/TOPIC. A trailing * matches any suffix.");
 }
 
 std::string roles_text(std::uint8_t roles) {

@@ -4,6 +4,8 @@
 #include <array>
 #include <cassert>
 
+#include "protocol/base/count_text.h"
+
 namespace andyx::server {
 namespace {
 
@@ -23,15 +25,17 @@ Result<LevelPath> LevelPath::parse(std::string_view text, Level deepest) {
   const std::string_view path = text;
   for (auto level = Level::kTenant;; level = below(level)) {
     const std::size_t slash = text.find('/');
-    const std::string what = "the " + std::string(level_name(level)) + " of the path";
+    const std::string what = "the " + std::string(level_name(level)) + " in the path";
     if (auto good = check_name(text.substr(0, slash), what); !good) {
       return std::unexpected(good.error());
     }
     if (slash == std::string_view::npos) return LevelPath{level, std::string(path)};
     if (level == deepest) {
       return fail(ErrorCode::kBadName,
-                  "the path has more parts than " + std::to_string(static_cast<int>(deepest)) +
-                      ": here it ends with the " + std::string(level_name(deepest)));
+                  "the path is too long: it must have at most " +
+                      count_text(static_cast<int>(deepest), "part") + " and end with the " +
+                      std::string(level_name(deepest)),
+                  "Remove the extra parts from the end of the path.");
     }
     text.remove_prefix(slash + 1);
   }

@@ -16,8 +16,8 @@ namespace andyx::server {
 
 // For a node whose metadata are not those of the cluster.
 inline constexpr const char* kRejoinAdvice =
-    "Stop that node, let it take the metadata from the others with andyx-server metadata rejoin, and "
-    "start it again: its messages stay";
+    "Stop that node, run andyx-server metadata rejoin so that it fetches the "
+    "metadata from the other nodes, and start it again. It keeps its messages";
 
 constexpr raft::PeerId peer_of(NodeId node, std::uint32_t life) {
   return raft::PeerId{life} << 32 | node;

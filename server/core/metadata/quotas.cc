@@ -24,8 +24,8 @@ Status change_quotas(Quotas& quotas,
       std::string possible;
       for (const QuotaKey& one : kQuotaKeys)
         possible += (possible.empty() ? "" : ", ") + std::string(one.key);
-      return fail(ErrorCode::kBadArgument,
-                  "a user has no setting " + quoted(key) + "; possible: " + possible);
+      return fail(ErrorCode::kBadArgument, "users and tokens have no setting " + quoted(key),
+                  "Specify one of: " + possible + ".");
     }
     const auto good = value.empty() ? "0" : check_value(**find_setting(key, Level::kTenant), value);
     if (!good) return std::unexpected(good.error());

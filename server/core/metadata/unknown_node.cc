@@ -18,7 +18,7 @@ std::unexpected<Error> unknown_node(const Image& image, NodeId node) {
     there += (there.empty() ? "" : ", ") + std::to_string(known.id);
   }
   return fail(ErrorCode::kUnknownNode, "the cluster has no node " + std::to_string(node) +
-                                           (there.empty() ? "" : "; it has " + there));
+                                           (there.empty() ? "" : "; its nodes are " + there));
 }
 
 }  // namespace andyx::server

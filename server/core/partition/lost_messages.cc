@@ -64,7 +64,7 @@ std::string LostMessages::encode() const {
 
 Result<LostMessages> LostMessages::decode(std::string_view row) {
   const auto corrupt = [] {
-    return fail(ErrorCode::kCorrupt, "the row of lost messages is damaged");
+    return fail(ErrorCode::kCorrupt, "the stored record of lost messages is corrupt");
   };
   if (row.empty() || row.front() != kVersion) return corrupt();
   const auto* at = reinterpret_cast<const std::uint8_t*>(row.data()) + 1;

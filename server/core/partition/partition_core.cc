@@ -27,7 +27,8 @@ Result<PartitionCore::Produced> PartitionCore::produce(const batch::Header& head
   if (failed_) return fail(ErrorCode::kStorageFailed, "the storage of this partition has stopped");
   if (request_epoch != 0 && request_epoch != epoch_)
     return fail(ErrorCode::kNotMain, "the main epoch is " + std::to_string(epoch_) +
-                                         ", the request is for " + std::to_string(request_epoch));
+                                         ", but the request specifies epoch " +
+                                         std::to_string(request_epoch));
   const auto verdict = producers_.check(header);
   if (!verdict) return std::unexpected(verdict.error());
   if (verdict->duplicate) {
@@ -40,7 +41,7 @@ Result<PartitionCore::Produced> PartitionCore::produce(const batch::Header& head
                     .repeated = {}};
   }
   if (draining_)
-    return fail(ErrorCode::kDiskFull, "appends before this one are being refused by the storage");
+    return fail(ErrorCode::kDiskFull, "storage is rejecting earlier writes to this partition");
   if (!message_ids.empty()) {
     dedup_.expire(std::max(now_us, last_append_time_us_));
     if (auto repeated = dedup_.find(message_ids); !repeated.empty()) {

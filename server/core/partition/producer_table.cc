@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/batch/varint.h"
 
@@ -52,13 +53,15 @@ Result<ProducerTable::Verdict> ProducerTable::check(const batch::Header& header)
   if (found == producers_.end()) {
     if (header.sequence == 0 || header.producer_id >= kInternalProducers) return Verdict{};
     return fail(ErrorCode::kUnknownProducer,
-                describe(header) + ": not known here; a producer's first batch has sequence 0");
+                describe(header) +
+                    ": the producer is unknown on this partition, so its first batch must "
+                    "have sequence 0");
   }
   const Producer& producer = found->second;
   if (header.producer_epoch < producer.epoch)
-    return fail(
-        ErrorCode::kProducerFenced,
-        describe(header) + ": epoch " + std::to_string(producer.epoch) + " has written here");
+    return fail(ErrorCode::kProducerFenced, describe(header) + ": fenced, because epoch " +
+                                                std::to_string(producer.epoch) +
+                                                " has already written to this partition");
   const std::uint64_t expected =
       header.producer_epoch > producer.epoch ? 0 : producer.next_sequence;
   if (header.sequence == expected) return Verdict{};
@@ -71,15 +74,17 @@ Result<ProducerTable::Verdict> ProducerTable::check(const batch::Header& header)
                        [](const ProducerBatch& b, std::uint64_t s) { return b.sequence < s; });
   if (original == producer.batches.end() || original->sequence != header.sequence)
     return fail(ErrorCode::kDuplicateUnknown,
-                describe(header) + ": stored before, older than the batches remembered");
+                describe(header) +
+                    ": the batch was already stored, but too long ago for its offset to be "
+                    "known");
   const std::uint64_t count = original->end_offset - original->base_offset;
   const std::uint32_t content = content_of(header);
   const bool other = original->content != 0 && content != 0 && original->content != content;
   if (count != header.count || other) {
-    return fail(ErrorCode::kSequenceReused, describe(header) + ": stored before with " +
-                                                std::to_string(count) + " messages, now it has " +
-                                                std::to_string(header.count) +
-                                                (other ? ", and other bytes" : ""));
+    return fail(ErrorCode::kSequenceReused,
+                describe(header) + ": this sequence was already used for a batch of " +
+                    count_text(count, "message") + ", but this batch has " +
+                    std::to_string(header.count) + (other ? " and different content" : ""));
   }
   return Verdict{.duplicate = true, .original = *original};
 }
@@ -211,11 +216,11 @@ std::vector<std::uint8_t> ProducerTable::encode(Offset covered) const {
 
 Result<ProducerTable::Snapshot> ProducerTable::decode(ByteSpan bytes) {
   const auto corrupt = [](std::string_view what) {
-    return fail(ErrorCode::kCorrupt, "snapshot of producers: " + std::string(what));
+    return fail(ErrorCode::kCorrupt, "invalid producer snapshot: " + std::string(what));
   };
   if (bytes.empty()) return corrupt("it is empty");
   if (bytes[0] != kSnapshotVersion && bytes[0] != kWithoutContent)
-    return corrupt("version " + std::to_string(bytes[0]) + " is not known");
+    return corrupt("version " + std::to_string(bytes[0]) + " is unknown");
   Numbers in{.at = bytes.data() + 1, .end = bytes.data() + bytes.size()};
   Snapshot snapshot;
   snapshot.covered = in.next();
@@ -226,7 +231,7 @@ Result<ProducerTable::Snapshot> ProducerTable::decode(ByteSpan bytes) {
   for (std::uint64_t i = 0; i < producers && in.ok; ++i) {
     const ProducerId id = in.next();
     if (id == 0 || table.producers_.contains(id))
-      return corrupt("a producer id is zero or twice there");
+      return corrupt("a producer id is zero or repeated");
     Producer& producer = table.touch(id);
     producer.epoch = static_cast<std::uint32_t>(in.next());
     producer.next_sequence = in.next();
@@ -245,13 +250,13 @@ Result<ProducerTable::Snapshot> ProducerTable::decode(ByteSpan bytes) {
                                        b.base_offset >= producer.batches.back().end_offset);
       if (in.ok && (!follows || b.end_offset <= b.base_offset || b.end_offset > snapshot.covered ||
                     b.sequence >= producer.next_sequence))
-        return corrupt("a batch is out of place");
+        return corrupt("a batch is out of order");
       producer.batches.push_back(b);
     }
     table.trim(producer);
   }
-  if (!in.ok) return corrupt("it is cut off");
-  if (in.at != in.end) return corrupt("bytes follow its end");
+  if (!in.ok) return corrupt("it is truncated");
+  if (in.at != in.end) return corrupt("it has trailing bytes");
   return snapshot;
 }
 

@@ -49,7 +49,7 @@ TEST_CASE("hellos of those who do not belong here are refused by name") {
     const auto error = test.refusal(hello);
     CHECK(error.code == ErrorCode::kWrongCluster);
     CHECK(error.message.find("'other'") != std::string::npos);
-    CHECK(test.group[test.leader].log.contain("belongs to cluster 'other', this is 'test'"));
+    CHECK(test.group[test.leader].log.contain("belongs to cluster 'other'"));
   }
   SUBCASE("an unknown peer") {
     hello.from.id = 77;
@@ -67,7 +67,7 @@ TEST_CASE("hellos of those who do not belong here are refused by name") {
     hello.min_version = hello.max_version = 0;
     const auto error = test.refusal(hello);
     CHECK(error.code == ErrorCode::kUnsupportedVersion);
-    CHECK(error.message.find("speaks versions 0 to 0") != std::string::npos);
+    CHECK(error.message.find("versions 0 to 0") != std::string::npos);
   }
   SUBCASE("a newer protocol only") {
     hello.min_version = hello.max_version = 2;
@@ -97,7 +97,7 @@ TEST_CASE("a second disk under a known id is refused, also after a restart of wh
   hello.from.disk_id = "disk-of-another";
   const auto error = test.refusal(hello);
   CHECK(error.code == ErrorCode::kPeerConflict);
-  CHECK(error.message.find("known with disk 'disk-1'") != std::string::npos);
+  CHECK(error.message.find("registered with disk 'disk-1'") != std::string::npos);
   RawPeer again(test.group[test.leader].port);
   again.greet(1, test.leader, "disk-1");
   test.check_unharmed();
@@ -223,16 +223,17 @@ TEST_CASE("messages that cannot be are refused, and the core never sees them") {
       {"follows one of term 9", {.log_term = 9, .entries = {{5, 0, Kind::normal}}}},
       {"in a message of term 100", {.entries = {{101, 0, Kind::normal}}}},
       {"its index overflows", {.index = UINT64_MAX, .entries = {{5, 0, Kind::normal}}}},
-      {"more bytes than there are", {.entries = {{5, 10, Kind::normal}}, .payload = "short"}},
-      {"of no entry", {.entries = {{5, 1, Kind::normal}}, .payload = "longer"}},
-      {"no membership change", {.entries = {{5, 1, Kind::conf_change}}, .payload = "\xff"}},
-      {"unknown kind", {.entries = {{5, 0, static_cast<Kind>(9)}}}},
+      {"exceed the frame's payload", {.entries = {{5, 10, Kind::normal}}, .payload = "short"}},
+      {"trailing bytes", {.entries = {{5, 1, Kind::normal}}, .payload = "longer"}},
+      {"not a valid membership change",
+       {.entries = {{5, 1, Kind::conf_change}}, .payload = "\xff"}},
+      {"unknown type", {.entries = {{5, 0, static_cast<Kind>(9)}}}},
       {"kind 0 is not sent", {.kind = static_cast<protocol::RaftMessageKind>(0)}},
       {"kind 20 is not sent", {.kind = static_cast<protocol::RaftMessageKind>(20)}},
       {"kind 2 is not sent", {.kind = static_cast<protocol::RaftMessageKind>(2)}},
-      {"speaks for peer 3", {.from = 3}},
+      {"on behalf of peer 3", {.from = 3}},
       {"term 0", {.term = 0, .log_term = 0}},
-      {"outside of an append",
+      {"is not an append",
        {.entries = {{5, 0, Kind::normal}}, .kind = protocol::RaftMessageKind::heartbeat}},
   };
   for (const auto& [what, bad] : all) {

@@ -31,7 +31,7 @@ TEST_CASE(
   // Its followers have it, so it may be committed; the hung one must not be what it waits for.
   group[hung]->propose(bytes_of("in between"), [&](ProposalResult) { ++answered; });
   wait_until("it steps down", [&] { return group.status(hung).soft.role != Role::kLeader; });
-  CHECK(group[hung].log.contain("the disk hangs"));
+  CHECK(group[hung].log.contain("the disk is stalled"));
   CHECK(stepped_down_in == term);  // by itself, not because another one leads
   const PeerId next = group.wait_for_leader_but(hung);
   CHECK(next != hung);
@@ -81,8 +81,8 @@ TEST_CASE("a peer that lost its disk does not come back as itself, but under a n
     const auto& finds_out = id < lost ? group[id].log : group[lost].log;
     const auto& is_told = id < lost ? group[lost].log : group[id].log;
     wait_until("both know why", [&] {
-      return (finds_out.contain("it is known with disk") || is_told.contain("peer_conflict")) &&
-             (is_told.contain("peer_conflict") || is_told.contain("it is known with disk"));
+      return (finds_out.contain("is registered with disk") || is_told.contain("peer_conflict")) &&
+             (is_told.contain("peer_conflict") || is_told.contain("is registered with disk"));
     });
   }
   // It votes for nobody and leads nobody: of three voters both others are needed now.

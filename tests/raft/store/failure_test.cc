@@ -55,7 +55,7 @@ TEST_CASE("a failed sync ends the store: told once, nothing done, nothing tried 
       INFO(error.message);
       CHECK(error.code == ErrorCode::kIo);
       CHECK(says(error, "injected"));
-      CHECK(says(error, "Check the disk and start again"));
+      CHECK(says(error, "Check the disk"));
       fixture.disk->fail_syncs(kind, false);
       const std::uint64_t syncs = all_syncs(fixture);
       for (Index index = 3; index < 10; ++index) {
@@ -117,7 +117,7 @@ TEST_CASE("a full disk ends the store, and it opens again when there is room") {
       const Error error = told.wait();
       INFO(error.message);
       CHECK(says(error, "No space left"));
-      CHECK(says(error, "start again"));
+      CHECK(says(error, "restart the node"));
       CHECK(error.code == ErrorCode::kDiskFull);
     }
     fixture.disk->fail_writes(kind, std::nullopt);
@@ -134,7 +134,7 @@ TEST_CASE("a store that cannot be opened for want of space says so, and is whole
   const Error error = open_error(fixture.options, fixture.disk);
   INFO(error.message);
   CHECK(error.code == ErrorCode::kDiskFull);
-  CHECK(says(error, "Make room"));
+  CHECK(says(error, "Free disk space"));
   fixture.disk->fail_writes(FileKind::kTable, std::nullopt);
   CHECK(open_or_fail(fixture.options, fixture.disk)->last_index() == 3);
 }

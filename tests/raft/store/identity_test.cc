@@ -64,7 +64,7 @@ TEST_CASE("a newer format is refused by its number, a damaged one as damaged") {
   INFO(error.message);
   CHECK(error.code == ErrorCode::kDataDirVersion);
   CHECK(says(error, "format 2"));
-  CHECK(says(error, "newer program"));
+  CHECK(says(error, "up to 1"));
   for (const std::string& damaged :
        {std::string(), text.substr(0, text.size() - 1), text + "x", std::string(text.size(), '\0'),
         "andyx raft store format 2\n" + text.substr(text.find('\n') + 1)}) {

@@ -73,29 +73,29 @@ TEST_CASE("a damaged, short or missing snapshot is refused by its index") {
   const std::string words = "snapshot at index 8 is ";
   SUBCASE("a part is damaged") {
     store.replace(snapshot_part_key(8, 1), flip);
-    store.check_refused(ErrorCode::kCorrupt, words + "damaged");
+    store.check_refused(ErrorCode::kCorrupt, words + "corrupt");
   }
   SUBCASE("a part is missing") {
     store.remove(snapshot_part_key(8, 0));
-    store.check_refused(ErrorCode::kCorrupt, words + "damaged");
+    store.check_refused(ErrorCode::kCorrupt, words + "corrupt");
   }
   SUBCASE("the last part is missing") {
     store.remove(snapshot_part_key(8, 2));
-    store.check_refused(ErrorCode::kCorrupt, words + "damaged");
+    store.check_refused(ErrorCode::kCorrupt, words + "corrupt");
   }
   SUBCASE("a part is too many") {
     store.change([](rocksdb::DB& db) {
       REQUIRE(db.Put(rocksdb::WriteOptions(), snapshot_part_key(8, 3), "x").ok());
     });
-    store.check_refused(ErrorCode::kCorrupt, words + "damaged");
+    store.check_refused(ErrorCode::kCorrupt, words + "corrupt");
   }
   SUBCASE("its row is damaged") {
     store.replace(snapshot_key(8), flip);
-    store.check_refused(ErrorCode::kCorrupt, words + "damaged");
+    store.check_refused(ErrorCode::kCorrupt, words + "corrupt");
   }
   SUBCASE("its row is missing") {
     store.remove(snapshot_key(8));
-    store.check_refused(ErrorCode::kCorrupt, words + "damaged");
+    store.check_refused(ErrorCode::kCorrupt, words + "corrupt");
   }
   SUBCASE("all of it is missing") {
     for (std::uint32_t part = 0; part < 3; ++part) store.remove(snapshot_part_key(8, part));
@@ -120,11 +120,11 @@ TEST_CASE("an entry that is damaged, missing, or of an overwritten log is refuse
   }
   SUBCASE("a write that overwrote it is missing") {
     store.change([](rocksdb::DB& db) { put_entry(db, entry_at(16, 1), 1); });
-    store.check_refused(ErrorCode::kDataLoss, "does not hold together");
+    store.check_refused(ErrorCode::kDataLoss, "the log has a gap");
   }
   SUBCASE("the last write is missing") {
     store.change([](rocksdb::DB& db) { put_entry(db, entry_at(34, 1), 2); });
-    store.check_refused(ErrorCode::kDataLoss, "does not hold together");
+    store.check_refused(ErrorCode::kDataLoss, "the log has a gap");
   }
 }
 
@@ -136,7 +136,7 @@ TEST_CASE("a lost or changed state is refused") {
   }
   SUBCASE("damaged") {
     store.replace(state_key(), flip);
-    store.check_refused(ErrorCode::kCorrupt, "state is damaged");
+    store.check_refused(ErrorCode::kCorrupt, "state is corrupt");
   }
   SUBCASE("another vote in the same round") {
     store.replace(state_key(), [](std::string& row) {

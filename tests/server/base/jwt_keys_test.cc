@@ -98,7 +98,7 @@ TEST_CASE("only https is fetched from other machines, and nothing that is too lo
   CHECK(fetch({.url = "http://id.example.org/keys"}).error().code == ErrorCode::kBadArgument);
   CHECK(fetch({.url = "https://"}).error().code == ErrorCode::kBadArgument);
   const WebServer web(std::string(limits::kMiB + 1, 'x'));
-  CHECK(fetch({.url = web.url}).error().message.find("longer than") != std::string::npos);
+  CHECK(fetch({.url = web.url}).error().message.find("larger than") != std::string::npos);
 }
 
 TEST_CASE("tokens that are not right are refused, each with its reason") {
@@ -112,20 +112,20 @@ TEST_CASE("tokens that are not right are refused, each with its reason") {
     INFO(said.error().message);
     CHECK(said.error().message.find(why) != std::string::npos);
   };
-  refused(stranger.sign(claims()), "none of the keys");
-  refused(provider.sign(with(claims(), "iss", "https://else")), "issued by 'https://else'");
-  refused(provider.sign(with(claims(), "aud", "others")), "for somebody else");
+  refused(stranger.sign(claims()), "does not match any key");
+  refused(provider.sign(with(claims(), "iss", "https://else")), "issuer, 'https://else'");
+  refused(provider.sign(with(claims(), "aud", "others")), "audience");
   refused(provider.sign(with(claims(), "exp", 1'699'999'000)), "has expired");
-  refused(provider.sign(with(claims(), "exp", nullptr)), "never expires");
+  refused(provider.sign(with(claims(), "exp", nullptr)), "no expiry time");
   refused(provider.sign(with(claims(), "nbf", 1'700'000'300)), "not valid yet");
-  refused(provider.sign(with(claims(), "sub", "")), "no claim sub");
-  refused("", "no signed token");
-  refused("a.b.c", "no signed token");
+  refused(provider.sign(with(claims(), "sub", "")), "lacks the claim sub");
+  refused("", "not a signed token");
+  refused("a.b.c", "not a signed token");
   // {"alg":"none"}, and the same claims.
   const std::string good = provider.sign(claims());
   const std::size_t body = good.find('.');
   refused("eyJhbGciOiJub25lIn0" + good.substr(body, good.rfind('.') + 1 - body), "");
-  refused(good.substr(0, good.size() - 4) + "AAAA", "none of the keys");
+  refused(good.substr(0, good.size() - 4) + "AAAA", "does not match any key");
 }
 
 TEST_CASE("keys of kinds that are not known here do not keep out the others") {

@@ -197,7 +197,7 @@ TEST_CASE("a partition that cannot be opened costs itself, and says why") {
     CoreLoop& loop = harness.loop();
     CHECK(loop.find_copy(kPartition) == nullptr);
     REQUIRE(loop.unopened().contains(kPartition));
-    CHECK(loop.unopened().at(kPartition).find("snapshot of producers") != std::string::npos);
+    CHECK(loop.unopened().at(kPartition).find("producer snapshot") != std::string::npos);
     CHECK(loop.healing().damaged(kPartition));
   });
 }

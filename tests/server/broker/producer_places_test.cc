@@ -25,7 +25,7 @@ TEST_CASE("a single producer has one place; the refusal says since when and by w
   const auto busy = places.take(kKey, holder(2, 22), 5'500'000);
   REQUIRE_FALSE(busy);
   CHECK(busy.error().code == ErrorCode::kProducerBusy);
-  CHECK(busy.error().message.find("open since 3 s by 10.0.0.1:5") != std::string::npos);
+  CHECK(busy.error().message.find("open (for 3 s) by 10.0.0.1:5") != std::string::npos);
   CHECK(places.take({4, "p"}, holder(2, 22), 0));  // another topic's
 }
 

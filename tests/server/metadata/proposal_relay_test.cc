@@ -131,7 +131,7 @@ TEST_CASE_FIXTURE(RelayFixture, "of what is perhaps done that is said") {
   REQUIRE(actions.completions.size() == 1);
   const Error& error = actions.completions[0].status.error();
   CHECK(error.code == ErrorCode::kNoController);
-  CHECK(error.message.contains("may still be done"));
+  CHECK(error.message.contains("may still be applied"));
 }
 
 TEST_CASE_FIXTURE(RelayFixture, "where nobody leads an open try is still waited for") {

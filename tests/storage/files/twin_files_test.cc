@@ -216,7 +216,7 @@ TEST_CASE("a database without copies gets them, after its tables were checked") 
   std::filesystem::remove_all(folder + "/copy");
   const Mended mended = open_whole(folder);
   REQUIRE(mended.size() == 1);
-  CHECK(mended[0].find("second copies") != std::string::npos);
+  CHECK(mended[0].find("contains mirrors") != std::string::npos);
   std::filesystem::remove_all(folder + "/db");
   CHECK_FALSE(open_whole(folder).empty());
 }

@@ -119,8 +119,7 @@ inline Error open_error(const StoreOptions& options,
 inline bool says(const Error& error, std::string_view words) {
   return error.message.find(words) != std::string::npos;
 }
-inline constexpr std::string_view kWhatToDo =
-    "its node joins the group anew, as another peer with an empty store";
+inline constexpr std::string_view kWhatToDo = "must rejoin the group as a new peer";
 
 // Counts what was called back; shared with the callbacks.
 class Counter {
