@@ -20,12 +20,17 @@ using Hosts = std::vector<std::string>;
 
 constexpr int kDays = 365;
 constexpr const char* kUsage =
-    "usage: andyx-server certs DIR [HOST...]\n"
+    "Creates TLS certificates for testing.\n"
+    "\n"
+    "Usage: andyx-server certs DIR [HOST...]\n"
     "       andyx-server certs DIR --user NAME\n"
-    "Makes DIR/node.pem and DIR/node.key, valid for a year under each HOST (names and addresses;\n"
-    "default: localhost 127.0.0.1 ::1), signed by the authority DIR/ca.pem, which is made where it\n"
-    "is missing. With --user DIR/NAME.pem and .key, for the user NAME. For tests: whoever reads\n"
-    "DIR/ca.key can be any node and user.\n";
+    "\n"
+    "The first form creates the node certificate DIR/node.pem and its key DIR/node.key, valid for\n"
+    "each HOST, which is a name or an IP address. The default is localhost, 127.0.0.1 and ::1. The\n"
+    "second form creates DIR/NAME.pem and DIR/NAME.key, which identify the user NAME.\n"
+    "\n"
+    "Certificates are valid for one year. They are signed by the CA in DIR/ca.pem, which is created\n"
+    "if it does not exist. Anyone who can read DIR/ca.key can impersonate any node or user.\n";
 
 // For a command that is pasted into a shell.
 std::string quoted(const std::string& path) {
@@ -50,7 +55,8 @@ Result<tls::Certificate> authority_in(const std::string& base) {
   if (!found.certificate.empty() && !found.key.empty()) return found;
   if (!found.certificate.empty() || !found.key.empty())
     return fail(ErrorCode::kBadArgument,
-                base + ".pem and .key: one of them is missing; remove the other to begin anew");
+                "only one of " + base + ".pem and " + base +
+                    ".key exists; restore the other file, or remove this one to create a new CA");
   auto made = tls::make_authority("Andy X test authority", 10 * kDays);
   if (!made) return made;
   if (auto written = write_pair(base, *made); !written) return std::unexpected(written.error());

@@ -31,11 +31,14 @@ Result<std::unique_ptr<HttpService>> HttpService::start(Node& node,
   if (!config.on) return nullptr;
   const bool by_default = config.listen.host.empty();
   const auto address = by_default ? default_address(node.address) : config.listen;
-  auto claim = address ? net::claim_address(*address)
-                       : fail(ErrorCode::kBadArgument, "there is no port 2000 above --listen");
+  auto claim =
+      address ? net::claim_address(*address)
+              : fail(ErrorCode::kBadArgument, "the --listen port plus 2000 is not a valid port");
   if (!claim && by_default) {
-    log::info("no HTTP here: name another address with --http-listen, or off",
-              {{"message", claim.error().message}});
+    log::info(
+        "HTTP is disabled because its default address is unavailable; set --http-listen to "
+        "another address, or to off",
+        {{"message", claim.error().message}});
     return nullptr;
   }
   if (!claim) {

@@ -100,7 +100,7 @@ class ConfigReader {
       const std::string proper = trouble.syntax ? as_toml(line) : "";
       if (proper.empty() || proper == line) return std::unexpected(explained(trouble, line));
       warnings_.push_back(where(trouble.line) +
-                          ": this line is not TOML; it was taken as: " + proper);
+                          ": this line is not valid TOML; it was interpreted as: " + proper);
       line = proper;
     }
   }
@@ -119,8 +119,8 @@ class ConfigReader {
     std::vector<std::string> names;
     for (const KnownSetting& setting : known_) names.push_back(setting.name);
     const std::string nearest = nearest_name(without_dashes(name), names);
-    return "there is no setting '" + std::string(name) + "'" +
-           (nearest.empty() ? "; andyx-server --help lists all"
+    return "unknown option '" + std::string(name) + "'" +
+           (nearest.empty() ? "; run andyx-server --help for a list"
                             : "; did you mean '" + nearest + "'?");
   }
 
@@ -135,7 +135,7 @@ class ConfigReader {
 
   // What the parser says of a line, in words of who wrote it.
   std::string mistake_in(std::string_view line, const std::string& said) const {
-    if (said.contains("utf-8")) return "the file has to be UTF-8, and this line is not";
+    if (said.contains("utf-8")) return "this line is not valid UTF-8";
     const auto equals = line.find('=');
     const std::string_view name = trimmed(line.substr(0, equals));
     const std::string_view value =
@@ -148,11 +148,11 @@ class ConfigReader {
       return "the closing quote is missing";
     if (setting != nullptr && !quoted) {
       if (setting->kind == SettingKind::kNumber)
-        return "'" + setting->name + "' wants a whole number, without a unit";
+        return "'" + setting->name + "' must be a whole number without a unit";
       if (setting->kind == SettingKind::kBoolean)
-        return "'" + setting->name + "' wants true or false";
+        return "'" + setting->name + "' must be true or false";
     }
-    return "this is not TOML, which has NAME = VALUE, and text in quotes (" + said + ")";
+    return "invalid TOML: write NAME = VALUE, and put text in quotes (" + said + ")";
   }
 
   // What an unquoted line means as TOML; empty: that is not certain.
@@ -209,7 +209,9 @@ class ConfigReader {
       }
       const KnownSetting* setting = find(key.str());
       if (setting == nullptr) {
-        return Trouble{line, node.is_table() ? "settings stand in no section" : unknown(key.str())};
+        return Trouble{line, node.is_table()
+                                 ? "sections are not supported; put all options at the top level"
+                                 : unknown(key.str())};
       }
       const auto same = std::ranges::find(settings, setting->name, &FileSetting::name);
       if (same != settings.end())
@@ -226,7 +228,7 @@ class ConfigReader {
     const toml::array* list = node.as_array();
     if (list == nullptr) return scalar_of(node, setting);
     if (list->size() != 1 && setting.kind != SettingKind::kList)
-      return std::unexpected(Trouble{0, "'" + setting.name + "' takes one value, not a list"});
+      return std::unexpected(Trouble{0, "'" + setting.name + "' accepts one value, not a list"});
     std::string values;
     for (const toml::node& entry : *list) {
       auto value = scalar_of(entry, setting);
@@ -242,21 +244,21 @@ class ConfigReader {
       if (std::ranges::none_of(text->get(), is_control)) return text->get();
       return std::unexpected(Trouble{
           0,
-          "the value has a control character; in double quotes \\ begins one, in single quotes "
-          "it is itself"});
+          "the value contains a control character; a backslash starts an escape sequence in "
+          "double quotes, so use single quotes for a literal backslash"});
     }
     const auto* boolean = node.as_boolean();
     if (boolean != nullptr && setting.kind == SettingKind::kWord)
       return boolean->get() ? "true" : "false";
     const bool text_wanted =
         setting.kind != SettingKind::kNumber && setting.kind != SettingKind::kBoolean;
-    if (text_wanted) return std::unexpected(Trouble{0, "text stands in quotes", true});
+    if (text_wanted) return std::unexpected(Trouble{0, "text must be in quotes", true});
     if (const auto* number = node.as_integer()) return std::to_string(number->get());
     if (setting.kind == SettingKind::kBoolean) {
       if (boolean != nullptr) return boolean->get() ? "true" : "false";
-      return std::unexpected(Trouble{0, "'" + setting.name + "' wants true or false"});
+      return std::unexpected(Trouble{0, "'" + setting.name + "' must be true or false"});
     }
-    return std::unexpected(Trouble{0, "'" + setting.name + "' wants a whole number"});
+    return std::unexpected(Trouble{0, "'" + setting.name + "' must be a whole number"});
   }
 
   std::string path_;
@@ -288,10 +290,10 @@ std::expected<ConfigFile, std::string> read_config_file(const std::string& path,
   if (!file.is_open() || file.bad()) return std::unexpected(path + ": the file cannot be read");
   text.resize(static_cast<std::size_t>(file.gcount()));
   if (text.size() > kMaxFileBytes)
-    return std::unexpected(path + ": the file has more than 64 KiB; is it the right one?");
+    return std::unexpected(path + ": the file is larger than the limit of 64 KiB; check the path");
   if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF") || text.contains('\0')) {
     return std::unexpected(path +
-                           ": the file is UTF-16, and has to be UTF-8. Save it so, or convert it: "
+                           ": the file is encoded in UTF-16 but must be UTF-8; convert it with: "
                            "iconv -f UTF-16 -t UTF-8 OLD > NEW");
   }
   return ConfigReader(path, known, plain_lines(text)).read();

@@ -14,6 +14,7 @@ jwt_lib = static_library('andyx_jwt', files('fetch.cc', 'jwt_keys.cc'),
 base_lib = static_library('andyx_server_base',
   files(
     'config.cc',
+    'config_options.cc',
     'disk_trial.cc',
     'metadata_arguments.cc',
     'process_info.cc',

@@ -1,15 +1,21 @@
 #include "server/base/metadata_arguments.h"
 
+#include <memory>
+
 #include <CLI/CLI.hpp>
+
+#include "server/base/help_formatter.h"
 
 namespace andyx::server {
 namespace {
 
 void add_target(CLI::App& app, MetadataArguments& arguments) {
-  app.add_option("--data-dir", arguments.data_dir, "Data directory of the node, which is stopped")
+  app.add_option("--data-dir", arguments.data_dir, "Data directory of the stopped node.")
+      ->option_text("DIR")
       ->envname("ANDYX_DATA_DIR")
       ->required();
-  app.add_option("--node-id", arguments.node_id, "Id of the node")
+  app.add_option("--node-id", arguments.node_id, "Id of the node.")
+      ->option_text("N")
       ->envname("ANDYX_NODE_ID")
       ->check(CLI::Range(1u, 1'000'000u))
       ->capture_default_str();
@@ -20,52 +26,59 @@ void add_target(CLI::App& app, MetadataArguments& arguments) {
 std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const char* const* argv) {
   using Command = MetadataArguments::Command;
   MetadataArguments arguments;
-  CLI::App app{"Works on the metadata in the data directory of a node that is stopped",
+  CLI::App app{"Restores, recovers or migrates the metadata of a node that is stopped.",
                "andyx-server metadata"};
+  app.formatter(std::make_shared<HelpFormatter>());
+  app.set_help_flag("-h,--help", "Print this help and exit.");
   app.require_subcommand(1);
   CLI::App& restore =
       *app.add_subcommand("restore",
-                          "Put a backup in the place of the metadata of this node, which becomes "
-                          "the only voter; in a new directory, begin a new cluster with it");
-  restore.add_option("FILE", arguments.file, "a backup, of andyx-cli metadata backup")->required();
+                          "Replace this node's metadata with a backup and make the node the only "
+                          "voter. In a new data directory, create a new cluster from the backup.");
+  restore.add_option("FILE", arguments.file, "Backup written by andyx-cli metadata backup.")
+      ->required();
   restore.add_flag("--force", arguments.force,
-                   "also where the metadata that are there are newer or damaged");
+                   "Restore even if the existing metadata is newer or corrupt.");
   add_target(restore, arguments);
   CLI::App& recover = *app.add_subcommand(
       "force-recover",
-      "Make this node the only voter, with the metadata that it has: when the majority of the voters "
-      "is gone for good");
+      "Make this node the only voter, using the metadata that it has. Use this if a majority of "
+      "the voters is permanently lost.");
   recover.add_flag("--accept-data-loss", arguments.accept_data_loss,
-                   "do it; without, only say what may be lost");
+                   "Perform the recovery. Without this flag, only report what may be lost.");
   add_target(recover, arguments);
   CLI::App& rejoin = *app.add_subcommand(
       "rejoin",
-      "Let this node take the metadata from the others of its cluster when it starts, in the place "
-      "of those that it has");
+      "Make this node replace its metadata with that of the other nodes at its next start.");
   add_target(rejoin, arguments);
   CLI::App& free_logs = *app.add_subcommand(
       "free-kept-logs",
-      "Free the logs that were kept because the metadata, restored or recovered, do not know them");
+      "Delete the partition logs that were kept after a restore or recovery because the metadata "
+      "does not list them.");
   add_target(free_logs, arguments);
   CLI::App& copy = *app.add_subcommand(
       "copy",
-      "Move the metadata of a cluster from Raft to a database, back, or to another one: on each "
-      "metadata node, while all of them are stopped");
-  copy.add_option(
-          "--from", arguments.from,
-          "raft, a database as --metadata-store has it; kept, what this node has seen last; "
-          "or backup:FILE")
+      "Migrate the cluster's metadata between Raft and a database, or between two databases. Stop "
+      "all metadata nodes first.");
+  copy.add_option("--from", arguments.from,
+                  "Source: raft, a database as in --metadata-store, backup:FILE, or kept (the "
+                  "metadata that this node last saw).")
+      ->option_text("STORE")
       ->required();
-  copy.add_option("--to", arguments.to, "raft, or a database")->required();
-  copy.add_flag("--force", arguments.force, "also where newer or other metadata are replaced");
+  copy.add_option("--to", arguments.to, "Destination: raft, or a database as in --metadata-store.")
+      ->option_text("STORE")
+      ->required();
+  copy.add_flag("--force", arguments.force,
+                "Copy even if this replaces newer or different metadata.");
   add_target(copy, arguments);
-  CLI::App& schema = *app.add_subcommand(
-      "schema", "Print the SQL statements that make the tables for the metadata");
-  schema.add_option("STORE", arguments.to, "odbc:CONNECTION-STRING")->required();
+  CLI::App& schema =
+      *app.add_subcommand("schema", "Print the SQL statements that create the metadata tables.");
+  schema.add_option("STORE", arguments.to, "The database, as odbc:CONNECTION-STRING.")->required();
   for (CLI::App* command : {&copy, &schema}) {
     command
         ->add_option("--metadata-store-password-file", arguments.password_file,
-                     "File with the password for the database")
+                     "File that contains the password for the database.")
+        ->option_text("FILE")
         ->envname("ANDYX_METADATA_STORE_PASSWORD_FILE");
   }
   try {

@@ -37,6 +37,12 @@ TEST_CASE("help and version") {
                                  "--cores", "--print-config", "--accept-data-loss"}) {
     CHECK_MESSAGE(help.out.find(flag) != std::string::npos, flag);
   }
+  for (const std::string command : {"metadata", "certs"}) {
+    CHECK_MESSAGE(help.out.contains("andyx-server " + command), command);
+    CHECK(serve({command, "--help"}).exit_code == 0);
+  }
+  for (const std::string& line : split_lines(help.out + serve({"metadata", "--help"}).out))
+    CHECK_MESSAGE(line.size() <= 100, line);
 }
 
 TEST_CASE("defaults: loopback port 6540 and ./andyx-data") {
@@ -77,8 +83,10 @@ TEST_CASE("a list of the file is taken as a whole") {
   const std::string file = directory.file("andyx.toml");
   write_file(
       file,
-      "roles = [\"broker\", \"metadata\"]\njoin = [\n  \"127.0.0.1:1\",\n  \"127.0.0.1:2\"\n]\n");
+      "roles = [\"broker\", \"metadata\"]\njoin = [\n  \"127.0.0.1:1\",\n  \"127.0.0.1:2\"\n]\n"
+      "http-names = [\"a.example\", \"b.example\"]\n");
   const CommandResult of_file = serve({"--config", file, "--print-config"});
+  CHECK(printed(of_file, "http-names") == "a.example,b.example");
   CHECK(printed(of_file, "roles") == "broker,metadata");
   CHECK(printed(of_file, "join") == "127.0.0.1:1,127.0.0.1:2");
   CHECK(of_file.err.empty());
@@ -105,12 +113,16 @@ TEST_CASE("a variable that is nearly a setting is named, those of tools are not"
              "ANDYX_TEST_SEED=1", "ANDYX_SERVER_BIN=x", "ANDYX_TOOL_CLUSTER=x", "ANDYX_KEEP=1",
              "ANDYX_SEED=1", "ANDYX_FAULTS=x", "ANDYX_MINUTES=1", "ANDYX_DISK_SHIM=x"});
   CHECK(result.exit_code == 0);
-  CHECK(result.err.find("ANDYX_LISTN is not read: did you mean ANDYX_LISTEN?") !=
-        std::string::npos);
-  CHECK(result.err.find("ANDYX_DATADIR is not read: did you mean ANDYX_DATA_DIR?") !=
-        std::string::npos);
-  CHECK(result.err.find("ANDYX_ACCEPT_DATA_LOSS is not read") != std::string::npos);
-  CHECK(split_lines(result.err).size() == 3);
+  REQUIRE(split_lines(result.err).size() == 3);
+  const auto warning_about = [&](const std::string& variable) {
+    for (const std::string& line : split_lines(result.err)) {
+      if (line.contains(variable)) return line;
+    }
+    return std::string{};
+  };
+  CHECK(warning_about("ANDYX_LISTN").contains("ANDYX_LISTEN"));
+  CHECK(warning_about("ANDYX_DATADIR").contains("ANDYX_DATA_DIR"));
+  CHECK(warning_about("ANDYX_ACCEPT_DATA_LOSS").contains("accept-data-loss"));
 }
 
 TEST_CASE("what --print-config prints is a file that --config takes") {

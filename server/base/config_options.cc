@@ -1,0 +1,362 @@
+#include "server/base/config_options.h"
+
+#include <algorithm>
+#include <cctype>
+#include <limits>
+#include <memory>
+#include <sstream>
+
+#include <CLI/CLI.hpp>
+
+#include "server/base/help_formatter.h"
+
+namespace andyx::server {
+namespace {
+
+// ---- Checks. Each returns what is wrong with a value, or an empty string.
+
+CLI::Validator not_empty() {
+  return {[](std::string& text) { return std::string(text.empty() ? "must not be empty" : ""); },
+          ""};
+}
+
+CLI::Validator one_of(const std::vector<std::string>& words) {
+  return {[words](std::string& text) {
+            if (std::ranges::find(words, text) != words.end()) return std::string{};
+            return "must be one of " + CLI::detail::join(words, ", ") + ", not '" + text + "'";
+          },
+          '{' + CLI::detail::join(words, ",") + '}'};
+}
+
+// Accepts HOST:PORT, and each of `exceptions`.
+CLI::Validator address_or(const std::vector<std::string>& exceptions) {
+  return {[exceptions](std::string& text) {
+            if (std::ranges::find(exceptions, text) != exceptions.end()) return std::string{};
+            const auto address = net::Address::parse(text);
+            return address ? std::string{} : address.error().message;
+          },
+          "HOST:PORT"};
+}
+
+// Accepts "A" or "A,B,...", if `entry` accepts each of them.
+CLI::Validator list_of(const CLI::Validator& entry) {
+  return {[entry](std::string& text) {
+            std::string error;
+            for (std::string part : split_list(text)) {
+              if (error.empty()) error = entry(part);
+            }
+            return error;
+          },
+          entry.get_description() + std::string(kListMark)};
+}
+
+// Checks only the kind of store. The rest of the URL is checked when the store is opened.
+std::string check_store(const std::string& url) {
+  for (const char* kind : {"redis://", "rediss://", "odbc:"}) {
+    if (url.starts_with(kind)) return {};
+  }
+  return url == "raft" ? "" : "must be raft, or start with redis://, rediss:// or odbc:";
+}
+
+// ---- Kinds of options
+
+// Adds options under one heading of the help. Each can also be set in the environment.
+class OptionGroup {
+ public:
+  OptionGroup(CLI::App& app, const std::string& heading) : app_(app) {
+    app_.option_defaults()->group(heading);
+  }
+
+  CLI::Option* text(const std::string& name, const std::string& placeholder, std::string& value,
+                    const std::string& help) {
+    return with_variable(app_.add_option(name, value, help))
+        ->option_text(placeholder)
+        ->capture_default_str();
+  }
+
+  template <typename T>
+  void number(const std::string& name, T& value, std::type_identity_t<T> lowest,
+              std::type_identity_t<T> highest, const std::string& help) {
+    const std::string range = std::to_string(lowest) + " to " + std::to_string(highest);
+    const auto check = [range, in_range = CLI::Range(lowest, highest)](std::string& text) {
+      // CLI11 would read `010` as 8 and `true` as 1.
+      const bool octal = text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9';
+      if (octal) return "a number must not start with 0: '" + text + "'";
+      if (text != "true" && in_range(text).empty()) return std::string{};
+      return "must be a whole number from " + range + ", not '" + text + "'";
+    };
+    const bool bounded = highest != std::numeric_limits<T>::max();
+    const std::string limit = bounded      ? " Range: " + range + '.'
+                              : lowest > 0 ? " Minimum: " + std::to_string(lowest) + '.'
+                                           : "";
+    with_variable(app_.add_option(name, value, help + limit))
+        ->option_text("N")
+        ->check(CLI::Validator(check, ""))
+        ->capture_default_str();
+  }
+
+  void boolean(const std::string& name, bool& value, const std::string& help) {
+    with_variable(app_.add_option(name, value, help))
+        ->option_text("true|false")
+        ->default_str(value ? "true" : "false");
+  }
+
+  void flag(const std::string& name, bool& value, const std::string& help) {
+    with_variable(app_.add_flag(name, value, help));
+  }
+
+ private:
+  // The variable of --data-dir is ANDYX_DATA_DIR.
+  static CLI::Option* with_variable(CLI::Option* option) {
+    std::string variable = "ANDYX_";
+    for (const unsigned char c : option->get_single_name())
+      variable += c == '-' ? '_' : static_cast<char>(std::toupper(c));
+    return option->envname(variable);
+  }
+
+  CLI::App& app_;
+};
+
+// ---- The options
+
+void add_general_options(CLI::App& app, RawOptions& raw) {
+  OptionGroup(app, "Options")
+      .text("--config", "FILE", raw.config_file,
+            "TOML file to read options from. Flags and environment variables override it.")
+      ->check(CLI::ExistingFile)
+      ->configurable(false);
+  app.add_flag("--print-config", raw.print_config,
+               "Print the effective configuration as TOML and exit.")
+      ->configurable(false);
+}
+
+void add_node_options(CLI::App& app, Config& config, RawOptions& raw) {
+  OptionGroup group(app, "Node");
+  group
+      .text("--data-dir", "DIR", config.data_dir,
+            "Directory in which this node stores all its data.")
+      ->check(not_empty());
+  group
+      .text("--listen", "HOST:PORT", raw.listen,
+            "Address on which clients and other nodes connect. Port 0 selects any free port.")
+      ->check(address_or({}));
+  group
+      .text("--advertise", "HOST:PORT", raw.advertise,
+            "Address that clients and other nodes are told to use for this node. The default is "
+            "the --listen address.")
+      ->check(address_or({""}));
+  group.number("--node-id", config.node_id, 1, 1'000'000,
+               "Id of this node, which must be unique in its cluster. A data directory keeps the "
+               "id with which it was created.");
+  group.number("--cores", config.cores, 0, 256,
+               "Number of event loop threads. The value 0 starts one for each CPU.");
+  group.number("--busy-poll-us", config.busy_poll_us, 0, 10'000,
+               "Microseconds for which an event loop and the storage writer poll before they "
+               "sleep, around small writes. Polling cuts the latency of single messages by a "
+               "quarter or more, and costs each thread up to this much CPU time per message. The "
+               "value 0 disables it.");
+  group.number("--max-connections", config.max_connections, 1, 1'000'000,
+               "Maximum number of concurrent client connections. It is capped at 7/8 of the hard "
+               "limit on open files (ulimit -Hn).");
+  group.number("--idle-timeout-ms", config.idle_timeout_ms, 1'000, 86'400'000,
+               "Milliseconds after which a connection is closed if nothing is received on it.");
+  group
+      .text("--log-level", "debug|info|warn|error", config.log_level,
+            "Lowest severity that is logged. The log is written to standard error.")
+      ->check(one_of({"debug", "info", "warn", "error"}));
+  group.text("--log-format", "text|json", config.log_format, "Format of log lines.")
+      ->check(one_of({"text", "json"}));
+}
+
+void add_cluster_options(CLI::App& app, RawOptions& raw) {
+  OptionGroup group(app, "Cluster");
+  group
+      .text("--peer-listen", "HOST:PORT", raw.peer_listen,
+            "Address on which other nodes connect to replicate the metadata with Raft. The "
+            "default is the --listen address with its port plus 1000, or any free port if that "
+            "port is 0.")
+      ->check(address_or({""}));
+  group
+      .text("--roles", "ROLE,...", raw.roles,
+            "Roles of this node. A broker stores partitions, a metadata node stores the metadata "
+            "and can become the controller, and a balancer is a proxy for clients that can reach "
+            "only one address.")
+      ->check(not_empty())
+      ->check(list_of(one_of({"broker", "metadata", "balancer"})));
+  group
+      .text("--join", "HOST:PORT,...", raw.join,
+            "The --listen addresses of one or more nodes of the cluster to join. Without this "
+            "option, a node with a new data directory creates a new cluster.")
+      ->check(list_of(address_or({})));
+}
+
+void add_store_options(CLI::App& app, MetadataStoreConfig& store) {
+  OptionGroup group(app, "Metadata store");
+  group
+      .text("--metadata-store", "STORE", store.url,
+            "Where the metadata is stored: raft, redis://HOST:PORT, rediss://HOST:PORT (Redis "
+            "with TLS) or odbc:CONNECTION-STRING. All nodes with the metadata role must use the "
+            "same store.")
+      ->check(CLI::Validator(check_store, ""));
+  group.text("--metadata-store-password-file", "FILE", store.password_file,
+             "File that contains the password for the metadata store. It is read again for each "
+             "connection.");
+  group.text("--metadata-store-ca", "FILE", store.authorities,
+             "PEM file with the CA certificates that verify a rediss:// store. The default is the "
+             "system's CAs.");
+}
+
+void add_http_options(CLI::App& app, RawOptions& raw) {
+  OptionGroup group(app, "HTTP");
+  group
+      .text("--http-listen", "HOST:PORT|off", raw.http_listen,
+            "Address for the HTTP API, the console, health checks and metrics. The default is "
+            "loopback with the --listen port plus 2000; if that port is in use, the node logs "
+            "this and runs without HTTP.")
+      ->check(address_or({"", "off"}));
+  group
+      .text("--http-names", "NAME,...", raw.http_names,
+            "Additional host names under which browsers may access this node, such as the name "
+            "of a reverse proxy.")
+      ->type_name("TEXT" + std::string(kListMark));
+}
+
+void add_tls_options(CLI::App& app, TlsConfig& tls, RawOptions& raw) {
+  OptionGroup group(app, "TLS");
+  group.text("--tls-cert", "FILE", tls.certificate,
+             "PEM file with this node's certificate, followed by any intermediate certificates. "
+             "The node's ports then accept TLS in addition to unencrypted connections.");
+  group.text("--tls-key", "FILE", tls.key, "PEM file with the private key for --tls-cert.");
+  group.text("--tls-client-ca", "FILE", tls.client_authorities,
+             "PEM file with the CA certificates that verify client certificates. A client that "
+             "connects with TLS must present one, unless --require-auth is set and the client "
+             "authenticates in another way.");
+  group
+      .text("--tls-listen", "HOST:PORT", raw.tls_listen,
+            "Additional address that accepts only TLS connections.")
+      ->check(address_or({""}));
+  group.flag("--require-tls", tls.required,
+             "Reject connections that do not use TLS. This implies --tls-nodes.");
+  group.flag("--tls-nodes", tls.to_nodes, "Use TLS for connections to other nodes.");
+  group.text("--tls-ca", "FILE", tls.authorities,
+             "PEM file with the CA certificates that verify other nodes. The default is the "
+             "system's CAs.");
+}
+
+void add_access_options(CLI::App& app, AccessConfig& access, RawOptions& raw) {
+  OptionGroup group(app, "Authentication and authorization");
+  group
+      .text("--authorization", "true|report|false", raw.authorization,
+            "Whether permissions are checked, unless a tenant, product or component overrides "
+            "this with its authorization setting. With report, requests that would be rejected "
+            "are allowed and logged.")
+      ->check(one_of({"true", "report", "false"}));
+  group.flag("--require-auth", access.required,
+             "Serve only authenticated users, tokens and nodes, and check permissions everywhere, "
+             "regardless of --authorization and of the authorization setting.");
+  group.text("--cluster-secret-file", "FILE", raw.cluster_secret,
+             "File with the shared secret that nodes use to authenticate to each other. The "
+             "secret must have at least 16 characters.");
+  group
+      .text("--node-names", "NAME,...", raw.node_names,
+            "Certificate names that identify nodes of this cluster, such as *.nodes.example.org. "
+            "This is an alternative to --cluster-secret-file and requires --tls-client-ca.")
+      ->type_name("TEXT" + std::string(kListMark));
+  group.text("--jwt-keys", "FILE|URL", access.jwt.keys_file,
+             "Public keys (JWKS) of an identity provider whose JSON Web Tokens are accepted. This "
+             "requires --jwt-issuer.");
+  group.text("--jwt-ca", "FILE", access.jwt.authorities,
+             "PEM file with the CA certificates that verify the --jwt-keys URL. The default is the "
+             "system's CAs.");
+  group.text("--jwt-issuer", "TEXT", access.jwt.issuer,
+             "Value that a token's iss claim must have.");
+  group.text("--jwt-audience", "TEXT", access.jwt.audience,
+             "Value that a token's aud claim must contain. By default, any audience is accepted.");
+  group.text("--jwt-user-claim", "CLAIM", access.jwt.user_claim, "Claim that holds the user name.")
+      ->check(not_empty());
+  group.text("--jwt-roles-claim", "CLAIM", access.jwt.roles_claim,
+             "Claim that lists the Andy X users whose permissions the token also grants.");
+  group.number("--auth-grace-ms", access.grace_ms, 10'000,
+               std::numeric_limits<std::uint32_t>::max(),
+               "Milliseconds for which this node keeps accepting known users while it cannot "
+               "refresh the metadata.");
+  group.text("--audit-log", "FILE", access.audit_log,
+             "File to which one line of JSON is written for each administrative change and each "
+             "denied request.");
+  group.flag("--audit-data", access.audit_data,
+             "Also record producing and consuming in the audit log.");
+}
+
+void add_topic_options(CLI::App& app, Config& config) {
+  OptionGroup group(app, "Topics");
+  group.boolean("--auto-create-topics", config.auto_create_topics,
+                "Whether producing to a topic that does not exist creates it. The "
+                "topic-auto-create setting must allow this too.");
+  group.number("--default-partitions", config.default_partitions, 1, limits::kMaxPartitionsPerTopic,
+               "Number of partitions of an automatically created topic, unless the "
+               "default-partitions setting overrides it.");
+  group.number("--max-message-bytes", config.max_message_bytes, 1, limits::kMaxMessageBytes,
+               "Maximum size of one message, including its key and headers. The "
+               "max-message-bytes setting can only lower this limit.");
+}
+
+void add_storage_options(CLI::App& app, Config& config) {
+  OptionGroup group(app, "Storage");
+  group.boolean("--fsync", config.fsync,
+                "Whether messages are synced to disk before they are acknowledged. If false, a "
+                "power failure or a crash of the operating system can lose acknowledged messages.");
+  group.boolean("--direct-io", config.direct_io,
+                "Whether writes to a fast disk bypass the page cache under heavy load, which gives "
+                "more throughput for less CPU time. This needs --fsync and ext4 or XFS; the log "
+                "reports at startup whether it applies. Consumers that lag then read from the "
+                "disk, so set it to false if you have many of them and reads are slow.");
+  app.add_flag("--accept-data-loss", config.accept_data_loss,
+               "Start even though both copies of a database file are corrupt or metadata has been "
+               "lost, and keep the data that can still be read. Use this for one start only. It "
+               "has no environment variable.");
+  group.number("--tail-cache-bytes", config.tail_cache_bytes, limits::kMiB, std::uint64_t{1} << 40,
+               "Memory that this node uses to cache the most recent messages.");
+  group.number("--generation-bytes", config.generation_bytes, limits::kMiB, std::uint64_t{1} << 30,
+               "Size at which the storage closes its current log file (a generation) and starts "
+               "the next one.");
+  group.number("--min-free-bytes", config.min_free_bytes, 0,
+               std::numeric_limits<std::uint64_t>::max(),
+               "Free disk space below which new messages are rejected with disk_full. The value 0 "
+               "means 512 MiB or twice --generation-bytes, whichever is larger.");
+}
+
+}  // namespace
+
+std::vector<std::string> split_list(const std::string& text) {
+  std::vector<std::string> parts;
+  std::istringstream in(text);
+  for (std::string part; std::getline(in, part, ',');) parts.push_back(CLI::detail::trim(part));
+  return parts;
+}
+
+void add_server_options(CLI::App& app, Config& config, RawOptions& raw) {
+  app.name("andyx-server");
+  app.description(
+      "Runs one node of Andy X, the distributed streaming platform. You can also set an option "
+      "such as --data-dir with the environment variable ANDYX_DATA_DIR, or as data-dir in the "
+      "--config file.");
+  app.footer(
+      "Other commands (each has its own --help):\n"
+      "  andyx-server metadata    Restore, recover or migrate the metadata of a stopped node.\n"
+      "  andyx-server certs       Create TLS certificates for testing.");
+  app.formatter(std::make_shared<HelpFormatter>());
+  app.option_defaults()->multi_option_policy(CLI::MultiOptionPolicy::TakeLast);
+  app.set_help_flag("-h,--help", "Print this help and exit.");
+  app.set_version_flag("--version", "andyx-server " ANDYX_VERSION, "Print the version and exit.");
+  add_general_options(app, raw);
+  add_node_options(app, config, raw);
+  add_cluster_options(app, raw);
+  add_store_options(app, config.metadata_store);
+  add_http_options(app, raw);
+  add_tls_options(app, config.tls, raw);
+  add_access_options(app, config.access, raw);
+  add_topic_options(app, config);
+  add_storage_options(app, config);
+}
+
+}  // namespace andyx::server
