@@ -1,7 +1,9 @@
 // The console: a page in the binary that uses the interface under /api like any other program.
 #include <algorithm>
+#include <nlohmann/json.hpp>
 #include <string>
 
+#include "protocol/base/blocked_reason.h"
 #include "server/http/console_files.h"
 #include "server/http/routes.h"
 
@@ -26,7 +28,7 @@ Response file_for(const Request& request) {
   const auto file = std::ranges::find(files, name, &ConsoleFile::name);
   if (file == files.end()) {
     return problem(404, "not_found", "the console has no file " + std::string(name),
-                   "It begins at /.");
+                   "Open the console at /.");
   }
   Response response{.type = type_of(name),
                     .fields = {{"Cache-Control", "no-cache"},
@@ -45,10 +47,21 @@ void answer_file(const Asker&, const Request& request, Respond respond) {
   respond(file_for(request));
 }
 
+// Serves the table of blocked_reason.h as a module, so that the console needs no copy of it.
+void answer_states(const Asker&, const Request&, Respond respond) {
+  nlohmann::json states;
+  for (const BlockedReason& reason : kBlockedReasons) {
+    states[std::string(reason.code)] = {{"description", reason.description},
+                                        {"healthy", reason.healthy}};
+  }
+  respond({.type = type_of("states.js"), .body = "export const states = " + states.dump() + ";\n"});
+}
+
 }  // namespace
 
 void add_console(std::vector<Route>& routes) {
   routes.push_back({"GET", "/", Right::kNone, reading<answer_file>});
+  routes.push_back({"GET", "/console/generated/states.js", Right::kNone, reading<answer_states>});
   routes.push_back({"GET", "/console/{file}", Right::kNone, reading<answer_file>});
 }
 

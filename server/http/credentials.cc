@@ -57,8 +57,11 @@ bool may_be_read(const Session& session) {
 
 void sign_in(Session& session, std::string_view authorization, StatusDone done) {
   if (may_be_read(session)) {
-    return done(fail(ErrorCode::kNotEncrypted,
-                     "passwords and tokens are taken by https only: others can read them here"));
+    return done(
+        fail(ErrorCode::kNotEncrypted,
+             "passwords and tokens from other machines are accepted only over HTTPS",
+             "Use an https:// URL; the server needs a TLS certificate for this. Consider replacing "
+             "these credentials, because they were sent unencrypted."));
   }
   const std::string_view token = after("bearer", authorization);
   if (token.contains('.')) return sign_in_by_provider(session, token, std::move(done));
@@ -66,9 +69,10 @@ void sign_in(Session& session, std::string_view authorization, StatusDone done) 
   const std::string both = token.empty() ? decoded.value_or("") : std::string(token);
   const std::size_t colon = both.find(':');
   if (colon == std::string::npos) {
-    return done(fail(ErrorCode::kUnauthorized,
-                     "Authorization is neither Basic with a name and a password nor Bearer with a "
-                     "token"));
+    return done(
+        fail(ErrorCode::kUnauthorized, "the Authorization header is malformed",
+             "Use Basic authentication with a user name and password, or send \"Authorization: "
+             "Bearer KEY:SECRET\" for a token."));
   }
   prove(session, std::string_view(both).substr(0, colon), std::string_view(both).substr(colon + 1),
         std::move(done));

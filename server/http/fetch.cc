@@ -149,7 +149,7 @@ Result<Positions> positions_of(const client::Admin& admin, const std::string& to
 Error with_way_on(Error error, Positions positions, std::size_t index) {
   if (error.code != ErrorCode::kCorrupt || error.go_on_at <= positions.next[index]) return error;
   positions.next[index] = error.go_on_at;
-  error.message += "; read on behind them with next=" + positions.text();
+  error.message += "; to skip the corrupt messages, continue with next=" + positions.text();
   return error;
 }
 
@@ -164,9 +164,11 @@ void fetch(const std::shared_ptr<Caller>& caller, const Request& request, Respon
       .key = query.text("key"),
       .preview = query.number("preview", 1, kBytesAtOnce).value_or(~std::size_t{0})};
   if (wanted.key && wanted.wait_ms > 0)
-    return respond(problem({ErrorCode::kBadArgument, "key and wait_ms do not go together"}));
+    return respond(problem(
+        {ErrorCode::kBadArgument, "the query parameters 'key' and 'wait_ms' cannot be combined"}));
   if (format != "json" && format != "lines")
-    return respond(problem({ErrorCode::kBadArgument, "format is one of json|lines"}));
+    return respond(
+        problem({ErrorCode::kBadArgument, "query parameter 'format' must be one of json|lines"}));
   auto positions = positions_of(caller->admin(), wanted.topic, query);
   if (!positions) return respond(problem(positions.error()));
   Found found;
@@ -222,13 +224,14 @@ Response fetch_one(Caller& caller, const Request& request) {
     return error == std::errc{} && end == digits.data() + digits.size();
   };
   if (!parse("index", partition) || !parse("offset", offset))
-    return problem({ErrorCode::kBadArgument, "partition and offset are numbers"});
+    return problem(
+        {ErrorCode::kBadArgument, "the partition and the offset in the path must be numbers"});
   auto read = caller.admin().read(level_path(request), partition, offset, 1);
   if (!read) return problem(read.error());
   client::Message message;
   if (!read->messages.next(message) || message.offset != offset) {
     return problem({ErrorCode::kOffsetOutOfRange,
-                    "there is no message yet at offset " + std::to_string(offset)});
+                    "no message has been stored yet at offset " + std::to_string(offset)});
   }
   Response response{.type = "application/octet-stream", .body = std::string(message.payload)};
   if (message.key) add_field(response.fields, "Andyx-Key", *message.key);
@@ -264,7 +267,7 @@ void add_messages(std::vector<Route>& routes) {
                                 messages,
                                 {},
                                 by_waiting_client<fetch>,
-                                "Read stored messages, without a subscription",
+                                "Read stored messages without a subscription",
                                 "from next partition count wait_ms format key preview",
                                 "",
                                 "messages"},
@@ -272,7 +275,7 @@ void add_messages(std::vector<Route>& routes) {
                                 messages + "/stream",
                                 {},
                                 by_waiting_client<follow>,
-                                "Server-sent events: messages as they are stored",
+                                "Stream messages as server-sent events",
                                 "from next partition",
                                 "",
                                 "events"},
@@ -280,7 +283,7 @@ void add_messages(std::vector<Route>& routes) {
                                 messages + "/{index}/{offset}",
                                 {},
                                 by_client<fetch_one>,
-                                "The bytes of one message",
+                                "Get the raw payload of one message",
                                 "",
                                 "",
                                 "bytes"}});

@@ -80,7 +80,7 @@ void Caller::close() {
     producers = std::exchange(producers_, {});
     taken = std::exchange(taken_, {});
   }
-  const Error stops{ErrorCode::kShuttingDown, "the node stops"};
+  const Error stops{ErrorCode::kShuttingDown, "the node is shutting down"};
   for (const auto& [key, producing] : producers)
     for (const UseProducer& use : producing.waiting) use(std::unexpected(stops));
   const std::lock_guard lock(connecting_);
@@ -104,7 +104,8 @@ void Caller::with_producer(const std::string& topic, client::Acks acks, const Us
     }
   }
   if (refused)
-    return use(fail(ErrorCode::kOverloaded, "messages are sent to too many topics at once"));
+    return use(fail(ErrorCode::kOverloaded,
+                    "too many topics are being produced to over HTTP at the same time"));
   if (open) return use(open);
   if (known) return;  // it is being opened
   client::InnerClient::open(
@@ -177,8 +178,11 @@ Result<std::shared_ptr<TopicTail>> Caller::tail(const std::string& topic, std::s
   for (const auto& [name, other] : followed_) all += other.partitions;
   if (all > kMostFollowed) {
     followed_.erase(topic);
-    return fail(ErrorCode::kLimitReached,
-                "at most " + std::to_string(kMostFollowed) + " partitions are followed at once");
+    return fail(
+        ErrorCode::kLimitReached,
+        "at most " + std::to_string(kMostFollowed) +
+            " partitions can be streamed or waited for at the same time",
+        "Select one partition with the query parameter 'partition', or close other streams.");
   }
   auto tail = std::make_shared<TopicTail>(workers_, admin(), topic);
   followed = {.tail = tail, .partitions = partitions};
@@ -260,7 +264,7 @@ void Gateway::ask(const Session& session, Request request, Respond respond,
     work(caller, request, std::move(*owed));
   };
   if (!caller || !((*workers_).*pool).submit(job))
-    (*owed)(problem({ErrorCode::kOverloaded, "too much is asked by HTTP at once"}));
+    (*owed)(problem({ErrorCode::kOverloaded, "too many HTTP requests are in progress"}));
 }
 
 void Gateway::every_second() {

@@ -19,7 +19,7 @@ std::string stuck_loop(const Node& node) {
   for (const auto& loop : node.loops) {
     const std::uint64_t turned_ms = loop->turned_ms();
     if (turned_ms == 0 || now_ms < turned_ms + kStuckMs) continue;
-    return "event loop " + std::to_string(loop->index()) + " has stood still for " +
+    return "event loop " + std::to_string(loop->index()) + " has been stalled for " +
            std::to_string((now_ms - turned_ms) / 1'000) + " s";
   }
   return {};
@@ -28,13 +28,14 @@ std::string stuck_loop(const Node& node) {
 // Why clients are better off elsewhere; empty: they are not.
 std::string what_is_missing(Session& session) {
   const Node& node = session.loop().node();
-  if (node.stopping) return "it serves no clients any more: it stops, or its log says why";
+  if (node.stopping)
+    return "the node no longer serves clients, for example because it is shutting down; see its log";
   if (std::string stuck = stuck_loop(node); !stuck.empty()) return stuck;
   if (std::string problem = why_it_stores_nothing(node.shard->status(), node.config.data_dir);
       !problem.empty())
     return problem;
   const auto self = session.image().find_node(node.config.node_id);
-  if (!self || !self->alive) return "the cluster takes this node for lost";
+  if (!self || !self->alive) return "the cluster considers this node offline";
   return {};
 }
 

@@ -103,7 +103,7 @@ void HttpConnection::turn() {
     unread_.erase(0, *used);
     if (!hold(parser_.body_bytes())) {
       request_ = {.keep_alive = false};
-      return respond(problem({ErrorCode::kOverloaded, "too many large requests come at once"}));
+      return respond(problem({ErrorCode::kOverloaded, "too many large requests are in progress"}));
     }
     if (parser_.wants_go_ahead()) {
       constexpr std::string_view kGoAhead = "HTTP/1.1 100 Continue\r\n\r\n";
@@ -134,7 +134,9 @@ void HttpConnection::take(Request request) {
 void HttpConnection::check_who_asks() {
   if (connection_->encrypted() && !session_.encrypted()) session_.set_speaker({.encrypted = true});
   if (session_.requires_encryption() && !session_.encrypted())
-    return respond(problem({ErrorCode::kNotEncrypted, "this node takes https only"}));
+    return respond(problem({.code = ErrorCode::kNotEncrypted,
+                            .message = "this node accepts only HTTPS",
+                            .specific_remedy = "Use an https:// URL."}));
   const std::string credentials(request_.field("authorization"));
   if (credentials != signed_in_as_) {
     session_.set_speaker({.encrypted = session_.encrypted()});
@@ -184,7 +186,7 @@ bool HttpConnection::send(const std::string& text, const std::string& more) {
   return false;
 }
 
-void HttpConnection::end() { close({ErrorCode::kConnectionLost, "what was followed has ended"}); }
+void HttpConnection::end() { close({ErrorCode::kConnectionLost, "the event stream has ended"}); }
 
 void HttpConnection::respond(Response told) {
   if (closing_) return told.not_taken ? told.not_taken() : void();
@@ -205,7 +207,7 @@ void HttpConnection::respond(Response told) {
   answering_ = false;
   answered_ms_ = door_.loop().net_loop().now_ms();
   hold(0);
-  if (!stays) return close({ErrorCode::kConnectionLost, "the last request was answered"});
+  if (!stays) return close({ErrorCode::kConnectionLost, "the last response was sent"});
   door_.loop().net_loop().post([&door = door_, id = session_.id()] {
     if (auto* found = door.find(id)) found->turn();
   });
@@ -214,17 +216,20 @@ void HttpConnection::respond(Response told) {
 void HttpConnection::check_idle(std::uint64_t now_ms, std::uint32_t idle_timeout_ms) {
   if (closing_) return;
   if (congested_ && now_ms >= congested_ms_ + kCongestedMs)
-    return close({ErrorCode::kTimedOut, "the client did not read its answer"});
+    return close({ErrorCode::kTimedOut, "the client did not read the response"});
   if (live_) return live_->every_second();
   if (answering_) return;
   if (parser_.begun() &&
       now_ms >= begun_ms_ + kRequestMs + parser_.body_bytes() / kLeastBytesPerMs) {
     request_ = {.keep_alive = false};
-    return respond(problem(408, "request_timeout", "the request did not come to its end in 30 s"));
+    return respond(
+        problem(408, "request_timeout", "the request was not received completely in time",
+                "Send the request within 30 seconds, plus 1 second for every 64 KB of its body. "
+                "Check that Content-Length matches the body."));
   }
   if (!parser_.begun() &&
       now_ms >= std::max(connection_->last_received_ms(), answered_ms_) + idle_timeout_ms)
-    close({ErrorCode::kTimedOut, "nothing was asked for a long time"});
+    close({ErrorCode::kTimedOut, "the connection was idle for too long"});
 }
 
 }  // namespace andyx::server::http

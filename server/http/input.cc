@@ -34,7 +34,7 @@ std::string text_of(const nlohmann::ordered_json& value) {
 }  // namespace
 
 Input Input::query(const Request& request) {
-  Input input("the query");
+  Input input("query parameter");
   std::string text = request.query;
   std::ranges::replace(text, '+', ' ');
   for (const auto part : std::views::split(text, '&')) {
@@ -42,29 +42,29 @@ Input Input::query(const Request& request) {
     if (pair.empty()) continue;
     const std::size_t equals = pair.find('=');
     const std::string name = decoded(pair.substr(0, equals));
-    if (input.values_.contains(name)) input.refuse(name, "is there twice");
+    if (input.values_.contains(name)) input.refuse(name, "is specified more than once");
     input.values_[name] = equals == std::string_view::npos ? "" : decoded(pair.substr(equals + 1));
   }
   return input;
 }
 
 Input Input::body(const Request& request) {
-  Input input("the body");
+  Input input("body field");
   if (request.body.empty()) return input;
   try {
     input.values_ = Json::parse(request.body);
     if (input.values_.is_object()) return input;
-    input.wrong_ = Error{ErrorCode::kBadArgument, "the body is no JSON object"};
+    input.wrong_ = Error{ErrorCode::kBadArgument, "the body must be a JSON object"};
   } catch (const Json::exception& error) {
-    input.wrong_ =
-        Error{ErrorCode::kBadArgument, "the body is no JSON: " + where_and_why(error.what())};
+    input.wrong_ = Error{ErrorCode::kBadArgument,
+                         "the body is not valid JSON: " + where_and_why(error.what())};
   }
   input.values_ = Json::object();
   return input;
 }
 
 void Input::refuse(const std::string& name, const std::string& rule) {
-  if (!wrong_) wrong_ = Error{ErrorCode::kBadArgument, what_ + ": " + name + ' ' + rule};
+  if (!wrong_) wrong_ = Error{ErrorCode::kBadArgument, what_ + " '" + name + "' " + rule};
 }
 
 const Input::Json* Input::find(const std::string& name) {
@@ -78,8 +78,8 @@ std::optional<std::string> Input::text(const std::string& name, std::size_t most
   if (value == nullptr) return std::nullopt;
   if (value->is_string() && value->get_ref<const std::string&>().size() <= most_bytes)
     return value->get<std::string>();
-  refuse(name, value->is_string() ? "has more than " + std::to_string(most_bytes) + " bytes"
-                                  : std::string("is a text"));
+  refuse(name, value->is_string() ? "is longer than " + std::to_string(most_bytes) + " bytes"
+                                  : std::string("must be a string"));
   return std::nullopt;
 }
 
@@ -97,7 +97,8 @@ std::optional<std::uint64_t> Input::number(const std::string& name, std::uint64_
     if (error == std::errc{} && end == digits.data() + digits.size()) number = parsed;
   }
   if (number && *number >= least && *number <= most) return number;
-  refuse(name, "is a number from " + std::to_string(least) + " to " + std::to_string(most));
+  refuse(name,
+         "must be a whole number from " + std::to_string(least) + " to " + std::to_string(most));
   return std::nullopt;
 }
 
@@ -106,7 +107,7 @@ std::optional<bool> Input::flag(const std::string& name) {
   if (value == nullptr) return std::nullopt;
   if (value->is_boolean()) return value->get<bool>();
   if (*value == "true" || *value == "false") return *value == "true";
-  refuse(name, "is true or false");
+  refuse(name, "must be true or false");
   return std::nullopt;
 }
 
@@ -115,7 +116,7 @@ std::optional<TimeUs> Input::time(const std::string& name) {
   if (!said) return std::nullopt;
   const auto time = tools::parse_time(*said, net::wall_time_us());
   if (time) return *time;
-  refuse(name, "is no time: " + time.error().message);
+  refuse(name, "is not a valid time: " + time.error().message);
   return std::nullopt;
 }
 
@@ -124,7 +125,7 @@ std::optional<client::Start> Input::start(const std::string& name) {
   if (!said) return std::nullopt;
   const auto start = tools::parse_start(*said, net::wall_time_us());
   if (start) return *start;
-  refuse(name, "is no position: " + start.error().message);
+  refuse(name, "is not a valid position: " + start.error().message);
   return std::nullopt;
 }
 
@@ -138,7 +139,7 @@ std::vector<std::string> Input::texts(const std::string& name) {
   if (all_texts)
     for (const Json& one : *value) texts.push_back(one.get<std::string>());
   else
-    refuse(name, "is a list of texts");
+    refuse(name, "must be an array of strings");
   return texts;
 }
 
@@ -146,7 +147,7 @@ Fields Input::all() {
   Fields fields;
   for (const auto& [name, value] : values_.items()) {
     known_.insert(name);
-    if (value.is_structured()) refuse(name, "is a text, a number, true, false or null");
+    if (value.is_structured()) refuse(name, "must be a string, a number, true, false or null");
     fields.emplace_back(name, text_of(value));
   }
   return fields;
@@ -158,8 +159,9 @@ Status Input::finish() const {
     if (known_.contains(name)) continue;
     std::string known;
     for (const std::string& one : known_) known += (known.empty() ? "" : ", ") + one;
-    return fail(ErrorCode::kBadArgument, what_ + " has " + name + ", which is unknown here; known" +
-                                             (known.empty() ? " is nothing" : " are " + known));
+    return fail(ErrorCode::kBadArgument, "unknown " + what_ + " '" + name + "'",
+                known.empty() ? "Remove it. This endpoint accepts no " + what_ + "s."
+                              : "Use only these names: " + known + '.');
   }
   return {};
 }

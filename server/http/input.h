@@ -32,7 +32,7 @@ class Input {
     const auto word = text(name);
     if (!word) return std::nullopt;
     const auto value = choices.value_of(*word);
-    if (!value) refuse(name, "is one of " + choices.words());
+    if (!value) refuse(name, "must be one of " + choices.words());
     return value;
   }
   std::vector<std::string> texts(const std::string& name);
@@ -47,7 +47,7 @@ class Input {
   const Json* find(const std::string& name);  // null: it is not there
   void refuse(const std::string& name, const std::string& rule);
 
-  const std::string what_;  // "the query"
+  const std::string what_;  // "query parameter"
   Json values_ = Json::object();
   std::set<std::string> known_;
   std::optional<Error> wrong_;

@@ -133,11 +133,13 @@ Response create_token(Caller& caller, const Request& request) {
     else if (role == "consume")
       token.grant.consume = true;
     else
-      return problem({ErrorCode::kBadArgument, "roles are admin, produce and consume"});
+      return problem({ErrorCode::kBadArgument,
+                      "body field 'roles' may contain only admin, produce and consume"});
   }
   if (auto good = body.finish(); !good) return problem(good.error());
   if (!token.grant.administer && !token.grant.produce && !token.grant.consume)
-    return problem({ErrorCode::kBadArgument, "the body names no roles: admin, produce, consume"});
+    return problem({ErrorCode::kBadArgument,
+                    "body field 'roles' must contain at least one of admin, produce and consume"});
   return shown(caller.admin().users().create_token(token), &cli::token_json, 201);
 }
 
@@ -153,8 +155,10 @@ Response delete_token(Caller& caller, const Request& request) {
   const auto found = std::ranges::find(*tokens, key, &client::UserInfo::name);
   if (found == tokens->end()) return removed({}, ErrorCode::kUnknownIdentity);
   if (!is_of(*found, here)) {
-    return problem({ErrorCode::kUnknownIdentity,
-                    "token " + key + " is of " + found->grants.front().place + ", not " + here});
+    return problem({.code = ErrorCode::kUnknownIdentity,
+                    .message = "token " + key + " belongs to " + found->grants.front().place +
+                               ", not to " + here,
+                    .specific_remedy = "Use the path of the scope that the token belongs to."});
   }
   const auto done = caller.admin().users().remove(key);
   return removed(done ? Status{} : std::unexpected(done.error()), ErrorCode::kUnknownIdentity);
@@ -164,34 +168,46 @@ Response delete_token(Caller& caller, const Request& request) {
 void add_settings(std::vector<Route>& routes, const std::string& path,
                   std::string_view new_settings) {
   const std::string settings = path + "/settings", retention = path + "/retentions";
-  routes.insert(
-      routes.end(),
-      {{"GET", settings, {}, by_client<show_settings>, "Settings in force", "", "", "settings"},
-       {"PUT",
-        settings,
-        {},
-        by_client<set_settings>,
-        "Change some settings; null removes one",
-        "",
-        new_settings,
-        "settings"},
-       {"GET", retention, {}, by_client<show_retention>, "Retention in force", "", "", "retention"},
-       {"PUT",
-        retention,
-        {},
-        by_client<set_retention>,
-        "Set the retention",
-        "",
-        "new_retention",
-        "retention"},
-       {"DELETE",
-        retention,
-        {},
-        by_client<delete_retention>,
-        "Remove the retention: the level above decides",
-        "",
-        "",
-        "retention"}});
+  routes.insert(routes.end(), {{"GET",
+                                settings,
+                                {},
+                                by_client<show_settings>,
+                                "Get the effective settings",
+                                "",
+                                "",
+                                "settings"},
+                               {"PUT",
+                                settings,
+                                {},
+                                by_client<set_settings>,
+                                "Change settings; a null value restores the inherited one",
+                                "",
+                                new_settings,
+                                "settings"},
+                               {"GET",
+                                retention,
+                                {},
+                                by_client<show_retention>,
+                                "Get the effective retention policy",
+                                "",
+                                "",
+                                "retention"},
+                               {"PUT",
+                                retention,
+                                {},
+                                by_client<set_retention>,
+                                "Set the retention policy",
+                                "",
+                                "new_retention",
+                                "retention"},
+                               {"DELETE",
+                                retention,
+                                {},
+                                by_client<delete_retention>,
+                                "Remove the retention policy, so that the parent's policy applies",
+                                "",
+                                "",
+                                "retention"}});
 }
 
 }  // namespace
@@ -208,29 +224,51 @@ void add_levels(std::vector<Route>& routes) {
     const std::string tokens = one + "/tokens", token = one + "/tokens/{token}";
     routes.insert(
         routes.end(),
-        {{"GET", list, {}, by_client<list_levels>, "List", "limit after", "", "levels"},
-         {"GET", one, {}, by_client<describe_level>, "Describe", "", "", "level"},
+        {{"GET",
+          list,
+          {},
+          by_client<list_levels>,
+          "List the tenants, products or components",
+          "limit after",
+          "",
+          "levels"},
+         {"GET",
+          one,
+          {},
+          by_client<describe_level>,
+          "Describe the tenant, product or component",
+          "",
+          "",
+          "level"},
          {"PUT",
           one,
           {},
           by_client<create_level>,
-          "Create, where it is not there",
+          "Create the tenant, product or component if it does not exist",
           "",
           "new_level",
           "level"},
-         {"POST", one, {}, by_client<create_level>, "As PUT", "", "new_level", "level"},
-         {"DELETE", one, {}, by_client<delete_level>, "Delete, while nothing is in it"},
+         {"POST", one, {}, by_client<create_level>, "Same as PUT", "", "new_level", "level"},
+         {"DELETE",
+          one,
+          {},
+          by_client<delete_level>,
+          "Delete the tenant, product or component, which must be empty"},
          {"GET",
           tokens,
           {},
           by_client<list_tokens>,
-          "List tokens for this level",
+          "List the tokens of this scope",
           "limit after",
           "",
           "tokens"},
          {"POST", tokens, {}, by_client<create_token>, "Create a token", "", "new_token", "token"},
          {"DELETE", token, {}, by_client<delete_token>, "Revoke the token"},
-         {"POST", token + "/revoke", {}, by_client<delete_token>, "As DELETE"}});
+         {"POST",
+          token + "/revoke",
+          {},
+          by_client<delete_token>,
+          "Revoke the token (same as DELETE)"}});
     add_settings(routes, one, new_settings);
   }
   add_settings(routes, std::string(kTopic), "new_settings_topic");
@@ -239,7 +277,7 @@ void add_levels(std::vector<Route>& routes) {
                       below(kTenant, "/activate"),
                       {},
                       by_client<activate<true>>,
-                      "Let clients in again",
+                      "Activate the tenant",
                       "",
                       "",
                       "level"});
@@ -247,7 +285,7 @@ void add_levels(std::vector<Route>& routes) {
                       below(kTenant, "/deactivate"),
                       {},
                       by_client<activate<false>>,
-                      "Nobody produces or consumes",
+                      "Deactivate the tenant, which stops all producing and consuming",
                       "",
                       "",
                       "level"});

@@ -58,23 +58,28 @@ std::optional<Response> refuse_lured(const Session& session, const Request& requ
              is_named(session, name);
     };
     if (local(host) && local(origin)) return std::nullopt;
-    return problem(403, "foreign_host",
-                   "this address serves its own machine only, and the request names " +
-                       std::string(said) + (from.empty() ? "" : " and ") + std::string(from),
-                   "Ask for localhost. For a proxy in front, start the server with --http-names.");
+    return problem(
+        403, "foreign_host",
+        "this listener accepts only local host names, but the request has Host " +
+            std::string(said) + (from.empty() ? "" : " and Origin ") + std::string(from),
+        "Use localhost in the URL. If you use a reverse proxy, add its name to the server's "
+        "http-names option.");
   }
   if (!from.empty() && origin != host && !is_named(session, origin)) {
     return problem(
-        403, "foreign_host", "a page of " + std::string(from) + " asks " + std::string(said),
-        "Pages of other servers may not. A proxy in front passes the Host on as it came.");
+        403, "foreign_host",
+        "cross-site request: Origin " + std::string(from) + " does not match Host " +
+            std::string(said),
+        "Pages of other sites cannot use this API. If you use a reverse proxy, make it forward "
+        "the Host header unchanged, or add its name to the server's http-names option.");
   }
   // Such a page knows no password and has no certificate for its name. Rights that are checked
   // somewhere leave the rest to anybody.
   const bool proves_itself = !request.field("authorization").empty() || session.encrypted() ||
                              session.loop().node().config.access.required;
   if (host.empty() || proves_itself || is_ours(session, host)) return std::nullopt;
-  return problem(403, "foreign_host", "this server is not known as " + host,
-                 "Ask for its address, or start it with --http-names=" + host + ".");
+  return problem(403, "foreign_host", "this server does not accept the host name " + host,
+                 "Use the server's IP address, or add " + host + " to its http-names option.");
 }
 
 }  // namespace andyx::server::http

@@ -141,8 +141,13 @@ Response forbidden(Response refused) {
 
 Response problem(const Error& error) {
   if (error.code == ErrorCode::kShuttingDown) {
-    return problem(503, error.name(), "the node stops, or has just done so",
-                   "Ask another node, or this one again in a moment.");
+    return problem(503, error.name(), "the node is shutting down",
+                   "Send the request to another node, or retry after this node has restarted.");
+  }
+  if (error.code == ErrorCode::kBadArgument && error.specific_remedy.empty()) {
+    return problem(400, error.name(), error.message,
+                   "Correct the request. /api/v3/openapi.json describes the parameters and the "
+                   "body of each endpoint.");
   }
   return problem(status_of(error.code), error.name(), error.message, error.remedy());
 }

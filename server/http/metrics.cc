@@ -19,34 +19,42 @@ double number(std::uint64_t value) { return static_cast<double>(value); }
 
 void write_node(MetricText& text, const Node& node) {
   const storage::ShardStatus storage = node.shard->status();
-  text.family("andyx_build_info", kGauge, "1, with the version of the server.");
+  text.family("andyx_build_info", kGauge,
+              "Always 1. The version label holds the server's version.");
   text.add(1, {{"version", ANDYX_VERSION}});
-  text.family("andyx_uptime_seconds", kGauge, "Since the start of this server.");
+  text.family("andyx_uptime_seconds", kGauge, "Time since this server started.");
   text.add(static_cast<double>(net::monotonic_ns() - node.started_ns) / 1e9);
-  text.family("andyx_memory_bytes", kGauge, "Resident memory of the server.");
+  text.family("andyx_memory_bytes", kGauge, "Resident memory of the server process.");
   text.add(number(rss_bytes()));
-  text.family("andyx_cpu_seconds", kCounter, "CPU time of all threads.");
+  text.family("andyx_cpu_seconds", kCounter, "CPU time used by all threads of the server.");
   text.add(static_cast<double>(cpu_us()) / 1e6);
-  text.family("andyx_connections", kGauge, "Open connections of clients and nodes.");
+  text.family("andyx_connections", kGauge,
+              "Number of open connections from clients and other nodes.");
   text.add(node.connections.load(std::memory_order_relaxed));
-  text.family("andyx_controller", kGauge, "1 where this node is the controller of the cluster.");
+  text.family("andyx_controller", kGauge,
+              "1 if this node is the cluster's controller, otherwise 0.");
   text.add(node.controller->leading() ? 1 : 0);
-  text.family("andyx_metadata_version", kGauge, "Of the metadata that this node knows.");
+  text.family("andyx_metadata_version", kGauge,
+              "Version of the cluster metadata that this node has applied.");
   text.add(number(node.controller->image()->position));
   text.family("andyx_controller_epoch", kGauge,
-              "Of the election that made this node the controller; 0: it is not.");
+              "Epoch in which this node was elected controller, or 0 if it is not the controller.");
   text.add(number(node.controller->epoch()));
-  text.family("andyx_storage_up", kGauge, "0 while the storage takes nothing.");
+  text.family("andyx_storage_up", kGauge, "1 if this node's storage accepts writes, otherwise 0.");
   text.add(storage.error == ErrorCode::kOk ? 1 : 0);
-  text.family("andyx_storage_used_bytes", kGauge, "On the disk, by this node.");
+  text.family("andyx_storage_used_bytes", kGauge, "Disk space used by this node's storage.");
   text.add(number(storage.disk_bytes));
-  text.family("andyx_storage_free_bytes", kGauge, "Left on that disk.");
+  text.family("andyx_storage_free_bytes", kGauge,
+              "Free space on the disk that holds the data directory.");
   text.add(number(storage.free_bytes));
-  text.family("andyx_storage_written_bytes", kCounter, "Of batches.");
+  text.family("andyx_storage_written_bytes", kCounter,
+              "Bytes of record batches written to this node's storage.");
   text.add(number(storage.written_bytes));
-  text.family("andyx_storage_syncs", kCounter, "Of the log on the disk.");
+  text.family("andyx_storage_syncs", kCounter,
+              "Number of times the write-ahead log was synced to disk.");
   text.add(number(storage.syncs));
-  text.family("andyx_storage_damaged_stretches", kGauge, "That are not repaired yet.");
+  text.family("andyx_storage_damaged_stretches", kGauge,
+              "Number of corrupt ranges of stored data that have not been repaired.");
   text.add(storage.lost_stretches);
 }
 
@@ -56,11 +64,13 @@ void write_loops(MetricText& text, const Node& node, const NodeMeasures& measure
     for (std::size_t i = 0; i < measures.loops.size(); ++i)
       text.add(value(measures.loops[i]), {{"loop", std::to_string(i)}});
   };
-  each("andyx_loop_delay_seconds", "Since the event loop turned last; 0.02 is usual.",
+  each("andyx_loop_delay_seconds",
+       "Time since the event loop last completed an iteration. About 0.02 is normal.",
        [](const LoopMeasures& loop) { return seconds(loop.delay_ms); });
-  each("andyx_loop_mailbox_tasks", "That other threads have left for it.",
+  each("andyx_loop_mailbox_tasks",
+       "Number of tasks that other threads have queued for the event loop.",
        [](const LoopMeasures& loop) { return loop.mailbox; });
-  each("andyx_loop_cached_bytes", "Of the newest messages.",
+  each("andyx_loop_cached_bytes", "Memory that the event loop uses to cache recent messages.",
        [](const LoopMeasures& loop) { return number(loop.cached_bytes); });
   LoopCounters sum;
   for (const LoopMeasures& loop : measures.loops) {
@@ -73,27 +83,31 @@ void write_loops(MetricText& text, const Node& node, const NodeMeasures& measure
     for (std::size_t i = 0; i < sum.requests.size(); ++i)
       sum.requests[i] += loop.counters.requests[i];
   }
-  text.family("andyx_elections", kCounter, "That made this node a partition's main.");
+  text.family("andyx_elections", kCounter,
+              "Number of times this node became the main (leader) of a partition.");
   text.add(number(sum.mains));
-  text.family("andyx_reads", kCounter, "Of messages, from the cache or from the disk.");
+  text.family("andyx_reads", kCounter,
+              "Number of reads of stored messages, by source (cache or disk).");
   text.add(number(sum.cached_reads), {{"from", "cache"}});
   text.add(number(sum.stored_reads), {{"from", "disk"}});
   text.family("andyx_produce_latency_seconds", kHistogram,
-              "From the arrival of a batch to its acknowledgement.");
+              "Time from receiving a batch to acknowledging it to the producer.");
   text.add(sum.produced);
   text.family("andyx_storage_write_latency_seconds", kHistogram,
-              "From when a write was queued until it was synced.");
+              "Time from queuing a write until it is synced to disk.");
   text.add(sum.written);
   text.family("andyx_delivery_latency_seconds", kHistogram,
-              "From the arrival of a batch to its way to a consumer.");
+              "Time from receiving a batch to sending it to a consumer.");
   text.add(sum.delivered);
-  text.family("andyx_requests", kCounter, "Of the native protocol, by kind.");
+  text.family("andyx_requests", kCounter,
+              "Number of native protocol requests received, by request type.");
   for (std::size_t i = 0; i < sum.requests.size(); ++i) {
     if (sum.requests[i] > 0)
       text.add(number(sum.requests[i]),
                {{"request", node.request_name(static_cast<std::uint8_t>(i))}});
   }
-  text.family("andyx_errors", kCounter, "Answered to requests, by their code.");
+  text.family("andyx_errors", kCounter,
+              "Number of error responses to native protocol requests, by error code.");
   for (std::size_t code = 0; code < node.errors.size(); ++code) {
     const std::uint64_t count = node.errors[code].load(std::memory_order_relaxed);
     if (count > 0)
@@ -102,7 +116,9 @@ void write_loops(MetricText& text, const Node& node, const NodeMeasures& measure
 }
 
 void write_quotas(MetricText& text, const Node& node) {
-  text.family("andyx_quota_waits", kCounter, "Requests and answers that had to wait for a quota.");
+  text.family("andyx_quota_waits", kCounter,
+              "Number of requests and responses that a quota throttled, by the quota and the "
+              "tenant or user that it belongs to.");
   for (const auto& allowance : node.allowances.all()) {
     for (const QuotaKey& quota : kQuotaKeys) {
       if (const std::uint64_t waits = allowance->waits(quota); waits > 0)
@@ -122,23 +138,27 @@ void write_topics(MetricText& text, const std::vector<Shown>& topics) {
     for (const Shown& topic : topics) text.add(value(*topic.measures), {{"topic", topic.path}});
   };
   using Topic = const TopicMeasures&;
-  each("andyx_topic_partitions", kGauge, "Whose main this node is.",
+  each("andyx_topic_partitions", kGauge,
+       "Number of the topic's partitions for which this node is the main (leader).",
        [](Topic t) { return t.partitions; });
-  each("andyx_topic_under_replicated_partitions", kGauge, "Of these, that lack copies in sync.",
+  each("andyx_topic_under_replicated_partitions", kGauge,
+       "Number of partitions led by this node that have a replica out of sync.",
        [](Topic t) { return t.under_replicated; });
-  each("andyx_topic_replica_lag_messages", kGauge, "Of the copy that is most behind.",
+  each("andyx_topic_replica_lag_messages", kGauge,
+       "Largest number of committed messages that any replica of the topic has yet to "
+       "store.",
        [](Topic t) { return number(t.replica_lag_messages); });
-  each("andyx_topic_stored_messages", kGauge, "That can be read.",
+  each("andyx_topic_stored_messages", kGauge, "Number of messages available for reading.",
        [](Topic t) { return number(t.stored_messages); });
-  each("andyx_topic_stored_bytes", kGauge, "Of these, in batches.",
+  each("andyx_topic_stored_bytes", kGauge, "Size of the record batches available for reading.",
        [](Topic t) { return number(t.stored_bytes); });
-  each("andyx_topic_received_messages", kCounter, "From producers.",
+  each("andyx_topic_received_messages", kCounter, "Number of messages received from producers.",
        [](Topic t) { return number(t.traffic.messages_in); });
-  each("andyx_topic_received_bytes", kCounter, "From producers, in batches.",
+  each("andyx_topic_received_bytes", kCounter, "Bytes of record batches received from producers.",
        [](Topic t) { return number(t.traffic.bytes_in); });
-  each("andyx_topic_sent_messages", kCounter, "To consumers, and in batches that were read.",
+  each("andyx_topic_sent_messages", kCounter, "Number of messages sent to consumers and readers.",
        [](Topic t) { return number(t.traffic.messages_out); });
-  each("andyx_topic_sent_bytes", kCounter, "To consumers and readers, in batches.",
+  each("andyx_topic_sent_bytes", kCounter, "Bytes of record batches sent to consumers and readers.",
        [](Topic t) { return number(t.traffic.bytes_out); });
 }
 
@@ -151,22 +171,29 @@ void write_subscriptions(MetricText& text, const std::vector<Shown>& topics) {
     }
   };
   using One = const SubscriptionMeasures&;
-  each("andyx_subscription_lag_messages", kGauge, "Stored and not answered.",
+  each("andyx_subscription_lag_messages", kGauge,
+       "Number of messages that the subscription has not acknowledged, excluding delayed "
+       "messages that are not due yet.",
        [](One s) { return number(s.lag_messages); });
-  each("andyx_subscription_lag_bytes", kGauge, "Stored from the oldest unanswered message on.",
+  each("andyx_subscription_lag_bytes", kGauge,
+       "Bytes stored from the oldest unacknowledged message to the end of each partition.",
        [](One s) { return number(s.lag_bytes); });
-  each("andyx_subscription_lag_seconds", kGauge, "Age of the oldest unanswered message.",
+  each("andyx_subscription_lag_seconds", kGauge, "Age of the oldest unacknowledged message.",
        [](One s) { return seconds(s.lag_ms); });
-  each("andyx_subscription_in_flight_messages", kGauge, "With consumers.",
+  each("andyx_subscription_in_flight_messages", kGauge,
+       "Number of messages that were delivered to consumers and are not acknowledged yet.",
        [](One s) { return number(s.in_flight); });
-  each("andyx_subscription_redelivery_messages", kGauge, "That wait to be delivered again.",
+  each("andyx_subscription_redelivery_messages", kGauge,
+       "Number of messages waiting to be redelivered.",
        [](One s) { return number(s.waiting_redelivery); });
   each("andyx_subscription_redelivered_messages", kCounter,
-       "Deliveries that were not the first, since this node is the main.",
+       "Number of redeliveries since this node became the main (leader).",
        [](One s) { return number(s.redelivered); });
-  each("andyx_subscription_delayed_messages", kGauge, "Not due yet.",
-       [](One s) { return number(s.delayed); });
-  each("andyx_subscription_dead_letters", kCounter, "Since the subscription was created.",
+  each("andyx_subscription_delayed_messages", kGauge,
+       "Number of delayed messages that are not due yet.", [](One s) { return number(s.delayed); });
+  each("andyx_subscription_dead_letters", kCounter,
+       "Number of messages moved to the dead-letter topic since the subscription was "
+       "created.",
        [](One s) { return number(s.dead_lettered); });
 }
 
@@ -179,8 +206,12 @@ void write_partitions(MetricText& text, const std::vector<Shown>& topics) {
                  {{"topic", topic.path}, {"partition", std::to_string(one.index)}});
     }
   };
-  each("andyx_partition_start_offset", "Of the first message.", &PartitionMeasures::start);
-  each("andyx_partition_committed_offset", "Behind the last one.", &PartitionMeasures::committed);
+  each("andyx_partition_start_offset", "Offset of the oldest stored message.",
+       &PartitionMeasures::start);
+  each("andyx_partition_committed_offset",
+       "Committed offset (high watermark): the offset after the last message that can be "
+       "read.",
+       &PartitionMeasures::committed);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/base/blocked_reason.h"
 #include "server/core/metadata/setting_keys.h"
 #include "server/http/openapi_schemas.h"
 #include "server/http/routes.h"
@@ -52,16 +53,18 @@ Json responses_of(const Route& route) {
     responses[status] = std::move(more);
   };
   if (route.answer.empty())
-    add("204", "Done, or nothing was there", Json::object());
+    add("204", "The resource was deleted or did not exist", Json::object());
   else if (route.answer == "bytes")
-    add("200", "The message", {{"content", {{"application/octet-stream", Json::object()}}}});
+    add("200", "The payload of the message",
+        {{"content", {{"application/octet-stream", Json::object()}}}});
   else if (route.answer == "events")
-    add("200", "Events", {{"content", {{"text/event-stream", Json::object()}}}});
+    add("200", "A stream of server-sent events, one for each message",
+        {{"content", {{"text/event-stream", Json::object()}}}});
   else
-    add("200", "Done", content("application/json", route.answer));
+    add("200", "The request succeeded", content("application/json", route.answer));
   if (!route.answer.empty() && route.method != "GET")
-    add("201", "Created", content("application/json", route.answer));
-  add("default", "It was refused: why, and what to do",
+    add("201", "The resource was created", content("application/json", route.answer));
+  add("default", "The request failed; the body gives the reason and a remedy",
       content("application/problem+json", "problem"));
   return responses;
 }
@@ -110,9 +113,21 @@ Json settings_schema(Level level) {
   return {{"type", "object"}, {"properties", properties}, {"additionalProperties", false}};
 }
 
+// Returns the schema of `blocked_code`. It is not an enum, because later versions may add codes.
+Json blocked_code_schema() {
+  std::string text = "Stable code for the delivery state of a subscription:\n\n";
+  for (const BlockedReason& reason : kBlockedReasons) {
+    text.append("- `").append(reason.code).append("`: ").append(reason.description);
+    text.append(reason.healthy ? " (normal operation)\n" : "\n");
+  }
+  text += "- `unavailable`: the partition's main could not be queried; `blocked` gives the reason";
+  return {{"type", "string"}, {"description", text}};
+}
+
 std::string make_description() {
   Json description = Json::parse(openapi_schemas());
   description["info"]["version"] = ANDYX_VERSION;
+  description["components"]["schemas"]["blocked_code"] = blocked_code_schema();
   for (const Level level : {Level::kTenant, Level::kProduct, Level::kComponent, Level::kTopic})
     description["components"]["schemas"]["new_settings_" + std::string(level_name(level))] =
         settings_schema(level);

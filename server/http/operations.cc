@@ -26,8 +26,7 @@ std::optional<std::uint32_t> number_in(const Request& request, std::string_view 
 }
 
 Response no_number(std::string_view what) {
-  return problem({ErrorCode::kBadArgument,
-                  std::string(what) + " in the path is not a number that it can have"});
+  return problem({ErrorCode::kBadArgument, std::string(what) + " in the path is not valid"});
 }
 
 Response show_cluster_after(Caller& caller, const Status& done) {
@@ -36,23 +35,23 @@ Response show_cluster_after(Caller& caller, const Status& done) {
 
 Response change_node(Caller& caller, const Request& request) {
   const auto node = number_in(request, "node");
-  if (!node || *node == 0) return no_number("the node");
+  if (!node || *node == 0) return no_number("the node id");
   Input body = Input::body(request);
   const auto draining = body.flag("draining");
   if (auto good = body.finish(); !good) return problem(good.error());
-  if (!draining) return problem({ErrorCode::kBadArgument, "the body says no \"draining\""});
+  if (!draining) return problem({ErrorCode::kBadArgument, "body field 'draining' is required"});
   return show_cluster_after(caller, caller.admin().node_drain(*node, *draining));
 }
 
 Response remove_node(Caller& caller, const Request& request) {
   const auto node = number_in(request, "node");
-  if (!node || *node == 0) return no_number("the node");
+  if (!node || *node == 0) return no_number("the node id");
   return removed(caller.admin().node_remove(*node), ErrorCode::kUnknownNode);
 }
 
 Response advise_stop(Caller& caller, const Request& request) {
   const auto node = number_in(request, "node");
-  if (!node || *node == 0) return no_number("the node");
+  if (!node || *node == 0) return no_number("the node id");
   const auto advice = caller.admin().safe_to_stop(*node);
   if (!advice) return problem(advice.error());
   return json(cli::json_line({{"safe", advice->safe}, {"why", advice->why}}));
@@ -62,18 +61,20 @@ Response change_balancing(Caller& caller, const Request& request) {
   Input body = Input::body(request);
   const auto paused = body.flag("paused");
   if (auto good = body.finish(); !good) return problem(good.error());
-  if (!paused) return problem({ErrorCode::kBadArgument, "the body says no \"paused\""});
+  if (!paused) return problem({ErrorCode::kBadArgument, "body field 'paused' is required"});
   return show_cluster_after(caller, caller.admin().balance_pause(*paused));
 }
 
 Response move_partition(Caller& caller, const Request& request) {
   const auto partition = number_in(request, "index");
-  if (!partition) return no_number("the partition");
+  if (!partition) return no_number("the partition number");
   Input body = Input::body(request);
   const auto to = body.number("to", 1, ~std::uint32_t{0});
   const auto from = body.number("from", 0, ~std::uint32_t{0});
   if (auto good = body.finish(); !good) return problem(good.error());
-  if (!to) return problem({ErrorCode::kBadArgument, "the body says no node to move \"to\""});
+  if (!to)
+    return problem(
+        {ErrorCode::kBadArgument, "body field 'to' is required: the id of the destination node"});
   const std::string topic = level_path(request);
   const Status begun = caller.admin().partition_move(topic, *partition, static_cast<NodeId>(*to),
                                                      static_cast<NodeId>(from.value_or(0)));
@@ -123,16 +124,16 @@ void add_operations(std::vector<Route>& routes) {
         node,
         {},
         by_client<change_node>,
-        "Drain the node, or let it take copies again",
+        "Start or stop draining the node",
         "",
         "change_node",
         "cluster"},
-       {"DELETE", node, {}, by_client<remove_node>, "Remove a node that will not come back"},
+       {"DELETE", node, {}, by_client<remove_node>, "Remove the node from the cluster permanently"},
        {"GET",
         node + "/stop-advice",
         {},
         by_client<advise_stop>,
-        "Whether the node may be stopped now",
+        "Check whether it is safe to stop the node",
         "",
         "",
         "stop_advice"},
@@ -140,7 +141,7 @@ void add_operations(std::vector<Route>& routes) {
         "/api/v3/clusters/balancing",
         {},
         by_client<change_balancing>,
-        "Pause balancing, or go on",
+        "Pause or resume automatic balancing",
         "",
         "balancing",
         "cluster"},
@@ -148,7 +149,7 @@ void add_operations(std::vector<Route>& routes) {
         below(kTopic, "/partitions/{index}/move"),
         {},
         by_client<move_partition>,
-        "Move a copy to another node",
+        "Move a replica to another node",
         "",
         "move",
         "topic"},
@@ -156,7 +157,7 @@ void add_operations(std::vector<Route>& routes) {
         dead_letters,
         {},
         by_client<show_dead_letters>,
-        "Where the dead letters of the topic are",
+        "Get the number and location of the topic's dead letters",
         "",
         "",
         "dead_letters"},
@@ -164,7 +165,7 @@ void add_operations(std::vector<Route>& routes) {
         dead_letters + "/redrive",
         {},
         by_client<send_back>,
-        "Send dead letters to the topic again",
+        "Redrive dead letters to their source topic",
         "",
         "redrive",
         "redriven"}});

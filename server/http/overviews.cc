@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base/blocked_reason.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/lagging.h"
 #include "server/http/input.h"
@@ -64,9 +65,9 @@ void count(const Asker& asker, Request request, Respond respond) {
   }
   const bool is_level = what == "tenants" || what == "products" || what == "components";
   if (!is_level && what != "topics" && what != "producers" && what != "subscriptions") {
-    return respond(problem(404, "not_found", "nothing is counted as " + std::string(what),
-                           "There are tenants, products, components, topics, producers and "
-                           "subscriptions."));
+    return respond(
+        problem(404, "not_found", "no count exists for '" + std::string(what) + "'",
+                "Use tenants, products, components, topics, producers or subscriptions."));
   }
   const std::size_t number = is_level              ? levels
                              : what == "topics"    ? topics
@@ -150,7 +151,8 @@ void list_lagging(const Asker& asker, const Request& request, Respond respond) {
                       {"lag_messages", one.lag_messages},
                       {"lag_ms", one.lag_ms},
                       {"in_flight", one.in_flight},
-                      {"blocked", one.blocked}});
+                      {"blocked", one.blocked},
+                      {"blocked_code", blocked_reason(one.blocked).code}});
     }
     respond(json(
         cli::json_line({{"subscriptions", std::move(list)}, {"silent_nodes", lagging.silent}})));
@@ -207,38 +209,59 @@ void add_overviews(std::vector<Route>& routes) {
   const std::string api = "/api/v3";
   routes.insert(
       routes.end(),
-      {{"GET", api + "/clusters", {}, by_client<show_cluster>, "The cluster", "", "", "cluster"},
-       {"GET", api + "/clusters/nodes", {}, by_client<show_nodes>, "Its nodes", "", "", "nodes"},
+      {{"GET",
+        api + "/clusters",
+        {},
+        by_client<show_cluster>,
+        "Get the status of the cluster",
+        "",
+        "",
+        "cluster"},
+       {"GET",
+        api + "/clusters/nodes",
+        {},
+        by_client<show_nodes>,
+        "List the nodes of the cluster",
+        "",
+        "",
+        "nodes"},
        {"GET",
         api + "/clusters/nodes/current",
         {},
         by_client<show_this_node>,
-        "The node that answers",
+        "Get the status of the node that serves this request",
         "",
         "",
         "node"},
-       {"GET", api + "/node/version", {}, show_version, "Its version", "", "", "version"},
+       {"GET",
+        api + "/node/version",
+        {},
+        show_version,
+        "Get the server version",
+        "",
+        "",
+        "version"},
        {"GET",
         api + "/node/users/role",
         {},
         show_who_asks,
-        "Who asks, and what he may do",
+        "Get the authenticated user and the user's permissions",
         "",
         "",
         "who"},
        {"GET", api + "/activities/producers", Right::kDescribe, reading<list_producers_of_all>,
-        "Named producers of all topics", "limit after match", "", "all_producers"},
+        "List the named producers of all topics", "limit after match", "", "all_producers"},
        {"GET", api + "/activities/subscriptions", Right::kDescribe,
-        reading<list_subscriptions_of_all>, "Subscriptions of all topics", "limit after match", "",
-        "all_subscriptions"},
+        reading<list_subscriptions_of_all>, "List the subscriptions of all topics",
+        "limit after match", "", "all_subscriptions"},
        {"GET", api + "/activities/subscriptions/lagging", Right::kDescribe, reading<list_lagging>,
-        "Subscriptions with unanswered messages, those with the oldest first", "limit", "",
-        "lagging"},
+        "List the subscriptions that have lag, ordered by their oldest unacknowledged message",
+        "limit", "", "lagging"},
        {"GET", api + "/activities/topics", Right::kDescribe, reading<list_topics_of_all>,
-        "All topics", "limit after match", "", "all_topics"},
+        "List the topics of all tenants", "limit after match", "", "all_topics"},
        {"GET", api + "/activities/{what}/count", Right::kDescribe, count,
-        "How many tenants, products, components, topics, producers or subscriptions there are", "",
-        "", "count"}});
+        "Count the tenants, products, components, topics, producers or subscriptions", "", "",
+        "count"}});
 }
 
 }  // namespace andyx::server::http

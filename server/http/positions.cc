@@ -48,7 +48,8 @@ Result<Positions> Positions::find(client::Admin admin, const std::string& topic,
     auto parsed = parse(said);
     if (!parsed) {
       return fail(ErrorCode::kBadArgument,
-                  "next is \"next\" of an earlier answer, not " + said.substr(0, 100));
+                  "'" + said.substr(0, 100) + "' is not a valid value for 'next'",
+                  "Pass the value of \"next\" from the previous response unchanged.");
     }
     if (parsed->only) return *parsed;
     positions = std::move(*parsed);
@@ -59,9 +60,11 @@ Result<Positions> Positions::find(client::Admin admin, const std::string& topic,
     if (!described) return std::unexpected(described.error());
     partitions = described->partitions.size();
     if (positions.next.size() > partitions) {
-      return fail(ErrorCode::kBadArgument, "next names " + std::to_string(positions.next.size()) +
-                                               " partitions, and there are " +
-                                               std::to_string(partitions));
+      return fail(
+          ErrorCode::kBadArgument,
+          "'next' has offsets for " + std::to_string(positions.next.size()) +
+              " partitions, but the topic has only " + std::to_string(partitions),
+          "Pass a value of \"next\" that was returned for this topic, or start again with 'from'.");
     }
   }
   if (!positions.next.empty()) from = client::Start::earliest();

@@ -47,14 +47,14 @@ Result<Messages> one_message(const Request& request) {
       message.key = value;
     } else if (name == "andyx-key-base64") {
       auto key = auth::from_base64(value);
-      if (!key) return unfit("Andyx-Key-Base64 is no base64");
+      if (!key) return unfit("the header Andyx-Key-Base64 is not valid Base64");
       message.key = std::move(*key);
     } else if (name.starts_with(kHeader)) {
       message.headers.emplace_back(name.substr(kHeader.size()), value);
     } else {
-      return unfit(name +
-                   " is unknown here; known are Andyx-Key, Andyx-Key-Base64, Andyx-Time, "
-                   "Andyx-Deliver-At and Andyx-Header-NAME");
+      return fail(
+          ErrorCode::kBadArgument, "unknown header '" + name + "'",
+          "Use Andyx-Key, Andyx-Key-Base64, Andyx-Time, Andyx-Deliver-At or Andyx-Header-NAME.");
     }
   }
   const auto time = time_in(request, "andyx-time"),
@@ -74,19 +74,21 @@ constexpr std::string_view kNames[] = {"payload", "payload_base64",  "key",     
 
 Status add_message(Messages& messages, const nlohmann::json& object) {
   const std::string which = "message " + std::to_string(messages.size() + 1) + ": ";
-  if (!object.is_object()) return unfit(which + "it is no JSON object");
+  if (!object.is_object()) return unfit(which + "each message must be a JSON object");
   for (const auto& [name, value] : object.items()) {
     if (std::ranges::find(kNames, name) != std::end(kNames)) continue;
     std::string unknown = which;
-    unknown.append(name).append(
-        " is unknown; known are payload, key, headers, time and deliver_at, the first three also "
-        "with _base64");
-    return unfit(std::move(unknown));
+    unknown.append("unknown field '").append(name).append("'");
+    return fail(ErrorCode::kBadArgument, std::move(unknown),
+                "Use the fields payload, key, headers, time and deliver_at. For binary data, use "
+                "payload_base64, key_base64 and headers_base64.");
   }
   if (messages.size() == kMostMessages)
-    return unfit("more than " + std::to_string(kMostMessages) + " messages in one request");
+    return fail(ErrorCode::kBadArgument,
+                "the request has more than " + std::to_string(kMostMessages) + " messages",
+                "Split the messages into several requests.");
   if (!object.contains("payload") && !object.contains("payload_base64"))
-    return unfit(which + "there is no \"payload\"");
+    return unfit(which + "the field \"payload\" is missing");
   auto message = cli::message_of(object);
   if (!message) return unfit(which + message.error().message);
   messages.push_back(std::move(*message));
@@ -97,7 +99,9 @@ Status add_message(Messages& messages, const nlohmann::json& object) {
 Result<Messages> many_messages(const Request& request, bool lines) {
   for (const auto& [name, value] : request.fields) {
     if (name.starts_with("andyx-"))
-      return unfit(name + " is for one message: of many, each says it itself");
+      return fail(ErrorCode::kBadArgument,
+                  "the header " + name + " cannot be used with format=json or format=lines",
+                  "Set the key, headers and times in the JSON object of each message.");
   }
   Messages messages;
   std::string_view rest = request.body;
@@ -111,17 +115,17 @@ Result<Messages> many_messages(const Request& request, bool lines) {
     } catch (const nlohmann::json::exception& error) {
       const std::string_view said = error.what();
       const std::size_t at = said.find(lines ? "column " : "line ");
-      return unfit((lines ? "the body is no JSON: line " + std::to_string(line) + ", "
-                          : std::string("the body is no JSON: ")) +
+      return unfit((lines ? "the body is not valid JSON: line " + std::to_string(line) + ", "
+                          : std::string("the body is not valid JSON: ")) +
                    std::string(at == std::string_view::npos ? said : said.substr(at)));
     }
-    if (!lines && !json.is_array()) return unfit("the body is no JSON list of messages");
+    if (!lines && !json.is_array()) return unfit("the body must be a JSON array of messages");
     if (lines) json = nlohmann::json::array({std::move(json)});
     for (const nlohmann::json& object : json) {
       if (auto added = add_message(messages, object); !added) return std::unexpected(added.error());
     }
   }
-  if (messages.empty()) return unfit("there are no messages in the body");
+  if (messages.empty()) return unfit("the body contains no messages");
   return messages;
 }
 
@@ -267,9 +271,11 @@ Status check(const ToPublish& wanted, const Node& node) {
   if (!wanted.idempotency_key.empty()) {
     if (!topic) return std::unexpected(topic.error());
     if ((*topic)->effective.dedup_window_ms == 0) {
-      return unfit("Idempotency-Key: topic " + wanted.topic +
-                   " does not remember message ids; set its dedup-window-ms, for example to "
-                   "600000");
+      return fail(
+          ErrorCode::kBadArgument,
+          "Idempotency-Key cannot be used, because topic " + wanted.topic +
+              " has no deduplication window (dedup-window-ms is 0)",
+          "Set the topic's dedup-window-ms setting, for example to 600000, or remove the header.");
     }
   }
   const std::uint64_t of_node = node.config.max_message_bytes;
@@ -279,7 +285,7 @@ Status check(const ToPublish& wanted, const Node& node) {
     if (bytes <= most) continue;
     return fail(ErrorCode::kMessageTooLarge,
                 "message " + std::to_string(i + 1) + " has " + std::to_string(bytes) +
-                    " bytes, its topic takes up to " + std::to_string(most));
+                    " bytes, but the topic's limit is " + std::to_string(most));
   }
   return {};
 }
@@ -291,7 +297,8 @@ void publish(const std::shared_ptr<Caller>& caller, const Request& request, Resp
   if (auto good = query.finish(); !good) return respond(problem(good.error()));
   const bool many = format != "raw";
   if (many && format != "json" && format != "lines")
-    return respond(problem({ErrorCode::kBadArgument, "format is one of raw|json|lines"}));
+    return respond(problem(
+        {ErrorCode::kBadArgument, "query parameter 'format' must be one of raw|json|lines"}));
   auto messages = many ? many_messages(request, format == "lines") : one_message(request);
   if (!messages) return respond(problem(messages.error()));
   ToPublish wanted{.topic = level_path(request),
@@ -311,7 +318,7 @@ void add_publishing(std::vector<Route>& routes) {
                     below(kTopic, "/messages"),
                     {},
                     by_quick_client<publish>,
-                    "Store the body as a message, or many with format=json or lines",
+                    "Produce one message, or several with format=json or format=lines",
                     "acks body_format",
                     "messages",
                     "stored"});

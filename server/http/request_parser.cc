@@ -22,18 +22,23 @@ std::string lower(std::string_view text) {
 }
 
 Response too_large(std::uint64_t most) {
-  return problem(413, "body_too_large", "the body has more than " + std::to_string(most) + " bytes",
-                 "Send less in one request.");
+  return problem(
+      413, "body_too_large", "the body exceeds the limit of " + std::to_string(most) + " bytes",
+      "Send a smaller body, for example by splitting the messages into several requests.");
 }
 
 Response refusal(const boost::beast::error_code& why) {
   using boost::beast::http::error;
   if (why == error::header_limit) {
     return problem(431, "header_too_large",
-                   "the header has more than " + std::to_string(kMostHeaderBytes) + " bytes");
+                   "the headers exceed the limit of " + std::to_string(kMostHeaderBytes) + " bytes",
+                   "Send fewer or shorter headers. To produce a message with a long key or large "
+                   "headers, use format=json.");
   }
   if (why == error::body_limit) return too_large(kMostOfAny);
-  return problem(400, "bad_request", "this is no HTTP/1.1 request: " + why.message());
+  return problem(400, "bad_request", "not a valid HTTP/1.1 request: " + why.message(),
+                 "This port serves HTTP/1.1. Client libraries and andyx-cli must connect to the "
+                 "server's listen address instead.");
 }
 
 }  // namespace
@@ -98,12 +103,14 @@ std::expected<void, Response> RequestParser::take_header() {
   request.keep_alive = message.keep_alive();
   const auto hosts = std::ranges::count(request.fields, "host", &Fields::value_type::first);
   if (hosts > 1 || (hosts == 0 && !request.http_1_0))
-    return std::unexpected(problem(400, "bad_request", "a request names one Host"));
+    return std::unexpected(problem(400, "bad_request",
+                                   "the request must have exactly one Host header",
+                                   "Send one Host header with the server's name or address."));
   if (const std::string_view coding = request.field("transfer-encoding");
       !coding.empty() && lower(coding) != "chunked") {
-    return std::unexpected(problem(400, "bad_request",
-                                   "the Transfer-Encoding " + std::string(coding) + " is unknown",
-                                   "Send the body as it is, or chunked."));
+    return std::unexpected(problem(
+        400, "bad_request", "the Transfer-Encoding " + std::string(coding) + " is not supported",
+        "Send the body with Content-Length, or with chunked encoding."));
   }
   most_bytes_ = most_body_bytes_(request.method, request.path);
   if (parser_->beast.content_length().value_or(0) > most_bytes_)

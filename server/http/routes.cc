@@ -66,8 +66,9 @@ std::string in_full(std::string path, std::string_view method) {
 
 Response no_such_path(const Request& request) {
   return problem(
-      404, "not_found", "there is nothing at " + request.path,
-      "There are the console at /, /healthz, /readyz, /metrics, and what /api/v3/openapi.json describes.");
+      404, "not_found", "no endpoint exists at " + request.path,
+      "Check the path. This server provides the console at /, the endpoints /healthz, /readyz "
+      "and /metrics, and the API that /api/v3/openapi.json describes.");
 }
 
 }  // namespace
@@ -113,7 +114,8 @@ void handle(const Asker& asker, Request request, Respond respond) {
   }
   if (allowed.empty()) return respond(no_such_path(request));
   Response response = problem(405, "method_not_allowed",
-                              request.path + " takes " + allowed + ", not " + request.method);
+                              request.path + " does not support the method " + request.method,
+                              "Use one of these methods: " + allowed + '.');
   response.fields.emplace_back("Allow", allowed);
   respond(std::move(response));
 }

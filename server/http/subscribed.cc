@@ -31,7 +31,8 @@ void take(const std::shared_ptr<Caller>& caller, const Request& request, Respond
   const auto taken = caller->taken(topic, name);
   if (!taken) {
     return respond(
-        problem({ErrorCode::kOverloaded, "messages of too many subscriptions are taken at once"}));
+        problem({ErrorCode::kOverloaded,
+                 "too many subscriptions are being consumed over HTTP at the same time"}));
   }
   if (!taken->is_open()) {
     const auto known = caller->admin().describe_subscription(topic, name);
@@ -61,8 +62,10 @@ Response answer_taken(Caller& caller, const Request& request) {
     for (const std::string& id : body.texts(name)) {
       const auto known = TakenMessages::Id::parse(id);
       if (!known) {
-        return problem({ErrorCode::kBadArgument,
-                        std::string(name) + ": " + id.substr(0, 100) + " is no id of a message"});
+        return problem({.code = ErrorCode::kBadArgument,
+                        .message = std::string(name) + ": '" + id.substr(0, 100) +
+                                   "' is not a valid message id",
+                        .specific_remedy = "Use the \"id\" that take returned with the message."});
       }
       const bool again = kind == client::AnswerKind::kUnacknowledge;
       answers.push_back({kind, *known, static_cast<std::uint32_t>(again ? delay_ms : 0)});
@@ -71,7 +74,7 @@ Response answer_taken(Caller& caller, const Request& request) {
   if (auto good = body.finish(); !good) return problem(good.error());
   const auto taken = caller.taken(level_path(request), name_in(request, "subscription"));
   const auto settled =
-      taken ? taken->answer(answers) : fail(ErrorCode::kShuttingDown, "the node stops");
+      taken ? taken->answer(answers) : fail(ErrorCode::kShuttingDown, "the node is shutting down");
   if (!settled) return problem(settled.error());
   return json(cli::json_line({{"confirmed", settled->confirmed}, {"late", settled->late}}));
 }
@@ -80,22 +83,23 @@ Response answer_taken(Caller& caller, const Request& request) {
 
 void add_subscribed(std::vector<Route>& routes) {
   const std::string subscription = below(kTopic, "/subscriptions/{subscription}");
-  routes.insert(routes.end(), {{"POST",
-                                subscription + "/take",
-                                {},
-                                by_waiting_client<take>,
-                                "Take messages, which are to be answered within lease_ms",
-                                "count wait_ms lease_ms",
-                                "",
-                                "taken"},
-                               {"POST",
-                                subscription + "/answers",
-                                {},
-                                by_client<answer_taken>,
-                                "Acknowledge, skip or return messages that were taken",
-                                "",
-                                "answers",
-                                "settled"}});
+  routes.insert(routes.end(),
+                {{"POST",
+                  subscription + "/take",
+                  {},
+                  by_waiting_client<take>,
+                  "Receive messages, which you must acknowledge within lease_ms",
+                  "count wait_ms lease_ms",
+                  "",
+                  "taken"},
+                 {"POST",
+                  subscription + "/answers",
+                  {},
+                  by_client<answer_taken>,
+                  "Acknowledge, skip or return received messages, or extend their lease",
+                  "",
+                  "answers",
+                  "settled"}});
 }
 
 }  // namespace andyx::server::http

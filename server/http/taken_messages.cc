@@ -18,7 +18,7 @@ constexpr std::uint64_t kRestMs = 100;         // and what nobody has taken yet
 }  // namespace
 
 TakenMessages::~TakenMessages() {
-  fail_all({ErrorCode::kShuttingDown, "the messages of this subscription are given back"});
+  fail_all({ErrorCode::kShuttingDown, "the HTTP consumer of this subscription was closed"});
 }
 
 // ---- The consumer ----
@@ -241,14 +241,19 @@ Result<TakenMessages::Settled> TakenMessages::answer(const std::vector<Answer>& 
     }
   }
   if (!consumer) {
-    return fail(ErrorCode::kStaleAttach,
-                "no messages of this subscription are out at this node: they have been given back, "
-                "or another node has given them out");
+    return fail(
+        ErrorCode::kStaleAttach,
+        "this node holds no lease on messages of this subscription: the lease has expired, or "
+        "another node delivered them",
+        "Send acknowledgements to the node that delivered the messages, within lease_ms. Messages "
+        "whose lease has expired are redelivered.");
   }
   const client::ConsumerStats before = consumer->stats();
   for (const Answer& one : ours)
     consumer->answer(one.kind, one.id.partition, {one.id.offset, one.id.offset}, one.delay_ms);
-  if (const auto flushed = consumer->flush_answers(); !flushed)
+  // Late acknowledgements are counted below; they do not fail the request.
+  if (const auto flushed = consumer->flush_answers();
+      !flushed && flushed.error().code != ErrorCode::kNotYours)
     return std::unexpected(flushed.error());
   const std::uint64_t late = std::min<std::uint64_t>(
       ours.size(), consumer->stats().answers_refused - before.answers_refused);

@@ -163,8 +163,8 @@ Response reset_subscription(Caller& caller, const Request& request) {
   const auto partition = body.number("partition", 0, limits::kMaxPartitionsPerTopic);
   if (auto good = body.finish(); !good) return problem(good.error());
   if (!to)
-    return problem(
-        {ErrorCode::kBadArgument, "the body says no \"to\": earliest, latest, offset:N or a time"});
+    return problem({ErrorCode::kBadArgument,
+                    "body field 'to' is required: earliest, latest, offset:N or a time"});
   const std::string topic = level_path(request);
   const auto only =
       partition ? std::optional(static_cast<std::uint32_t>(*partition)) : std::nullopt;
@@ -190,17 +190,17 @@ void add_topics(std::vector<Route>& routes) {
         topic,
         {},
         by_client<put_topic>,
-        "Create the topic, or change it",
+        "Create the topic, or change its partition count or replication factor",
         "",
         "new_topic",
         "topic"},
-       {"POST", topic, {}, by_client<put_topic>, "As PUT", "", "new_topic", "topic"},
-       {"DELETE", topic, {}, by_client<delete_topic>, "Delete the topic with its messages"},
+       {"POST", topic, {}, by_client<put_topic>, "Same as PUT", "", "new_topic", "topic"},
+       {"DELETE", topic, {}, by_client<delete_topic>, "Delete the topic and its messages"},
        {"POST",
         topic + "/purge",
         {},
         by_client<purge_topic>,
-        "Delete messages, keep the topic",
+        "Delete messages but keep the topic",
         "",
         "purge",
         "topic"},
@@ -220,8 +220,19 @@ void add_topics(std::vector<Route>& routes) {
         "",
         "new_producer",
         "producer"},
-       {"POST", producer, {}, by_client<put_producer>, "As PUT", "", "new_producer", "producer"},
-       {"DELETE", producer, {}, by_client<delete_producer>, "Delete it, and shut it out"},
+       {"POST",
+        producer,
+        {},
+        by_client<put_producer>,
+        "Same as PUT",
+        "",
+        "new_producer",
+        "producer"},
+       {"DELETE",
+        producer,
+        {},
+        by_client<delete_producer>,
+        "Delete the named producer and disconnect its instances"},
        {"GET",
         subscriptions,
         {},
@@ -234,7 +245,7 @@ void add_topics(std::vector<Route>& routes) {
         subscription,
         {},
         by_client<describe_subscription>,
-        "Describe the subscription: position, lag, consumers",
+        "Describe the subscription, including its position, lag and consumers",
         "",
         "",
         "subscription"},
@@ -250,7 +261,7 @@ void add_topics(std::vector<Route>& routes) {
         subscription,
         {},
         by_client<put_subscription>,
-        "As PUT",
+        "Same as PUT",
         "",
         "new_subscription",
         "subscription"},
@@ -259,7 +270,7 @@ void add_topics(std::vector<Route>& routes) {
         subscription + "/reset",
         {},
         by_client<reset_subscription>,
-        "Move its position",
+        "Reset the subscription to another position",
         "",
         "reset",
         "subscription"}});

@@ -75,7 +75,7 @@ def test_by_keyboard(server, look, topic):
 
 def test_an_address_that_is_none(server, look):
     page = look(server.url, "%zz")
-    expect(page.get_by_text("There is nothing here")).to_be_visible()
+    expect(page.get_by_text("This page does not exist")).to_be_visible()
     page.goto(f"{server.url}/#/{AT}/<img src=x onerror=alert(1)>")
     expect(page.get_by_role("alert").first).to_be_visible()
 
@@ -105,7 +105,7 @@ def test_payloads_are_shown_as_what_they_are(server, look, topic):
     open_message("<script>").to_have_text(markup)
     open_message("größe 😀").to_contain_text('"order": 12345678901234567890,\n  "price": 1.10,\n  "none": {},')
     open_message("large").to_contain_text("ääää")
-    expect(page.get_by_text("Only its beginning is shown")).to_be_visible()
+    expect(page.get_by_text("Only the beginning")).to_be_visible()
     with page.expect_download() as download:
         press(page, "Save (5.0 MB)")
     assert download.value.path().read_bytes() == messages[2]["payload"].encode()
@@ -126,7 +126,7 @@ def test_messages_by_offset_time_key_and_as_they_come(server, look, topic):
     expect(rows).to_have_count(43)
     field(page, "Key").fill("k")
     press(page, "Show")
-    expect(page.get_by_text("No message here has this key.")).to_be_visible()
+    expect(page.get_by_text("No message in this range has this key.")).to_be_visible()
     field(page, "Key").fill("")
     field(page, "From").select_option("the oldest")
     expect(rows.first).to_contain_text(":0")
@@ -137,7 +137,7 @@ def test_messages_by_offset_time_key_and_as_they_come(server, look, topic):
     field(page, "From").select_option("a time")
     field(page, "Time").fill("2100-01-01T00:00")
     press(page, "Show")
-    expect(page.get_by_text("There are no messages here.")).to_be_visible()
+    expect(page.get_by_text("There are no messages in this range.")).to_be_visible()
     field(page, "Partition").select_option("all")
     field(page, "From").select_option("the newest")
     page.get_by_label("Follow").check()
@@ -161,11 +161,11 @@ def test_a_topic_from_its_creation_to_its_end(server, look):
     press(page, "Send a message")
     field(dialog(page), "Message").fill("two\nlines")
     submit(page, "Send")
-    expect(page.get_by_role("status")).to_have_text("Stored as 0:0.")
+    expect(page.get_by_role("status")).to_contain_text("partition 0 at offset 0")
     press(page, "Show")
     expect(page.locator(".message")).to_contain_text("two lines")
     page.get_by_role("link", name="Partitions", exact=True).click()
-    press(page, "More partitions")
+    press(page, "Add partitions")
     dialog(page).get_by_label("Partitions").fill("3")
     submit(page, "Change")
     expect(page.locator("tbody tr")).to_have_count(3)
@@ -177,16 +177,16 @@ def test_a_topic_from_its_creation_to_its_end(server, look):
     press(page, "Change")
     field(dialog(page), "Delete all messages after").fill("7 days")
     dialog(page).get_by_role("button", name="Change").click()
-    expect(dialog(page).get_by_role("alert")).to_contain_text("Write 7d")
+    expect(dialog(page).get_by_role("alert")).to_contain_text("7d, 12h")
     field(dialog(page), "Delete all messages after").fill("7d")
     submit(page, "Change")
-    expect(page.get_by_text("all are deleted after 7 d")).to_be_visible()
+    expect(page.get_by_text("All messages are deleted after 7 d")).to_be_visible()
     press(page, "Delete topic")
     sure = dialog(page).get_by_role("button", name="Delete topic")
     expect(sure).to_be_disabled()
-    dialog(page).get_by_label("Type made-here to go on").fill("made-here")
+    dialog(page).get_by_label("Type made-here to confirm").fill("made-here")
     sure.click()
-    expect(page.get_by_role("status")).to_contain_text("made-here is deleted")
+    expect(page.get_by_role("status")).to_contain_text("made-here was deleted")
     with pytest.raises(urllib.error.HTTPError):
         server.ask("GET", f"{TOPIC}/made-here")
 
@@ -199,16 +199,53 @@ def test_a_subscription_says_why_it_stands_still_and_moves(server, look, topic):
     submit(page, "Create")
     page.get_by_role("link", name="billing").click()
     expect(page.locator("figure")).to_contain_text("0 messages")
-    press(page, "Move the position")
-    dialog(page).get_by_role("button", name="Move").click()
+    expect(page.locator(".box.warn")).to_have_count(0)
+    press(page, "Reset position")
+    dialog(page).get_by_role("button", name="Reset").click()
     expect(dialog(page)).to_be_visible()  # it has no default
     dialog(page).get_by_label("To").select_option("the beginning")
-    submit(page, "Move")
+    submit(page, "Reset")
     expect(page.locator("figure")).to_contain_text("12 messages")
-    expect(page.get_by_text("no consumer is attached")).to_be_visible()
+    expect(page.locator(".box.warn")).to_contain_text("Delivery is blocked")
     page.get_by_role("link", name="Subscriptions").first.click()
     page.get_by_role("searchbox").fill(topic)
     expect(page.get_by_role("row", name="billing")).to_contain_text("12")
+
+
+def test_a_subscription_in_normal_operation_is_not_shown_as_blocked(server, look, topic):
+    subscription = f"{TOPIC}/{topic}/subscriptions/s"
+    server.ask("PUT", subscription, {"type": "shared", "mode": "nonresilient", "from": "earliest"})
+    server.ask("POST", f"{TOPIC}/{topic}/messages", b"retried")
+    (message,) = server.ask("POST", f"{subscription}/take?wait_ms=30000")["messages"]
+    server.ask("POST", f"{subscription}/answers", {"return": [message["id"]], "delay_ms": 600_000})
+    # A waiting request keeps the consumer connected while the message waits for its retry.
+    with socket.create_connection(("127.0.0.1", server.http_port)) as waiting:
+        waiting.sendall(f"POST /api/v3{subscription}/take?wait_ms=60000 HTTP/1.0\r\n\r\n".encode())
+        page = look(server.url, f"subscriptions/default/default/default/{topic}/s")
+        expect(page.locator("figure")).to_contain_text("1 message")
+        expect(page.locator(".box.warn")).to_have_count(0)
+
+
+def test_discarded_messages_and_expired_dead_letters_are_reported(server, look, topic):
+    """The integration tests cause these losses; here they are added to the server's responses."""
+
+    def add_losses(route):
+        body = route.fetch().json()
+        if "cluster_id" in body:
+            body["discarded"] += 1
+        else:
+            body["partitions"][0]["discarded"] += 1_200
+            body["partitions"][1]["expired_dead_letters"] += 1
+        route.fulfill(json=body)
+
+    page = look(server.url, "producers")
+    page.route(f"{server.url}/api/v3/clusters", add_losses)
+    page.route(f"{server.url}/api/v3{TOPIC}/{topic}", add_losses)
+    page.get_by_role("link", name="Overview").click()
+    expect(page.get_by_label("What needs attention")).to_contain_text("up to 1 acknowledged message.")
+    page.goto(f"{server.url}/#/{AT}/{topic}")
+    expect(page.locator(".box.warn")).to_contain_text(["up to 1,200 acknowledged messages.", "1 unhandled dead letter."])
+    page.unroute_all(behavior="ignoreErrors")
 
 
 def test_dead_letters_are_sent_back(server, look, topic):
@@ -217,10 +254,10 @@ def test_dead_letters_are_sent_back(server, look, topic):
     page.get_by_role("searchbox").fill(topic)
     row = page.get_by_role("row", name=topic)
     expect(row).to_contain_text("3")
-    row.get_by_role("button", name="Send back").click()
-    submit(page, "Send back")
-    expect(page.get_by_role("status")).to_contain_text("3 messages sent back")
-    expect(row.get_by_role("button", name="Send back")).to_be_disabled()
+    row.get_by_role("button", name="Redrive").click()
+    submit(page, "Redrive")
+    expect(page.get_by_role("status")).to_contain_text("3 messages")
+    expect(row.get_by_role("button", name="Redrive")).to_be_disabled()
     described = server.ask("GET", f"{TOPIC}/{topic}")
     assert sum(one["committed_offset"] for one in described["partitions"]) == 3
 
@@ -234,7 +271,7 @@ def test_a_server_that_goes_away_and_comes_back(own_server, look):
     page = look(server.url, "topics")
     expect(page.get_by_role("link", name="orders")).to_be_visible()
     server.kill()
-    expect(page.get_by_role("alert")).to_contain_text("The server does not answer")
+    expect(page.get_by_role("alert")).to_contain_text("The server is not responding")
     expect(page.get_by_role("link", name="orders")).to_be_visible()
     server.start()
     expect(page.get_by_role("alert")).to_have_count(0)
@@ -272,7 +309,7 @@ def test_who_may_do_little_sees_little(own_server, look):
     expect(page.locator("tbody tr")).to_have_count(1)
     page.get_by_role("link", name="shop/orders/web/placed").click()
     press(page, "Delete topic")
-    dialog(page).get_by_label("Type placed to go on").fill("placed")
+    dialog(page).get_by_label("Type placed to confirm").fill("placed")
     dialog(page).get_by_role("button", name="Delete topic").click()
     expect(dialog(page).get_by_role("alert")).to_contain_text("ann")
     dialog(page).get_by_role("button", name="Cancel").click()
@@ -291,13 +328,13 @@ def test_a_node_that_is_killed(tmp_path, look):
         expect(page.get_by_text("3 of 3")).to_be_visible()
         cluster.kill(3)
         expect(page.get_by_role("main")).to_contain_text("Node 3")
-        expect(page.get_by_text("Start it again.")).to_be_visible()
+        expect(page.get_by_text("Restart the node.")).to_be_visible()
         page.get_by_role("link", name="Cluster", exact=True).click()
         expect(page.get_by_role("row", name="offline").get_by_role("button")).to_have_text("Drain")
         cluster.start()
         expect(page.get_by_text("offline")).to_have_count(0)
         page.get_by_role("link", name="Overview").click()
-        expect(page.get_by_text("All is well.")).to_be_visible()
+        expect(page.get_by_text("No problems found.")).to_be_visible()
     finally:
         cluster.close()
 
@@ -309,7 +346,7 @@ def test_many_topics_come_in_parts(own_server, look):
         server.ask("PUT", f"{TOPIC}/t{i:05}", {})
     page = look(server.url, "topics")
     expect(page.locator("tbody tr")).to_have_count(50)
-    press(page, "More")
+    press(page, "Next")
     expect(page.locator("tbody tr").first).to_contain_text("t00050")
     page.get_by_role("searchbox").fill(f"T{many - 1:05}")
     expect(page.locator("tbody tr")).to_have_count(1)

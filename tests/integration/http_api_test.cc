@@ -86,26 +86,26 @@ TEST_CASE("lists come in parts, and JSON is that of the command line") {
 
 TEST_CASE("mistakes are told with their place, and change nothing") {
   const Served served;
-  const auto detail = [&](const Words& words) {
-    const Answer answer = served.ask(orders_path, words);
+  // Returns the detail and the remedy, which must name the mistake and what is valid instead.
+  const auto detail = [&](const Words& words, const std::string& path = "") {
+    const Answer answer = served.ask(orders_path + path, words);
     CHECK(answer.status == 400);
     CHECK(answer.head.contains("application/problem+json"));
-    return answer.json().at("detail").get<std::string>();
+    const Json problem = answer.json();
+    CHECK(problem.at("title") == "bad_argument");
+    CHECK(problem.at("remedy").get<std::string>() != error_info(ErrorCode::kBadArgument).remedy);
+    return problem.at("detail").get<std::string>() + ' ' + problem.at("remedy").get<std::string>();
   };
   CHECK(detail(put("{\"partitions\": 2,\n oops}")).contains("line 2, column 2"));
-  CHECK(detail(put(R"({"partition": 2})")).contains("known are async, partitions"));
-  CHECK(detail(put(R"({"partitions": "many"})")).contains("a number from 1 to"));
-  CHECK(detail(put("[1]")).contains("no JSON object"));
+  CHECK(detail(put(R"({"partition": 2})")).contains("async, partitions"));
+  CHECK(detail(put(R"({"partitions": "many"})")).contains("1 to 10000"));
+  CHECK(detail(put("[1]")).contains("JSON object"));
   CHECK(served.ask(orders_path).status == 404);
-  CHECK(served.ask(orders_path + "/messages?form=raw", post("x"))
-            .json()
-            .at("detail")
-            .get<std::string>()
-            .contains("known are acks, format"));
+  CHECK(detail(post("x"), "/messages?form=raw").contains("acks, format"));
   CHECK(served.ask(orders_path, put(std::string(70'000, ' '))).status == 413);
   const Answer lines = served.ask(orders_path + "/messages?format=lines",
                                   post("{\"payload\":\"one\"}\n\n{\"payload\":2}\n"));
-  CHECK(lines.json().at("detail").get<std::string>().contains("message 2: \"payload\""));
+  CHECK(lines.json().at("detail").get<std::string>().contains("message 2: "));
   CHECK(served.ask(orders_path).status == 404);  // none of them was stored
 }
 
@@ -136,11 +136,9 @@ TEST_CASE("a request that is repeated with its key is stored once") {
   const Served served;
   const Words words{"--data", "paid", "--header", "Idempotency-Key: order-17"};
   served.ask(orders_path, put(R"({"partitions":5})"));
-  CHECK(served.ask(orders_path + "/messages", words)
-            .json()
-            .at("detail")
-            .get<std::string>()
-            .contains("dedup-window-ms"));
+  const Json refused = served.ask(orders_path + "/messages", words).json();
+  CHECK(refused.at("title") == "bad_argument");
+  CHECK(refused.at("remedy").get<std::string>().contains("dedup-window-ms"));
   CHECK(served.ask(orders_path + "/settings", put(R"({"dedup-window-ms":60000})")).status == 200);
   const Json first = served.ask(orders_path + "/messages", words).json();
   const Json again = served.ask(orders_path + "/messages", words).json();
@@ -263,7 +261,7 @@ TEST_CASE("requests as the standard has them, and as it forbids them") {
             .contains("\"offset\":0"));
   CHECK(told({post_one + "Transfer-Encoding: gzip\r\n\r\nGET /"}).contains(" 400 "));
   CHECK(told({"GET http://localhost/healthz" + begin + "\r\n"}).contains("alive"));
-  CHECK(told({"GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n"}).contains("one Host"));
+  CHECK(told({"GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n"}).contains(" 400 "));
   CHECK(told({"GET /healthz HTTP/1.0\r\n\r\n"}).contains("alive"));
   std::string header = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n";
   for (int i = 0; i < 2'000; ++i) header += "X: 1234567890\r\n";

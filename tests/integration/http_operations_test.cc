@@ -79,6 +79,16 @@ TEST_CASE("dead letters go back to their topic once") {
   CHECK(served.ask(orders + "/messages").json().at("messages").size() == 2);
 }
 
+TEST_CASE("a new cluster reports its feature level, and that nothing was discarded") {
+  const Served served;
+  served.ask(orders, put("{}"));
+  const Json partition = served.ask(orders).json().at("partitions").at(0);
+  CHECK(partition.at("discarded") == 0);
+  CHECK(partition.at("expired_dead_letters") == 0);
+  CHECK(served.ask(api + "/clusters").json().at("discarded") == 0);
+  CHECK(wait_until([&] { return served.ask(api + "/clusters").json().at("feature_level") == 1; }));
+}
+
 TEST_CASE("messages that somebody purges are not blamed on retention") {
   Served served;
   served.ask(orders, put("{}"));
@@ -86,7 +96,7 @@ TEST_CASE("messages that somebody purges are not blamed on retention") {
   served.ask(orders + "/messages", post("unanswered"));
   const Json purged = served.ask(orders + "/purge", post("{}")).json().at("partitions").at(0);
   CHECK(purged.at("start_offset") == 1);
-  CHECK_FALSE(served.server().log().contains("retention removes"));
+  CHECK_FALSE(served.server().log().contains("retention"));
 }
 
 TEST_CASE("lists of all topics: in parts, by what is in their names") {
@@ -152,7 +162,12 @@ TEST_CASE("any node tells which subscriptions lag, and changes the cluster") {
   REQUIRE(lagging.at("subscriptions").size() == 1);
   const Json& one = lagging.at("subscriptions").at(0);
   CHECK(one.at("lag_messages") == 60);  // of the mains on all nodes
-  CHECK(one.at("blocked") == "no consumer is attached");
+  CHECK(one.at("blocked_code") == "no_consumer");
+  CHECK(one.at("blocked") == "no consumer is attached");  // a released value
+  const Json subscription = ask(orders + "/subscriptions/s").json();
+  CHECK(subscription.at("partitions").at(0).at("blocked_code") == "no_consumer");
+  CHECK(ask(orders + "/subscriptions").json().at("subscriptions").at(0).at("blocked_code") ==
+        "no_consumer");
 
   const Json mains = ask(orders).json().at("partitions");
   const int from = mains.at(0).at("main"), to = from % 3 + 1;

@@ -32,7 +32,7 @@ function askWho() {
   const fields = [
     { name: "name", label: "User", autocomplete: "username" },
     { name: "password", label: "Password", type: "password", autocomplete: "current-password" },
-    { name: "token", label: "or a token", type: "password", hint: "KEY:SECRET, or one of your identity provider" },
+    { name: "token", label: "Token (instead of a user and password)", type: "password", hint: "KEY:SECRET, or a token from your identity provider" },
   ];
   askUser({ title: "Sign in", text: session.refused?.detail, fields, action: "Sign in", run: signIn });
 }
@@ -95,7 +95,7 @@ new Vue({
         dialog.notice ? h("div", { class: "box good", attrs: { role: "status" } }, dialog.notice) : null,
         component
           ? h(component, { key: [session.user, ...this.names].join("/"), props: { names } })
-          : h("p", { class: "empty" }, "There is nothing here. The pages are above."),
+          : h("p", { class: "empty" }, "This page does not exist. Choose a page from the menu above."),
       ]),
       dialog.asked ? h(Dialog, { key: dialog.asked.title, props: { asked: dialog.asked } }) : null,
     ]);

@@ -48,7 +48,7 @@ export async function whoAsks() {
 }
 
 function cutOff() {
-  throw new Problem({ title: "cut_off", detail: "The answer of the server did not come to its end." });
+  throw new Problem({ title: "cut_off", detail: "The response from the server was incomplete." });
 }
 
 async function send(method, path, { query = {}, body } = {}) {
@@ -68,15 +68,15 @@ async function send(method, path, { query = {}, body } = {}) {
   } catch {
     throw new Problem({
       title: "unreachable",
-      detail: "The server does not answer.",
-      remedy: "What is shown is what it said last. This page goes on asking.",
+      detail: "The server is not responding.",
+      remedy: "Any data on this page is from the last successful request. The page keeps trying to refresh it.",
     });
   }
   if (answer.ok) return answer;
   const problem = await answer.json().catch(() => ({}));
   const refused = new Problem({
     title: problem.title ?? "error",
-    detail: problem.detail ?? `The server answered ${answer.status}.`,
+    detail: problem.detail ?? `The server responded with status ${answer.status}.`,
     remedy: problem.remedy,
     status: answer.status,
   });

@@ -1,7 +1,7 @@
 // The nodes, and what is done to them.
 import { ask } from "./ask.js";
 import { askUser, button, problemBox, refreshed, table } from "./parts.js";
-import { bytes, count, counted } from "./text.js";
+import { bytes, count, counted, subject } from "./text.js";
 
 export const Cluster = {
   mixins: [refreshed],
@@ -15,30 +15,30 @@ export const Cluster = {
       const run = async () => {
         const { nodes } = await ask("PUT", `/clusters/nodes/${node.node_id}`, { body: { draining: on } });
         const note = nodes.find((one) => one.node_id === node.node_id)?.note;
-        if (on && note) return `Node ${node.node_id} is to drain. ${note}`;
-        return on ? `The copies of node ${node.node_id} move away.` : `Node ${node.node_id} takes copies again.`;
+        if (on && note) return `Node ${node.node_id} is marked for draining. ${note}`;
+        return on ? `The replicas of node ${node.node_id} are moving to other nodes.` : `Node ${node.node_id} accepts replicas again.`;
       };
-      const text = on ? "Its copies move to other nodes. After that it can be removed." : "Copies may come to it again.";
-      askUser({ title: `${on ? "Drain" : "Use"} node ${node.node_id}?`, text, action: on ? "Drain" : "Use", run });
+      const text = on ? "The node's replicas will move to other nodes. After that, you can remove it." : "Replicas can then be placed on the node again.";
+      askUser({ title: `${on ? "Drain" : "Stop draining"} node ${node.node_id}?`, text, action: on ? "Drain" : "Stop draining", run });
     },
     async maybeStop(node) {
       const advice = await ask("GET", `/clusters/nodes/${node.node_id}/stop-advice`).catch((error) => ({ safe: false, why: error.detail }));
-      const text = advice.safe ? "Yes. The others go on without it." : `Not now: ${advice.why}.`;
-      askUser({ title: `May node ${node.node_id} be stopped?`, text, action: "Close", tells: true, run: async () => {} });
+      const text = advice.safe ? "Yes. The cluster keeps working without this node." : `No: ${advice.why}.`;
+      askUser({ title: `Is it safe to stop node ${node.node_id}?`, text, action: "Close", tells: true, run: async () => {} });
     },
     remove(node) {
       const run = async () => {
         await ask("DELETE", `/clusters/nodes/${node.node_id}`);
-        return `Node ${node.node_id} is removed.`;
+        return `Node ${node.node_id} was removed.`;
       };
-      askUser({ title: `Remove node ${node.node_id}?`, text: "The cluster forgets it, once it has no copies any more. Stop it then.", repeat: String(node.node_id), action: "Remove node", danger: true, run });
+      askUser({ title: `Remove node ${node.node_id}?`, text: "A node can be removed once it holds no replicas. Stop the node after you remove it.", repeat: String(node.node_id), action: "Remove node", danger: true, run });
     },
     pause() {
       const paused = !this.cluster.balancing_paused;
       const run = async () => {
         await ask("PUT", "/clusters/balancing", { body: { paused } });
       };
-      askUser({ title: paused ? "Pause balancing?" : "Balance again?", text: "Balancing spreads copies and mains evenly over the nodes.", action: paused ? "Pause" : "Balance", run });
+      askUser({ title: paused ? "Pause balancing?" : "Resume balancing?", text: "Balancing distributes replicas and mains (leaders) evenly across the nodes.", action: paused ? "Pause" : "Resume", run });
     },
   },
   render(h) {
@@ -49,20 +49,20 @@ export const Cluster = {
       { title: "Node", right: true, cell: (node) => node.node_id },
       { title: "State", cell: (node) => h("span", { class: ["state", node.alive ? "up" : "down"] }, state(node)) },
       { title: "Address", wide: true, cell: (node) => `${node.host}:${node.port}` },
-      { title: "Mains, copies", right: true, wide: true, cell: (node) => `${count(node.mains)}, ${count(node.copies)}` },
+      { title: "Mains, replicas", right: true, wide: true, cell: (node) => `${count(node.mains)}, ${count(node.copies)}` },
       { title: "In, out", right: true, wide: true, cell: (node) => `${bytes(node.in_rate)}/s, ${bytes(node.out_rate)}/s` },
       { title: "Disk used, free", right: true, cell: (node) => `${bytes(node.disk_bytes)}, ${bytes(node.disk_free_bytes)}` },
       { title: "", cell: (node) => h("span", { class: "actions" }, [
-        button(h, node.draining ? "Use again" : "Drain", () => this.drain(node)),
-        node.alive ? button(h, "May I stop it?", () => this.maybeStop(node)) : null,
+        button(h, node.draining ? "Stop draining" : "Drain", () => this.drain(node)),
+        node.alive ? button(h, "Safe to stop?", () => this.maybeStop(node)) : null,
         node.draining ? button(h, "Remove", () => this.remove(node)) : null,
       ]) },
     ];
     const notes = [cluster.note, ...cluster.nodes.map((node) => node.note && `Node ${node.node_id}: ${node.note}`)].filter(Boolean);
-    const moving = cluster.moves > 0 ? `${cluster.moves === 1 ? "1 copy moves" : `${count(cluster.moves)} copies move`} now. ` : "";
+    const moving = cluster.moves > 0 ? `${subject(cluster.moves, "replica", "is", "are")} being moved. ` : "";
     return h("div", [
-      h("div", { class: "head" }, [h("h1", "Cluster"), button(h, cluster.balancing_paused ? "Balance again" : "Pause balancing", this.pause)]),
-      h("p", { class: "about" }, `${cluster.status}; ${counted(cluster.partitions, "partition")}. ${moving}Metadata: ${cluster.metadata_store || "not known"}.`),
+      h("div", { class: "head" }, [h("h1", "Cluster"), button(h, cluster.balancing_paused ? "Resume balancing" : "Pause balancing", this.pause)]),
+      h("p", { class: "about" }, `The cluster is ${cluster.status} and has ${counted(cluster.partitions, "partition")}. ${moving}Feature level: ${cluster.feature_level}. Metadata store: ${cluster.metadata_store || "unknown"}.`),
       problemBox(h, this.problem),
       ...notes.map((note) => h("p", { key: note, class: "box warn" }, note)),
       table(h, columns, cluster.nodes, { key: (node) => node.node_id, empty: "" }),

@@ -27,7 +27,7 @@ export const Settings = {
       this.origin = retention.retention_origin;
     },
     change(setting) {
-      const fields = [{ name: "value", label: setting.key, value: setting.value, hint: "Empty: the level above decides" }];
+      const fields = [{ name: "value", label: setting.key, value: setting.value, hint: "Leave empty to inherit the value from the parent scope" }];
       const run = async ({ value }) => {
         await ask("PUT", `${this.path}/settings`, { body: { [setting.key]: value === "" ? null : value } });
       };
@@ -36,35 +36,35 @@ export const Settings = {
     changeRetention() {
       const now = this.retention ?? {};
       const fields = [
-        { name: "soft", label: "Delete answered messages after", value: writeDuration(now.soft_ms), hint: "7d, 12h; once every subscription has answered them" },
-        { name: "hard", label: "Delete all messages after", value: writeDuration(now.hard_ms), hint: "Also those that no subscription has had" },
-        { name: "size", label: "Keep at most, in each partition", value: writeSize(now.size_bytes), hint: "10GB" },
+        { name: "soft", label: "Delete acknowledged messages after", value: writeDuration(now.soft_ms), hint: "For example 7d or 12h. Applies once every subscription has acknowledged a message" },
+        { name: "hard", label: "Delete all messages after", value: writeDuration(now.hard_ms), hint: "Applies even to messages that have not been acknowledged" },
+        { name: "size", label: "Maximum size per partition", value: writeSize(now.size_bytes), hint: "For example 10GB. The oldest messages are deleted first, even if they have not been acknowledged" },
       ];
       const run = async ({ soft, hard, size }) => {
         const body = { soft_ms: readDuration(soft), hard_ms: readDuration(hard), size_bytes: readSize(size) };
         const { retention } = await ask("GET", `${this.path}/retentions`);
-        if (JSON.stringify(retention ?? {}) !== JSON.stringify(now)) throw new Problem({ detail: "Somebody else has changed it meanwhile.", remedy: "Close this, and look at what it is now." });
+        if (JSON.stringify(retention ?? {}) !== JSON.stringify(now)) throw new Problem({ detail: "The retention policy has changed since you opened this dialog.", remedy: "Close the dialog and review the current policy." });
         await (Object.values(body).every((value) => value === null)
           ? ask("DELETE", `${this.path}/retentions`)
           : ask("PUT", `${this.path}/retentions`, { body }));
       };
-      askUser({ title: "Change the retention", text: "All empty: the level above decides.", fields, action: "Change", run });
+      askUser({ title: "Change the retention", text: "Leave all fields empty to inherit the policy from the parent scope.", fields, action: "Change", run });
     },
     retentionText() {
-      if (!this.retention) return "Nothing is deleted.";
+      if (!this.retention) return "Messages are kept indefinitely.";
       const { soft_ms, hard_ms, size_bytes } = this.retention;
       return [
-        soft_ms !== null && `answered messages are deleted after ${duration(soft_ms)}`,
-        hard_ms !== null && `all are deleted after ${duration(hard_ms)}`,
-        size_bytes !== null && `at most ${bytes(size_bytes)} in a partition`,
-      ].filter(Boolean).join("; ");
+        soft_ms !== null && `Acknowledged messages are deleted after ${duration(soft_ms)}.`,
+        hard_ms !== null && `All messages are deleted after ${duration(hard_ms)}.`,
+        size_bytes !== null && `Each partition keeps at most ${bytes(size_bytes)}.`,
+      ].filter(Boolean).join(" ");
     },
   },
   render(h) {
     const columns = [
       { title: "Setting", cell: (one) => one.key },
       { title: "Value", cell: (one) => one.value },
-      { title: "From", wide: true, cell: (one) => one.origin || "default" },
+      { title: "Set on", wide: true, cell: (one) => one.origin || "default" },
       { title: "", cell: (one) => button(h, "Change", () => this.change(one)) },
     ];
     return h("section", [
@@ -72,7 +72,7 @@ export const Settings = {
       this.loaded
         ? h("div", [
             h("h2", "Retention"),
-            h("p", [this.retentionText(), this.origin ? ` (from ${this.origin})` : "", " ", button(h, "Change", this.changeRetention)]),
+            h("p", [this.retentionText(), this.origin ? ` This policy is set on ${this.origin}.` : "", " ", button(h, "Change", this.changeRetention)]),
             h("h2", "Settings"),
             table(h, columns, this.settings, { key: (one) => one.key, empty: "" }),
           ])
@@ -96,13 +96,13 @@ const Tokens = {
     },
     create() {
       const fields = [
-        { name: "role", label: "May", options: ["consume", "produce", "produce and consume", "admin"], value: "consume" },
-        { name: "expires", label: "Ends", value: "+90d", hint: "+90d, or a time; empty: never" },
-        { name: "description", label: "What for" },
+        { name: "role", label: "Permissions", options: ["consume", "produce", "produce and consume", "admin"], value: "consume" },
+        { name: "expires", label: "Expires", value: "+90d", hint: "A relative time such as +90d, or an RFC 3339 time. If empty, the token never expires" },
+        { name: "description", label: "Description" },
       ];
       const run = async ({ role, expires, description }) => {
         const made = await ask("POST", this.path, { body: { roles: role.split(" and "), expires: expires || null, description } });
-        return `Keep this token, it is shown once: ${made.secret}`;
+        return `Copy this token now, because it will not be shown again: ${made.secret}`;
       };
       askUser({ title: `New token for ${this.names.join("/")}`, fields, action: "Create", run });
     },
@@ -110,21 +110,21 @@ const Tokens = {
       const run = async () => {
         await ask("DELETE", `${this.path}/${encodeURIComponent(one.token)}`);
       };
-      askUser({ title: "Revoke the token?", text: "Programs that use it are shut out at once.", action: "Revoke", danger: true, run });
+      askUser({ title: "Revoke the token?", text: "Applications that use it will lose access immediately.", action: "Revoke", danger: true, run });
     },
   },
   render(h) {
     const columns = [
       { title: "Token", cell: (one) => one.token },
-      { title: "May", cell: (one) => one.grants.map((grant) => `${grant.roles} in ${grant.place}`).join(", ") },
-      { title: "What for", wide: true, cell: (one) => one.description },
-      { title: "Ends", cell: (one) => (one.expires ? time(one.expires) : "never") },
+      { title: "Permissions", cell: (one) => one.grants.map((grant) => `${grant.roles} in ${grant.place}`).join(", ") },
+      { title: "Description", wide: true, cell: (one) => one.description },
+      { title: "Expires", cell: (one) => (one.expires ? time(one.expires) : "never") },
       { title: "", cell: (one) => button(h, "Revoke", () => this.revoke(one)) },
     ];
     return h("section", [
       h("div", { class: "head" }, [h("h2", "Tokens"), button(h, "New token", this.create)]),
       problemBox(h, this.problem),
-      this.loaded ? table(h, columns, this.tokens, { key: (one) => one.token, empty: "There are none for this level." }) : null,
+      this.loaded ? table(h, columns, this.tokens, { key: (one) => one.token, empty: "This scope has no tokens." }) : null,
     ]);
   },
 };
@@ -161,7 +161,7 @@ export const Levels = {
     const columns = [
       { title: "Name", cell: (one) => link(h, one.path.split("/").at(-1), "levels", ...one.path.split("/")) },
       { title: "Description", wide: true, cell: (one) => one.description },
-      { title: "Holds", right: true, cell: (one) => count(one.children) },
+      { title: ["Products", "Components", "Topics"][parts.length], right: true, cell: (one) => count(one.children) },
       { title: "", cell: (one) => (one.active ? "" : "deactivated") },
     ];
     const list = parts.length < 3 && this.loaded && [
@@ -169,8 +169,8 @@ export const Levels = {
         h("h2", `${kinds[parts.length][0].toUpperCase()}${kinds[parts.length].slice(1)}`),
         button(h, `New ${singular[parts.length]}`, this.create),
       ]),
-      table(h, columns, this.below, { key: (one) => one.path, empty: "There are none." }),
-      this.next ? h("p", { class: "empty" }, "There are more; andyx-cli lists all.") : null,
+      table(h, columns, this.below, { key: (one) => one.path, empty: `There are no ${kinds[parts.length]}.` }),
+      this.next ? h("p", { class: "empty" }, "This list is incomplete. Use andyx-cli to see all entries.") : null,
     ];
     return h("div", [
       h("h1", parts.length === 0 ? "Settings and tokens" : [link(h, "All", "levels"), " / ", ...trail, parts.at(-1)]),

@@ -70,7 +70,7 @@ const Payload = {
         button(h, `Save (${bytes(this.bytes.length)})`, this.save),
       ]),
       h("pre", { attrs: { tabindex: "0" } }, text),
-      this.bytes.length > (name === "Bytes" ? kMostDumpedBytes : kMostShownBytes) ? h("p", { class: "empty" }, `Only its beginning is shown. Save it to see all ${bytes(this.bytes.length)}.`) : null,
+      this.bytes.length > (name === "Bytes" ? kMostDumpedBytes : kMostShownBytes) ? h("p", { class: "empty" }, `Only the beginning of the payload is shown. Save it to see all ${bytes(this.bytes.length)}.`) : null,
     ]);
   },
 };
@@ -113,7 +113,7 @@ export const Messages = {
       if (this.from === "oldest") return "earliest";
       if (this.from === "offset") return `offset:${this.at || 0}`;
       const at = new Date(this.at);
-      if (Number.isNaN(at.getTime())) throw new Problem({ detail: "Say from which time on." });
+      if (Number.isNaN(at.getTime())) throw new Problem({ detail: "Enter a start time." });
       return at.toISOString();
     },
     begin() {
@@ -263,7 +263,7 @@ export const Messages = {
         this.open = isOpen ? null : id;
       };
       const binary = one.payload === undefined;
-      const preview = binary ? `${bytes(one.size_bytes)} of bytes` : one.payload.slice(0, 300);
+      const preview = binary ? `binary data, ${bytes(one.size_bytes)}` : one.payload.slice(0, 300);
       return h("li", { key: id }, [
         h("button", { class: "message", attrs: { type: "button", "aria-expanded": String(isOpen) }, on: { click } }, [
           h("span", { class: "id" }, id),
@@ -282,8 +282,8 @@ export const Messages = {
     };
     const from = [["newest", "the newest"], ["oldest", "the oldest"], ["time", "a time"], ["offset", "an offset"]];
     const partitions = [...(this.partitions.length > kMostAtOnce ? [] : [["", "all"]]), ...this.partitions.map((one) => [String(one.partition), String(one.partition)])];
-    const searched = this.oldest || this.end ? "No message here has this key." : "None was found yet.";
-    const empty = this.shown.key ? searched : "There are no messages here.";
+    const searched = this.oldest || this.end ? "No message in this range has this key." : "No message with this key has been found so far.";
+    const empty = this.shown.key ? searched : "There are no messages in this range.";
     return h("section", [
       h("form", { class: "filter", on: { submit } }, [
         this.choice(h, "From", "from", from),
@@ -301,8 +301,8 @@ export const Messages = {
         this.messages.length > 0 ? h("span", `${count(this.messages.length)} shown`) : null,
         this.busy && !this.follows ? h("span", "…") : null,
         this.shown.from === "newest"
-          ? button(h, this.shown.key ? "Search older ones" : "Older", this.goBack, { disabled: this.busy || this.oldest })
-          : button(h, this.end ? "Look again" : "More", this.goOn, { disabled: this.busy }),
+          ? button(h, this.shown.key ? "Search older messages" : "Older", this.goBack, { disabled: this.busy || this.oldest })
+          : button(h, this.end ? "Refresh" : "More", this.goOn, { disabled: this.busy }),
       ]),
     ]);
   },

@@ -1,7 +1,7 @@
 // Is everything well, and if not, what to do?
 import { ask, partsOf } from "./ask.js";
-import { chart, link, problemBox, record, refreshed, slope, table, watchedSeconds } from "./parts.js";
-import { bytes, count, counted, duration, shortName } from "./text.js";
+import { chart, link, problemBox, record, refreshed, slope, stateOf, table, watchedSeconds } from "./parts.js";
+import { bytes, count, counted, duration, shortName, subject } from "./text.js";
 
 const kLongLagMs = 60_000;
 const kLeastFreeBytes = 5e9;
@@ -12,9 +12,10 @@ const kForetold = 60; // times as long as it was watched
 function ofCluster(cluster) {
   const found = [];
   const add = (bad, what, remedy) => found.push({ bad, what, remedy, to: ["cluster"] });
-  if (cluster.controller === 0) add(true, "The cluster has no controller.", "More than half of the metadata nodes have to run: start those that do not.");
-  if (cluster.without_main > 0) add(true, `${counted(cluster.without_main, "partition")} cannot be used: no node that has all of its messages runs.`, "Start the nodes that are offline.");
-  if (cluster.under_replicated > 0) add(false, `${counted(cluster.under_replicated, "partition")} with fewer copies in sync than wanted.`, "The copies catch up by themselves while their nodes run.");
+  if (cluster.controller === 0) add(true, "The cluster has no controller.", "Start the metadata nodes that are offline. Electing a controller needs a majority of them.");
+  if (cluster.without_main > 0) add(true, `${subject(cluster.without_main, "partition", "is", "are")} unavailable, because no up-to-date replica is online.`, "Start the nodes that are offline.");
+  if (cluster.under_replicated > 0) add(false, `${subject(cluster.under_replicated, "partition", "is", "are")} under-replicated.`, "Replicas catch up automatically while their nodes are online.");
+  if (cluster.discarded > 0) add(false, `Failovers have discarded up to ${counted(cluster.discarded, "acknowledged message")}.`, "To prevent this, produce with acks quorum or set min-acks to quorum, and do not use async topics. The page of each affected topic shows its count.");
   const isTold = cluster.nodes.some((node) => node.note && cluster.note.includes(node.note));
   if (cluster.note && !isTold) add(false, cluster.note);
   return found;
@@ -31,26 +32,27 @@ function diskOf(node) {
 function ofNode(node) {
   const name = `Node ${node.node_id}`;
   const to = ["cluster"];
-  if (!node.alive) return [{ bad: true, what: `${name} (${node.host}:${node.port}) is ${node.status}.`, remedy: "Start it again. If it is gone for good, start another node in its place, drain this one, then remove it.", to }];
+  if (!node.alive) return [{ bad: true, what: `${name} (${node.host}:${node.port}) is ${node.status}.`, remedy: "Restart the node. If it is permanently lost, add a replacement node, then drain and remove this one.", to }];
   const found = node.note ? [{ bad: true, what: `${name}: ${node.note}`, to }] : [];
   if (node.disk_bytes === 0) return found; // not known
   const { free, fullInMs } = diskOf(node);
-  const remedy = "Give it more room, shorten the retention, or delete subscriptions that nobody needs.";
-  if (fullInMs < Infinity) found.push({ bad: true, what: `The disk of node ${node.node_id} is full in about ${duration(fullInMs)} at this rate: ${bytes(free)} are free.`, remedy, to });
-  else if (free < kLeastFreeBytes) found.push({ bad: false, what: `The disk of node ${node.node_id} has ${bytes(free)} left.`, remedy, to });
+  const remedy = "Add disk space, shorten the retention, or delete subscriptions that are no longer needed.";
+  if (fullInMs < Infinity) found.push({ bad: true, what: `The disk of node ${node.node_id} has ${bytes(free)} free and will be full in about ${duration(fullInMs)} at the current rate.`, remedy, to });
+  else if (free < kLeastFreeBytes) found.push({ bad: false, what: `The disk of node ${node.node_id} has only ${bytes(free)} free.`, remedy, to });
   return found;
 }
 
 function ofSubscription(one) {
   const parts = partsOf(one.topic);
-  const name = `${one.subscription} of ${shortName(parts)}`;
+  const name = `Subscription ${one.subscription} on topic ${shortName(parts)}`;
   const to = ["subscriptions", ...parts, one.subscription];
   if (one.lag_ms < kLongLagMs) return [];
-  const behind = `${counted(one.lag_messages, "message")}, the oldest ${duration(one.lag_ms)} old`;
-  if (one.blocked === "no consumer is attached") return [{ bad: false, what: `Nobody consumes ${name}: ${behind}.`, remedy: "Start its consumer. If nobody needs the subscription any more, delete it.", to }];
+  const behind = `Its lag is ${counted(one.lag_messages, "message")}, and the oldest is ${duration(one.lag_ms)} old.`;
+  if (one.blocked_code === "no_consumer") return [{ bad: false, what: `${name} has no consumer. ${behind}`, remedy: "Start a consumer, or delete the subscription if it is no longer needed.", to }];
   const grows = slope(`lag of ${one.topic} ${one.subscription}`);
-  if (grows > 0) return [{ bad: false, what: `${name} falls behind by ${count(Math.ceil(grows))} messages each second: ${behind}.`, remedy: "Start more consumers, or find out what slows them.", to }];
-  if (one.blocked && one.in_flight === 0) return [{ bad: false, what: `${name} stands still: ${one.blocked}. ${behind}.`, to }];
+  if (grows > 0) return [{ bad: false, what: `${name} is falling behind by ${counted(Math.ceil(grows), "message")} per second. ${behind}`, remedy: "Start more consumers, or find out why they are slow.", to }];
+  const state = stateOf(one);
+  if (!state.healthy && one.in_flight === 0) return [{ bad: false, what: `${name} is blocked: ${state.description}. ${behind}`, to }];
   return [];
 }
 
@@ -82,7 +84,7 @@ export const Overview = {
       const storage = this.node.storage
         .filter((one) => one.problem)
         .map((one) => ({ bad: true, what: `Node ${this.node.node_id}: ${one.problem}`, remedy: one.remedy, to: ["cluster"] }));
-      const silent = this.silent.map((id) => ({ bad: false, what: `Node ${id} does not say how far its consumers are.`, to: ["cluster"] }));
+      const silent = this.silent.map((id) => ({ bad: false, what: `Node ${id} did not report the lag of its subscriptions.`, to: ["cluster"] }));
       const all = [
         ...ofCluster(this.cluster),
         ...this.cluster.nodes.flatMap(ofNode),
@@ -103,7 +105,7 @@ export const Overview = {
     const { cluster } = this;
     const running = cluster.nodes.filter((node) => node.alive).length;
     const figures = [
-      [`${running} of ${cluster.nodes.length}`, cluster.nodes.length === 1 ? "node runs" : "nodes run", ["cluster"]],
+      [`${running} of ${cluster.nodes.length}`, cluster.nodes.length === 1 ? "node online" : "nodes online", ["cluster"]],
       [count(this.topics), this.topics === 1 ? "topic" : "topics", ["topics"]],
       [count(this.subscriptions), this.subscriptions === 1 ? "subscription" : "subscriptions", ["subscriptions"]],
       [count(cluster.partitions), cluster.partitions === 1 ? "partition" : "partitions", ["cluster"]],
@@ -113,21 +115,21 @@ export const Overview = {
       { title: "Topic", cell: (one) => link(h, shortName(partsOf(one.topic)), "topics", ...partsOf(one.topic)) },
       { title: "Lag", right: true, cell: (one) => count(one.lag_messages) },
       { title: "Oldest", right: true, cell: (one) => (one.lag_ms ? duration(one.lag_ms) : "–") },
-      { title: "State", wide: true, cell: (one) => (one.in_flight > 0 || !one.blocked || one.blocked === "nothing to deliver" ? "consuming" : one.blocked) },
+      { title: "State", wide: true, cell: (one) => stateOf(one).description },
     ];
     return h("div", [
       h("h1", "Overview"),
       problemBox(h, this.problem),
       attention.length === 0
-        ? h("div", { class: "box good", attrs: { role: "status" } }, "All is well.")
+        ? h("div", { class: "box good", attrs: { role: "status" } }, "No problems found.")
         : h("section", { class: "attention", attrs: { "aria-label": "What needs attention" } }, [
             ...shown.map((one) =>
               h("div", { key: one.what, class: ["box", one.bad ? "bad" : "warn"] }, [
-                h("p", [one.what, " ", link(h, "Look", ...one.to)]),
+                h("p", [one.what, " ", link(h, "Details", ...one.to)]),
                 one.remedy ? h("p", { class: "remedy" }, one.remedy) : null,
               ]),
             ),
-            attention.length > shown.length ? h("p", { class: "empty" }, `and ${attention.length - shown.length} more like these.`) : null,
+            attention.length > shown.length ? h("p", { class: "empty" }, `${subject(attention.length - shown.length, "more problem", "is", "are")} not shown.`) : null,
           ]),
       h("div", { class: "figures" }, figures.map(([number, text, to]) =>
         h("a", { key: text, attrs: { href: `#/${to.join("/")}` } }, [h("strong", number), h("span", text)]))),
@@ -135,10 +137,10 @@ export const Overview = {
         chart(h, this.incoming, { label: "Produced", text: `${bytes(this.incoming.at(-1).value)}/s` }),
         chart(h, this.outgoing, { label: "Consumed", text: `${bytes(this.outgoing.at(-1).value)}/s` }),
       ]),
-      h("h2", "Furthest behind"),
+      h("h2", "Subscriptions that are furthest behind"),
       table(h, columns, this.lagging.slice(0, 10), {
         key: (one) => `${one.topic} ${one.subscription}`,
-        empty: "Every subscription has had all of its messages.",
+        empty: "All subscriptions are caught up.",
       }),
     ]);
   },

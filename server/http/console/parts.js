@@ -1,5 +1,6 @@
 // What the pages are made of.
 import { ask, session } from "./ask.js";
+import { states } from "./generated/states.js";
 
 const kEveryMs = 5_000;
 
@@ -79,6 +80,12 @@ export function problemBox(h, problem) {
     h("p", problem.message),
     problem.remedy ? h("p", { class: "remedy" }, problem.remedy) : null,
   ]);
+}
+
+// Returns { description, healthy } for a subscription or one of its partitions. For a code that is not
+// in the table, `blocked` reports why the state is unavailable.
+export function stateOf({ blocked, blocked_code }) {
+  return states[blocked_code] ?? { description: blocked, healthy: false };
 }
 
 export function link(h, text, ...parts) {
@@ -162,9 +169,9 @@ export const paged = {
         this.before.push(this.after);
         this.after = this.next;
       });
-      return h("nav", { class: "pager", attrs: { "aria-label": "Parts of the list" } }, [
-        button(h, "Back", back, { disabled: this.before.length === 0 }),
-        button(h, "More", on, { disabled: !this.next }),
+      return h("nav", { class: "pager", attrs: { "aria-label": "Pagination" } }, [
+        button(h, "Previous", back, { disabled: this.before.length === 0 }),
+        button(h, "Next", on, { disabled: !this.next }),
       ]);
     },
   },
@@ -240,7 +247,7 @@ export const Dialog = {
     const { asked } = this;
     const repeat = asked.repeat && [
       h("label", [
-        h("span", ["Type ", h("code", asked.repeat), " to go on"]),
+        h("span", ["Type ", h("code", asked.repeat), " to confirm"]),
         h("input", {
           attrs: { autocomplete: "off", spellcheck: "false" },
           domProps: { value: this.typed },

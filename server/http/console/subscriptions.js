@@ -1,6 +1,6 @@
 // Who consumes what, how far behind, and what nobody could consume.
 import { Problem, ask, partsOf, pathOf } from "./ask.js";
-import { askUser, button, chart, goTo, link, paged, problemBox, record, refreshed, table } from "./parts.js";
+import { askUser, button, chart, goTo, link, paged, problemBox, record, refreshed, stateOf, table } from "./parts.js";
 import { count, counted, duration, shortName, time } from "./text.js";
 
 const kMostLagging = 500; // that the server lists
@@ -26,14 +26,14 @@ export const Subscriptions = {
       { title: "Topic", cell: (one) => link(h, shortName(partsOf(one.topic)), "topics", ...partsOf(one.topic)) },
       { title: "Lag", right: true, cell: (one) => (lag(one) ? count(lag(one).lag_messages) : none) },
       { title: "Oldest", right: true, cell: (one) => (lag(one)?.lag_ms ? duration(lag(one).lag_ms) : "–") },
-      { title: "State", wide: true, cell: (one) => lag(one)?.blocked ?? "" },
+      { title: "State", wide: true, cell: (one) => (lag(one) ? stateOf(lag(one)).description : "") },
     ];
     return h("div", [
       h("h1", "Subscriptions"),
       this.search(h, "Search subscriptions"),
       problemBox(h, this.problem),
       this.loaded
-        ? table(h, columns, this.rows, { key: (one) => `${one.topic} ${one.subscription}`, empty: this.match ? "None has this in its name, or in that of its topic." : "There are none yet." })
+        ? table(h, columns, this.rows, { key: (one) => `${one.topic} ${one.subscription}`, empty: this.match ? "No subscription or topic name matches your search." : "There are no subscriptions yet." })
         : null,
       this.pager(h),
     ]);
@@ -62,38 +62,40 @@ export const Subscription = {
       const places = { "the beginning": "earliest", "the end": "latest" };
       const fields = [
         { name: "to", label: "To", options: ["", ...Object.keys(places), "a time"], required: true },
-        { name: "time", label: "Time", type: "datetime-local", step: 1, hint: "Of this computer" },
+        { name: "time", label: "Time", type: "datetime-local", step: 1, hint: "In your local time zone" },
       ];
       const run = async ({ to, time: at }) => {
-        if (to === "a time" && !at) throw new Problem({ detail: "Say which time." });
+        if (to === "a time" && !at) throw new Problem({ detail: "Enter a time." });
         await ask("POST", `${this.path}/reset`, { body: { to: places[to] ?? new Date(at).toISOString() } });
-        return "The subscription goes on from there.";
+        return "The subscription was reset.";
       };
-      const text = "Everything behind it is delivered, also what was answered before. What lies before it and is not answered is skipped.";
-      askUser({ title: `Move ${this.names[4]}`, text, fields, action: "Move", danger: true, run });
+      const text = "All messages after the new position will be delivered, including those that were already acknowledged. Unacknowledged messages before it will be skipped.";
+      askUser({ title: `Reset ${this.names[4]}`, text, fields, action: "Reset", danger: true, run });
     },
     remove() {
       const run = async () => {
         await ask("DELETE", this.path);
         await goTo("#/subscriptions");
-        return `${this.names[4]} is deleted.`;
+        return `${this.names[4]} was deleted.`;
       };
-      askUser({ title: "Delete the subscription?", text: "Its position is gone. Messages that only this one still needed are deleted in time.", repeat: this.names[4], action: "Delete subscription", danger: true, run });
+      askUser({ title: "Delete the subscription?", text: "Its position will be lost. Retention can then delete the messages that only this subscription still needed.", repeat: this.names[4], action: "Delete subscription", danger: true, run });
     },
     blocked(h) {
       const reasons = new Map();
       for (const one of this.one.partitions) {
-        if (!one.blocked || one.lag_messages === 0 || one.in_flight > 0) continue;
-        reasons.set(one.blocked, [...(reasons.get(one.blocked) ?? []), one.partition]);
+        const { healthy, description } = stateOf(one);
+        const lagIsUnknown = ["unavailable", "not_open"].includes(one.blocked_code);
+        if (healthy || (one.lag_messages === 0 && !lagIsUnknown)) continue;
+        reasons.set(description, [...(reasons.get(description) ?? []), one.partition]);
       }
       return [...reasons].map(([reason, partitions]) =>
-        h("p", { key: reason, class: "box warn" }, `Nothing is delivered, as ${reason} (${partitions.length === 1 ? "partition" : "partitions"} ${partitions.join(", ")}).`));
+        h("p", { key: reason, class: "box warn" }, `Delivery is blocked on ${partitions.length === 1 ? "partition" : "partitions"} ${partitions.join(", ")}: ${reason}.`));
     },
   },
   render(h) {
     const head = h("div", { class: "head" }, [
-      h("h1", [this.names[4], h("small", [" of ", link(h, shortName(this.parts), "topics", ...this.parts)])]),
-      button(h, "Move the position", this.reset),
+      h("h1", [this.names[4], h("small", [" on ", link(h, shortName(this.parts), "topics", ...this.parts)])]),
+      button(h, "Reset position", this.reset),
       button(h, "Delete subscription", this.remove),
     ]);
     if (!this.loaded) return h("div", [head, problemBox(h, this.problem)]);
@@ -102,19 +104,20 @@ export const Subscription = {
       { title: "Partition", right: true, cell: (p) => p.partition },
       { title: "Lag", right: true, cell: (p) => count(p.lag_messages) },
       { title: "Oldest", right: true, cell: (p) => (p.lag_ms ? duration(p.lag_ms) : "–") },
-      { title: "Answered up to", right: true, wide: true, cell: (p) => `${count(p.floor)} of ${count(p.committed_offset)}` },
-      { title: "With consumers", right: true, wide: true, cell: (p) => count(p.in_flight) },
-      { title: "To come again", right: true, wide: true, cell: (p) => count(p.waiting_redelivery) },
+      { title: "Acknowledged up to", right: true, wide: true, cell: (p) => `${count(p.floor)} of ${count(p.committed_offset)}` },
+      { title: "In flight", right: true, wide: true, cell: (p) => count(p.in_flight) },
+      { title: "Awaiting redelivery", right: true, wide: true, cell: (p) => count(p.waiting_redelivery) },
+      { title: "Delayed", right: true, wide: true, cell: (p) => count(p.delayed) },
       { title: "Dead letters", right: true, cell: (p) => count(p.dead_lettered) },
       { title: "Consumer", cell: (p) => p.consumer || "–" },
     ];
     const consumers = [
       { title: "Consumer", cell: (c) => c.consumer },
       { title: "Address", cell: (c) => c.address },
-      { title: "Since", wide: true, cell: (c) => time(c.attached) },
-      { title: "Partitions", cell: (c) => c.active.join(", ") || "waits" },
+      { title: "Connected since", wide: true, cell: (c) => time(c.attached) },
+      { title: "Partitions", cell: (c) => c.active.join(", ") || "standby" },
     ];
-    const order = one.key_ordered ? ", in order of keys" : "";
+    const order = one.key_ordered ? ", key-ordered" : "";
     return h("div", [
       head,
       h("p", { class: "about" }, `${one.type}, ${one.mode}${order}; created ${time(one.created)}`),
@@ -122,7 +125,7 @@ export const Subscription = {
       ...this.blocked(h),
       chart(h, this.lag, { label: "Lag", text: counted(one.lag_messages, "message") }),
       h("h2", "Consumers"),
-      table(h, consumers, one.consumers, { key: (c) => c.consumer, empty: one.note || "None is attached." }),
+      table(h, consumers, one.consumers, { key: (c) => c.consumer, empty: one.note || "No consumer is connected." }),
       h("h2", "Partitions"),
       table(h, partitions, one.partitions, { key: (p) => p.partition, empty: "" }),
     ]);
@@ -156,9 +159,9 @@ export const DeadLetters = {
           sent += done.redriven;
           note = done.note;
         }
-        return `${counted(sent, "message")} sent back to ${name}. ${note}`;
+        return `Redrove ${counted(sent, "message")} to ${name}. ${note}`;
       };
-      askUser({ title: `Send ${counted(one.waiting, "message")} back to ${name}?`, text: "Every subscription of the topic gets them again. Mend first what they died of.", action: "Send back", run });
+      askUser({ title: `Redrive ${counted(one.waiting, "message")} to ${name}?`, text: "Every subscription of the topic will receive them again. Fix the cause of the failures first.", action: "Redrive", run });
     },
   },
   render(h) {
@@ -166,16 +169,16 @@ export const DeadLetters = {
       { title: "Topic", cell: (one) => link(h, shortName(one.origin), "topics", ...one.origin) },
       { title: "Waiting", right: true, cell: (one) => count(one.waiting) },
       { title: "", cell: (one) => h("span", { class: "actions" }, [
-        link(h, "Read them", "topics", ...one.parts),
-        button(h, "Send back", () => this.sendBack(one), { disabled: one.waiting === 0 }),
+        link(h, "View messages", "topics", ...one.parts),
+        button(h, "Redrive", () => this.sendBack(one), { disabled: one.waiting === 0 }),
       ]) },
     ];
     return h("div", [
       h("h1", "Dead letters"),
-      h("p", { class: "about" }, "Messages that consumers gave back too often. Their headers say which subscription, from where, and how often."),
+      h("p", { class: "about" }, "Dead letters are messages whose delivery failed too many times. Their headers record the subscription, the original position and the number of deliveries."),
       this.search(h, "Search topics"),
       problemBox(h, this.problem),
-      this.loaded ? table(h, columns, this.letters, { key: (one) => one.parts.join("/"), empty: "There are none." }) : null,
+      this.loaded ? table(h, columns, this.letters, { key: (one) => one.parts.join("/"), empty: "No dead letters were found." }) : null,
       this.pager(h),
     ]);
   },

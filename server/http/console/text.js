@@ -8,6 +8,11 @@ export function counted(number, thing) {
   return `${count(number)} ${thing}${number === 1 ? "" : "s"}`;
 }
 
+// Returns the start of a sentence whose verb agrees with the number: "1 replica is", "2 replicas are".
+export function subject(number, thing, singularVerb, pluralVerb) {
+  return `${counted(number, thing)} ${number === 1 ? singularVerb : pluralVerb}`;
+}
+
 export function bytes(number) {
   const units = ["B", "KB", "MB", "GB", "TB", "PB"];
   let unit = 0;
@@ -44,7 +49,7 @@ function parsed(text, units, example) {
   if (text.trim() === "") return null;
   const [, number, unit] = text.match(/^\s*([\d.]+)\s*([a-z]*)\s*$/i) ?? [];
   const name = Object.keys(units).find((one) => one.toLowerCase() === unit?.toLowerCase());
-  if (!name || Number.isNaN(Number(number))) throw new Error(`Write ${example}, not ${text}.`);
+  if (!name || Number.isNaN(Number(number))) throw new Error(`"${text}" is not valid. Enter a value such as ${example}.`);
   return Math.round(Number(number) * units[name]);
 }
 function written(number, units) {

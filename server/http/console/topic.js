@@ -2,10 +2,21 @@
 import { ask, pathOf } from "./ask.js";
 import { Settings } from "./levels.js";
 import { Messages } from "./messages.js";
-import { askUser, button, goTo, link, problemBox, refreshed, table } from "./parts.js";
-import { bytes, count, counted, duration, shortName } from "./text.js";
+import { askUser, button, goTo, link, problemBox, refreshed, stateOf, table } from "./parts.js";
+import { bytes, count, counted, duration, shortName, subject } from "./text.js";
 
 const tabs = { "": "Messages", partitions: "Partitions", subscriptions: "Subscriptions", producers: "Producers", settings: "Settings" };
+
+// Returns one sentence for each way in which these partitions have lost messages.
+function lossesIn(partitions) {
+  const [lost, discarded, expired] = ["lost", "discarded", "expired_dead_letters"].map((name) =>
+    partitions.reduce((all, one) => all + one[name], 0));
+  return [
+    lost > 0 && `${subject(lost, "message", "was", "were")} lost to corruption.`,
+    discarded > 0 && `Failovers have discarded up to ${counted(discarded, "acknowledged message")}.`,
+    expired > 0 && `Retention has deleted ${counted(expired, "unhandled dead letter")}.`,
+  ].filter(Boolean);
+}
 
 export const Topic = {
   mixins: [refreshed],
@@ -35,40 +46,40 @@ export const Topic = {
       if (this.tab in { subscriptions: 1, producers: 1 }) this[this.tab] = more;
     },
     grow() {
-      const fields = [{ name: "partitions", label: "Partitions", type: "number", min: this.topic.partition_count, value: String(this.topic.partition_count), hint: "More, never fewer. Messages of a key may go to another partition from then on." }];
+      const fields = [{ name: "partitions", label: "Partitions", type: "number", min: this.topic.partition_count, value: String(this.topic.partition_count), hint: "The number can only be increased. New messages with a given key may then go to a different partition." }];
       const run = async ({ partitions }) => {
         await ask("PUT", this.path, { body: { partitions: Number(partitions) } });
       };
-      askUser({ title: "More partitions", fields, action: "Change", run });
+      askUser({ title: "Add partitions", fields, action: "Change", run });
     },
     send() {
       const fields = [{ name: "key", label: "Key" }, { name: "payload", label: "Message", long: true }];
       const run = async ({ key, payload }) => {
         const message = key === "" ? { payload } : { key, payload };
         const { messages } = await ask("POST", `${this.path}/messages?format=json`, { body: [message] });
-        return `Stored as ${messages[0].partition}:${messages[0].offset}.`;
+        return `The message was stored in partition ${messages[0].partition} at offset ${messages[0].offset}.`;
       };
       askUser({ title: "Send a message", fields, action: "Send", run });
     },
     purge() {
       const name = this.parts[3];
-      const run = () => ask("POST", `${this.path}/purge`, { body: {} }).then(() => `The messages of ${name} are deleted.`);
-      askUser({ title: "Delete all messages?", text: "Also those that no subscription has had. The topic stays.", repeat: name, action: "Delete messages", danger: true, run });
+      const run = () => ask("POST", `${this.path}/purge`, { body: {} }).then(() => `The messages of ${name} were deleted.`);
+      askUser({ title: "Delete all messages?", text: "This includes messages that have not been consumed. The topic itself is kept.", repeat: name, action: "Delete messages", danger: true, run });
     },
     remove() {
       const name = this.parts[3];
       const run = async () => {
         await ask("DELETE", this.path);
         await goTo("#/topics");
-        return `${name} is deleted.`;
+        return `${name} was deleted.`;
       };
-      askUser({ title: "Delete the topic?", text: "With its messages and subscriptions. It cannot be brought back.", repeat: name, action: "Delete topic", danger: true, run });
+      askUser({ title: "Delete the topic?", text: "Its messages and subscriptions will be deleted too. This cannot be undone.", repeat: name, action: "Delete topic", danger: true, run });
     },
     async move(partition) {
       const nodes = await ask("GET", "/clusters/nodes").then((all) => all.nodes, () => []);
       const run = async ({ from, to }) => {
         await ask("POST", `${this.path}/partitions/${partition.partition}/move`, { body: { from: Number(from), to: Number(to) } });
-        return `Partition ${partition.partition} moves to node ${to}. The copy on node ${from} goes when the new one is in sync.`;
+        return `Partition ${partition.partition} is moving to node ${to}. The replica on node ${from} will be removed once the new one is in sync.`;
       };
       const copies = partition.replicas.map(String);
       const others = nodes.filter((node) => node.alive && node.node_id !== partition.main).map((node) => String(node.node_id));
@@ -81,8 +92,8 @@ export const Topic = {
     createSubscription() {
       const fields = [
         { name: "name", label: "Name" },
-        { name: "type", label: "Type", options: ["unique", "failover", "shared"], hint: "Who gets messages: one consumer, one with others ready, or all of them" },
-        { name: "mode", label: "Mode", options: ["resilient", "nonresilient"], hint: "One message of each partition at a time, or many" },
+        { name: "type", label: "Type", options: ["unique", "failover", "shared"], hint: "unique: a single consumer; failover: one active consumer with others on standby; shared: all consumers share the messages" },
+        { name: "mode", label: "Mode", options: ["resilient", "nonresilient"], hint: "resilient: one message in flight per partition; nonresilient: many messages in flight" },
         { name: "from", label: "From", options: ["latest", "earliest"] },
       ];
       const run = async ({ name, ...rest }) => {
@@ -95,21 +106,21 @@ export const Topic = {
       const run = async () => {
         await ask("DELETE", `${this.path}/producers/${encodeURIComponent(one.producer)}`);
       };
-      askUser({ title: "Delete the producer?", text: "Programs that produce under this name are shut out.", repeat: one.producer, action: "Delete producer", danger: true, run });
+      askUser({ title: "Delete the producer?", text: "Applications that produce under this name will be disconnected.", repeat: one.producer, action: "Delete producer", danger: true, run });
     },
 
     partitionsTab(h) {
       const columns = [
         { title: "Partition", right: true, cell: (one) => one.partition },
         { title: "Main", right: true, cell: (one) => one.main || "none" },
-        { title: "In sync", cell: (one) => `${one.in_sync.join(", ")} of ${[...one.replicas].join(", ")}` },
+        { title: "In-sync replicas", cell: (one) => `${one.in_sync.join(", ")} of ${[...one.replicas].join(", ")}` },
         { title: "Offsets", right: true, cell: (one) => `${count(one.start_offset)} to ${count(one.committed_offset)}` },
         { title: "Size", right: true, wide: true, cell: (one) => bytes(one.bytes) },
-        { title: "Note", wide: true, cell: (one) => one.note || (one.lost ? `${counted(one.lost, "message")} lost` : "") },
+        { title: "Note", wide: true, cell: (one) => [one.note, ...lossesIn([one])].filter(Boolean).join(" ") },
         { title: "", cell: (one) => button(h, "Move", () => this.move(one)) },
       ];
       return [
-        h("div", { class: "actions" }, [button(h, "More partitions", this.grow)]),
+        h("div", { class: "actions" }, [button(h, "Add partitions", this.grow)]),
         table(h, columns, this.topic.partitions, { key: (one) => one.partition, empty: "" }),
       ];
     },
@@ -120,11 +131,11 @@ export const Topic = {
         { title: "Lag", right: true, cell: (one) => count(one.lag_messages) },
         { title: "Oldest", right: true, cell: (one) => (one.lag_ms ? duration(one.lag_ms) : "–") },
         { title: "Consumers", right: true, cell: (one) => one.consumers.length },
-        { title: "State", wide: true, cell: (one) => one.blocked },
+        { title: "State", wide: true, cell: (one) => stateOf(one).description },
       ];
       return [
         h("div", { class: "actions" }, [button(h, "New subscription", this.createSubscription)]),
-        table(h, columns, this.subscriptions, { key: (one) => one.subscription, empty: "There are none: nobody consumes this topic." }),
+        table(h, columns, this.subscriptions, { key: (one) => one.subscription, empty: "This topic has no subscriptions." }),
       ];
     },
     producersTab(h) {
@@ -134,7 +145,7 @@ export const Topic = {
         { title: "Connected", right: true, cell: (one) => one.connected },
         { title: "", cell: (one) => button(h, "Delete", () => this.removeProducer(one)) },
       ];
-      return [table(h, columns, this.producers, { key: (one) => one.producer, empty: "There are none with a name." })];
+      return [table(h, columns, this.producers, { key: (one) => one.producer, empty: "This topic has no named producers." })];
     },
     content(h) {
       if (this.tab === "partitions") return this.partitionsTab(h);
@@ -156,13 +167,13 @@ export const Topic = {
     const sum = (value) => this.topic.partitions.reduce((all, one) => all + value(one), 0);
     const messages = sum((one) => one.committed_offset - one.start_offset);
     const dead = this.dead.waiting > 0 && h("p", { class: "box warn" }, [
-      `${counted(this.dead.waiting, "dead letter")} wait for a decision. `,
-      link(h, "Look", "dead-letters"),
+      `${subject(this.dead.waiting, "dead letter", "has", "have")} not been handled. `,
+      link(h, "Details", "dead-letters"),
     ]);
     const unknown = this.topic.partitions.filter((one) => one.note);
     const silent = unknown.length > 0 && h("p", { class: "box warn" }, [
-      `${counted(unknown.length, "partition")} cannot be read now, and ${unknown.length === 1 ? "is" : "are"} missing below. `,
-      link(h, "Look", "topics", ...this.parts, "partitions"),
+      `${subject(unknown.length, "partition", "is", "are")} unavailable, so this page is incomplete. `,
+      link(h, "Details", "topics", ...this.parts, "partitions"),
     ]);
     return h("div", [
       head,
@@ -170,7 +181,8 @@ export const Topic = {
       problemBox(h, this.problem),
       silent || null,
       dead || null,
-      h("nav", { class: "tabs", attrs: { "aria-label": "Of the topic" } }, Object.entries(tabs).map(([tab, title]) =>
+      ...lossesIn(this.topic.partitions).map((text) => h("p", { key: text, class: "box warn" }, text)),
+      h("nav", { class: "tabs", attrs: { "aria-label": "Topic sections" } }, Object.entries(tabs).map(([tab, title]) =>
         h("a", { attrs: { href: `#/${at}${tab && `/${tab}`}`, "aria-current": tab === this.tab ? "page" : null } }, title))),
       ...this.content(h),
     ]);

@@ -1,13 +1,13 @@
 // Lists over all topics: the topics, and their named producers.
 import { ask, partsOf, pathOf } from "./ask.js";
 import { askUser, button, link, paged, problemBox, refreshed, table } from "./parts.js";
-import { count, shortName } from "./text.js";
+import { count, counted, shortName } from "./text.js";
 
 function createTopic() {
   const fields = [
-    { name: "topic", label: "Name", hint: "orders, or tenant/product/component/topic: those have to be there" },
+    { name: "topic", label: "Name", hint: "A name such as orders, or a full path such as tenant/product/component/orders" },
     { name: "partitions", label: "Partitions", type: "number", min: 1, value: "1" },
-    { name: "copies", label: "Copies", type: "number", min: 1, hint: "Empty: three, or as many as there are nodes" },
+    { name: "copies", label: "Replication factor", type: "number", min: 1, hint: "If empty, 3 or the number of nodes, whichever is smaller" },
   ];
   askUser({
     title: "New topic",
@@ -17,7 +17,7 @@ function createTopic() {
       const names = partsOf(topic.trim());
       const full = names.length === 1 ? ["default", "default", "default", ...names] : names;
       const made = await ask("PUT", pathOf(full), { body: { partitions: Number(partitions), replication_factor: Number(copies) || null } });
-      return `${shortName(partsOf(made.topic))} has ${made.partition_count === 1 ? "1 partition" : `${made.partition_count} partitions`}.`;
+      return `${shortName(partsOf(made.topic))} has ${counted(made.partition_count, "partition")}.`;
     },
   });
 }
@@ -40,7 +40,7 @@ export const Topics = {
       this.search(h, "Search topics"),
       problemBox(h, this.problem),
       this.loaded
-        ? table(h, columns, this.rows, { key: (one) => one.topic, empty: this.match ? "No topic has this in its name." : "There are no topics yet. Producing to one creates it." })
+        ? table(h, columns, this.rows, { key: (one) => one.topic, empty: this.match ? "No topic name matches your search." : "There are no topics yet. Create one here, or produce to a new topic name." })
         : null,
       this.pager(h),
     ]);
@@ -61,11 +61,11 @@ export const Producers = {
     ];
     return h("div", [
       h("h1", "Producers"),
-      h("p", { class: "about" }, "Those with a name. Others come and go with their connection."),
+      h("p", { class: "about" }, "This page lists named producers. Anonymous producers are not registered in the cluster."),
       this.search(h, "Search producers"),
       problemBox(h, this.problem),
       this.loaded
-        ? table(h, columns, this.rows, { key: (one) => `${one.topic} ${one.producer}`, empty: "There are none." })
+        ? table(h, columns, this.rows, { key: (one) => `${one.topic} ${one.producer}`, empty: "No named producers were found." })
         : null,
       this.pager(h),
     ]);
