@@ -6,6 +6,7 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/measures.h"
 #include "server/broker/session.h"
+#include "server/core/cluster/cluster_status.h"
 #include "server/http/metric_text.h"
 #include "server/http/routes.h"
 
@@ -40,6 +41,14 @@ void write_node(MetricText& text, const Node& node) {
   text.family("andyx_controller_epoch", kGauge,
               "Epoch in which this node was elected controller, or 0 if it is not the controller.");
   text.add(number(node.controller->epoch()));
+  const auto image = node.controller->image();
+  text.family("andyx_feature_level", kGauge,
+              "Highest feature level that every registered node supports.");
+  text.add(static_cast<double>(image->feature_level));
+  text.family("andyx_discarded_messages", kCounter,
+              "Upper bound on the number of acknowledged messages that failovers discarded in "
+              "existing topics. Every node reports the same value.");
+  text.add(number(count_partitions(*image).discarded));
   text.family("andyx_storage_up", kGauge, "1 if this node's storage accepts writes, otherwise 0.");
   text.add(storage.error == ErrorCode::kOk ? 1 : 0);
   text.family("andyx_storage_used_bytes", kGauge, "Disk space used by this node's storage.");

@@ -57,6 +57,8 @@ std::string values_of(const SettingKey& key) {
       return "`true`, `report`, `false`";
     case SettingKey::Type::kOff:
       return "`false`";
+    case SettingKey::Type::kAcks:
+      return "`none`, `main`, `quorum`";
     case SettingKey::Type::kNumber:
       break;
   }
@@ -71,6 +73,7 @@ Json settings() {
                     {"values", values_of(key)},
                     {"lowest_scope", level_name(key.settable)},
                     {"default", key.default_value},
+                    {"feature_level", key.feature_level},
                     {"help", key.help}});
   }
   return rows;
