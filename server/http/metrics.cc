@@ -169,6 +169,10 @@ void write_topics(MetricText& text, const std::vector<Shown>& topics) {
        [](Topic t) { return number(t.traffic.messages_out); });
   each("andyx_topic_sent_bytes", kCounter, "Bytes of record batches sent to consumers and readers.",
        [](Topic t) { return number(t.traffic.bytes_out); });
+  each("andyx_topic_expired_dead_letters", kCounter,
+       "Number of unhandled dead letters that hard or size retention deleted from this "
+       "dead-letter topic.",
+       [](Topic t) { return number(t.expired_dead_letters); });
 }
 
 void write_subscriptions(MetricText& text, const std::vector<Shown>& topics) {
@@ -187,7 +191,8 @@ void write_subscriptions(MetricText& text, const std::vector<Shown>& topics) {
   each("andyx_subscription_lag_bytes", kGauge,
        "Bytes stored from the oldest unacknowledged message to the end of each partition.",
        [](One s) { return number(s.lag_bytes); });
-  each("andyx_subscription_lag_seconds", kGauge, "Age of the oldest unacknowledged message.",
+  each("andyx_subscription_lag_seconds", kGauge,
+       "Age of the oldest unacknowledged message. A delayed message counts from its delivery time.",
        [](One s) { return seconds(s.lag_ms); });
   each("andyx_subscription_in_flight_messages", kGauge,
        "Number of messages that were delivered to consumers and are not acknowledged yet.",

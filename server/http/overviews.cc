@@ -8,6 +8,7 @@
 
 #include "protocol/base/blocked_reason.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/dead_letter_access.h"
 #include "server/broker/lagging.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
@@ -130,6 +131,8 @@ void list_topics_of_all(const Asker& asker, const Request& request, Respond resp
     list.push_back({{"topic", topic.name.url()},
                     {"partition_count", topic.partitions().size()},
                     {"subscription_count", topic.subscriptions.size()}});
+    if (const auto source = dead_letter_source(session.image(), last))
+      list.back()["source_topic"] = "andyx://" + *source;
   }
   respond(json(with_next(cli::json_line({{"topics", std::move(list)}}), next)));
 }

@@ -74,6 +74,9 @@ TEST_CASE("dead letters go back to their topic once") {
   served.ask(api + "/topics/orders.dead/messages?format=json",
              post(R"([{"payload":"1"},{"payload":"2"}])"));
   CHECK(served.ask(orders + "/dead-letters").json().at("waiting") == 2);
+  const Json topics = served.ask(api + "/activities/topics").json().at("topics");
+  CHECK_FALSE(topics.at(0).contains("source_topic"));
+  CHECK(topics.at(1).at("source_topic") == topics.at(0).at("topic"));
   CHECK(served.ask(orders + "/dead-letters/redrive", post("{}")).json().at("redriven") == 2);
   CHECK(served.ask(orders + "/dead-letters").json().at("waiting") == 0);
   CHECK(served.ask(orders + "/messages").json().at("messages").size() == 2);

@@ -139,10 +139,10 @@ export const DeadLetters = {
   methods: {
     async load() {
       await this.loadRows("/activities/topics", "topics", { match: `${this.match} .dead`, limit: 20 });
-      const dead = this.rows.map((one) => partsOf(one.topic)).filter((parts) => parts[3].endsWith(".dead"));
+      const dead = this.rows.filter((one) => one.source_topic);
       this.letters = await Promise.all(
-        dead.map(async (parts) => {
-          const origin = [...parts.slice(0, 3), parts[3].slice(0, -".dead".length)];
+        dead.map(async (one) => {
+          const [parts, origin] = [partsOf(one.topic), partsOf(one.source_topic)];
           return { parts, origin, ...(await ask("GET", `${pathOf(origin)}/dead-letters`)) };
         }),
       );
