@@ -104,6 +104,7 @@ TEST_CASE("a killed node's data is there" * doctest::test_suite("data")) {
     const Json described = cli.json({"topic", "describe", name});
     for (const Json& partition : described.at("partitions"))
       stored += partition.at("committed_offset").get<std::size_t>();
+    if (name.ends_with("/purged")) stored -= 50;  // Its log starts at this offset.
     CHECK(stored > 0);
     CHECK(cli.json_lines({"read", name}).size() == stored);
   }
