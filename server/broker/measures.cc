@@ -71,15 +71,13 @@ class Look {
     to.delayed += stats.delayed;
     to.dead_lettered += stats.dead_lettered;
     to.redelivered += subscription.redelivered();
-    const Offset oldest = core.oldest_unanswered();
-    if (oldest >= partition.core().committed_offset() || ++reads_ > kMostDiskReads) return;
-    partition.reader().age_of(oldest, [&to, keep = keep_](Result<TimeUs> appended_us) {
-      if (!appended_us) return;
-      const TimeUs age_us = std::max<TimeUs>(net::wall_time_us() - *appended_us, 0);
+    if (stats.lag == 0 || ++reads_ > kMostDiskReads) return;
+    subscription.find_lag_start([&partition, &to, keep = keep_](LagStart start) {
+      const TimeUs age_us = std::max<TimeUs>(net::wall_time_us() - start.since_us, 0);
       to.lag_ms = std::max(to.lag_ms, static_cast<std::uint64_t>(age_us) / 1'000);
-    });
-    partition.reader().bytes_from(oldest, [&to, keep = keep_](Result<std::uint64_t> bytes) {
-      if (bytes) to.lag_bytes += *bytes;
+      partition.reader().bytes_from(start.offset, [&to, keep](Result<std::uint64_t> bytes) {
+        if (bytes) to.lag_bytes += *bytes;
+      });
     });
   }
 
