@@ -39,12 +39,13 @@ Status check_deliver_at(ByteSpan batch, const batch::Header& header, const Topic
     if (hard_ms != kNotSet && at_us - now_us > hard_ms * 1'000) {
       return fail(
           ErrorCode::kBadArgument,
-          "the batch was rejected because a message is due in " +
+          "all messages of the batch were rejected because one is due in " +
               duration_text((at_us - now_us + 999'999) / 1'000'000 * 1'000) +
               ", but the hard retention of topic " + topic->name.url() + " would delete it after " +
               duration_text(hard_ms),
           "Choose an earlier delivery time, or increase the topic's hard retention. Soft retention "
-          "keeps a delayed message until it has been acknowledged.");
+          "keeps a delayed message until it has been acknowledged. Send the other messages "
+          "again.");
     }
   }
   return {};
