@@ -31,10 +31,13 @@ def rejects(*calls):
 """
 
 
-def run(server, topic, program):
+def run(server, topic, program, file=None):
     """Runs a program, and returns what it logged and the payloads in its topic."""
+    if file:
+        file.write_text(PRELUDE + program)
+    source = [file] if file else ["-c", PRELUDE + program]
     done = subprocess.run(
-        [sys.executable, "-c", PRELUDE + program, server.address, topic],
+        [sys.executable, *source, server.address, topic],
         capture_output=True,
         env=ENVIRONMENT,
         text=True,
@@ -113,3 +116,17 @@ in_child(lambda: asyncio.run(main()))
 """
     logged, stored = run(server, topic, program)
     assert stored == [] and "1 message " in logged
+
+
+def test_a_producer_that_a_fork_server_child_creates_on_import_is_flushed(server, topic, tmp_path):
+    program = """
+producer = blocking.connect(address).producer(topic, linger_ms=60_000)
+
+def work():
+    producer.send_nowait(b"from the child")
+
+if __name__ == "__main__":
+    in_child(work, "forkserver")
+"""
+    _, stored = run(server, topic, program, tmp_path / "program.py")
+    assert stored == [b"from the child"]

@@ -29,6 +29,7 @@ class OpenClient(Protocol):
 _open: set[OpenClient] = set()
 _inherited: list[OpenClient] = []  # kept so that no finalizer touches the parent's sockets
 _hooked_pid = 0
+_awaits_bootstrap = False
 
 
 def track(client: OpenClient) -> None:
@@ -62,12 +63,18 @@ def _at_exit() -> None:
 
 def _hook_into_multiprocessing() -> None:
     """A child of multiprocessing ends with os._exit, which skips the atexit handlers."""
-    global _hooked_pid
+    global _hooked_pid, _awaits_bootstrap
     if _hooked_pid == os.getpid() or "multiprocessing" not in sys.modules:
         return
     import multiprocessing.util
 
-    if multiprocessing.parent_process() is not None:
+    if multiprocessing.parent_process() is None:
+        # A child of the fork server imports the main module before it knows that it is a child.
+        if not _awaits_bootstrap:
+            _awaits_bootstrap = True
+            hook = _hook_into_multiprocessing
+            multiprocessing.util.register_after_fork(hook, lambda _: hook())
+    else:
         _hooked_pid = os.getpid()
         multiprocessing.util.Finalize(None, _at_child_exit, exitpriority=-1_000)
 
