@@ -131,11 +131,15 @@ Status check_alter(const Image& image, const Topic& topic, const AlterTopicComma
                           command.replication_factor, command.placement);
 }
 
-void change_min_in_sync(const Image& image, Topic& topic) {
+// When a higher min-in-sync takes effect on a partition that has too few replicas in sync.
+enum class Raise : std::uint8_t { kWhenInSync, kImmediately };
+
+void change_min_in_sync(const Image& image, Topic& topic, Raise raise) {
   const PartitionList before = topic.partitions();
   for (const PartitionRecord& partition : before) {
     ReplicationRecord record = replication_record(image, partition);
     want_min_in_sync(record, topic.wanted_min_in_sync());
+    if (raise == Raise::kImmediately) record.min_in_sync = topic.wanted_min_in_sync();
     PartitionRecord changed = partition;
     store_record(record, changed);
     if (changed == partition) continue;
@@ -193,7 +197,7 @@ void set_effective(const Image& image, Topic& topic, const EffectiveSettings& ef
   // Other settings must leave the partitions unchanged, as they do on older nodes.
   const bool min_in_sync_changes = effective.min_in_sync != topic.effective.min_in_sync;
   topic.effective = effective;
-  if (min_in_sync_changes) change_min_in_sync(image, topic);
+  if (min_in_sync_changes) change_min_in_sync(image, topic, Raise::kImmediately);
 }
 
 Outcome CreateTopicCommand::apply(Image& image, TimeUs time_us) const {
@@ -223,7 +227,7 @@ Outcome AlterTopicCommand::apply(Image& image, TimeUs) const {
   Topic changed = *topic;
   if (wanted_factor != 0) {
     changed.replication_factor = wanted_factor;
-    change_min_in_sync(image, changed);
+    change_min_in_sync(image, changed, Raise::kWhenInSync);
   }
   const std::uint32_t factor = std::max(replication_factor, 1u);
   add_partitions(image, changed, static_cast<std::uint32_t>(placement.size() / factor), factor,

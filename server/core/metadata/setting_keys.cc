@@ -48,8 +48,7 @@ constexpr SettingKey kKeys[] = {
      limits::kMaxReplicationFactor, "",
      "The number of replicas that must be in sync for a partition to accept writes with acks quorum and to deliver new messages. "
      "The default is a majority of the replication factor, or 1 if the factor is 2. "
-     "The value is capped at the replication factor, and is always 1 in an async topic. "
-     "A higher value takes effect on a partition as soon as that many replicas are in sync.",
+     "The value is capped at the replication factor, and is always 1 in an async topic.",
      FeatureLevel::kSafeDefaults},
     {setting::kEncryption, "IsEncryptionEnabled", Type::kSwitch, Level::kTenant, Level::kTopic, 0,
      0, "false", "Whether clients must use TLS to access the tenant's topics."},

@@ -40,14 +40,18 @@ TEST_CASE_FIXTURE(ThreeCurrentNodes,
 }
 
 TEST_CASE_FIXTURE(ThreeCurrentNodes,
-                  "a higher min-in-sync waits until that many replicas are in sync") {
-  const NodeId follower = at().replicas.back();
-  REQUIRE(lose(follower).status);
+                  "a higher min-in-sync applies even if too few replicas are in sync") {
+  REQUIRE(lose(at().replicas.back()).status);
   set_min_in_sync("default", "3");
-  CHECK(at().min_in_sync == 2);
-  REQUIRE(find(follower).status);
-  REQUIRE(join(follower).status);
+  CHECK(at().in_sync.size() == 2);
   CHECK(at().min_in_sync == 3);
+}
+
+TEST_CASE_FIXTURE(ThreeCurrentNodes, "raising the replication factor does not stop writes") {
+  set_min_in_sync("default", "3");
+  REQUIRE(create("one", 1, 1).status);
+  REQUIRE(wish(TopicAlteration{topic_name("one"), 0, 3}).status);
+  CHECK(at(2).min_in_sync == 1);
 }
 
 TEST_CASE_FIXTURE(ThreeCurrentNodes,
