@@ -33,12 +33,31 @@ Status DiscardWatch::recover() {
   const std::string bytes = value->value_or("");
   AckRow row{};
   if (bytes.size() == sizeof row) std::memcpy(row.data(), bytes.data(), sizeof row);
-  newest_unreplicated_ = {static_cast<MainEpoch>(row[0]), row[1]};
+  newest_ = {static_cast<MainEpoch>(row[0]), row[1]};
   return {};
 }
 
-storage::StatePut DiscardWatch::unreplicated_ack(Acknowledged ack) {
-  newest_unreplicated_ = ack;
+bool DiscardWatch::at_risk(protocol::Acks acks) const {
+  if (!partition_.replicated() || acks == protocol::Acks::none) return false;
+  return acks == protocol::Acks::main || partition_.replication().in_sync.size() == 1;
+}
+
+storage::StatePut DiscardWatch::will_acknowledge(Acknowledged ack) {
+  row_ahead_ = true;
+  return row_for(ack);
+}
+
+void DiscardWatch::acknowledged(Acknowledged ack) {
+  if (std::pair(ack.epoch, ack.end) > std::pair(newest_.epoch, newest_.end)) newest_ = ack;
+}
+
+void DiscardWatch::stepped_down() {
+  if (!std::exchange(row_ahead_, false)) return;
+  // If this write fails, the row remains an upper bound.
+  partition_.loop().writes().add({}, {row_for(newest_)}, [](ErrorCode) {}, Awaited::kNo);
+}
+
+storage::StatePut DiscardWatch::row_for(Acknowledged ack) const {
   const AckRow row{ack.epoch, ack.end};
   std::string bytes(sizeof row, '\0');
   std::memcpy(bytes.data(), row.data(), sizeof row);
@@ -46,7 +65,7 @@ storage::StatePut DiscardWatch::unreplicated_ack(Acknowledged ack) {
 }
 
 void DiscardWatch::truncating(const CutLog& cut) {
-  const auto [epoch, end] = newest_unreplicated_;
+  const auto [epoch, end] = newest_;
   // Messages below the start of the main's log were removed by retention, not by the failover.
   const Offset from = std::max(cut.from, cut.restart_at.value_or(0));
   // After an earlier truncation, the same offsets may hold messages of later epochs.

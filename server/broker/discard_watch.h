@@ -25,14 +25,20 @@ class DiscardWatch {
  public:
   DiscardWatch(Partition& partition, const LocalCopy& copy) : partition_(partition), copy_(copy) {}
 
-  // Returns the key of the row that unreplicated_ack() writes.
+  // Returns the key of the row that says what may have been acknowledged before a crash.
   static std::string row_key(PartitionId id);
 
   // Reads that row. Blocks on the disk.
   Status recover();
-  // Notes that a batch will be acknowledged without waiting for another replica. The result must be
-  // written together with the batch.
-  storage::StatePut unreplicated_ack(Acknowledged ack);
+  // Returns whether the main now acknowledges `acks` although another replica may lack the batch.
+  [[nodiscard]] bool at_risk(protocol::Acks acks) const;
+  // Returns the row that must be written together with such a batch.
+  storage::StatePut will_acknowledge(Acknowledged ack);
+  // Notes that such a batch has been acknowledged.
+  void acknowledged(Acknowledged ack);
+  // Takes the batches that were never acknowledged out of the row. Call it when the main steps
+  // down.
+  void stepped_down();
   // Reports the acknowledged messages that `cut` is about to remove from this replica.
   void truncating(const CutLog& cut);
   // As the main, returns kAcknowledgedLost and reports the loss if the log does not hold what a
@@ -40,12 +46,14 @@ class DiscardWatch {
   Status check(Acknowledged ack);
 
  private:
+  [[nodiscard]] storage::StatePut row_for(Acknowledged ack) const;
   void report(DiscardedRange range);
   void send_reports();
 
   Partition& partition_;
   const LocalCopy& copy_;
-  Acknowledged newest_unreplicated_;
+  Acknowledged newest_;         // of the batches that were at risk; after a crash, an upper bound
+  bool row_ahead_ = false;      // the row may include batches that were not acknowledged
   DiscardedRanges unrecorded_;  // repeated until the metadata has them
   std::shared_ptr<bool> retrying_;
 };

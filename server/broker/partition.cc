@@ -145,10 +145,8 @@ void Partition::append(const PartitionCore::Produced& produced, const batch::Hea
                 pins_much ? SharedBytes::copy_of(batch.span()) : batch);
   std::vector<storage::StatePut> puts;
   if (auto row = log_.appended(stored, batch, acks, token)) puts.push_back(std::move(*row));
-  const bool unreplicated = acks == protocol::Acks::main ||
-                            (acks == protocol::Acks::quorum && record_.in_sync.size() == 1);
-  if (unreplicated && replicated())
-    puts.push_back(discards_.unreplicated_ack({produced.epoch, produced.end_offset}));
+  if (discards_.at_risk(acks))
+    puts.push_back(discards_.will_acknowledge({produced.epoch, produced.end_offset}));
   write(stored, std::move(batch), std::move(puts), Awaited::kYes);
   log_.act();
 }
@@ -438,6 +436,7 @@ void Partition::step_down() {
   fail_everybody({ErrorCode::kTimedOut, describe() + ": this node is its main no longer; the batch "
                                                      "may be stored"},
                  gone);
+  discards_.stepped_down();
   cursor_log_.stand_down(gone);
   due_.suspend();
   cache_.clear();

@@ -162,6 +162,8 @@ void ProduceQueue::give(Waiter waiter) {
     partition_.loop().counters().produced.add(
         static_cast<std::uint64_t>(std::max<TimeUs>(took_us, 0)));
   }
+  if (DiscardWatch& discards = partition_.discards(); discards.at_risk(waiter.acks))
+    discards.acknowledged({produced.epoch, produced.end_offset});
   waiter.done(Appended{.base_offset = produced.base_offset,
                        .append_time_us = produced.append_time_us,
                        .epoch = produced.epoch,

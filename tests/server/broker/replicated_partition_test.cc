@@ -224,6 +224,43 @@ TEST_CASE_TEMPLATE("a tail that only a deposed main has is cut when it comes bac
   CHECK(cluster.copy(1).end == 14);
 }
 
+TEST_CASE_TEMPLATE("a deposed main reports only the discarded messages that it acknowledged", Disk,
+                   ANDYX_DISKS) {
+  TestCluster cluster(3, three(), Disk::kKind);
+  REQUIRE(cluster.until_serving(1));
+  produce_all(cluster, 1, 0, 10);
+  cluster.cut(1, 2);
+  cluster.cut(1, 3);
+  std::uint64_t acknowledged = 0;
+  bool restarts = false;
+  SUBCASE("none") {}
+  SUBCASE("none, and it restarts") { restarts = true; }
+  SUBCASE("two") { acknowledged = 2; }
+  for (std::uint64_t i = 0; i < acknowledged; ++i)
+    REQUIRE(cluster.produce_lightly(1, 10 + i).get() == ErrorCode::kOk);
+  cluster.disk(1).hold();
+  auto in_flight = cluster.produce_lightly(1, 10 + acknowledged);
+  REQUIRE(andyx::test::wait_until([&] { return cluster.disk(1).held() > 0; }));
+  cluster.lose(1);
+  REQUIRE(in_flight.get() == ErrorCode::kTimedOut);
+  cluster.disk(1).release();
+  REQUIRE(cluster.until(
+      1, [&](Partition& p) { return p.core().durable_offset() == 11 + acknowledged; }));
+  if (restarts) {
+    REQUIRE(andyx::test::wait_until([&] {
+      const auto row =
+          cluster.disk(1).shard().get(storage::Table::kCursor, DiscardWatch::row_key(kPartition));
+      return row && *row == std::string(16, '\0');
+    }));
+    cluster.kill(1);
+    cluster.start(1);
+  }
+  REQUIRE(cluster.until_serving(2));
+  cluster.heal();
+  CHECK(same_log(cluster, 1, 2));
+  CHECK(cluster.discarded().count() == acknowledged);
+}
+
 TEST_CASE_TEMPLATE("what a main acknowledged before it heard of its end outlives two changes of it",
                    Disk, ANDYX_DISKS) {
   TestCluster cluster(3, three(), Disk::kKind);

@@ -313,6 +313,7 @@ void TestCluster::answer(NodeId to, const std::weak_ptr<void>& asker, NodeLinks:
 std::shared_ptr<const Image> TestCluster::image_locked() {
   auto image = std::make_shared<Image>();
   image->position = position_;
+  image->feature_level = kSupportedFeatureLevel;
   for (const auto& [id, node] : nodes_) image->nodes.put(std::make_shared<const NodeRecord>(node));
   auto topic = std::make_shared<Topic>(topic_);
   topic->set_partitions({partition_});
@@ -350,6 +351,17 @@ void TestCluster::publish_locked() {
     if (deaf_.contains(id)) continue;
     member->loop().net_loop().post([loop = &member->loop(), image] { loop->apply_image(image); });
   }
+}
+
+void TestCluster::report_discarded(TopicId, std::uint32_t, DiscardedRange range) {
+  const std::lock_guard lock(mutex_);
+  partition_.discarded.add(range);
+  publish_locked();
+}
+
+DiscardedRanges TestCluster::discarded() {
+  const std::lock_guard lock(mutex_);
+  return partition_.discarded;
 }
 
 void TestCluster::deafen(NodeId id) {

@@ -66,6 +66,8 @@ class TestCluster final : public ReplicationControl {
   std::size_t proposals() const { return proposals_; }
   bool says_failing() const { return failing_; }  // any node's pulls
 
+  DiscardedRanges discarded();  // as the nodes have reported
+
   // ---- What goes on there. `work` runs on the node's loop.
   void run(NodeId id, const std::function<void(CoreLoop&)>& work);
   // On the node's loop, until it holds. False at last.
@@ -94,7 +96,7 @@ class TestCluster final : public ReplicationControl {
   void propose_in_sync(TopicId topic, std::uint32_t index, const SetProposal& proposal) override;
   void ask_new_epoch(TopicId topic, std::uint32_t index, MainEpoch epoch) override;
   void pulls_failing(PartitionId partition, bool failing) override;
-  void report_discarded(TopicId, std::uint32_t, DiscardedRange) override {}
+  void report_discarded(TopicId, std::uint32_t, DiscardedRange range) override;
   void copy_damaged(PartitionId, bool) override {}
   std::uint64_t heard_controller_ms() const override { return replication_now_ms(); }
 
