@@ -274,7 +274,7 @@ void Healing::ask(Wound& wound, NodeId node) {
     answered(stretch, node, std::move(answer));
   };
   if (loop_.links() == nullptr)
-    return done(fail(ErrorCode::kUnreachable, "this node has no links to others"));
+    return done(fail(ErrorCode::kUnreachable, "this node has no connections to other nodes"));
   loop_.links()->call_able(node, kReadsCopies, question, kAnswerMs, std::move(done));
 }
 
@@ -298,10 +298,10 @@ void Healing::answered(const storage::LostStretch& stretch, NodeId node, Result<
 void Healing::fill(Wound& wound, Partition& copy) {
   const storage::LostStretch stretch = wound.stretch;
   const bool internal = is_internal(stretch.log);
-  log::error(internal
-                 ? "answers of subscriptions are lost, damaged on the disk: what they were for "
-                   "is delivered again"
-                 : "messages are lost: they are damaged on the disk, and no other copy has them",
+  log::error(internal ? "subscription acknowledgements are lost because they are corrupt on "
+                        "disk; the affected messages will be redelivered"
+                      : "messages are lost: they are corrupt on disk, and no other replica has "
+                        "them",
              {{"topic", copy.topic_name()},
               {"partition", copy.index()},
               {"offsets", range_text(stretch.from, stretch.to)}});
@@ -338,14 +338,14 @@ void Healing::restored(const storage::LostStretch& stretch, const Patch& patch,
                        const Status& status) {
   --under_way_;
   Partition* const copy = loop_.find_copy(partition_of(stretch.log));
-  const std::string where = copy != nullptr ? copy->describe() : "a partition that has gone";
+  const std::string where = copy != nullptr ? copy->describe() : "a removed partition";
   if (Wound* const wound = find(stretch)) {
     wound->under_way = false;
     const bool own = patch.from == kMemory;  // of others: the next one is asked
     wound->again_ms = status || !own ? 0 : loop_.net_loop().now_ms() + kRefusedMs;
   }
   if (!status) {
-    log::warn("damage on the disk is not repaired",
+    log::warn("could not repair corrupt data on disk",
               {{"partition", where},
                {"offsets", range_text(stretch.from, stretch.to)},
                {"error", status.error().message}});
@@ -353,7 +353,7 @@ void Healing::restored(const storage::LostStretch& stretch, const Patch& patch,
     const auto first = batch::read_header(patch.batches.front().span());
     const auto last = batch::read_header(patch.batches.back().span());
     if (!first->lost()) {
-      log::info("damage on the disk is repaired",
+      log::info("repaired corrupt data on disk",
                 {{"partition", where},
                  {"log", is_internal(stretch.log) ? "internal" : "messages"},
                  {"offsets", range_text(first->base_offset, last->end_offset())},

@@ -217,7 +217,7 @@ void MainLog::answer_read(const AnswerFetch& action, const Puller& puller,
   }
   const bool gone = !read && read.error().code == ErrorCode::kOffsetOutOfRange;  // by retention
   if (!read && !gone) {
-    log::error("a replica cannot be given what it lacks",
+    log::error("could not read the messages that a replica is missing",
                {{"log", log_.owner_.describe()}, {"error", read.error().message}});
     return;
   }

@@ -264,7 +264,7 @@ void Partition::start_moved(Offset start) {
 bool Partition::shorten_log(Offset start) {
   const auto advanced = loop_.node().shard->advance_start(data_log(id_), start);
   if (!advanced)
-    log::warn("log not shortened",
+    log::warn("could not advance the start of a log",
               {{"partition", describe()}, {"error", advanced.error().message}});
   return advanced.has_value();
 }
@@ -296,8 +296,8 @@ void Partition::restored(std::span<const SharedBytes> batches) {
 Error Partition::not_main() const {
   const NodeId self = loop_.node().config.node_id;
   if (is_main())
-    return {ErrorCode::kNotMain, describe() + ": this node is taking over as its main", self};
-  if (record_.main == 0) return {ErrorCode::kNotMain, describe() + " has no main at present"};
+    return {ErrorCode::kNotMain, describe() + ": this node is still taking over as its main", self};
+  if (record_.main == 0) return {ErrorCode::kNotMain, describe() + " currently has no main"};
   return {ErrorCode::kNotMain, describe() + ": its main is node " + std::to_string(record_.main),
           record_.main == self ? 0 : record_.main};
 }
@@ -405,7 +405,8 @@ void Partition::become_main() {
   core_.begin_epoch(record_.main_epoch);
   if (replicated()) {
     core_.commits_by_set(log_.copy().committed);
-    log::info("main of a partition", {{"partition", describe()}, {"epoch", record_.main_epoch}});
+    log::info("became the main of a partition",
+              {{"partition", describe()}, {"epoch", record_.main_epoch}});
   }
   log_.lead(record_);
   cursor_log_.lead(internal_record());
@@ -433,14 +434,16 @@ void Partition::step_down() {
   log_.stand_down();
   role_ = Role::kNone;
   const Error gone = not_main();
-  fail_everybody({ErrorCode::kTimedOut, describe() + ": this node is its main no longer; the batch "
-                                                     "may be stored"},
-                 gone);
+  fail_everybody(
+      {ErrorCode::kTimedOut,
+       describe() + ": this node stopped being the main, so the batch may or may not have "
+                    "been stored"},
+      gone);
   discards_.stepped_down();
   cursor_log_.stand_down(gone);
   due_.suspend();
   cache_.clear();
-  log::info("main of a partition no longer",
+  log::info("no longer the main of a partition",
             {{"partition", describe()}, {"epoch", core_.epoch()}, {"main", record_.main}});
   loop_.main_lost(topic_id_, index_, gone);
 }
@@ -581,7 +584,8 @@ void Partition::free_space() {
   for (auto log : {data_log(id_), internal_log(id_)}) {
     if (!shard.log_state(log)) continue;
     if (auto dropped = shard.drop_log(log); !dropped) {
-      log::warn("log not dropped", {{"partition", describe()}, {"error", dropped.error().message}});
+      log::warn("could not delete a log",
+                {{"partition", describe()}, {"error", dropped.error().message}});
     }
   }
   loop_.writes().add({}, rows_to_delete(id_), [](ErrorCode) {}, Awaited::kNo);
@@ -598,7 +602,7 @@ void Partition::free_copy() {
     if (freed) freed = shard.reset_log(internal_log(self->id_), 0, {});
     if (freed) freed = drop_due_rows(shard, self->id_);
     if (!freed)
-      log::warn("copy not freed",
+      log::warn("could not delete a replica that is no longer assigned to this node",
                 {{"partition", self->describe()}, {"error", freed.error().message}});
     auto& loop = self->loop_.net_loop();
     loop.post([self = std::move(self)] { self->loop_.copy_freed(self->id_); });

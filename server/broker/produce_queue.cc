@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/dedup_recover.h"
 #include "server/broker/partition.h"
@@ -17,9 +18,9 @@ std::string why_refused(ErrorCode error) {
     case ErrorCode::kStorageFailed:
       return ": the storage shard has stopped";
     case ErrorCode::kDiskFull:
-      return ": the disk of its node is nearly full";
+      return ": the node's disk is nearly full";
     default:
-      return ": storage did not take the batch";
+      return ": storage rejected the batch";
   }
 }
 
@@ -31,7 +32,9 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
   Waiter waiter{std::move(done), acks, {}};
   if (!partition_.is_main()) return waiter.fail(partition_.not_main());
   if (auto open = check_fence(partition_.topic().fences, header); !open)
-    return waiter.fail({open.error().code, partition_.describe() + ": " + open.error().message});
+    return waiter.fail({.code = open.error().code,
+                        .message = partition_.describe() + ": " + open.error().message,
+                        .specific_remedy = open.error().specific_remedy});
   if (auto held = partition_.discards().check(newest_ack); !held) return waiter.fail(held.error());
   if (auto may = may_take(header, acks); !may) return waiter.fail(may.error());
   std::vector<std::uint64_t> ids;
@@ -45,7 +48,9 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
         (gap && partition_.loop().node().shard->status().error == ErrorCode::kDiskFull)) {
       return refuse(waiter.done, ErrorCode::kDiskFull, why_refused(ErrorCode::kDiskFull));
     }
-    return waiter.fail({code, partition_.describe() + ": " + produced.error().message});
+    return waiter.fail({.code = code,
+                        .message = partition_.describe() + ": " + produced.error().message,
+                        .specific_remedy = produced.error().specific_remedy});
   }
   waiter.produced = *produced;
   const bool append_it = !produced->duplicate && produced->repeated.empty();
@@ -59,7 +64,8 @@ Status ProduceQueue::may_take(const batch::Header& header, protocol::Acks acks) 
   if (may) return {};
   const auto verdict = core_.producers().check(header);
   if (verdict && verdict->duplicate && log_.leads()) return {};
-  return fail(may.error().code, partition_.describe() + ": " + may.error().message);
+  return fail(may.error().code, partition_.describe() + ": " + may.error().message,
+              may.error().specific_remedy);
 }
 
 // Answers at once, or when it is stored as durably as asked. The token of the answer to come, 0
@@ -118,8 +124,8 @@ void ProduceQueue::answer(std::uint64_t token, ErrorCode error) {
   refuse(waiter.done, error,
          error == ErrorCode::kDiskFull
              ? why_refused(error)
-             : ": the copies did not confirm the batch while this node was main; it "
-               "may be stored");
+             : ": the replicas did not acknowledge the batch while this node was the "
+               "main, so it may or may not have been stored");
 }
 
 void ProduceQueue::refused(Offset from, ErrorCode error) {
@@ -152,8 +158,8 @@ void ProduceQueue::give(Waiter waiter) {
   // The originals are committed: whoever repeats them is told where they are.
   if (!produced.repeated.empty()) {
     Error error{ErrorCode::kDuplicateMessage,
-                partition_.describe() + ": " + std::to_string(produced.repeated.size()) +
-                    " messages of the batch were stored before, under the same message id"};
+                partition_.describe() + ": " + count_text(produced.repeated.size(), "message") +
+                    " in the batch had a message id that was already stored"};
     return waiter.done(std::unexpected(
         AppendRefusal{.error = std::move(error), .repeated = std::move(produced.repeated)}));
   }

@@ -40,14 +40,14 @@ Result<net::Task> cut_log(storage::StorageShard& shard, storage::LogId log, cons
     const auto tail =
         shard.truncate(log, cut.restart_at ? state->start_offset : std::max(cut.from, Offset{0}));
     if (!tail) return std::unexpected(tail.error());
-    log::warn("log cut: it differs from its main's", {{"log", what},
-                                                      {"from", tail->from},
-                                                      {"to", tail->to},
-                                                      {"bytes", tail->bytes},
-                                                      {"saved_as", tail->saved_as}});
+    log::warn("truncated a log that diverged from the main's", {{"log", what},
+                                                                {"from", tail->from},
+                                                                {"to", tail->to},
+                                                                {"bytes", tail->bytes},
+                                                                {"saved_as", tail->saved_as}});
   }
   if (cut.restart_at) {
-    log::info("log begins anew", {{"log", what}, {"start", *cut.restart_at}});
+    log::info("reset a log to a new start offset", {{"log", what}, {"start", *cut.restart_at}});
     if (auto reset = shard.reset_log(log, *cut.restart_at, std::move(work.reset_puts)); !reset)
       return std::unexpected(reset.error());
   }
@@ -127,7 +127,7 @@ void ReplicaLog::answered(const protocol::ReplicaAnswer& body, const SharedBytes
     if (!taken && taken.error().code == ErrorCode::kNotMain) taken = {};
   }
   if (!taken)
-    log::warn("a main's answer is not taken",
+    log::warn("rejected a fetch response from the main",
               {{"log", log_.owner_.describe()}, {"error", taken.error().message}});
   log_.act();
   arrived_.clear();
@@ -220,7 +220,7 @@ void ReplicaLog::cut(const CutLog& cut) {
 
 void ReplicaLog::cut_ended(CutLog cut, Result<net::Task> outcome) {
   if (!outcome) {
-    log::error("log not cut",
+    log::error("could not truncate a log",
                {{"log", log_.owner_.describe()}, {"error", outcome.error().message}});
     // Nothing is fetched meanwhile. A shard that has failed stays so until it is opened anew.
     if (outcome.error().code == ErrorCode::kStorageFailed) return;

@@ -56,7 +56,7 @@ Status ReplicatedLog::search_epochs() {
     while (offset < copy_.end) {
       const auto batches = shard.read(id(), offset, 1);
       if (batches && batches->empty())
-        return fail(ErrorCode::kCorrupt, "the log ends before its end");
+        return fail(ErrorCode::kCorrupt, "the log ends before its recorded end offset");
       if (batches) return *batch::read_header(batches->front().span());
       if (batches.error().go_on_at <= offset) return std::unexpected(batches.error());
       offset = batches.error().go_on_at;

@@ -81,7 +81,7 @@ void TakeOver::answered(const Result<NodeFrame>& answer) {
   } else {
     const Offset from = log_.copy().end;
     log_.extend(std::exchange(best_, {}));
-    log::info("a new main takes over messages of the one before",
+    log::info("the new main took over messages from the previous main",
               {{"partition", partition_}, {"from", from}, {"to", log_.copy().end}});
   }
   go_on_();

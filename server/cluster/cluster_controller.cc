@@ -52,9 +52,9 @@ const char* text_of(VoterChange::Kind kind) {
     case VoterChange::Kind::kAddLearner:
       return "add as learner";
     case VoterChange::Kind::kPromote:
-      return "make voter";
+      return "promote to voter";
     case VoterChange::Kind::kDemote:
-      return "make learner";
+      return "demote to learner";
     case VoterChange::Kind::kRemove:
       return "remove";
   }
@@ -137,7 +137,7 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
   const auto known = image_->find_node(node);
   if (!known) {
     return fail(ErrorCode::kUnknownNode,
-                "node " + std::to_string(node) + " is no member of this cluster");
+                "node " + std::to_string(node) + " is not a member of this cluster");
   }
   if (known->incarnation != incarnation) {
     return fail(ErrorCode::kNodeConflict,
@@ -153,7 +153,7 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
   act();
   if (!stands) {
     return fail(ErrorCode::kTimedOut, "the session of node " + std::to_string(node) +
-                                          " has ended; it is found again in a moment");
+                                          " has expired and will be renewed shortly");
   }
   return Answer{.controller = options_.self,
                 .epoch = controller_.epoch(),
@@ -173,7 +173,8 @@ std::string ClusterController::tell_astray(NodeId node) {
   }
   for (const auto& [id, how] : astray_) {
     if (!found.contains(id))
-      log::error("the metadata of a node has gone astray", {{"node", id}, {"message", how}});
+      log::error("a node's metadata has diverged from the cluster's",
+                 {{"node", id}, {"message", how}});
   }
   const auto told = astray_.find(node);
   return told == astray_.end() ? std::string() : told->second;
@@ -192,11 +193,11 @@ void ClusterController::tick() {
 void ClusterController::act() {
   for (ClusterAction& action : core_.take_actions()) {
     if (stopping_) continue;
-    log::info("cluster decides", {{"what", action.tag}});
+    log::info("controller action", {{"what", action.tag}});
     controller_.decide(std::move(action.wish), [this, tag = action.tag](Status status) {
       if (!status) {
         log::warn(
-            "cluster could not decide",
+            "controller action failed",
             {{"what", tag}, {"error", status.error().name()}, {"message", status.error().message}});
       }
       core_.done(tag, status, now_ms());
@@ -266,7 +267,7 @@ void ClusterController::group_seen(const raft::NodeStatus& status) {
       next_voter_change(nodes, status.conf.voters, status.conf.learners, peer_of(*self), now_ms());
   if (!change) return;
   log::info(
-      "metadata voters change",
+      "changing the metadata voters",
       {{"what", text_of(change->kind)}, {"node", node_of(change->peer)}, {"peer", change->peer}});
   changing_ = true;
   group_->change(conf_change(*change), [this] { loop_.post([this] { changing_ = false; }); });

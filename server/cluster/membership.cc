@@ -55,7 +55,7 @@ class Join {
 
   void start() {
     look_->start(kLookMs, kLookMs, [this] {
-      if (cancelled_) finish(fail(ErrorCode::kShuttingDown, "this node stops"));
+      if (cancelled_) finish(fail(ErrorCode::kShuttingDown, "this node is shutting down"));
     });
     look_round();
   }
@@ -89,7 +89,9 @@ class Join {
   }
 
   Error refused_by(const net::Address& address) const {
-    return {last_.code, "asked to join, " + address.text() + ": " + last_.message};
+    return {.code = last_.code,
+            .message = "cannot join the cluster through " + address.text() + ": " + last_.message,
+            .specific_remedy = last_.specific_remedy};
   }
 
   // One at a time, so that this node is registered once.
@@ -128,20 +130,20 @@ class Join {
     const auto id =
         reply == nullptr ? std::nullopt : Uuid::parse(reply->cluster_id()->string_view());
     if (!id || id->is_zero()) {
-      last_ = {ErrorCode::kBadFrame, address.text() + ": the answer to join is none"};
+      last_ = {ErrorCode::kBadFrame, address.text() + ": invalid response to the join request"};
       return ask_next();
     }
     if (!request_.cluster_id.is_zero() && *id != request_.cluster_id) {
       return finish(fail(ErrorCode::kWrongCluster,
                          address.text() + " belongs to cluster " + id->text() +
-                             ", the data directory of this node to " + request_.cluster_id.text()));
+                             ", but this node's data directory belongs to cluster " +
+                             request_.cluster_id.text()));
     }
     if (reply->peer_life() != request_.node.peer_life) {
-      return finish(
-          fail(ErrorCode::kUnsupportedVersion,
-               "the controller of the cluster is of an earlier version, which cannot take "
-               "in a node again that has lost its metadata: upgrade the other nodes "
-               "first, then start this one"));
+      return finish(fail(ErrorCode::kUnsupportedVersion,
+                         "the controller runs an older version that cannot readmit a node that "
+                         "has lost its metadata",
+                         "Upgrade the other nodes first, then start this one."));
     }
     finish(Joined{*id, reply->version(), others_of(*reply), reply->metadata_group()});
   }
@@ -150,7 +152,7 @@ class Join {
     const auto now_ms = loop_.now_ms();
     if (said_ms_ == 0 || now_ms - said_ms_ >= request_.say_every_ms) {
       said_ms_ = now_ms;
-      log::warn("no node of the cluster takes this one in yet; trying on",
+      log::warn("could not join the cluster yet; retrying",
                 {{"addresses", request_.addresses.size()},
                  {"error", last_.name()},
                  {"message", last_.message}});
@@ -182,8 +184,8 @@ class Join {
   bool asking_ = false;
   std::uint32_t pause_ms_ = request_.pause_ms;
   std::uint64_t said_ms_ = 0;
-  Error last_{ErrorCode::kUnreachable, "nobody was asked"};
-  Result<Joined> outcome_ = fail(ErrorCode::kShuttingDown, "not begun");
+  Error last_{ErrorCode::kUnreachable, "no node has been contacted yet"};
+  Result<Joined> outcome_ = fail(ErrorCode::kShuttingDown, "the join has not started");
   bool finished_ = false;
 };
 
@@ -191,8 +193,8 @@ class Join {
 
 Result<Joined> join_cluster(const JoinRequest& request, const std::atomic<bool>& cancelled) {
   if (request.addresses.empty())
-    return fail(ErrorCode::kBadArgument,
-                "to join a cluster, the address of a node of it is needed");
+    return fail(ErrorCode::kBadArgument, "no address was specified for joining a cluster",
+                "Specify the address of one of its nodes with --join.");
   auto loop = net::Loop::create();
   if (!loop) return std::unexpected(loop.error());
   std::unique_ptr<Join> join;

@@ -387,9 +387,7 @@ EntryBytes encode_snapshot(const Image& image) {
 }
 
 Result<std::shared_ptr<const Image>> decode_snapshot(ByteSpan bytes) {
-  const auto damaged = [] {
-    return fail(ErrorCode::kCorrupt, "the snapshot of the metadata is damaged");
-  };
+  const auto damaged = [] { return fail(ErrorCode::kCorrupt, "the metadata snapshot is corrupt"); };
   // A table takes at least 8 bytes: no bound of its own is needed beside the size.
   flatbuffers::Verifier verifier(bytes.data(), bytes.size(), limits::kFrameVerifyDepth,
                                  static_cast<flatbuffers::uoffset_t>(bytes.size() / 8 + 1));
@@ -397,8 +395,9 @@ Result<std::shared_ptr<const Image>> decode_snapshot(ByteSpan bytes) {
   const auto& snapshot = *flatbuffers::GetRoot<wire::ImageSnapshot>(bytes.data());
   if (snapshot.version() < kWithoutIdentities || snapshot.version() > kSnapshotVersion) {
     return fail(ErrorCode::kUnsupportedVersion,
-                "the snapshot of the metadata has version " + std::to_string(snapshot.version()) +
-                    ", this program knows " + std::to_string(kSnapshotVersion));
+                "the metadata snapshot has version " + std::to_string(snapshot.version()) +
+                    ", but this version of Andy X supports versions up to " +
+                    std::to_string(kSnapshotVersion));
   }
   auto image = std::make_shared<Image>();
   if (!read_image(verifier, snapshot, *image)) return damaged();

@@ -24,9 +24,9 @@ Status read_load(const protocol::NodeHeartbeat& body, NodeReport& report) {
                     .busiest = {},
                     .largest = {}};
   if (!read_shares(in->busiest(), load.busiest) || !read_shares(in->largest(), load.largest)) {
-    return fail(ErrorCode::kBadArgument, "a heartbeat tells of more than " +
+    return fail(ErrorCode::kBadArgument, "a heartbeat reports the load of more than " +
                                              std::to_string(limits::kMaxLoadShares) +
-                                             " partitions in a list of its load");
+                                             " partitions in one list");
   }
   report.load = std::move(load);
   return {};
@@ -73,7 +73,7 @@ void send_kept(const NodeSessions::Answer& kept, Reply reply) {
 void handle(Session& session, const protocol::NodeHeartbeat& body, Reply reply) {
   if (body.node_id() != session.node_id() || body.incarnation() != session.node_incarnation()) {
     return reply.error({ErrorCode::kBadArgument,
-                        "a heartbeat of node " + std::to_string(body.node_id()) +
+                        "received a heartbeat of node " + std::to_string(body.node_id()) +
                             " on a connection of node " + std::to_string(session.node_id())});
   }
   NodeReport told = report_of(body);

@@ -11,12 +11,12 @@ namespace {
 Result<NodeSpec> spec_of(const Session& session, const protocol::NodeJoin& body) {
   if (body.node_id() != session.node_id() || body.incarnation() != session.node_incarnation()) {
     return fail(ErrorCode::kBadArgument, "node " + std::to_string(session.node_id()) +
-                                             " cannot ask for node " +
+                                             " cannot send a join request on behalf of node " +
                                              std::to_string(body.node_id()));
   }
   const auto disk_id = Uuid::parse(body.disk_id()->string_view());
   if (!disk_id)
-    return fail(ErrorCode::kBadArgument, "'" + body.disk_id()->str() + "' is no disk id");
+    return fail(ErrorCode::kBadArgument, "'" + body.disk_id()->str() + "' is not a valid disk id");
   return NodeSpec{.node_id = body.node_id(),
                   .disk_id = *disk_id,
                   .incarnation = body.incarnation(),

@@ -104,7 +104,7 @@ bool told_uneven(const Cli& cli) {
 // are none.)
 bool has_spread(const ClusterTool& nodes) {
   for (int node = 1; node <= 3; ++node) {
-    if (nodes.log(node).find("cluster decides what=\"main of") != std::string::npos) return true;
+    if (nodes.log(node).find("controller action what=\"main of") != std::string::npos) return true;
   }
   return false;
 }

@@ -104,7 +104,7 @@ TEST_CASE("of three copies one is damaged while its node is down: the cluster he
   ThreeNodes cluster;
   cluster.damage_node(1, 25);
   cluster.check_whole();
-  CHECK(cluster.nodes[1]->log().find("damage on the disk is repaired") != std::string::npos);
+  CHECK(cluster.nodes[1]->log().find("repaired corrupt data") != std::string::npos);
 }
 
 TEST_CASE("two copies are damaged in different places: everything is there all the same") {

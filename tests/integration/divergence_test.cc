@@ -13,7 +13,7 @@
 namespace andyx::test::divergence_test {
 namespace {
 
-constexpr const char* kAstray = "has other metadata than the cluster";
+constexpr const char* kAstray = "has metadata that diverges";
 
 class Cluster {
  public:

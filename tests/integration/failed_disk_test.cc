@@ -110,7 +110,7 @@ TEST_CASE("of three nodes one cannot sync: others lead, and it is back by itself
   cli.ok({"produce", "t", "--acks", "quorum"}, "a\nb\nc\nd\ne\nf\n");
   CHECK(wait_until([&] {
     const std::string note = cli.json({"cluster", "status"}).at("note");
-    return says(note, "node 3 stores nothing") || says(note, "node 3 does not follow");
+    return says(note, "node 3 cannot store") || says(note, "node 3 no longer receives");
   }));
   // It does not know who leads now, and keeps nobody from asking others.
   const Cli sick_first(nodes.back()->address() + ',' + nodes.front()->address());

@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "protocol/base/count_text.h"
+
 namespace andyx::server {
 namespace {
 
@@ -51,7 +53,8 @@ void note_voters(const Image& image, const ClusterFacts& facts, Notes& notes) {
   const std::size_t voters = facts.voters.size();
   if (voters == 1 && image.nodes.size() > 1) {
     notes.add(std::to_string(image.nodes.size()) +
-              " nodes have one voter: the cluster stops deciding when it is away");
+              " nodes share one metadata voter: metadata changes and failovers stop "
+              "while it is offline");
   }
   const auto alive = static_cast<std::size_t>(std::ranges::count_if(facts.voters, [&](NodeId id) {
     const auto node = image.find_node(id);
@@ -59,7 +62,7 @@ void note_voters(const Image& image, const ClusterFacts& facts, Notes& notes) {
   }));
   if (voters > 1 && alive < voters) {
     notes.add(std::to_string(alive) + " of " + std::to_string(voters) +
-              " voters are online; the cluster decides with " + std::to_string(voters / 2 + 1));
+              " metadata voters are online; a majority requires " + std::to_string(voters / 2 + 1));
   }
 }
 
@@ -82,7 +85,7 @@ std::pair<std::size_t, const Topic*> topics_that_stay(const Image& image, NodeId
 // How far a node is that drains, to be read behind its name; empty: its copies are moving.
 std::string drain_note(const Image& image, const NodeRecord& node) {
   if (!node.draining) return {};
-  if (image.loads.of(node.id).copies == 0) return "is drained: it may be removed";
+  if (image.loads.of(node.id).copies == 0) return "is drained and can be removed";
   const std::string why = why_not_emptied(image, node.id);
   return why.empty() ? why : "is draining, and " + why;
 }
@@ -94,8 +97,8 @@ std::string why_it_leads_nothing(NodeId node, const ClusterFacts& facts) {
   if (found == facts.reports.end()) return {};
   const NodeReport& report = found->second;
   if (!report.metadata_stopped.empty())
-    return "does not follow the metadata any more: " + report.metadata_stopped;
-  if (!report.storage_problem.empty()) return "stores nothing: " + report.storage_problem;
+    return "no longer receives metadata updates: " + report.metadata_stopped;
+  if (!report.storage_problem.empty()) return "cannot store messages: " + report.storage_problem;
   return {};
 }
 
@@ -130,15 +133,15 @@ std::string why_not_emptied(const Image& image, NodeId node) {
     takers += takes_copies(other) ? 1 : 0;
     brokers += is_broker(other) && !other.draining ? 1 : 0;
   }
-  if (takers == 0) return "no other node can take its copies: add a node";
+  if (takers == 0) return "no other node can take over its replicas: add a node";
   const auto [topics, topic] = topics_that_stay(image, node, brokers);
   if (topics == 0) return {};
   const std::string name = topic->name.path(), left = std::to_string(brokers);
   const std::string wants =
-      topics == 1 ? " wants " + std::to_string(topic->replication_factor) + " copies"
-                  : " and " + std::to_string(topics - 1) + " more want more copies than that";
-  return "will not be empty: topic " + name + wants + ", and there are " + left +
-         " nodes for them. Add a node, or lower the replication factor" +
+      topics == 1 ? " requires " + count_text(topic->replication_factor, "replica")
+                  : " and " + count_text(topics - 1, "other topic") + " require more replicas";
+  return "cannot be emptied: topic " + name + wants + ", but only " + count_text(brokers, "node") +
+         " would remain. Add a node, or lower the replication factor" +
          (topics == 1 ? "" : " of each") + ": andyx-cli topic alter " + name +
          " --replication-factor " + left;
 }
@@ -166,22 +169,22 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
   if (facts.silence.empty()) {
     note_voters(image, facts, notes);
   } else {
-    notes.add("the controller does not answer: " + facts.silence +
-              "; what follows is as it was last heard. " +
+    notes.add("the controller did not respond: " + facts.silence +
+              "; this status is the last one received. " +
               (metadata_in_database(image)
-                   ? "See to the database that keeps the metadata, and to the nodes with the role "
-                     "metadata, whose logs say more"
-                   : "Start the nodes that vote; where most of them are gone for good, "
-                     "andyx-server metadata force-recover lets one go on"));
+                   ? "Check the database that stores the metadata, and the logs of the "
+                     "metadata nodes"
+                   : "Start the metadata voters. If a majority of them is permanently lost, "
+                     "run andyx-server metadata force-recover"));
   }
   if (away > 0) notes.add(counted(away, "node", "is", "are") + " offline");
   if (counts.without_main > 0) {
     notes.add(counted(counts.without_main, "partition", "has", "have") +
-              " no main: nothing is written to them or read from them");
+              " no main and cannot be written or read");
   }
   if (counts.under_replicated > 0) {
     notes.add(counted(counts.under_replicated, "partition", "has", "have") +
-              " fewer copies in sync than wanted");
+              " fewer in-sync replicas than the replication factor");
   }
   for (const NodeRecord& node : image.nodes) {
     const std::string how = node.alive ? node_note(image, node, facts) : drain_note(image, node);
@@ -207,14 +210,15 @@ std::string node_note(const Image& image, const NodeRecord& node, const ClusterF
   if (found == facts.reports.end()) return notes.take();
   const NodeReport& report = found->second;
   if (!report.damaged.empty()) {
-    notes.add("has damage in its copies of " + std::to_string(report.damaged.size()) +
-              (report.damaged.size() == 1 ? " partition" : " partitions") +
-              ", and fetches what is damaged from other copies; look at its disk");
+    notes.add("has corrupt data in its replicas of " +
+              count_text(report.damaged.size(), "partition") +
+              ", and is fetching that data from other replicas; check its disk");
   }
   if (report.expired > 0) {
-    notes.add("removed " + std::to_string(report.expired) +
-              " messages by retention that subscriptions had not answered, within a day: let "
-              "consumers catch up, or keep messages for longer; subscription describe tells which");
+    notes.add("deleted " + count_text(report.expired, "unacknowledged message") +
+              " through retention within the last day: let consumers catch up, or "
+              "extend retention; andyx-cli subscription describe shows the affected "
+              "subscriptions");
   }
   return notes.take();
 }

@@ -66,9 +66,9 @@ std::string Divergence::self_astray(std::size_t nodes) const {
 std::string Divergence::text_of(const Report& report, bool of_this_node) {
   const std::string one = hex(of_this_node ? report.ours : report.hash);
   const std::string other = hex(of_this_node ? report.hash : report.ours);
-  return "has other metadata than the cluster: at version " + std::to_string(report.position) +
-         " its hash is " + one + ", " +
-         (of_this_node ? "that of most nodes " : "the controller's ") + other;
+  return "has metadata that diverges from the cluster's: at version " +
+         std::to_string(report.position) + " its hash is " + one + ", " +
+         (of_this_node ? "but most nodes have " : "but the controller's is ") + other;
 }
 
 }  // namespace andyx::server

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/base/count_text.h"
 #include "server/core/cluster/cluster_status.h"
 
 namespace andyx::server {
@@ -22,13 +23,13 @@ SafeToStop safe_to_stop(const Image& image, NodeId node, const std::vector<NodeI
     }
   }
   if (last > 0) {
-    return {false, which + " holds the last copy in sync of " + std::to_string(last) +
-                       " partitions: they would be offline"};
+    return {false, which + " holds the last in-sync replica of " + count_text(last, "partition") +
+                       ", which would go offline"};
   }
   if (below > 0) {
-    return {false, std::to_string(below) +
-                       " partitions would have fewer copies in sync than min-in-sync, and "
-                       "refuse quorum writes"};
+    return {false, count_text(below, "partition") +
+                       " would have fewer in-sync replicas than min-in-sync and would reject "
+                       "writes with acks quorum"};
   }
   if (voters.empty() && metadata_in_database(image)) {
     const auto decides = [node](const NodeRecord& other) {
@@ -37,7 +38,9 @@ SafeToStop safe_to_stop(const Image& image, NodeId node, const std::vector<NodeI
     for (const NodeRecord& other : image.nodes) {
       if (decides(other)) return {};
     }
-    return {false, "no other node with the role metadata is online: nobody would decide"};
+    return {false,
+            "no other metadata node is online, so the cluster would have no "
+            "controller"};
   }
   if (std::ranges::find(voters, node) == voters.end()) return {};
   const auto stays = std::ranges::count_if(voters, [&](NodeId voter) {
@@ -46,7 +49,7 @@ SafeToStop safe_to_stop(const Image& image, NodeId node, const std::vector<NodeI
   });
   if (static_cast<std::size_t>(stays) > voters.size() / 2) return {};
   return {false, "only " + std::to_string(stays) + " of " + std::to_string(voters.size()) +
-                     " voters of the metadata would be left, which is no majority"};
+                     " metadata voters would remain online, which is not a majority"};
 }
 
 }  // namespace andyx::server

@@ -24,16 +24,19 @@ std::string at(const Image& image) {
 Status check_entry(const Image& image, const ReadEntry& entry) {
   if (entry.version == 0 || entry.version > kEntryVersion) {
     return fail(ErrorCode::kUnsupportedVersion,
-                at(image) + "holds an entry of version " + std::to_string(entry.version) +
-                    ", this program knows up to " + std::to_string(kEntryVersion));
+                at(image) + "contains an entry of version " + std::to_string(entry.version) +
+                    ", but this version of Andy X supports entries up to version " +
+                    std::to_string(kEntryVersion));
   }
   if (!entry.command) {
     return fail(ErrorCode::kUnsupportedVersion,
-                at(image) + "holds a command that this program does not know, number " +
+                at(image) +
+                    "contains a command that this version of Andy X does not support, number " +
                     std::to_string(entry.number));
   }
   if (entry.head.previous_hash != image.chain_hash) {
-    return fail(ErrorCode::kCorrupt, at(image) + "does not continue what came before: hash " +
+    return fail(ErrorCode::kCorrupt, at(image) +
+                                         "does not follow from the previous entry: its hash is " +
                                          std::to_string(entry.head.previous_hash) + " instead of " +
                                          std::to_string(image.chain_hash));
   }
@@ -41,7 +44,8 @@ Status check_entry(const Image& image, const ReadEntry& entry) {
   if (expected.is_zero()) {
     const auto* bootstrap = std::get_if<BootstrapCommand>(&*entry.command);
     if (bootstrap == nullptr) {
-      return fail(ErrorCode::kCorrupt, at(image) + "has no bootstrap before its first command");
+      return fail(ErrorCode::kCorrupt,
+                  at(image) + "has no bootstrap entry before its first command");
     }
     expected = bootstrap->cluster_id;
   }
@@ -57,7 +61,7 @@ std::uint64_t hash_of_entry(ByteSpan entry) { return xxh3_64(entry); }
 
 Result<Applied> apply_entry(const Image& image, ByteSpan bytes) {
   const auto entry = decode_entry(bytes);
-  if (!entry) return fail(ErrorCode::kCorrupt, at(image) + "holds bytes that are no entry");
+  if (!entry) return fail(ErrorCode::kCorrupt, at(image) + "contains an invalid entry");
   if (auto status = check_entry(image, *entry); !status) return std::unexpected(status.error());
   auto next = std::make_shared<Image>(image);
   Outcome outcome;

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/metadata/unknown_node.h"
@@ -35,8 +36,10 @@ void take_back(Image& image, NodeId node) {
 
 Status check_room(const Image& image) {
   if (image.nodes.size() < limits::kMaxNodes) return {};
-  return fail(ErrorCode::kLimitReached, "the cluster has " + std::to_string(image.nodes.size()) +
-                                            " nodes, the most it takes");
+  return fail(
+      ErrorCode::kLimitReached,
+      "the cluster has reached its limit of " + std::to_string(image.nodes.size()) + " nodes",
+      "Remove nodes that are no longer used.");
 }
 
 // A registration that was long under way must not bring an earlier life back: the sets would hold
@@ -44,37 +47,42 @@ Status check_room(const Image& image) {
 Status check_not_ended(const NodeRecord& known, const RegisterNodeCommand& command) {
   if (command.incarnation >= known.incarnation) return {};
   return fail(ErrorCode::kNodeConflict,
-              "node " + std::to_string(known.id) + " was started again since: incarnation " +
-                  std::to_string(command.incarnation) + " has ended, the cluster knows " +
-                  std::to_string(known.incarnation));
+              "node " + std::to_string(known.id) + " has been restarted: incarnation " +
+                  std::to_string(command.incarnation) + " is outdated, and the current one is " +
+                  std::to_string(known.incarnation),
+              "Stop the outdated process of that node.");
 }
 
 Status check_node(const Image& image, const RegisterNodeCommand& command) {
   const std::string which = "node " + std::to_string(command.node_id);
-  if (command.node_id == 0) return fail(ErrorCode::kBadArgument, "a node id is 1 or higher");
+  if (command.node_id == 0)
+    return fail(ErrorCode::kBadArgument, "0 is not a valid node id",
+                "Specify a node id of 1 or higher.");
   if (command.incarnation == 0) {
-    return fail(ErrorCode::kBadArgument, which + " has no incarnation: it is 1 or higher");
+    return fail(ErrorCode::kBadArgument, which + " has no incarnation number",
+                "Specify an incarnation of 1 or higher.");
   }
   if (command.roles == 0 || (command.roles & ~kAllRoles) != 0) {
-    return fail(ErrorCode::kBadArgument, which +
-                                             " has roles that are none of broker, metadata "
-                                             "and balancer");
+    return fail(ErrorCode::kBadArgument, which + " has no roles or an unknown role",
+                "Specify one or more of the roles broker, metadata and balancer.");
   }
   if (command.disk_id.is_zero()) {
-    return fail(ErrorCode::kBadArgument, which + " has no disk id");
+    return fail(ErrorCode::kBadArgument, which + " has no disk id",
+                "Specify the disk id of the node's data directory.");
   }
   const std::size_t host_bytes = command.host.size();
   if (host_bytes == 0 || host_bytes > limits::kMaxHostBytes || command.port == 0) {
-    return fail(ErrorCode::kBadArgument, which + " advertises no usable address: a host of 1 to " +
-                                             std::to_string(limits::kMaxHostBytes) +
-                                             " bytes and a port other than 0");
+    return fail(ErrorCode::kBadArgument, which + " advertises an invalid address",
+                "Set --advertise to a host of 1 to " + std::to_string(limits::kMaxHostBytes) +
+                    " bytes and a port other than 0.");
   }
   if (const auto known = image.nodes.find(command.node_id)) {
     if (known->disk_id == command.disk_id) return check_not_ended(*known, command);
     return fail(ErrorCode::kNodeConflict,
-                which + " is known with disk id " + known->disk_id.text() +
-                    " and does not come back with another data directory; give it its old data "
-                    "directory, or a new node id");
+                which + " is registered with a different data directory (disk id " +
+                    known->disk_id.text() + ")",
+                "Start the node with its original data directory, or give it a new node "
+                "id.");
   }
   return check_room(image);
 }
@@ -96,10 +104,11 @@ Status check_change_of(const Image& image, NodeId node) {
 }  // namespace
 
 Outcome BootstrapCommand::apply(Image& image, TimeUs) const {
-  if (cluster_id.is_zero()) return refused(ErrorCode::kBadArgument, "a cluster id is not zero");
+  if (cluster_id.is_zero())
+    return refused(ErrorCode::kBadArgument, "the cluster id must not be zero");
   if (!image.cluster_id.is_zero()) {
     return refused(ErrorCode::kBadArgument,
-                   "the cluster is bootstrapped already, as " + image.cluster_id.text());
+                   "the cluster has already been bootstrapped with id " + image.cluster_id.text());
   }
   image.cluster_id = cluster_id;
   return {};
@@ -133,15 +142,17 @@ Outcome RegisterNodeCommand::apply(Image& image, TimeUs time_us) const {
 Outcome RemoveNodeCommand::apply(Image& image, TimeUs) const {
   if (auto status = check_change_of(image, node_id); !status) return {.status = status};
   if (image.nodes.size() == 1) {
-    return refused(ErrorCode::kBadArgument, "node " + std::to_string(node_id) +
-                                                " is the only one: there is no cluster without");
+    return refused(
+        ErrorCode::kBadArgument,
+        "node " + std::to_string(node_id) + " is the cluster's only node and cannot be removed",
+        "Add another node first.");
   }
   if (const std::uint32_t copies = image.loads.of(node_id).copies; copies > 0) {
-    return refused(
-        ErrorCode::kNotEmpty,
-        "node " + std::to_string(node_id) + " holds copies of " + std::to_string(copies) +
-            " partitions: drain it first (andyx-cli cluster drain " + std::to_string(node_id) +
-            "), and remove it when cluster status calls it drained");
+    return refused(ErrorCode::kNotEmpty,
+                   "node " + std::to_string(node_id) + " still holds replicas of " +
+                       count_text(copies, "partition"),
+                   "Drain node " + std::to_string(node_id) +
+                       " first, and remove it when the cluster status reports it as drained.");
   }
   image.nodes.erase(node_id);
   return {};
@@ -162,9 +173,9 @@ Outcome PauseBalancingCommand::apply(Image& image, TimeUs) const {
 
 Outcome ReserveProducerIdsCommand::apply(Image& image, TimeUs) const {
   if (count < 1 || count > limits::kMaxProducerIdsReserved) {
-    return refused(ErrorCode::kBadArgument,
-                   "1 to " + std::to_string(limits::kMaxProducerIdsReserved) +
-                       " producer ids are reserved at a time, not " + std::to_string(count));
+    return refused(ErrorCode::kBadArgument, "the number of producer ids to reserve must be 1 to " +
+                                                std::to_string(limits::kMaxProducerIdsReserved) +
+                                                ", but is " + std::to_string(count));
   }
   const ProducerId first = image.next_producer_id;
   image.next_producer_id += count;

@@ -1,6 +1,7 @@
 // Who is in a partition's in-sync set, and who is main.
 #include <map>
 
+#include "protocol/base/count_text.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/replication/record_rules.h"
 
@@ -65,8 +66,10 @@ Result<FoundPartition> find_partition(const Image& image, TopicId topic, std::ui
   const auto& partitions = found.topic->partitions();
   if (index >= partitions.size()) {
     return fail(ErrorCode::kBadArgument,
-                "topic " + found.topic->name.path() + " has " + std::to_string(partitions.size()) +
-                    " partitions, and none with index " + std::to_string(index));
+                "topic " + found.topic->name.path() + " has " +
+                    count_text(partitions.size(), "partition") + ", so there is no partition " +
+                    std::to_string(index),
+                "Specify a partition from 0 to the number of partitions minus 1.");
   }
   found.record = &partitions[index];
   return found;
@@ -112,9 +115,9 @@ Outcome ElectMainCommand::apply(Image& image, TimeUs) const {
   const bool same_epoch = main_epoch == found->record->main_epoch;
   if (main_epoch != 0 && !same_epoch) {
     return refused(ErrorCode::kNotMain, "partition " + std::to_string(partition) + " of " +
-                                            found->topic->name.path() + " is in epoch " +
-                                            std::to_string(found->record->main_epoch) +
-                                            " by now, not " + std::to_string(main_epoch));
+                                            found->topic->name.path() + " is now in epoch " +
+                                            std::to_string(found->record->main_epoch) + ", not " +
+                                            std::to_string(main_epoch));
   }
   // Wanted as it is: only who names the epoch wants a new one of the same main.
   if (node != 0 && node == found->record->main && !same_epoch) return {};

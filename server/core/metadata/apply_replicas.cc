@@ -1,6 +1,7 @@
 // Copies of a partition come and go: the steps of which moves are made.
 #include <iterator>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/metadata/unknown_node.h"
@@ -8,8 +9,8 @@
 namespace andyx::server {
 namespace {
 
-std::unexpected<Error> no_good(std::string why) {
-  return fail(ErrorCode::kBadArgument, std::move(why));
+std::unexpected<Error> no_good(std::string why, std::string remedy) {
+  return fail(ErrorCode::kBadArgument, std::move(why), std::move(remedy));
 }
 
 Status check_add(const Image& image, const PartitionRecord& partition,
@@ -18,31 +19,45 @@ Status check_add(const Image& image, const PartitionRecord& partition,
   const auto node = image.find_node(command.add);
   if (!node) return unknown_node(image, command.add);
   if (command.remove != 0 || command.demote != 0) {
-    return no_good("a copy is added alone: first it has to catch up");
+    return no_good(
+        "a replica cannot be added in the same change that removes or demotes "
+        "another one",
+        "Add the replica first, and wait until it has caught up.");
   }
-  if ((node->roles & kBrokerRole) == 0) return no_good(which + " is no broker: it holds no copies");
-  if (!node->alive) return no_good(which + " is offline");
-  if (node->draining) return no_good(which + " is draining: it gets no copies");
-  if (holds(partition.replicas, node->id)) return no_good(which + " holds a copy already");
+  if ((node->roles & kBrokerRole) == 0)
+    return no_good(which + " does not have the broker role, so it cannot hold replicas",
+                   "Specify a node that has the broker role.");
+  if (!node->alive)
+    return no_good(which + " is offline", "Start the node, or specify another one.");
+  if (node->draining)
+    return no_good(which + " is draining, so it cannot receive replicas",
+                   "Stop draining the node, or specify another one.");
+  if (holds(partition.replicas, node->id))
+    return no_good(which + " already holds a replica of this partition",
+                   "Specify a node that has no replica of it.");
   if (partition.joining != 0) {
-    return no_good("the copy on node " + std::to_string(partition.joining) +
-                   " is still catching up; copies are added one after the other");
+    return no_good(
+        "the replica on node " + std::to_string(partition.joining) + " is still catching up",
+        "Wait until it is in sync. Replicas are added one at a time.");
   }
   if (partition.moving_from != 0) {
-    return no_good("the copy on node " + std::to_string(partition.moving_from) +
-                   " is being moved; copies are added one after the other");
+    return no_good(
+        "the replica on node " + std::to_string(partition.moving_from) + " is being moved",
+        "Wait until the move completes. Replicas are added one at a time.");
   }
   if (partition.replicas.size() >= limits::kMaxCopiesPerPartition) {
-    return fail(
-        ErrorCode::kLimitReached,
-        "a partition has at most " + std::to_string(limits::kMaxCopiesPerPartition) + " copies");
+    return fail(ErrorCode::kLimitReached, "a partition can have at most " +
+                                              std::to_string(limits::kMaxCopiesPerPartition) +
+                                              " replicas");
   }
   const NodeId from = command.moving_from;
   if (from != 0 && !holds(partition.replicas, from)) {
-    return no_good("node " + std::to_string(from) + " holds no copy that could move");
+    return no_good("node " + std::to_string(from) + " has no replica of this partition to move",
+                   "Specify a node that holds a replica.");
   }
   if (from != 0 && command.observer) {
-    return no_good("an observer never comes into the set, so it takes nobody's place in it");
+    return no_good("an observer never joins the in-sync set, so it cannot replace a replica",
+                   "Add the node as a regular replica.");
   }
   return {};
 }
@@ -50,38 +65,51 @@ Status check_add(const Image& image, const PartitionRecord& partition,
 // That `node` may leave the in-sync set for good, or is not in it.
 Status check_leaves(const PartitionRecord& partition, NodeId node) {
   const std::string which = "node " + std::to_string(node);
-  if (!holds(partition.replicas, node)) return no_good(which + " holds no copy");
+  if (!holds(partition.replicas, node))
+    return no_good(which + " has no replica of this partition",
+                   "Specify a node that holds a replica.");
   if (node == partition.main) {
-    return no_good(which + " is the main: elect another one before its copy goes");
+    return no_good(which + " is the partition's main, so its replica cannot be removed",
+                   "Elect another main first.");
   }
   if (partition.main == 0 && holds(partition.eligible, node) && partition.eligible.size() == 1) {
     return fail(ErrorCode::kNotInSync,
-                which + " holds the only copy that could be elected without loss");
+                which + " holds the only replica that can become main without losing messages",
+                "Wait until the partition has a main and another replica is in sync.");
   }
   if (!holds(partition.in_sync, node)) return {};
   const std::size_t left = partition.in_sync.size() - 1;
   if (left > 0 && left >= partition.min_in_sync) return {};
-  return fail(ErrorCode::kNotInSync, "without " + which + " the in-sync set would have " +
-                                         std::to_string(left) + " members; min-in-sync is " +
-                                         std::to_string(partition.min_in_sync));
+  return fail(ErrorCode::kNotInSync,
+              "without " + which + ", the in-sync set would have " + count_text(left, "replica") +
+                  ", but min-in-sync is " + std::to_string(partition.min_in_sync),
+              "Add another replica and wait until it is in sync, or lower min-in-sync.");
 }
 
 Status check_change(const Image& image, const Topic& topic, const PartitionRecord& partition,
                     const ChangeReplicasCommand& command) {
   if (command.version != partition.version) {
     return fail(ErrorCode::kNotMain, "partition " + std::to_string(partition.index) + " of " +
-                                         topic.name.path() + " has version " +
-                                         std::to_string(partition.version) + " by now, not " +
+                                         topic.name.path() + " now has version " +
+                                         std::to_string(partition.version) + ", not " +
                                          std::to_string(command.version));
   }
   if (command.add != 0) return check_add(image, partition, command);
-  if (command.remove == 0 && command.demote == 0) return no_good("nothing to change");
-  if (command.remove == command.demote) return no_good("a copy goes or stays, not both");
-  if (command.moving_from != 0) return no_good("only a copy that is added takes another's place");
+  if (command.remove == 0 && command.demote == 0)
+    return no_good("the request specifies no change",
+                   "Specify a replica to add, remove or demote.");
+  if (command.remove == command.demote)
+    return no_good("a replica cannot be both removed and demoted",
+                   "Specify different nodes to remove and to demote.");
+  if (command.moving_from != 0)
+    return no_good("only a replica that is being added can replace another one",
+                   "Specify the node to move the replica to.");
   if (command.remove == 0) return check_leaves(partition, command.demote);
   if (partition.replicas.size() == 1)
-    return fail(ErrorCode::kNotInSync, "node " + std::to_string(command.remove) +
-                                           " holds the only copy: add another one first");
+    return fail(
+        ErrorCode::kNotInSync,
+        "node " + std::to_string(command.remove) + " holds the only replica of this partition",
+        "Add another replica first.");
   if (auto status = check_leaves(partition, command.remove); !status) return status;
   if (command.demote == 0) return {};
   PartitionRecord without = partition;

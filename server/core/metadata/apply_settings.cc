@@ -30,26 +30,29 @@ Result<OwnSettings> with_settings(const Image& image, OwnSettings own,
 Status check_bound(std::string_view what, std::int64_t& value, std::int64_t most) {
   if (value < 0) value = kNotSet;
   if (value == kNotSet || (value >= 1 && value <= most)) return {};
-  return fail(ErrorCode::kBadArgument, std::string(what) + " is 1 to " + std::to_string(most) +
-                                           ", not " + std::to_string(value));
+  return fail(ErrorCode::kBadArgument,
+              std::string(what) + " must be from 1 to " + std::to_string(most) + ", but is " +
+                  std::to_string(value),
+              "Specify a value in that range, or leave it unset.");
 }
 
 Result<RetentionPolicy> checked(RetentionPolicy policy) {
   for (auto status :
-       {check_bound("soft retention in ms", policy.soft_ms, limits::kMaxRetentionMs),
-        check_bound("hard retention in ms", policy.hard_ms, limits::kMaxRetentionMs),
-        check_bound("retention by size in bytes", policy.size_bytes, limits::kMaxRetentionBytes)}) {
+       {check_bound("soft retention (in ms)", policy.soft_ms, limits::kMaxRetentionMs),
+        check_bound("hard retention (in ms)", policy.hard_ms, limits::kMaxRetentionMs),
+        check_bound("size retention (in bytes)", policy.size_bytes, limits::kMaxRetentionBytes)}) {
     if (!status) return std::unexpected(status.error());
   }
   if (policy == RetentionPolicy{}) {
-    return fail(ErrorCode::kBadArgument,
-                "a retention policy has at least one of soft, hard and size");
+    return fail(ErrorCode::kBadArgument, "the retention policy sets no limit",
+                "Specify soft, hard or size retention.");
   }
   if (policy.hard_ms != kNotSet && policy.soft_ms > policy.hard_ms) {
-    return fail(ErrorCode::kBadArgument, "soft retention (" + std::to_string(policy.soft_ms) +
-                                             " ms) may not be longer than hard retention (" +
-                                             std::to_string(policy.hard_ms) +
-                                             " ms), which would delete first");
+    return fail(ErrorCode::kBadArgument,
+                "soft retention (" + std::to_string(policy.soft_ms) +
+                    " ms) must not be longer than hard retention (" +
+                    std::to_string(policy.hard_ms) + " ms)",
+                "Shorten soft retention, or lengthen hard retention.");
   }
   return policy;
 }

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "common_generated.h"
+#include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/metadata/effective.h"
@@ -24,11 +25,16 @@ Status check_names(const TopicName& name) {
 Status check_broker(const Image& image, NodeId id) {
   const auto node = image.nodes.find(id);
   const std::string which = "node " + std::to_string(id);
-  if (!node) return fail(ErrorCode::kBadArgument, which + " is not registered");
+  if (!node)
+    return fail(ErrorCode::kBadArgument, which + " is not registered",
+                "Specify a node of this cluster.");
   if ((node->roles & kBrokerRole) == 0) {
-    return fail(ErrorCode::kBadArgument, which + " is no broker: it holds no partitions");
+    return fail(ErrorCode::kBadArgument,
+                which + " does not have the broker role, so it cannot hold partitions",
+                "Specify a node that has the broker role.");
   }
-  if (!node->alive) return fail(ErrorCode::kBadArgument, which + " is offline");
+  if (!node->alive)
+    return fail(ErrorCode::kBadArgument, which + " is offline", "Start the node, or try again.");
   return {};
 }
 
@@ -36,18 +42,18 @@ Status check_placement(const Image& image, std::uint32_t partitions, std::uint32
                        const std::vector<NodeId>& placement) {
   if (factor < 1 || factor > limits::kMaxReplicationFactor ||
       placement.size() != std::uint64_t{partitions} * factor) {
-    return fail(ErrorCode::kBadArgument, "the replication factor " + std::to_string(factor) +
-                                             " with " + std::to_string(placement.size()) +
-                                             " copies of " + std::to_string(partitions) +
-                                             " partitions does not fit; it is 1 to " +
-                                             std::to_string(limits::kMaxReplicationFactor));
+    return fail(ErrorCode::kBadArgument,
+                "replication factor " + std::to_string(factor) + " does not match a placement of " +
+                    std::to_string(placement.size()) + " replicas for " +
+                    count_text(partitions, "partition") + "; the factor must be from 1 to " +
+                    std::to_string(limits::kMaxReplicationFactor));
   }
   for (std::uint32_t i = 0; i < placement.size(); ++i) {
     if (auto status = check_broker(image, placement[i]); !status) return status;
     for (std::uint32_t j = i - i % factor; j < i; ++j) {
       if (placement[j] == placement[i]) {
-        return fail(ErrorCode::kBadArgument,
-                    "node " + std::to_string(placement[i]) + " holds two copies of one partition");
+        return fail(ErrorCode::kBadArgument, "node " + std::to_string(placement[i]) +
+                                                 " would hold two replicas of the same partition");
       }
     }
   }
@@ -58,21 +64,23 @@ Status check_placement(const Image& image, std::uint32_t partitions, std::uint32
 Status check_partitions(const Image& image, std::uint64_t all, std::uint32_t partitions,
                         std::uint32_t factor, const std::vector<NodeId>& placement) {
   if (partitions < 1 || all > limits::kMaxPartitionsPerTopic) {
-    return fail(ErrorCode::kBadArgument, "a topic has 1 to " +
-                                             std::to_string(limits::kMaxPartitionsPerTopic) +
-                                             " partitions, not " + std::to_string(all));
+    return fail(ErrorCode::kBadArgument,
+                "the number of partitions must be from 1 to " +
+                    std::to_string(limits::kMaxPartitionsPerTopic) + ", but is " +
+                    std::to_string(all),
+                "Specify a number of partitions in that range.");
   }
   if (auto status = check_placement(image, partitions, factor, placement); !status) return status;
   const std::uint64_t bound = std::uint64_t{limits::kMaxPartitionsPerNode} * image.nodes.size();
   if (image.partition_count + partitions > bound) {
-    return fail(ErrorCode::kLimitReached, "the cluster holds " +
-                                              std::to_string(image.partition_count) +
-                                              " partitions and takes " + std::to_string(bound) +
-                                              ": max-partitions-per-node is " +
-                                              std::to_string(limits::kMaxPartitionsPerNode));
+    return fail(ErrorCode::kLimitReached,
+                "the cluster has " + count_text(image.partition_count, "partition") +
+                    ", and the limit is " + std::to_string(bound) + " (" +
+                    std::to_string(limits::kMaxPartitionsPerNode) + " for each node)",
+                "Use fewer partitions, delete topics, or add nodes.");
   }
   if (image.next_partition_id > kMaxPartitionId - partitions) {
-    return fail(ErrorCode::kLimitReached, "the partition ids of this cluster are used up");
+    return fail(ErrorCode::kLimitReached, "this cluster has used all of its partition ids");
   }
   return {};
 }
@@ -80,16 +88,17 @@ Status check_partitions(const Image& image, std::uint64_t all, std::uint32_t par
 // `wanted` of all of a topic's copies, of which `factor` are placed now. 0: as many as are placed.
 Status check_wanted(std::uint32_t wanted, std::uint32_t factor) {
   if (wanted == 0 || (wanted >= factor && wanted <= limits::kMaxReplicationFactor)) return {};
-  return fail(ErrorCode::kBadArgument, "the replication factor " + std::to_string(wanted) +
-                                           " does not fit; it is " + std::to_string(factor) +
-                                           " to " + std::to_string(limits::kMaxReplicationFactor));
+  return fail(ErrorCode::kBadArgument,
+              "the replication factor is " + std::to_string(wanted) + ", but must be from " +
+                  std::to_string(factor) + " to " + std::to_string(limits::kMaxReplicationFactor),
+              "Specify a replication factor in that range.");
 }
 
 Status check_create(const Image& image, const CreateTopicCommand& command) {
   const TopicName& name = command.name;
   if (auto status = check_names(name); !status) return status;
   if (image.find_topic(name)) {
-    return fail(ErrorCode::kTopicExists, "topic " + name.path() + " exists already");
+    return fail(ErrorCode::kTopicExists, "topic " + name.path() + " already exists");
   }
   if (auto status = check_levels(image, name, command.automatic); !status) return status;
   if (auto status = check_wanted(command.wanted_factor, command.replication_factor); !status) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/placement.h"
@@ -15,15 +16,17 @@ Result<std::uint32_t> replication_factor(const Image& image, std::uint32_t asked
   const std::uint32_t brokers = count_brokers(image);
   if (asked == 0) return std::clamp(brokers, 1u, kDefaultReplicationFactor);
   if (asked > limits::kMaxReplicationFactor) {
-    return fail(ErrorCode::kBadArgument, "a replication factor is 1 to " +
-                                             std::to_string(limits::kMaxReplicationFactor) +
-                                             ", not " + std::to_string(asked));
+    return fail(ErrorCode::kBadArgument,
+                "the replication factor must be from 1 to " +
+                    std::to_string(limits::kMaxReplicationFactor) + ", but is " +
+                    std::to_string(asked),
+                "Specify a replication factor in that range.");
   }
   if (asked > brokers) {
-    return fail(ErrorCode::kBadArgument, "a replication factor of " + std::to_string(asked) +
-                                             " needs as many brokers, and "
-                                             "the cluster has " +
-                                             std::to_string(brokers));
+    return fail(ErrorCode::kBadArgument,
+                "a replication factor of " + std::to_string(asked) +
+                    " requires that many brokers, but the cluster has " + std::to_string(brokers),
+                "Specify a lower replication factor, or add brokers.");
   }
   return asked;
 }
@@ -31,7 +34,8 @@ Result<std::uint32_t> replication_factor(const Image& image, std::uint32_t asked
 Result<Placement> place_or_say(const Image& image, std::uint32_t partitions, std::uint32_t factor) {
   Placement placement = place(image, partitions, factor);
   if (placement.copies > 0) return placement;
-  return fail(ErrorCode::kNotInSync, "no node is online that could hold a partition");
+  return fail(ErrorCode::kNotInSync, "no broker that could hold the partitions is online",
+              "Start a broker, then try again.");
 }
 
 std::unexpected<Error> unknown_topic(const TopicName& name) {
@@ -64,9 +68,11 @@ class Resolver {
       if (said) partitions = static_cast<std::uint32_t>(number_of(said->value));
     }
     if (partitions < 1 || partitions > limits::kMaxPartitionsPerTopic) {
-      return fail(ErrorCode::kBadArgument, "a topic has 1 to " +
-                                               std::to_string(limits::kMaxPartitionsPerTopic) +
-                                               " partitions, not " + std::to_string(partitions));
+      return fail(ErrorCode::kBadArgument,
+                  "the number of partitions must be from 1 to " +
+                      std::to_string(limits::kMaxPartitionsPerTopic) + ", but is " +
+                      std::to_string(partitions),
+                  "Specify a number of partitions in that range.");
     }
     const auto factor = replication_factor(image_, wish.replication_factor);
     if (!factor) return std::unexpected(factor.error());
@@ -83,11 +89,13 @@ class Resolver {
     const bool as_many = wish.partitions == 0 && wish.replication_factor != 0;
     const std::size_t partitions = as_many ? present : wish.partitions;
     if (partitions < present || partitions > limits::kMaxPartitionsPerTopic) {
-      return fail(ErrorCode::kBadArgument, wish.name.path() + " has " + std::to_string(present) +
-                                               " partitions; it may get more, up to " +
-                                               std::to_string(limits::kMaxPartitionsPerTopic) +
-                                               ", but not " + std::to_string(partitions) +
-                                               ": partitions are never taken away");
+      return fail(ErrorCode::kBadArgument,
+                  wish.name.path() + " has " + count_text(present, "partition") +
+                      "; the number can be increased up to " +
+                      std::to_string(limits::kMaxPartitionsPerTopic) + ", but cannot be set to " +
+                      std::to_string(partitions),
+                  "Specify a larger number within the limit. To have fewer partitions, "
+                  "create a new topic.");
     }
     std::uint32_t factor = topic->replication_factor;
     const bool other_factor = wish.replication_factor != 0 && wish.replication_factor != factor;
@@ -149,9 +157,10 @@ class Resolver {
     const ProducerSpec& spec = wish.spec;
     const auto there = topic->producers.find(std::string_view(spec.name));
     if (!there && !topic->effective.producer_auto_create) {
-      return fail(ErrorCode::kCreationNotAllowed, "topic " + wish.topic.path() +
-                                                      " has no producer " + spec.name +
-                                                      ", and producer-auto-create is false for it");
+      return fail(ErrorCode::kCreationNotAllowed,
+                  "topic " + wish.topic.path() + " has no producer named " + spec.name +
+                      ", and it cannot be created automatically, because producer-auto-create "
+                      "is false");
     }
     if (there && there->instance == spec.instance && there->epoch > 0 &&
         there->session == spec.session) {
@@ -240,8 +249,10 @@ class Resolver {
   }
   static std::unexpected<Error> no_partition(const Topic& topic, std::uint32_t index) {
     return fail(ErrorCode::kBadArgument,
-                "topic " + topic.name.path() + " has " + std::to_string(topic.partitions().size()) +
-                    " partitions, and none with index " + std::to_string(index));
+                "topic " + topic.name.path() + " has " +
+                    count_text(topic.partitions().size(), "partition") +
+                    ", so there is no partition " + std::to_string(index),
+                "Specify a partition from 0 to the number of partitions minus 1.");
   }
   // Answered without an entry where it is so already.
   static Result<Resolved> unless(bool so_already, Command command) {

@@ -98,23 +98,25 @@ std::string quoted(std::string_view text) {
 std::span<const SettingKey> setting_keys() { return kKeys; }
 
 Result<const SettingKey*> find_setting(std::string_view key, Level level) {
-  const std::string possible =
-      "; possible on a " + std::string(level_name(level)) + ": " + keys_settable_on(level);
+  const std::string possible = "The settings of a " + std::string(level_name(level)) +
+                               " are: " + keys_settable_on(level) + ".";
   for (const SettingKey& known : kKeys) {
     if (key.empty() || (key != known.key && key != known.original)) continue;
     if (level <= known.settable) return &known;
     return fail(ErrorCode::kBadArgument,
-                std::string(known.key) + " is not set on a " + std::string(level_name(level)) +
-                    ", but on a " + std::string(level_name(known.settable)) +
-                    (known.settable == Level::kTenant ? "" : " or above") + possible);
+                std::string(known.key) + " cannot be set on a " + std::string(level_name(level)) +
+                    ", only on a " + std::string(level_name(known.settable)) +
+                    (known.settable == Level::kTenant ? "" : " or above"),
+                possible);
   }
-  return fail(ErrorCode::kBadArgument, "there is no setting " + quoted(key) + possible);
+  return fail(ErrorCode::kBadArgument, "there is no setting " + quoted(key), possible);
 }
 
 Result<std::string> check_value(const SettingKey& key, std::string_view value) {
   const auto bad = [&](const std::string& possible) {
-    return fail(ErrorCode::kBadArgument, std::string(key.key) + " is " + possible + ", not " +
-                                             quoted(value) + "; an empty value removes it");
+    return fail(ErrorCode::kBadArgument,
+                std::string(key.key) + " must be " + possible + ", but is " + quoted(value),
+                "Specify a valid value, or an empty value to remove the setting.");
   };
   if (key.type == Type::kNumber) {
     std::uint64_t number = 0;
@@ -132,7 +134,7 @@ Result<std::string> check_value(const SettingKey& key, std::string_view value) {
     return bad("none, main or quorum");
   }
   if (word == "true" && key.type == Type::kOff) {
-    return bad("false: this version has nothing that it would switch on");
+    return bad("false in this version");
   }
   if (key.type == Type::kChecks && word == "report") return word;
   if (word != "true" && word != "false") {

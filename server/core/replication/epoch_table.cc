@@ -68,10 +68,10 @@ std::vector<std::uint8_t> EpochTable::encode() const {
 
 Result<EpochTable> EpochTable::decode(ByteSpan bytes) {
   const auto corrupt = [](std::string_view what) {
-    return fail(ErrorCode::kCorrupt, "table of main epochs: " + std::string(what));
+    return fail(ErrorCode::kCorrupt, "invalid table of main epochs: " + std::string(what));
   };
   if (bytes.empty()) return corrupt("it is empty");
-  if (bytes[0] != kVersion) return corrupt("version " + std::to_string(bytes[0]) + " is not known");
+  if (bytes[0] != kVersion) return corrupt("version " + std::to_string(bytes[0]) + " is unknown");
   const std::uint8_t* at = bytes.data() + 1;
   const std::uint8_t* const end = bytes.data() + bytes.size();
   const auto next = [&]() {
@@ -87,16 +87,16 @@ Result<EpochTable> EpochTable::decode(ByteSpan bytes) {
   Offset start = 0;
   for (std::uint64_t i = 0; i < count; ++i) {
     const std::uint64_t epochs = next(), offsets = next();
-    if (at == nullptr) return corrupt("it is cut off");
+    if (at == nullptr) return corrupt("it is truncated");
     epoch += epochs;
     if (epochs == 0 || epochs > std::numeric_limits<MainEpoch>::max() ||
         epoch > std::numeric_limits<MainEpoch>::max() || (i > 0 && offsets == 0) ||
         start + offsets < start)
-      return corrupt("its entries do not rise");
+      return corrupt("its entries are not in ascending order");
     start += offsets;
     table.entries_.push_back({.epoch = static_cast<MainEpoch>(epoch), .start = start});
   }
-  if (at != end) return corrupt("bytes follow its end");
+  if (at != end) return corrupt("it has trailing bytes");
   return table;
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common_generated.h"
+#include "protocol/base/count_text.h"
 #include "protocol/base/injected_fault.h"
 
 namespace andyx::server {
@@ -54,12 +55,13 @@ Status MainCore::may_append(Acks level, std::uint64_t now_ms) const {
   if (resigned_)
     return fail(ErrorCode::kNotMain, "main epoch " + std::to_string(epoch_) + " has ended");
   if (spent_)
-    return fail(ErrorCode::kNotMain, "main epoch " + std::to_string(epoch_) +
-                                         " takes no more after a refused write, the next one will");
+    return fail(ErrorCode::kNotMain,
+                "main epoch " + std::to_string(epoch_) +
+                    " accepts no more writes after a rejected one; the next epoch will");
   if (needed(level, now_ms) == Acks::quorum && counted_members() < record_.min_in_sync)
-    return fail(ErrorCode::kNotInSync, std::to_string(record_.in_sync.size()) +
-                                           " copies are in sync, min-in-sync is " +
-                                           std::to_string(record_.min_in_sync));
+    return fail(ErrorCode::kNotInSync,
+                count_text(record_.in_sync.size(), "replica is", "replicas are") +
+                    " in sync, but min-in-sync is " + std::to_string(record_.min_in_sync));
   return {};
 }
 

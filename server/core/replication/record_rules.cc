@@ -58,12 +58,12 @@ Status check_proposal(const ReplicationRecord& record, const SetProposal& propos
   const bool version_is_right =
       proposal.version == record.version || injected(InjectedFault::kStaleProposalAccepted);
   if (proposal.main != record.main || proposal.main_epoch != record.main_epoch || !version_is_right)
-    return fail(ErrorCode::kNotMain,
-                "in-sync set proposed by node " + std::to_string(proposal.main) + " for epoch " +
-                    std::to_string(proposal.main_epoch) + " version " +
-                    std::to_string(proposal.version) + ": now node " + std::to_string(record.main) +
-                    " is main in epoch " + std::to_string(record.main_epoch) + " version " +
-                    std::to_string(record.version));
+    return fail(
+        ErrorCode::kNotMain,
+        "in-sync set proposed by node " + std::to_string(proposal.main) + " for epoch " +
+            std::to_string(proposal.main_epoch) + " version " + std::to_string(proposal.version) +
+            " is outdated: node " + std::to_string(record.main) + " is now the main in epoch " +
+            std::to_string(record.main_epoch) + " version " + std::to_string(record.version));
   bool has_main = false;
   for (auto each = proposal.in_sync.begin(); each != proposal.in_sync.end(); ++each) {
     const ReplicaMember* member = record.find(each->node);
@@ -75,14 +75,14 @@ Status check_proposal(const ReplicationRecord& record, const SetProposal& propos
       return fail(ErrorCode::kNotInSync,
                   "node " + std::to_string(each->node) + " cannot be in the in-sync set: " + why);
     };
-    if (member == nullptr || member->observer) return refuse("it is no replica that could");
-    if (twice) return refuse("it is named twice");
+    if (member == nullptr || member->observer) return refuse("it is not an eligible replica");
+    if (twice) return refuse("it is listed twice");
     if (injected(InjectedFault::kDeadIncarnationAccepted)) {
       has_main = has_main || each->node == record.main;
       continue;
     }
-    if (!member->alive) return refuse("its session is lost");
-    if (member->incarnation != each->incarnation) return refuse("it has restarted since");
+    if (!member->alive) return refuse("its session has expired");
+    if (member->incarnation != each->incarnation) return refuse("it has been restarted");
     has_main = has_main || each->node == record.main;
   }
   if (!has_main) return fail(ErrorCode::kNotInSync, "the main itself is missing from the set");
@@ -147,9 +147,11 @@ void session_found(ReplicationRecord& record, NodeId node) {
 
 Status elect_main(ReplicationRecord& record, NodeId node) {
   if (!can_lead(record, node))
-    return fail(ErrorCode::kNotInSync, "node " + std::to_string(node) +
-                                           " cannot become main: it is dead, or neither in the "
-                                           "in-sync set nor eligible");
+    return fail(ErrorCode::kNotInSync,
+                "node " + std::to_string(node) +
+                    " cannot become main: it is offline, or it is neither in sync nor "
+                    "eligible",
+                "Specify an online node that is in the partition's in-sync set.");
   make_main(record, node);
   ++record.version;
   return {};
@@ -164,8 +166,10 @@ void want_min_in_sync(ReplicationRecord& record, std::uint32_t wanted) {
 Status force_main(ReplicationRecord& record, NodeId node) {
   ReplicaMember* member = record.find(node);
   if (member == nullptr || !member->alive)
-    return fail(ErrorCode::kBadArgument,
-                "node " + std::to_string(node) + " cannot become main: it has no copy, or is dead");
+    return fail(
+        ErrorCode::kBadArgument,
+        "node " + std::to_string(node) + " cannot become main: it is offline or has no replica",
+        "Specify an online node that holds a replica of the partition.");
   member->observer = false;
   record.in_sync.clear();
   record.eligible.clear();

@@ -67,18 +67,19 @@ void ReplicaCore::report_progress() {
 Status ReplicaCore::check_batches(const FetchAnswer& answer,
                                   std::span<const BatchSpan> batches) const {
   const auto refuse = [&](const std::string& why) {
-    return fail(ErrorCode::kBadBatch, "answer to a fetch at offset " + std::to_string(copy_.end) +
-                                          " in main epoch " + std::to_string(epoch_) + ": " + why);
+    return fail(ErrorCode::kBadBatch, "invalid response to a fetch at offset " +
+                                          std::to_string(copy_.end) + " in main epoch " +
+                                          std::to_string(epoch_) + ": " + why);
   };
-  if (answer.from != copy_.end) return refuse("begins at " + std::to_string(answer.from));
+  if (answer.from != copy_.end) return refuse("it starts at " + std::to_string(answer.from));
   Offset end = copy_.end;
   MainEpoch epoch = copy_.epochs.last_epoch();
   for (const BatchSpan& batch : batches) {
     if (batch.base != end || batch.end <= batch.base)
-      return refuse("a batch begins at " + std::to_string(batch.base) + " instead of " +
+      return refuse("a batch starts at " + std::to_string(batch.base) + " instead of " +
                     std::to_string(end));
     if (batch.epoch < epoch || batch.epoch > epoch_)
-      return refuse("a batch of epoch " + std::to_string(batch.epoch) + " comes after one of " +
+      return refuse("a batch of epoch " + std::to_string(batch.epoch) + " follows one of epoch " +
                     std::to_string(epoch));
     end = batch.end;
     epoch = batch.epoch;
@@ -89,12 +90,13 @@ Status ReplicaCore::check_batches(const FetchAnswer& answer,
 Status ReplicaCore::answered(const FetchAnswer& answer, std::span<const BatchSpan> batches,
                              std::uint64_t now_ms) {
   if (main_ == 0 || answer.main_epoch != epoch_ || cut_)
-    return fail(ErrorCode::kNotMain, "answer of main epoch " + std::to_string(answer.main_epoch) +
-                                         ", this replica follows " + std::to_string(epoch_));
+    return fail(ErrorCode::kNotMain,
+                "the response is from main epoch " + std::to_string(answer.main_epoch) +
+                    ", but this replica follows epoch " + std::to_string(epoch_));
   const bool current = answer.incarnation == incarnation_ && answer.request >= first_current_ &&
                        answer.request < next_request_;
   if (!current && !injected(InjectedFault::kTakesStaleAnswers))
-    return fail(ErrorCode::kNotMain, "answer to an earlier request");
+    return fail(ErrorCode::kNotMain, "the response belongs to an earlier request");
   switch (answer.kind) {
     case FetchAnswer::Kind::kRefused:
       waiting_ = false;

@@ -235,7 +235,7 @@ TEST_CASE("a node is safe to stop when nothing becomes unwritable and the voters
   const NodeId main = cluster.at(2).main;
   const SafeToStop alone = safe_to_stop(cluster.image(), main, voters);
   CHECK_FALSE(alone.safe);
-  CHECK(alone.why.find("last copy") != std::string::npos);
+  CHECK(alone.why.find("last in-sync replica") != std::string::npos);
   REQUIRE(cluster.apply(DeleteTopicCommand{2}).status);
   REQUIRE(cluster.add_node(4, 1, true, kMetadataRole).status);
   REQUIRE(cluster.add_node(5, 1, true, kMetadataRole).status);

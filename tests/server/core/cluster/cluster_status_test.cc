@@ -45,9 +45,9 @@ TEST_CASE("partially-online while a node is away, recovering until its copies ar
   CHECK(away.status == "partially-online");
   CHECK(away.under_replicated == 1);
   CHECK(away.without_main == 0);
-  CHECK(says(away, "2 of 3 voters are online; the cluster decides with 2"));
+  CHECK(says(away, "2 of 3 metadata voters are online; a majority requires 2"));
   CHECK(says(away, "1 node is offline"));
-  CHECK(says(away, "1 partition has fewer copies in sync than wanted"));
+  CHECK(says(away, "1 partition has fewer in-sync replicas"));
   REQUIRE(cluster.find(3).status);
   const ClusterSummary back = of(cluster, {1, 2, 3});
   CHECK(back.status == "recovering");
@@ -86,11 +86,11 @@ TEST_CASE("offline: without a controller, or when it does not answer") {
   CHECK(of(cluster, {1, 2, 3}, 0).status == "offline");
   const ClusterSummary silent = of(cluster, {1, 2, 3}, 2, "node 2: no answer");
   CHECK(silent.status == "offline");
-  CHECK(says(silent, "the controller does not answer: node 2: no answer"));
+  CHECK(says(silent, "the controller did not respond: node 2: no answer"));
 }
 
 TEST_CASE("two nodes have one voter, and that is told") {
-  CHECK(says(of(Cluster(2), {1}), "2 nodes have one voter"));
+  CHECK(says(of(Cluster(2), {1}), "2 nodes share one metadata voter"));
   CHECK(of(Cluster(3), {1, 2, 3}).note.empty());
 }
 
@@ -132,7 +132,7 @@ TEST_CASE("a drain says when it is done, and when it cannot be") {
   CHECK_FALSE(says(of(cluster, {1}), "drain"));
   drain(empty);
   const ClusterSummary both = of(cluster, {1});
-  CHECK(says(both, "node " + std::to_string(empty) + " is drained: it may be removed"));
+  CHECK(says(both, "node " + std::to_string(empty) + " is drained and can be removed"));
   CHECK(says(both, "node " + std::to_string(holder) + " is draining, and no other node can"));
 }
 
@@ -141,12 +141,12 @@ TEST_CASE("a drain that never ends says why, and what to do") {
   REQUIRE(cluster.create("t", 1, 3).status);
   REQUIRE(cluster.apply(DrainNodeCommand{2, true}).status);
   CHECK(says(of(cluster, {1, 2, 3}),
-             "node 2 is draining, and will not be empty: topic default/default/default/t wants 3 "
-             "copies, and there are 2 nodes for them"));
+             "node 2 is draining, and cannot be emptied: topic default/default/default/t requires "
+             "3 replicas, but only 2 nodes would remain"));
   CHECK(
       says(of(cluster, {1, 2, 3}), "topic alter default/default/default/t --replication-factor 2"));
   const auto note = [&] { return node_note(cluster.image(), *cluster.image().find_node(2), {}); };
-  CHECK(note().starts_with("is draining, and will not be empty: "));
+  CHECK(note().starts_with("is draining, and cannot be emptied: "));
   REQUIRE(cluster.add_node(4).status);
   CHECK_FALSE(says(of(cluster, {1, 2, 3}), "drain"));
   CHECK(note().empty());
@@ -157,7 +157,7 @@ TEST_CASE("a drain that never ends counts the topics that are in its way") {
   REQUIRE(cluster.create("t", 1, 3).status);
   REQUIRE(cluster.create("u", 1, 3).status);
   REQUIRE(cluster.apply(DrainNodeCommand{2, true}).status);
-  CHECK(says(of(cluster, {1, 2, 3}), "default/t and 1 more want more copies than that, and there"));
+  CHECK(says(of(cluster, {1, 2, 3}), "default/t and 1 other topic require more replicas"));
 }
 
 TEST_CASE("the word for a node") {
@@ -188,7 +188,7 @@ TEST_CASE("a node whose metadata are not as they should be is told of, with the 
   CHECK(status_word(node(2), facts) == "disconnecting");
   CHECK(note(2) == "has other metadata");
   CHECK(status_word(node(3), facts) == "disconnecting");
-  CHECK(note(3) == "does not follow the metadata any more: the log went back");
+  CHECK(note(3) == "no longer receives metadata updates: the log went back");
   const ClusterSummary summary =
       summarize(cluster.image(), count_partitions(cluster.image()), facts);
   CHECK(summary.status == "partially-online");
@@ -197,7 +197,7 @@ TEST_CASE("a node whose metadata are not as they should be is told of, with the 
   const ClusterSummary stopped =
       summarize(cluster.image(), count_partitions(cluster.image()), facts);
   CHECK(stopped.status == "partially-online");
-  CHECK(says(stopped, "node 3 does not follow the metadata any more: the log went back"));
+  CHECK(says(stopped, "node 3 no longer receives metadata updates: the log went back"));
 }
 
 TEST_CASE("a node that stores nothing is told of with the remedy, and leads nothing") {
@@ -208,7 +208,7 @@ TEST_CASE("a node that stores nothing is told of with the remedy, and leads noth
   const ClusterSummary summary =
       summarize(cluster.image(), count_partitions(cluster.image()), facts);
   CHECK(summary.status == "partially-online");
-  CHECK(says(summary, "node 2 stores nothing: the disk is full: delete something"));
+  CHECK(says(summary, "node 2 cannot store messages: the disk is full: delete something"));
   CHECK(status_word(*cluster.image().find_node(2), facts) == "disconnecting");
 }
 
@@ -220,12 +220,12 @@ TEST_CASE("damaged copies and unanswered messages that retention removed are tol
   const ClusterSummary expired =
       summarize(cluster.image(), count_partitions(cluster.image()), facts);
   CHECK(expired.status == "online");
-  CHECK(says(expired, "node 1 removed 6965 messages by retention"));
+  CHECK(says(expired, "node 1 deleted 6965 unacknowledged messages"));
   facts.reports[3].damaged = {7};
   const ClusterSummary damaged =
       summarize(cluster.image(), count_partitions(cluster.image()), facts);
   CHECK(damaged.status == "recovering");
-  CHECK(says(damaged, "node 3 has damage in its copies of 1 partition,"));
+  CHECK(says(damaged, "node 3 has corrupt data in its replicas of 1 partition,"));
   CHECK(status_word(*cluster.image().find_node(3), facts) == "online");
 }
 

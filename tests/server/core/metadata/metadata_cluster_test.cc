@@ -112,7 +112,7 @@ TEST_CASE("a registration of an earlier life that comes late is refused and chan
   const auto before = cluster.shared();
   const Outcome late = cluster.add_node(2, 4);
   CHECK(code_of(late) == ErrorCode::kNodeConflict);
-  CHECK(late.status.error().message.find("incarnation 4 has ended") != std::string::npos);
+  CHECK(late.status.error().message.find("incarnation 4 is outdated") != std::string::npos);
   CHECK(cluster.image().find_node(2) == before->find_node(2));
   for (std::uint32_t i = 0; i < 3; ++i) CHECK(cluster.at(1, i) == *before->find_partition(1, i));
   // The same once more is a repetition, and a later one a new life.

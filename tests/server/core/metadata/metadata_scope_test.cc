@@ -13,7 +13,9 @@ ErrorCode scope_code_of(const Outcome& outcome) {
 }
 
 bool says(const Outcome& outcome, const std::string& text) {
-  return !outcome.status && outcome.status.error().message.find(text) != std::string::npos;
+  if (outcome.status) return false;
+  const Error& error = outcome.status.error();
+  return error.message.contains(text) || error.specific_remedy.contains(text);
 }
 
 LevelPath path(const std::string& text) {
@@ -196,10 +198,10 @@ TEST_CASE("settings that are wrong change nothing, not even the right ones besid
     CHECK_MESSAGE(says(outcome, why), (outcome.status ? "" : outcome.status.error().message));
     check_unchanged(*before, history.image());
   };
-  refused_with("t", "nonsense", "1", "possible on a tenant: product-auto-create, ");
+  refused_with("t", "nonsense", "1", "tenant are: product-auto-create,");
   refused_with("t", "", "1", "there is no setting ''");
-  refused_with("t/p/c/x", "topic-auto-create", "true", "possible on a topic: default-partitions");
-  refused_with("t/p", "product-auto-create", "true", "but on a tenant");
+  refused_with("t/p/c/x", "topic-auto-create", "true", "topic are: default-partitions");
+  refused_with("t/p", "product-auto-create", "true", "only on a tenant");
   refused_with("t", "product-auto-create", "maybe", "true or false");
   refused_with("t", "default-partitions", "0", "from 1 to 10000");
   refused_with("t", "default-partitions", "10001", "from 1 to 10000");
