@@ -1,22 +1,32 @@
 #include "server/broker/levels.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "server/broker/follow.h"
 #include "server/broker/routing.h"
 #include "server/broker/session.h"
+#include "server/core/metadata/proposal.h"
 #include "server/core/metadata/setting_keys.h"
 
 namespace andyx::server {
 namespace {
 
 // Where no level says anything, this node does.
-std::string value_here(const Node& node, const ShownSetting& shown) {
+std::string value_here(const CoreLoop& here, const LevelPath& path, const ShownSetting& shown) {
+  const Node& node = here.node();
   if (!shown.value.empty()) return shown.value;
   if (shown.key == setting::kAuthorization)
     return std::string(word_of(node.config.access.authorization));
   if (shown.key == setting::kDefaultPartitions)
     return std::to_string(node.config.default_partitions);
+  if (shown.key == setting::kMinInSync) {
+    const auto topic =
+        path.level == Level::kTopic ? here.image().find_topic(path.topic_name()) : nullptr;
+    return std::to_string(topic ? topic->wanted_min_in_sync()
+                                : default_min_in_sync(kDefaultReplicationFactor));
+  }
+  assert(shown.key == setting::kMaxMessageBytes);
   return std::to_string(node.config.max_message_bytes);
 }
 
@@ -51,7 +61,7 @@ Result<LevelDescription> describe(const CoreLoop& here, const LevelPath& path) {
   if (auto there = check_exists(image, path); !there) return std::unexpected(there.error());
   LevelDescription out = outline_level(image, path);
   out.settings = shown_settings(image, path);
-  for (ShownSetting& shown : out.settings) shown.value = value_here(here.node(), shown);
+  for (ShownSetting& shown : out.settings) shown.value = value_here(here, path, shown);
   out.retention = find_retention(image, path);
   return out;
 }

@@ -1,6 +1,7 @@
 // Acknowledgement levels, their settings, and what a failover discards.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -91,6 +92,10 @@ TEST_CASE_FIXTURE(TwoReplicas, "min-acks makes every producer wait for the quoru
 }
 
 TEST_CASE_FIXTURE(TwoReplicas, "below min-in-sync only writes that ask for less are accepted") {
+  const Json settings = cli().json({"topic", "settings", "t"}).at("settings");
+  CHECK(std::ranges::any_of(settings, [](const Json& one) {
+    return one.at("key") == "min-in-sync" && one.at("value") == "1";
+  }));
   set("min-in-sync=2");
   CHECK(partition().at("min_in_sync") == 2);
   kill_follower();
