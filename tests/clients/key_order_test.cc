@@ -99,6 +99,16 @@ TEST_CASE("key order: after a reconnect, delivery starts again at the unacknowle
   CHECK(consumer.take() == Ranges{{0, 5}});
 }
 
+TEST_CASE("key order: messages that an outage removed from a batch cannot be acknowledged unseen") {
+  Reading consumer;
+  SUBCASE("the stream is lost") {}
+  SUBCASE("the consumer attaches again") { consumer.buffer.take_unseen(); }
+  consumer.buffer.stream_ended(0, {}, true);
+  consumer.buffer.answer(AnswerKind::kAcknowledge, 0, {0, 3}, 0);
+  CHECK(consumer.buffer.take_answers(0).value().ranges == Ranges{{0, 0}});
+  CHECK(consumer.buffer.stats().answers_refused == 3);
+}
+
 TEST_CASE("key order: the stream is reopened if the server cannot take messages back") {
   ConsumerSetup setup(1, 4);
   auto kind = AnswerKind::kUnacknowledge;

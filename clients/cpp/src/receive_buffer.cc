@@ -187,10 +187,25 @@ ReceiveBuffer::RangesByPartition ReceiveBuffer::to_extend(std::uint64_t now_ms) 
   return unseen;
 }
 
+// Ends the application's batches because their stream ends, and returns what it had not reached.
+// An acknowledgement of a batch's original ranges must not settle those messages.
+ReceiveBuffer::Ranges ReceiveBuffer::discard_unread(Slot& slot) {
+  Ranges unread = slot.taken.take_back();
+  if (!batches_close()) return unread;  // the application can still read them
+  for (const OffsetRange& range : unread) {
+    for (const OffsetRange& only_copy : slot.copies.others(range)) {
+      for (const OffsetRange& unanswered : slot.in_hand.common(only_copy))
+        slot.given_back.add(unanswered);
+      slot.in_hand.remove(only_copy);
+    }
+  }
+  return unread;
+}
+
 ReceiveBuffer::RangesByPartition ReceiveBuffer::take_unseen() {
   std::lock_guard lock(mutex_);
   RangesByPartition unseen;
-  for (Slot& slot : slots_) unseen.push_back(slot.taken.take_back());
+  for (Slot& slot : slots_) unseen.push_back(discard_unread(slot));
   add_received(unseen);
   queue_.clear();
   stats_.buffered_bytes = 0;
@@ -512,8 +527,7 @@ void ReceiveBuffer::stream_ended(std::uint32_t partition, Unconfirmed unconfirme
   drop_received(partition);
   slot.redeliveries_sent = 0;
   if (options_.key_ordered) {
-    for (const OffsetRange& unseen : slot.taken.take_back())
-      for (const OffsetRange& only : slot.copies.others(unseen)) slot.in_hand.remove(only);
+    discard_unread(slot);
     refuse(AnswerKind::kUnacknowledge, slot.answers.remove(redelivers));
   }
   for (auto& [id, group] : unconfirmed) {

@@ -153,6 +153,7 @@ class ReceiveBuffer {
   void let_keys_settle(AnswerKind kind, std::uint32_t partition,
                        std::unique_lock<std::mutex>& lock);
   void end_batches(std::uint32_t partition);
+  Ranges discard_unread(Slot& slot);
   void drop_queued_answers(Slot& slot);
   void leave_hand(std::uint32_t partition, OffsetRange range);
   void give_back(std::uint32_t partition, OffsetRange range);

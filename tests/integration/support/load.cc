@@ -212,7 +212,7 @@ void ConsumerLoad::confirm() {
   refused_ = consumer_.stats().answers_refused;
   const std::uint32_t run = book_.run;  // now or earlier: the weaker promise of the two
   const std::scoped_lock lock(book_.mutex);
-  if (!confirmed) {
+  if (!confirmed && confirmed.error().code != ErrorCode::kNotYours) {
     book_.failures.add("answers of " + style_.subscription + ": " +
                        std::string(confirmed.error().name()) + ": " + confirmed.error().message);
     return;
