@@ -105,11 +105,10 @@ std::string text_of(const FoundMetadata& found, NodeId self) {
                               ? " has lost part of the metadata, and has a copy up to version "
                               : " has the metadata up to version ";
   return node + has + std::to_string(image.position) + " (" + counts_of(image) +
-         "); later metadata changes are lost. It has no in-sync replica of " +
-         std::to_string(not_in_sync(image, self)) + " of " +
-         count_text(image.partition_count, "partition") +
-         ". It serves the partitions for which it is in sync on its own until "
-         "other replicas catch up";
+         "); later metadata changes are lost. Partitions without an in-sync replica on this "
+         "node: " +
+         std::to_string(not_in_sync(image, self)) + " of " + std::to_string(image.partition_count) +
+         ". The node serves the remaining partitions alone until other replicas catch up";
 }
 
 }  // namespace
