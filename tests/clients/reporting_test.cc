@@ -95,6 +95,44 @@ TEST_CASE("a producer sends its newest acknowledgement, and forgets it once its 
   server.on([&] { CHECK(sent == decltype(sent){{0, 0}, {1, 1}, {1, 2}, {0, 0}}); });
 }
 
+TEST_CASE("a producer continues on a recreated topic whose main has a lower epoch") {
+  constexpr TopicId kOldTopicId = test::kTopicId - 1;
+  constexpr MainEpoch kOldEpoch = 5;
+  FakeServer server;
+  bool recreated = false;
+  server.intercept([&](FakeServer::Session& session, const protocol::Frame& frame) {
+    const auto id = frame.correlation_id();
+    if (const auto* produce = frame.body_as_Produce()) {
+      if (produce->topic_id() != kOldTopicId) {
+        CHECK(produce->acked_epoch() == 0);
+        return false;
+      }
+      if (recreated) {
+        session.error(id, ErrorCode::kUnknownTopic);
+      } else {
+        session.reply(id, Body::ProduceReply,
+                      [&](auto& b) { return protocol::CreateProduceReply(b, 0, 5, kOldEpoch); });
+      }
+      return true;
+    }
+    if (recreated || frame.body_type() != Body::MetadataRequest) return false;
+    session.reply(id, Body::MetadataReply, [&](auto& b) {
+      const std::vector nodes{protocol::CreateNodeInfoDirect(b, 1, "127.0.0.1", server.port())};
+      const std::vector partitions{protocol::CreatePartitionInfo(b, 0, 100, 1, kOldEpoch)};
+      const auto info = protocol::CreateTopicInfoDirect(b, test::kTopic, kOldTopicId, &partitions);
+      const std::vector topics{protocol::CreateTopicMetadataDirect(b, info, test::kTopic)};
+      return protocol::CreateMetadataReplyDirect(b, 1, "fake-cluster", &nodes, &topics);
+    });
+    return true;
+  });
+  auto client = client_of(server);
+  auto producer = client.producer({.topic = "t"}).value();
+  REQUIRE(producer.send_and_wait({.payload = "old"}));
+  server.on([&] { recreated = true; });
+  CHECK(producer.send_and_wait({.payload = "new"}));
+  server.on([&] { CHECK(server.partitions[0].payloads == std::vector<std::string>{"new"}); });
+}
+
 TEST_CASE("a server that does not report its deduplication window causes no warning") {
   FakeServer server;
   std::atomic<int> warnings{0};

@@ -93,10 +93,13 @@ ProducerCore::Verdict PartitionSender::verdict_on(BatchId id, const Reply& reply
       return ProducerCore::Refusal{.error = unexpected_response("a produce request").error(),
                                    .stored = Storedness::kMaybeStored};
     }
-    route_.served(node_, stored->main_epoch());
+    // A late response for a deleted topic says nothing about the epochs of its successor.
+    const bool current = id >= first_id_ && batches_[id - first_id_].sent_to == topic_id_;
+    const MainEpoch epoch = current ? stored->main_epoch() : 0;
+    route_.served(node_, epoch);
     return ProducerCore::Success{.base_offset = stored->base_offset(),
                                  .append_time_us = stored->append_time_us(),
-                                 .main_epoch = stored->main_epoch(),
+                                 .main_epoch = epoch,
                                  .copies = stored->copies()};
   }
   const auto& error = reply.error();
@@ -134,9 +137,8 @@ ProducerCore::Repeated PartitionSender::remove(BatchId id, const RefusedMessages
 
 void PartitionSender::act(const ProducerCore::Stored& action) {
   ++identity_.sequence;
-  const Unanswered& stored = batches_[action.id - first_id_];
-  if (action.success.base_offset != kNoOffset && stored.sent_to == topic_id_) {
-    const Offset end = action.success.base_offset + stored.batch.count;
+  if (action.success.base_offset != kNoOffset && action.success.main_epoch != 0) {
+    const Offset end = action.success.base_offset + batches_[action.id - first_id_].batch.count;
     if (end > acknowledged_.end) acknowledged_ = {action.success.main_epoch, end};
   }
   answered(action.id, Delivered{.partition = partition_,

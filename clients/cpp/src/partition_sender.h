@@ -51,6 +51,7 @@ class PartitionSender final {
     topic_id_ = topic_id;
     route_ = {};
     acknowledged_ = {};
+    core_.topic_recreated();
   }
   void learned(const PartitionMain& main) { route_.learned(main.main, main.epoch, main.version); }
   void follow_route();  // sends to where the main is now, if that is connected

@@ -84,6 +84,7 @@ class ProducerCore {
 
   void add(std::uint64_t now_ms);  // the next batch; ids count up from 0
   void link_up(MainEpoch epoch, std::uint64_t now_ms);
+  void topic_recreated() { epoch_ = 0; }  // the epochs of its mains start again
   void link_down(const Error& reason, std::uint64_t now_ms);
   // For a batch that was sent since the last link_up; answers to others are the shell's to drop.
   void answered(BatchId id, const Verdict& verdict, std::uint64_t now_ms);
