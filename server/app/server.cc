@@ -448,9 +448,10 @@ Status Server::start_loops() {
                        ("andyx-loop-" + std::to_string(loop->index())).c_str());
   }
   node_.producer_ids.start(*controller_, *node_.shard, *node_.read_pool);
-  // From here on images reach the loops by publish(); none is missed, because it runs on the
-  // control loop.
-  auto image = run_on<std::shared_ptr<const Image>>(*control_loop_, [this] {
+  // From here on images reach the loops through publish(). It runs on the control loop, so the
+  // first image must be posted from there too: a later one could overtake it otherwise.
+  std::vector<std::future<Status>> opened;
+  auto image = run_on<std::shared_ptr<const Image>>(*control_loop_, [this, &opened] {
     applied_ =
         std::make_unique<AppliedMetadata>(*control_loop_, *node_.shard, node_.config.node_id);
     applied_->image(controller_->image());
@@ -459,15 +460,16 @@ Status Server::start_loops() {
     if (node_.tls.server || node_.tls.client || node_.jwt)
       certificate_ = std::make_unique<CertificateWatch>(*control_loop_, node_.tls, node_.jwt);
     loops_listen_ = true;
-    return controller_->image();
+    auto first = controller_->image();
+    for (auto& loop : node_.loops) {
+      auto promise = std::make_shared<std::promise<Status>>();
+      opened.push_back(promise->get_future());
+      loop->net_loop().post([loop = loop.get(), first, promise] {
+        promise->set_value(loop->open_partitions(first));
+      });
+    }
+    return first;
   });
-  std::vector<std::future<Status>> opened;
-  for (auto& loop : node_.loops) {
-    auto promise = std::make_shared<std::promise<Status>>();
-    opened.push_back(promise->get_future());
-    loop->net_loop().post(
-        [loop = loop.get(), image, promise] { promise->set_value(loop->open_partitions(image)); });
-  }
   Status outcome;
   for (auto& one : opened) {
     if (auto status = one.get(); !status && outcome) outcome = status;
