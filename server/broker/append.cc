@@ -19,34 +19,17 @@ std::string duration_text(std::int64_t ms) {
   return std::to_string(ms) + "ms";
 }
 
-// A time that has passed means at once; one too far ahead would hold space for ever, and one beyond
-// the hard retention would never be delivered. `topic` is null if it does not exist.
 Status check_deliver_at(ByteSpan batch, const batch::Header& header, const Topic* topic) {
   if ((header.flags & batch::kFlagDeliverAt) == 0) return {};
-  constexpr auto kMaxDelayMs = static_cast<std::int64_t>(limits::kMaxDeliverAheadMs);
-  const std::int64_t hard_ms = topic == nullptr ? kNotSet : topic->effective.retention.hard_ms;
   const TimeUs now_us = net::wall_time_us();
   for (std::uint32_t i = 0; i < header.count; ++i) {
-    const TimeUs at_us = batch::deliver_at_us(batch, i);
-    if (at_us < 0 || at_us - now_us > kMaxDelayMs * 1'000) {
-      return fail(ErrorCode::kBadArgument,
-                  "the batch was rejected because a message has the delivery time " +
-                      std::to_string(at_us) +
-                      " (microseconds since 1970), which is negative or more than " +
-                      std::to_string(kMaxDelayMs / 86'400'000) + " days ahead",
-                  "Choose a delivery time within that limit, and check its unit.");
+    Status timely = check_delivery_time(batch::deliver_at_us(batch, i), now_us, topic);
+    if (timely) continue;
+    if (header.count > 1) {
+      timely.error().message += "; the other messages of its batch were rejected with it";
+      timely.error().specific_remedy += " Send the other messages again.";
     }
-    if (hard_ms != kNotSet && at_us - now_us > hard_ms * 1'000) {
-      return fail(
-          ErrorCode::kBadArgument,
-          "all messages of the batch were rejected because one is due in " +
-              duration_text((at_us - now_us + 999'999) / 1'000'000 * 1'000) +
-              ", but the hard retention of topic " + topic->name.url() + " would delete it after " +
-              duration_text(hard_ms),
-          "Choose an earlier delivery time, or increase the topic's hard retention. Soft retention "
-          "keeps a delayed message until it has been acknowledged. Send the other messages "
-          "again.");
-    }
+    return timely;
   }
   return {};
 }
@@ -86,6 +69,26 @@ std::expected<void, AppendRefusal> check(CoreLoop& here, const AppendRequest& re
 }
 
 }  // namespace
+
+Status check_delivery_time(TimeUs at_us, TimeUs now_us, const Topic* topic) {
+  constexpr auto kMaxDelayMs = static_cast<std::int64_t>(limits::kMaxDeliverAheadMs);
+  if (at_us < 0 || at_us - now_us > kMaxDelayMs * 1'000) {
+    return fail(ErrorCode::kBadArgument,
+                "a message has the delivery time " + std::to_string(at_us) +
+                    " (microseconds since 1970), which is negative or more than " +
+                    std::to_string(kMaxDelayMs / 86'400'000) + " days ahead",
+                "Choose a delivery time within that limit, and check its unit.");
+  }
+  const std::int64_t hard_ms = topic == nullptr ? kNotSet : topic->effective.retention.hard_ms;
+  if (hard_ms == kNotSet || at_us - now_us <= hard_ms * 1'000) return {};
+  return fail(
+      ErrorCode::kBadArgument,
+      "a message is due in " + duration_text((at_us - now_us + 999'999) / 1'000'000 * 1'000) +
+          ", but the hard retention of topic " + topic->name.url() + " would delete it after " +
+          duration_text(hard_ms),
+      "Choose an earlier delivery time, or increase the topic's hard retention. Soft retention "
+      "keeps a delayed message until it has been acknowledged.");
+}
 
 void append(Session& session, AppendRequest request, AppendDone done) {
   CoreLoop& here = session.loop();

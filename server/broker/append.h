@@ -52,6 +52,10 @@ struct AppendRequest {
   Acknowledged newest_ack = {};  // that this producer has received for this partition
 };
 
+// Returns kBadArgument if a message is due too far ahead, or after hard retention would delete it.
+// A time that has passed is valid. `topic` is null if it does not exist.
+Status check_delivery_time(TimeUs at_us, TimeUs now_us, const Topic* topic);
+
 // `done` when it is as durable as asked, on the partition's loop as a rule.
 void append(Session& session, AppendRequest request, AppendDone done);
 

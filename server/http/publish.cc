@@ -280,7 +280,12 @@ Status check(const ToPublish& wanted, const Node& node) {
   }
   const std::uint64_t of_node = node.config.max_message_bytes;
   const std::uint64_t most = topic ? max_message_bytes(**topic, of_node) : of_node;
+  const TimeUs now_us = net::wall_time_us();
   for (std::size_t i = 0; i < wanted.messages.size(); ++i) {
+    // Requests share batches, and a rejected batch would fail the messages of other requests too.
+    Status timely = check_delivery_time(wanted.messages[i].deliver_at_us, now_us,
+                                        topic ? topic->get() : nullptr);
+    if (!timely) return timely;
     const std::size_t bytes = size_of(wanted.messages[i]);
     if (bytes <= most) continue;
     return fail(ErrorCode::kMessageTooLarge,

@@ -76,6 +76,7 @@ TEST_CASE("a message that hard retention would delete before it is due is reject
                                  {"--header", "Andyx-Deliver-At: +2h", "--data-binary", "m"});
   CHECK(http.status == 400);
   CHECK(http.body.contains("hard retention"));
+  CHECK_FALSE(http.json().contains("stored"));  // it never reached a batch that requests share
 
   produce_delayed(cli, "+59m");
   cli.ok({"retention", "set", "t", "--soft", "1h"});
