@@ -242,22 +242,6 @@ void PartitionReader::peek(Offset offset, std::size_t max_bytes, Fetched fetched
   read_log(offset, max_bytes, std::move(fetched));
 }
 
-void PartitionReader::age_of(Offset offset, std::function<void(Result<TimeUs>)> found) {
-  if (const CachedBatch* batch = cached(offset)) {
-    return found(batch::read_header(batch->bytes.span())->append_time_us);
-  }
-  read_log(
-      offset, 1, [this, offset, found = std::move(found)](Result<std::vector<SharedBytes>> read) {
-        if (!read) return found(std::unexpected(read.error()));
-        if (read->empty()) {
-          return found(fail(
-              ErrorCode::kOffsetOutOfRange,
-              partition_.describe() + ": there is no message " + std::to_string(offset) + " yet"));
-        }
-        found(batch::read_header(read->front().span())->append_time_us);
-      });
-}
-
 void PartitionReader::bytes_from(Offset offset, std::function<void(Result<std::uint64_t>)> found) {
   loop_.off_loop(
       [this, keep = partition_.shared_from_this(), offset, found = std::move(found)]() mutable {

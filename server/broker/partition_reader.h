@@ -56,9 +56,8 @@ class PartitionReader {
   // lag. Unlike fetch(), it does not wait for repairs. Calls `fetched` on this loop, possibly
   // immediately.
   void peek(Offset offset, std::size_t max_bytes, Fetched fetched);
-  // For descriptions of lag; on this loop, perhaps at once. The append time of the batch that
-  // holds `offset`; and an estimate of the bytes that are stored from `offset` to the end.
-  void age_of(Offset offset, std::function<void(Result<TimeUs>)> found);
+  // Estimates the bytes that are stored from `offset` to the end, for descriptions of lag. Calls
+  // `found` on this loop, perhaps immediately.
   void bytes_from(Offset offset, std::function<void(Result<std::uint64_t>)> found);
 
  private:

@@ -129,23 +129,13 @@ TEST_CASE("size retention deletes the oldest batches over the limit") {
   CHECK(running.starts_at(30, running.now_us));  // the newest stays
 }
 
-TEST_CASE("how old and how much lies behind an offset") {
+TEST_CASE("how many bytes are stored from an offset on") {
   Running running({}, false);
   auto& harness = running.harness;
   running.produce();
-  std::promise<Result<TimeUs>> age;
   std::promise<Result<std::uint64_t>> bytes;
   harness.run([&] {
-    harness.partition().reader().age_of(4, [&](const auto& found) { age.set_value(found); });
     harness.partition().reader().bytes_from(15, [&](const auto& found) { bytes.set_value(found); });
   });
-  const auto appended_us = age.get_future().get();
-  REQUIRE(appended_us);
-  CHECK(*appended_us >= running.now_us);
   CHECK(bytes.get_future().get() == harness.shard().log_state(data_log(kPartition))->bytes / 2);
-  std::promise<Result<TimeUs>> none;
-  harness.run([&] {
-    harness.partition().reader().age_of(30, [&](const auto& found) { none.set_value(found); });
-  });
-  CHECK(none.get_future().get().error().code == ErrorCode::kOffsetOutOfRange);
 }
