@@ -95,7 +95,8 @@ int run_certs_command(int argc, const char* const* argv) {
   if (hosts.empty()) hosts = {"localhost", "127.0.0.1", "::1"};
   const std::string& directory = words[0];
   if (const auto made = make_certificates(directory, user, hosts); !made) {
-    std::cerr << "andyx-server: " << made.error().name() << ": " << made.error().message << "\n";
+    std::cerr << "andyx-server: " << made.error().name() << ": " << made.error().message << "\n  "
+              << made.error().remedy() << "\n";
     return 1;
   }
   if (of_user) {
