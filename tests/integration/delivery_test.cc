@@ -149,7 +149,9 @@ TEST_CASE("a message that comes again is worked on before later ones of its key"
   reader.answer(client::AnswerKind::kUnacknowledge, *first);
   REQUIRE(wait_until([&] { return reader->stats().messages_received == 51; }));
   reader.answer(client::AnswerKind::kAcknowledge, *second);  // it was to wait for the first one
-  REQUIRE(reader->flush_answers().has_value());
+  const Status flushed = reader->flush_answers();
+  REQUIRE_FALSE(flushed.has_value());
+  CHECK(flushed.error().code == ErrorCode::kNotYours);
   CHECK(reader->stats().answers_refused == 1);
   CHECK(lag(cli, "one-key") == 50);
   for (int i = 0; i < 50; ++i) {
