@@ -91,6 +91,11 @@ void MainLog::durable(Offset end) {
   core_->durable(end, replication_now_ms());
 }
 
+void MainLog::start_advanced(Offset start) {
+  core_->start_advanced(start, replication_now_ms());
+  log_.act();
+}
+
 void MainLog::refused(Offset from, bool first) {
   while (!recent_.empty() && recent_.back().header.end_offset() > from) recent_.pop_back();
   if (first) core_->append_refused(from, replication_now_ms());

@@ -33,7 +33,7 @@ class MainLog {
   void appended(const batch::Header& header, const SharedBytes& batch, protocol::Acks level,
                 std::uint64_t token);
   void duplicate(Offset end, protocol::Acks level, std::uint64_t token);
-  void start_advanced(Offset start) { core_->start_advanced(start); }
+  void start_advanced(Offset start);
   void durable(Offset end);
   // `first`: of those that storage refuses now.
   void refused(Offset from, bool first);

@@ -130,11 +130,12 @@ void MainCore::ask_for_new_epoch(std::uint64_t now_ms) {
   actions_.emplace_back(AskForNewEpoch{});
 }
 
-void MainCore::start_advanced(Offset start) {
+void MainCore::start_advanced(Offset start, std::uint64_t now_ms) {
   assert(start <= copy_.committed);
   if (start <= copy_.start) return;
   copy_.start = start;
   copy_.epochs.trim(start);
+  wake_parked(now_ms, false);  // otherwise a failover would bring the deleted messages back
 }
 
 void MainCore::image_moved(const ReplicationRecord& record, std::uint64_t now_ms) {
@@ -442,13 +443,15 @@ void MainCore::answer(Peer& peer, FetchEntry entry, FetchAnswer answer) {
   answer.durable = copy_.durable;
   answer.committed = copy_.committed;
   peer.told_committed = copy_.committed;
+  peer.told_start = copy_.start;
   peer.parked.reset();
   actions_.emplace_back(AnswerFetch{.replica = entry.replica, .answer = answer});
 }
 
 // Of an entry that matches.
 bool MainCore::answer_if_news(Peer& peer, const FetchEntry& entry, bool at_any_rate) {
-  const bool news = entry.fetch_offset < copy_.end || peer.told_committed < copy_.committed;
+  const bool news = entry.fetch_offset < copy_.end || peer.told_committed < copy_.committed ||
+                    peer.told_start < copy_.start;
   if (!news && !at_any_rate) return false;
   sent_end_ = std::max(sent_end_, copy_.end);
   answer(peer, entry,

@@ -83,7 +83,7 @@ class MainCore {
   // same, and the epoch takes no more appends.
   void append_refused(Offset from, std::uint64_t now_ms);
   // Retention; not above what is committed.
-  void start_advanced(Offset start);
+  void start_advanced(Offset start, std::uint64_t now_ms);
 
   // A replica's entry. Answered at once, or when there is something to tell, at the latest at
   // `deadline_ms`. A newer entry of the same replica takes the place of the one that waits.
@@ -124,6 +124,7 @@ class MainCore {
     bool matched = false;  // in this epoch and incarnation; `durable` counts only then (1)
     Offset durable = 0;
     Offset told_committed = 0;  // by the newest answer
+    Offset told_start = 0;      // likewise
     std::uint64_t last_request = 0;
     std::optional<Parked> parked;
     // It held everything that was here at this time. The probe: when it reaches `probe_end`, it

@@ -158,7 +158,9 @@ void ReplicaLog::duplicate(Offset end, protocol::Acks level, std::uint64_t token
 }
 
 void ReplicaLog::retain(Offset from) {
-  if (main() != nullptr && from <= copy_.committed) main_->start_advanced(from);
+  if (main() == nullptr || from > copy_.committed) return;
+  main_->start_advanced(from, now_ms());
+  act();
 }
 
 // ---- From other nodes ----

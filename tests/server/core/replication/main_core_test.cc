@@ -61,7 +61,7 @@ TEST_CASE("a diverging replica is told how far the main has its epoch, and count
 TEST_CASE("a replica behind the start of the log begins anew there") {
   Fixture f;
   f.all_follow();
-  f.core().start_advanced(8);
+  f.core().start_advanced(8, f.now);
   f.fetch(2, 5, 4, 5);
   CHECK(f.answer().kind == Kind::kReset);
   CHECK(f.answers[0].answer.start == 8);
@@ -69,6 +69,21 @@ TEST_CASE("a replica behind the start of the log begins anew there") {
   CHECK(f.answer().kind == Kind::kMatched);
   f.fetch(2, 9, 0, 9);  // empty, but it would lack a record that the main keeps
   CHECK(f.answer().kind == Kind::kReset);
+}
+
+TEST_CASE("an idle replica learns of a purge without waiting for its fetch to expire") {
+  Fixture f;
+  f.all_follow();
+  f.fetch(2, 10, 4, 10);
+  f.fetch(2, 10, 4, 10);
+  f.take();
+  f.core().start_advanced(8, f.now);
+  f.take();
+  CHECK(std::ranges::any_of(
+      f.answers, [](const AnswerFetch& one) { return one.replica == 2 && one.answer.start == 8; }));
+  f.fetch(2, 10, 4, 10);
+  f.take();
+  CHECK(f.answers.empty());
 }
 
 TEST_CASE("foreign, stale and malformed entries are refused and change nothing") {
