@@ -192,7 +192,8 @@ constexpr ErrorInfo kTable[] = {
     {ErrorCode::kStaleAttach, "stale_attach", "another consumer has taken over from this one",
      "Subscribe again if this consumer should keep running.", kNotStored, false},
     {ErrorCode::kNotYours, "not_yours", "the message is held by another consumer",
-     "Acknowledge only messages that were delivered to this consumer.", kNotStored, false},
+     "The message may be processed again. Acknowledge sooner or extend the ack timeout, and acknowledge only messages that this consumer received.",
+     kNotStored, false},
     {ErrorCode::kCreditOverflow, "credit_overflow",
      "the consumer granted more credit than the limit allows",
      "Reduce the prefetch size. At most 256 MiB and 10,000,000 messages of credit can be "
@@ -260,7 +261,7 @@ constexpr ErrorInfo kTable[] = {
     {ErrorCode::kNoController, "no_controller",
      "the cluster has no controller, because a majority of its metadata voters is unreachable",
      "Retry after a delay. If this persists, bring the nodes with the metadata role back online. "
-     "Producing and consuming continue in the meantime.",
+     "Partitions whose in-sync replicas are all online keep working in the meantime.",
      kNotStored, true},
     {ErrorCode::kUnknownNode, "unknown_node", "the node does not exist in this cluster",
      "Check the node id against the cluster's list of nodes.", kNotStored, false},

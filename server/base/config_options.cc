@@ -150,11 +150,12 @@ void add_node_options(CLI::App& app, Config& config, RawOptions& raw) {
                "id with which it was created.");
   group.number("--cores", config.cores, 0, 256,
                "Number of event loop threads. The value 0 starts one for each CPU.");
-  group.number("--busy-poll-us", config.busy_poll_us, 0, 10'000,
-               "Microseconds for which an event loop and the storage writer poll before they "
-               "sleep, around small writes. Polling cuts the latency of single messages by a "
-               "quarter or more, and costs each thread up to this much CPU time per message. The "
-               "value 0 disables it.");
+  group.number(
+      "--busy-poll-us", config.busy_poll_us, 0, 10'000,
+      "During and after a small write, the event loop and the storage writer poll for this "
+      "many microseconds before they sleep. Polling cuts the latency of single messages by a "
+      "quarter or more, and costs each thread up to this much CPU time per message. The "
+      "value 0 disables it.");
   group.number("--max-connections", config.max_connections, 1, 1'000'000,
                "Maximum number of concurrent client connections. It is capped at 7/8 of the hard "
                "limit on open files (ulimit -Hn).");
@@ -274,8 +275,9 @@ void add_access_options(CLI::App& app, AccessConfig& access, RawOptions& raw) {
              "Value that a token's aud claim must contain. By default, any audience is accepted.");
   group.text("--jwt-user-claim", "CLAIM", access.jwt.user_claim, "Claim that holds the user name.")
       ->check(not_empty());
-  group.text("--jwt-roles-claim", "CLAIM", access.jwt.roles_claim,
-             "Claim that lists the Andy X users whose permissions the token also grants.");
+  group.text(
+      "--jwt-roles-claim", "CLAIM", access.jwt.roles_claim,
+      "Claim that lists the client's roles. Each role is the name of an Andy X user, whose permissions the client also gets.");
   group.number("--auth-grace-ms", access.grace_ms, 10'000,
                std::numeric_limits<std::uint32_t>::max(),
                "Milliseconds for which this node keeps accepting known users while it cannot "
@@ -308,8 +310,8 @@ void add_storage_options(CLI::App& app, Config& config) {
   group.boolean("--direct-io", config.direct_io,
                 "Whether writes to a fast disk bypass the page cache under heavy load, which gives "
                 "more throughput for less CPU time. This needs --fsync and ext4 or XFS; the log "
-                "reports at startup whether it applies. Consumers that lag then read from the "
-                "disk, so set it to false if you have many of them and reads are slow.");
+                "reports at startup whether it applies. Lagging consumers then read from disk, "
+                "so set this to false if many consumers lag and disk reads are slow.");
   app.add_flag("--accept-data-loss", config.accept_data_loss,
                "Start even though both copies of a database file are corrupt or metadata has been "
                "lost, and keep the data that can still be read. Use this for one start only. It "

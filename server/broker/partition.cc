@@ -295,6 +295,15 @@ void Partition::restored(std::span<const SharedBytes> batches) {
 
 Error Partition::not_main() const {
   const NodeId self = loop_.node().config.node_id;
+  if (is_main() && record_.in_sync.size() < record_.min_in_sync) {
+    return {
+        .code = ErrorCode::kNotMain,
+        .message =
+            describe() +
+            " is unavailable: its main has changed, and fewer than min-in-sync replicas are in sync",
+        .node = self,
+        .specific_remedy = "Start the nodes that hold the partition's other replicas."};
+  }
   if (is_main())
     return {ErrorCode::kNotMain, describe() + ": this node is still taking over as its main", self};
   if (record_.main == 0) return {ErrorCode::kNotMain, describe() + " currently has no main"};

@@ -218,7 +218,7 @@ std::string node_note(const Image& image, const NodeRecord& node, const ClusterF
     notes.add("deleted " + count_text(report.expired, "unacknowledged message") +
               " through retention within the last day: let consumers catch up, or "
               "extend retention; andyx-cli subscription describe shows the affected "
-              "subscriptions");
+              "subscriptions, and topic describe NAME.dead shows deleted dead letters");
   }
   return notes.take();
 }

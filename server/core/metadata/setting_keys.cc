@@ -109,7 +109,8 @@ Result<const SettingKey*> find_setting(std::string_view key, Level level) {
                     (known.settable == Level::kTenant ? "" : " or above"),
                 possible);
   }
-  return fail(ErrorCode::kBadArgument, "there is no setting " + quoted(key), possible);
+  const std::string kafka_hint = key == "min.insync.replicas" ? "Use min-in-sync instead. " : "";
+  return fail(ErrorCode::kBadArgument, "there is no setting " + quoted(key), kafka_hint + possible);
 }
 
 Result<std::string> check_value(const SettingKey& key, std::string_view value) {

@@ -236,6 +236,7 @@ TEST_CASE("a node is safe to stop when nothing becomes unwritable and the voters
   const SafeToStop alone = safe_to_stop(cluster.image(), main, voters);
   CHECK_FALSE(alone.safe);
   CHECK(alone.why.find("last in-sync replica") != std::string::npos);
+  CHECK(alone.why.contains("default/default/default/alone"));
   REQUIRE(cluster.apply(DeleteTopicCommand{2}).status);
   REQUIRE(cluster.add_node(4, 1, true, kMetadataRole).status);
   REQUIRE(cluster.add_node(5, 1, true, kMetadataRole).status);
