@@ -138,12 +138,13 @@ TEST_CASE("an append whose answer is late is there as a whole, or never will be"
   auto epoch = blocking.campaign();
   REQUIRE(blocking.append(0, *epoch, {entry("before")}).outcome == AppendOutcome::kOk);
   redis.process().send_signal(SIGSTOP);
-  CHECK(blocking.append(1, *epoch, {entry("a"), entry("b")}).outcome ==
-        AppendOutcome::kIndeterminate);
+  // If a renewal of the claim meets the stopped store first, the claim expires before the append.
+  const AppendOutcome outcome = blocking.append(1, *epoch, {entry("a"), entry("b")}).outcome;
+  CHECK((outcome == AppendOutcome::kIndeterminate || outcome == AppendOutcome::kFenced));
   redis.process().send_signal(SIGCONT);
   Result<Position> tail = blocking.tail();
   while (!tail) tail = blocking.tail();
-  CHECK((*tail == 1 || *tail == 3));
+  CHECK((*tail == 1 || (*tail == 3 && outcome == AppendOutcome::kIndeterminate)));
   epoch = blocking.campaign();
   REQUIRE(epoch);
   CHECK(blocking.append(*tail, *epoch, {entry("after")}).outcome == AppendOutcome::kOk);
