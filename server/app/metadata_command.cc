@@ -36,7 +36,7 @@ int told(const Result<std::string>& done) {
   }
   const Error& error = done.error();
   std::cerr << "andyx-server: " << static_cast<unsigned>(error.code) << ' ' << error.name() << ": "
-            << error.message << "\n  " << error.remedy() << "\n";
+            << error.message << "\nremedy: " << error.remedy() << "\n";
   return kRefusedStatus;
 }
 

@@ -402,10 +402,15 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     if (std::exchange(said_, reason) == reason) return;
     if (!trouble)
       return log::info("the metadata store is available again", {{"store", store_->name()}});
+    // The remedies of the codes concern a node and its disk, not a database.
+    const std::string_view remedy =
+        trouble->specific_remedy.empty()
+            ? "Check the database, its log, and the network between it and this node."
+            : trouble->remedy();
     log::warn(
         "this node cannot use the metadata store; unless another node can, "
         "metadata changes fail, but producing and consuming continue",
-        {{"store", store_->name()}, {"message", trouble->message}, {"remedy", trouble->remedy()}});
+        {{"store", store_->name()}, {"message", trouble->message}, {"remedy", remedy}});
   }
 
   // It never goes back.

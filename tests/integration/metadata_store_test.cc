@@ -207,7 +207,7 @@ TEST_CASE("a store that falls back to older metadata is noticed, and costs no me
   redis.start();
   for (const int id : {1, 2, 3}) {
     CHECK(wait_until([&] { return nodes.node(id).log().contains("lost committed metadata"); }));
-    if (id == 1) CHECK(wait_until([&] { return ready().contains("serves no clients any more"); }));
+    if (id == 1) CHECK(wait_until([&] { return ready().contains("no longer serves clients"); }));
     nodes.node(id).terminate();
   }
   nodes.prepare(1, store).launch();

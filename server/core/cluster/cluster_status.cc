@@ -54,7 +54,7 @@ void note_voters(const Image& image, const ClusterFacts& facts, Notes& notes) {
   if (voters == 1 && image.nodes.size() > 1) {
     notes.add(std::to_string(image.nodes.size()) +
               " nodes share one metadata voter: metadata changes and failovers stop "
-              "while it is offline");
+              "if it fails");
   }
   const auto alive = static_cast<std::size_t>(std::ranges::count_if(facts.voters, [&](NodeId id) {
     const auto node = image.find_node(id);
