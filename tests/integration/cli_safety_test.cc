@@ -208,6 +208,138 @@ TEST_CASE("a retention change asks only if it deletes messages immediately") {
   CHECK(wait_until([&] { return cli.ok({"read", "keep/p/c/old"}).empty(); }));
 }
 
+TEST_CASE("a new or shorter hard limit asks if delayed messages are waiting") {
+  ServerProcess& server = shared_server();
+  const Cli cli(server);
+  const std::string topic = "later/p/c/t";
+  cli.ok({"topic", "create", topic});
+  cli.ok({"subscription", "create", topic, "s"});
+  cli.ok({"produce", topic, "--deliver-at", "+3d"}, "a\nb\n");
+  REQUIRE(wait_until([&] {
+    return cli.json({"subscription", "describe", topic, "s"}).at("partitions")[0].at("delayed") ==
+           2;
+  }));
+  const auto hard = [](const char* limit) {
+    return Words{"retention", "set", "later", "--hard", limit};
+  };
+  CHECK(Terminal(server, {"retention", "set", "later", "--soft", "1h"}).status_without_question() ==
+        kDone);
+  Terminal first(server, hard("7d"));
+  CHECK(first.respond("y\n") == kDone);
+  CHECK_MESSAGE(first.screen().contains("2 delayed messages"), first.screen());
+  CHECK(Terminal(server, hard("7d")).status_without_question() == kDone);
+  CHECK(Terminal(server, hard("8d")).status_without_question() == kDone);
+  CHECK(Terminal(server, hard("1d")).respond("n\n") == kWrongUsage);
+}
+
+TEST_CASE("lowering the replication factor asks, and mentions a lower min-in-sync") {
+  NodeGroup nodes;
+  for (const char* roles : {"metadata,broker", "broker", "broker"}) nodes.add(roles);
+  ServerProcess& server = nodes.node(1);
+  const Cli cli(server);
+  cli.ok({"topic", "create", "t", "--replication-factor", "3"});
+  const auto alter = [](const char* factor) {
+    return Words{"topic", "alter", "t", "--replication-factor", factor};
+  };
+  const auto replicas = [&] {
+    return cli.json({"topic", "describe", "t"}).at("partitions")[0].at("replicas").size();
+  };
+  CHECK(Terminal(server, alter("3")).status_without_question() == kDone);
+  Terminal lower(server, alter("2"));
+  CHECK(lower.respond("n\n") == kWrongUsage);
+  CHECK_MESSAGE(lower.screen().contains("min-in-sync from 2 to 1"), lower.screen());
+  REQUIRE(wait_until([&] {
+    return cli.run({"topic", "alter", "t", "--set", "min-in-sync=2"}).exit_code == kDone;
+  }));
+  Terminal same_minimum(server, alter("2"));
+  CHECK(same_minimum.respond("n\n") == kWrongUsage);
+  CHECK_FALSE(same_minimum.screen().contains("min-in-sync"));
+  CHECK(replicas() == 3);
+  Words confirmed = alter("2");
+  confirmed.emplace_back("--yes");
+  CHECK(Terminal(server, confirmed).status_without_question() == kDone);
+  CHECK(wait_until([&] { return replicas() == 2; }));
+}
+
+TEST_CASE("a timeout warns of a possible effect only if there can be one") {
+  NodeGroup nodes;
+  for (const char* role : {"metadata", "broker", "broker"}) nodes.add(role);
+  const Cli cli(nodes.node(1));
+  const auto partition = [&] { return cli.json({"topic", "describe", "t"}).at("partitions")[0]; };
+  cli.ok({"cluster", "balance", "--pause"});
+  cli.ok({"topic", "create", "t"});
+  cli.ok({"cluster", "elect", "t", "0", "--to", "2"});
+  REQUIRE(wait_until([&] {
+    return cli.run({"topic", "alter", "t", "--set", "min-in-sync=2"}).exit_code == kDone;
+  }));
+  nodes.node(3).kill_now();
+  REQUIRE(wait_until([&] { return partition().at("in_sync").size() == 1; }));
+  // An attempt that is in flight when the timeout expires may have been stored.
+  CHECK(wait_until([&] {
+    const CommandResult produced = cli.run({"--timeout", "1000", "produce", "t"}, "a\n");
+    return produced.exit_code == kTimedOut && produced.err.contains("were not stored");
+  }));
+  nodes.node(2).kill_now();
+  const CommandResult read = cli.run({"--timeout", "1000", "read", "t"});
+  CHECK(read.exit_code != kDone);
+  CHECK_FALSE_MESSAGE(read.err.contains("taken effect"), read.err);
+}
+
+TEST_CASE("deleting a topic reports the dead-letter topic that remains") {
+  const Cli cli(shared_server());
+  for (const char* topic : {"left", "left.dead", "both", "both.dead"})
+    cli.ok({"produce", topic}, "a\n");
+  for (const char* name : {"left", "lef?"}) {
+    Terminal terminal(shared_server(), {"topic", "delete", name});
+    CHECK(terminal.respond("n\n") == kWrongUsage);
+    CHECK_MESSAGE(terminal.screen().contains("1 dead letter"), terminal.screen());
+  }
+  CHECK(cli.run({"topic", "delete", "left"}).err.contains("topic delete left.dead"));
+  CHECK(cli.run({"topic", "delete", "left.dead"}).err.empty());
+  CHECK(cli.run({"topic", "delete", "both*", "--yes"}).err.empty());
+}
+
+TEST_CASE("topic purge reports how many messages it deleted") {
+  const Cli cli(shared_server());
+  cli.ok({"produce", "counted"}, "a\nb\nc\n");
+  CHECK(
+      cli.run({"topic", "purge", "counted", "--before", "offset:1"}).err.contains(" 1 message\n"));
+  CHECK(cli.run({"topic", "purge", "counted"}).err.contains(" 2 messages\n"));
+}
+
+TEST_CASE("spreadsheet quoting causes one warning, and bad first lines send nothing") {
+  const Cli cli(shared_server());
+  const Words produce = {"produce", "sheet", "--input", "tsv"};
+  const CommandResult quoted = cli.run(produce, "k\tplain\nk\t\"one\ntwo\"\tx\nk\t\"again\n");
+  CHECK(quoted.exit_code == kDone);
+  CHECK(quoted.err.contains("warning: line 2 "));
+  CHECK(quoted.err.find("warning: ") == quoted.err.rfind("warning: "));
+  CHECK(cli.run(produce, "no tab\n").err.contains("nothing was sent"));
+  CHECK(cli.run(produce, "k\ta\nno tab\n").err.contains("1 message acknowledged"));
+}
+
+TEST_CASE("new users and tokens come with a note if permissions are not enforced") {
+  ServerProcess open, closed({.flags = {"--require-auth"}});
+  open.start();
+  closed.start();
+  for (const Words& create : {Words{"user", "create", "alice", "--certificate", "--consume", "*"},
+                              Words{"token", "create", "*", "--consume"}}) {
+    CHECK(Cli(open).run(create).err.contains("not enforced"));
+    const CommandResult enforced = Cli(closed.data_dir() + "/admin.sock").run(create);
+    CHECK(enforced.exit_code == kDone);
+    CHECK_FALSE(enforced.err.contains("not enforced"));
+  }
+}
+
+TEST_CASE("help and settings avoid misleading wording") {
+  const Cli cli(shared_server());
+  CHECK_FALSE(cli.ok({"retention", "set", "--help"}).contains("[Between"));
+  CHECK_FALSE(cli.ok({"token", "create", "--help"}).contains("[Between"));
+  CHECK_FALSE(cli.ok({"user", "create", "--help"}).contains("key of a token"));
+  cli.ok({"topic", "create", "origins"});
+  CHECK(cli.ok({"topic", "settings", "origins"}).contains("(server default)\n"));
+}
+
 // Runs andyx-cli without --server, with profiles that belong to one test.
 class Shell {
  public:

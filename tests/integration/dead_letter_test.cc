@@ -61,6 +61,32 @@ std::string find_dead_letter_topic(const Cli& cli, const std::string& topic) {
   return {};
 }
 
+TEST_CASE("dead list and dead redrive explain their results on standard error") {
+  ServerProcess server;
+  server.start();
+  const Cli cli(server);
+  cli.ok({"topic", "create", pay});
+  CHECK(cli.run({"dead", "list", pay}).err.contains("no waiting dead letters"));
+  make_dead_letters(cli, pay, "a\n");
+  cli.ok({"consume", pay, "-s", "other", "--from", "earliest", "--answer", "unack",
+          "--max-deliveries", "1", "--count", "1"});
+  REQUIRE(wait_until([&] { return count_dead_letters(cli, pay) == 2; }));
+  const std::string notes = cli.run({"dead", "list", pay}).err;
+  CHECK(notes.contains("columns"));
+  CHECK_FALSE(notes.contains("already"));
+  CHECK(cli.run({"dead", "redrive", pay, "-s", "typo"}).err.contains("does not exist"));
+
+  CHECK(cli.json({"dead", "redrive", pay, "-s", "other"}).at("redriven") == 1);
+  CHECK(cli.run({"dead", "list", pay}).err.contains("up to 1 dead letter "));
+  const std::string again = cli.run({"dead", "redrive", pay, "-s", "other"}).err;
+  CHECK(again.contains("no waiting dead letters"));
+  CHECK_FALSE(again.contains("does not exist"));
+  CHECK(cli.json({"dead", "redrive", pay}).at("redriven") == 1);
+  const CommandResult empty = cli.run({"dead", "list", pay});
+  CHECK(empty.out.empty());
+  CHECK(empty.err.contains("no waiting dead letters"));
+}
+
 // ---- Retention ----
 
 TEST_CASE("soft retention keeps a dead letter until it is redriven or acknowledged") {

@@ -245,6 +245,11 @@ std::string complaint(std::initializer_list<const char*> words) {
   return text.str().substr(0, text.str().find('\n'));
 }
 
+TEST_CASE("an acknowledgement level of Kafka is rejected with its equivalent") {
+  CHECK(complaint({"produce", "t", "--acks", "all"}).ends_with("'all' is 'quorum' here"));
+  CHECK(complaint({"produce", "t", "--acks", "most"}).ends_with("none|main|quorum"));
+}
+
 TEST_CASE("a mistyped command or option is named, with the nearest one that there is") {
   CHECK(complaint({"topics"}) == "unknown command 'topics': did you mean 'topic'?");
   CHECK(complaint({"topics", "list"}) == "unknown command 'topics': did you mean 'topic'?");

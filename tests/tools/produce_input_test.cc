@@ -85,6 +85,28 @@ TEST_CASE("TSV and JSON accept CRLF and skip blank lines, which still count as l
   CHECK(messages_of({.input = Input::kLines}, "a\n\n") == Sent{"a", ""});
 }
 
+TEST_CASE(
+    "JSON of the wrong shape is explained, and earlier lines are mentioned only if they exist") {
+  const auto error = [](const std::string& bytes) {
+    return messages_of({.input = Input::kJson}, bytes).back();
+  };
+  CHECK(error("[{\"payload\":\"a\"}]\n").contains("one object per line"));
+  CHECK(error(" [\n{\"payload\":\"a\"}\n]\n").contains("one object per line"));
+  const std::string missing = error("\n{\"id\":1}\n");
+  CHECK(missing.contains(R"("payload":"text")"));
+  CHECK(missing.contains("--input lines"));
+  CHECK_FALSE(missing.contains("earlier lines"));
+  CHECK(error("{\"payload\":\"a\"}\n{}\n").contains("earlier lines"));
+}
+
+TEST_CASE("spreadsheet quoting is recognized, but ordinary quotation marks are not") {
+  for (const char* text : {"\"first line", "a\t\"b", R"("a ""b"" c")"})
+    CHECK_MESSAGE(cli::has_spreadsheet_quoting(text), text);
+  for (const char* text :
+       {"", R"("")", R"("text")", R"({"a":""})", "5\" disk", R"("Hi", she said)"})
+    CHECK_FALSE_MESSAGE(cli::has_spreadsheet_quoting(text), text);
+}
+
 TEST_CASE("test messages are numbered from 1") {
   CHECK(messages_of({.count = 2}, "") == Sent{"message 1", "message 2"});
   CHECK(messages_of(

@@ -154,7 +154,7 @@ TEST_CASE("subscriptions at a glance: how far behind, for how long, who is there
         "TOPIC              SUBSCRIPTION  TYPE     LAG  LAG-TIME  CONSUMERS  STATE\n"
         "orders             billing       unique  1234     3m20s          0  "
         "no consumer is connected (parti…\n"
-        "shop/web/a/placed  mail          unique     0         -          ?  "
+        "shop/web/a/placed  mail          unique     ?         ?          ?  "
         "main node 2 does not answer: it…\n");
   CHECK(cli::subscriptions_table({behind}, true, true)
             .contains("no consumer is connected (partitions 1-2)"));
@@ -170,6 +170,24 @@ TEST_CASE("subscriptions at a glance: how far behind, for how long, who is there
   CHECK(json["subscriptions"][1]["blocked_code"] == "unavailable");
   CHECK(json["subscriptions"][1]["note"] == "it is away");
   CHECK(cli::subscription_names({behind, away}) == "billing\nmail\n");
+}
+
+TEST_CASE("counts that a partition's main did not report are not shown as exact") {
+  client::SubscriptionInfo subscription;
+  subscription.partitions.resize(2);
+  subscription.partitions[1].partition = 1;
+  subscription.partitions[1].blocked = "main node 2 does not answer";
+  CHECK(cli::subscription_table(subscription, false).contains("lag unknown\n"));
+  subscription.partitions[0].lag_messages = 12;
+  CHECK(cli::subscriptions_table({subscription}, false, false).contains(" 12+? "));
+  const std::string table = cli::subscription_table(subscription, false);
+  CHECK(table.contains("lag at least 12 messages\n"));
+  CHECK(table.ends_with("1      ?          ?    ?         ?          ?  ?\n"));
+
+  client::TopicInfo topic;
+  topic.partitions.resize(1);
+  topic.partitions[0].note = "node 2 does not answer";
+  CHECK(cli::topic_table(topic, false).ends_with(" ?          ?         ?      ?\n"));
 }
 
 TEST_CASE("topics at a glance: a sum that lacks a partition is not shown as one") {

@@ -1,4 +1,5 @@
 // topic, subscription and node commands: one request, one answer printed.
+#include <algorithm>
 #include <cstdio>
 
 #include "tools/cli/confirmation.h"
@@ -34,6 +35,22 @@ Outcome confirm_command(Session& session, const Destructive& command,
       session, [&] { return consequences_of(session.client.admin(), command); }, action);
 }
 
+void note_dead_letters(Session& session, const std::string& deleted_topic) {
+  const std::string text = remaining_dead_letters(session.client.admin(), deleted_topic);
+  if (!text.empty()) print_note(text);
+}
+
+// Prints how far a purge moved the start offsets, unless some of them are unknown.
+void note_purged(const client::TopicInfo& before, const client::TopicInfo& after) {
+  std::uint64_t purged = 0;
+  for (std::size_t i = 0; i < std::min(before.partitions.size(), after.partitions.size()); ++i) {
+    const client::PartitionInfo &was = before.partitions[i], &now = after.partitions[i];
+    if (!was.note.empty() || !now.note.empty()) return;
+    purged += now.start_offset - std::min(now.start_offset, was.start_offset);
+  }
+  std::fprintf(stderr, "andyx-cli: deleted %s\n", counted(purged, "message").c_str());
+}
+
 Outcome delete_topics(Session& session, const std::vector<client::TopicInfo>& topics) {
   for (const client::TopicInfo& topic : topics) {
     const Status deleted = session.client.admin().delete_topic(topic.topic);
@@ -43,6 +60,7 @@ Outcome delete_topics(Session& session, const std::vector<client::TopicInfo>& to
     const Outcome told = print(deleted_text(session, topic.topic));
     if (!told) return told;
   }
+  for (const client::TopicInfo& topic : topics) note_dead_letters(session, topic.topic);
   return tools::kDone;
 }
 
@@ -81,7 +99,9 @@ Outcome run_command(Session& session, const TopicDelete& command) {
   return confirm_command(session, command, [&]() -> Outcome {
     const Status deleted = session.client.admin().delete_topic(command.topic);
     if (!deleted) return std::unexpected(deleted.error());
-    return print(deleted_text(session, command.topic));
+    const Outcome printed = print(deleted_text(session, command.topic));
+    note_dead_letters(session, command.topic);
+    return printed;
   });
 }
 
@@ -92,9 +112,12 @@ Outcome run_command(Session& session, const TopicPurge& command) {
     return std::unexpected(reachable.error());
   const auto partition = command.partition ? static_cast<std::int32_t>(*command.partition) : -1;
   return confirm_command(session, command, [&]() -> Outcome {
+    const auto original = admin.describe_topic(command.topic);
     if (const Status purged = admin.purge_topic(command.topic, before, partition); !purged)
       return std::unexpected(purged.error());
-    return show(session, admin.describe_topic(command.topic), &topic_json, &topic_table);
+    const auto remaining = admin.describe_topic(command.topic);
+    if (original && remaining) note_purged(*original, *remaining);
+    return show(session, remaining, &topic_json, &topic_table);
   });
 }
 

@@ -98,9 +98,10 @@ CLI::App& add_topic_commands(CLI::App& app, Values& values) {
       create, "--replication-factor", spec.replication_factor, "R",
       "Replicas per partition (default 3, or the number of brokers if there are fewer)", 1,
       limits::kMaxReplicationFactor);
-  create.add_flag("--async", spec.async,
-                  "Replicate asynchronously: a message is acknowledged as soon as one replica has "
-                  "it, even with --acks quorum, so a failover can lose it");
+  create.add_flag(
+      "--async", spec.async,
+      "Replicate asynchronously: a message is acknowledged as soon as one replica has "
+      "it, even with --acks quorum, and there is no automatic failover. A forced election (cluster elect --accept-data-loss) can lose acknowledged messages");
   add_topic_list(group, values);
   CLI::App& describe = add_command(group, "describe", "Show a topic and its partitions",
                                    values.chosen, values.topic_describe);
@@ -237,7 +238,7 @@ void add_yes_flags(CLI::App& app, bool& yes) {
       {"subscription", "reset"}, {"retention", "set"},  {"retention", "delete"},
       {"tenant", "delete"},      {"product", "delete"}, {"component", "delete"},
       {"producer", "delete"},    {"user", "delete"},    {"token", "revoke"},
-      {"cluster", "remove"},     {"cluster", "elect"}};
+      {"cluster", "remove"},     {"cluster", "elect"},  {"topic", "alter"}};
   for (const auto& [group, command] : kDestructive) {
     app.get_subcommand(group)->get_subcommand(command)->add_flag("-y,--yes", yes,
                                                                  "Do not ask for confirmation");

@@ -1,9 +1,12 @@
 #include "tools/cli/consequences.h"
 
 #include <algorithm>
+#include <charconv>
 #include <optional>
 
 #include "protocol/net/loop.h"
+#include "tools/cli/dead_letters.h"
+#include "tools/cli/show.h"
 #include "tools/cli/show_text.h"
 #include "tools/common/progress.h"
 
@@ -58,16 +61,37 @@ std::string contents_of(client::Admin& admin, const std::string& name,
          count_text(subscriptions ? Count(subscriptions->size()) : std::nullopt, "subscription");
 }
 
+using Subscriptions = std::vector<client::SubscriptionInfo>;
+
+Result<Subscriptions> describe_subscriptions(client::Admin& admin, const std::string& topic) {
+  auto subscriptions = admin.list_subscriptions(topic);
+  if (!subscriptions) return subscriptions;
+  for (client::SubscriptionInfo& subscription : *subscriptions) {
+    auto described = admin.describe_subscription(topic, subscription.name);
+    if (!described) return std::unexpected(described.error());
+    subscription = std::move(*described);
+  }
+  return subscriptions;
+}
+
+// Returns the highest number of delayed messages that any one subscription is waiting for.
+std::uint64_t most_delayed(const Subscriptions& subscriptions) {
+  std::uint64_t most = 0;
+  for (const client::SubscriptionInfo& subscription : subscriptions) {
+    std::uint64_t delayed = 0;
+    for (const client::SubscriptionPartitionInfo& p : subscription.partitions) delayed += p.delayed;
+    most = std::max(most, delayed);
+  }
+  return most;
+}
+
 // Returns, for each partition, the offset below which every subscription has acknowledged all
 // messages.
-Result<std::vector<Offset>> lowest_floors(client::Admin& admin, const client::TopicInfo& topic) {
+std::vector<Offset> lowest_floors(const client::TopicInfo& topic,
+                                  const Subscriptions& subscriptions) {
   std::vector<Offset> floors(topic.partitions.size(), kNoOffset);
-  const auto subscriptions = admin.list_subscriptions(topic.topic);
-  if (!subscriptions) return std::unexpected(subscriptions.error());
-  for (const client::SubscriptionInfo& listed : *subscriptions) {
-    const auto subscription = admin.describe_subscription(topic.topic, listed.name);
-    if (!subscription) return std::unexpected(subscription.error());
-    for (const client::SubscriptionPartitionInfo& p : subscription->partitions) {
+  for (const client::SubscriptionInfo& subscription : subscriptions) {
+    for (const client::SubscriptionPartitionInfo& p : subscription.partitions) {
       if (p.partition < floors.size()) floors[p.partition] = std::min(floors[p.partition], p.floor);
     }
   }
@@ -86,13 +110,21 @@ Result<Offset> first_retained(client::Admin& admin, const std::string& topic,
   return found->offset;
 }
 
-// Describes what `policy` deletes from one topic right now; empty if it deletes nothing.
+bool shortens_hard_limit(const client::RetentionPolicy& policy,
+                         const std::optional<client::RetentionPolicy>& current) {
+  return policy.hard_ms >= 0 &&
+         (!current || current->hard_ms < 0 || policy.hard_ms < current->hard_ms);
+}
+
+// Describes what replacing `current` with `policy` deletes from one topic; empty if nothing.
 Result<std::string> excess_of(client::Admin& admin, const std::string& name,
-                              const client::RetentionPolicy& policy) {
+                              const client::RetentionPolicy& policy,
+                              const std::optional<client::RetentionPolicy>& current) {
   const auto topic = admin.describe_topic(name);
   if (!topic) return std::unexpected(topic.error());
-  const auto floors = lowest_floors(admin, *topic);
-  if (!floors) return std::unexpected(floors.error());
+  const auto subscriptions = describe_subscriptions(admin, name);
+  if (!subscriptions) return std::unexpected(subscriptions.error());
+  const std::vector<Offset> floors = lowest_floors(*topic, *subscriptions);
   const auto max_bytes = static_cast<std::uint64_t>(policy.size_bytes);
   std::uint64_t messages = 0, bytes = 0;
   for (const client::PartitionInfo& p : topic->partitions) {
@@ -101,7 +133,7 @@ Result<std::string> excess_of(client::Admin& admin, const std::string& name,
     if (!hard) return std::unexpected(hard.error());
     const auto soft = first_retained(admin, name, p, policy.soft_ms);
     if (!soft) return std::unexpected(soft.error());
-    const Offset start = std::max(*hard, std::min(*soft, floors->at(p.partition)));
+    const Offset start = std::max(*hard, std::min(*soft, floors.at(p.partition)));
     messages += start - std::min(start, p.start_offset);
     if (policy.size_bytes >= 0 && p.bytes > max_bytes) bytes += p.bytes - max_bytes;
   }
@@ -110,7 +142,29 @@ Result<std::string> excess_of(client::Admin& admin, const std::string& name,
     text += (text.empty() ? "about " : ", about ") +
             tools::short_bytes(static_cast<double>(bytes)) + " by size";
   }
+  if (!text.empty()) text += " immediately";
+  const std::uint64_t delayed = most_delayed(*subscriptions);
+  if (delayed > 0 && shortens_hard_limit(policy, current)) {
+    text += (text.empty() ? "up to " : ", and up to ") + counted(delayed, "delayed message") +
+            " that the hard limit may delete before the due time";
+  }
   return text;
+}
+
+// Returns the min-in-sync of a synchronous topic after `command` has set its replication factor.
+std::uint32_t min_in_sync_after(client::Admin& admin, const std::string& path,
+                                const TopicAlter& command, std::uint32_t factor) {
+  constexpr std::string_view kKey = "min-in-sync";
+  std::string configured;
+  if (const auto scope = admin.scopes().settings(path)) {
+    for (const client::Setting& setting : scope->settings)
+      if (setting.key == kKey && !setting.origin.empty()) configured = setting.value;
+  }
+  for (const auto& [key, value] : command.set)
+    if (key == kKey) configured = value;
+  std::uint32_t wanted = factor <= 2 ? 1 : factor / 2 + 1;  // stays if nothing is configured
+  std::from_chars(configured.data(), configured.data() + configured.size(), wanted);
+  return std::min(wanted, factor);
 }
 
 }  // namespace
@@ -118,7 +172,49 @@ Result<std::string> excess_of(client::Admin& admin, const std::string& name,
 Result<std::string> consequences_of(client::Admin admin, const TopicDelete& command) {
   const auto topic = admin.describe_topic(command.topic);
   if (is_missing(topic)) return std::unexpected(topic.error());
-  return "This permanently deletes the topic " + contents_of(admin, command.topic, topic) + ".\n";
+  const std::string dead = remaining_dead_letters(admin, command.topic);
+  return "This permanently deletes the topic " + contents_of(admin, command.topic, topic) + ".\n" +
+         note_line(dead);
+}
+
+std::string remaining_dead_letters(client::Admin admin, const std::string& topic) {
+  const auto letters = find_dead(admin, topic);
+  if (!letters) return {};
+  const std::string dead = dead_topic(topic);
+  std::string text =
+      "the dead-letter topic " + topic_url(dead) + " is not deleted with its topic. ";
+  if (letters->waiting > 0) {
+    text += "It holds " + counted(letters->waiting, "dead letter") +
+            ", which dead redrive would send to a new topic of the same name. ";
+  }
+  return text + "To delete it, run andyx-cli topic delete " + topic_name(dead);
+}
+
+Result<std::string> consequences_of(client::Admin admin, const TopicAlter& command) {
+  if (!command.replication_factor) return "";
+  const std::uint32_t factor = *command.replication_factor;
+  const auto topic = admin.describe_topic(command.topic);
+  if (is_missing(topic)) return std::unexpected(topic.error());
+  if (!topic) {
+    return "The replicas of " + topic_url(command.topic) + " could not be checked (" +
+           topic.error().message + "). The change may delete some of them.\n";
+  }
+  std::size_t replicas = 0;
+  std::uint32_t min_in_sync = 0;
+  for (const client::PartitionInfo& p : topic->partitions) {
+    replicas = std::max(replicas, p.replicas.size());
+    min_in_sync = std::max(min_in_sync, p.min_in_sync);
+  }
+  if (factor >= replicas) return "";
+  std::string text = "This deletes replicas of " + topic_url(command.topic) +
+                     ": each partition keeps " + number(factor) + " of " + number(replicas) + ".\n";
+  const std::uint32_t after = min_in_sync_after(admin, topic->topic, command, factor);
+  if (after < min_in_sync) {
+    text += "It also lowers min-in-sync from " + number(min_in_sync) + " to " + number(after) +
+            ", so a message can be acknowledged when it is on only " + counted(after, "disk") +
+            ".\n";
+  }
+  return text;
 }
 
 std::string consequences_of_deleting(client::Admin admin,
@@ -127,6 +223,8 @@ std::string consequences_of_deleting(client::Admin admin,
   for (std::size_t i = 0; i < std::min(topics.size(), kMaxListedTopics); ++i) {
     const std::string& name = topics[i].topic;
     text += "  " + contents_of(admin, name, admin.describe_topic(name)) + '\n';
+    if (std::ranges::find(topics, dead_topic(name), &client::TopicInfo::topic) == topics.end())
+      text += note_line(remaining_dead_letters(admin, name));
   }
   if (topics.size() > kMaxListedTopics)
     text += "  and " + counted(topics.size() - kMaxListedTopics, "more topic") + '\n';
@@ -147,7 +245,7 @@ Result<std::string> consequences_of(client::Admin admin, const SubscriptionDelet
   const auto subscription = admin.describe_subscription(command.topic, command.subscription);
   if (is_missing(subscription)) return std::unexpected(subscription.error());
   Count waiting;
-  if (subscription) {
+  if (subscription && std::ranges::all_of(subscription->partitions, is_reported)) {
     waiting = 0;
     for (const auto& p : subscription->partitions) *waiting += p.lag_messages + p.delayed;
   }
@@ -191,7 +289,8 @@ std::string consequences_of_retention(client::Admin admin, const std::string& pa
     if (topic.topic != path && !topic.topic.starts_with(prefix)) continue;
     const auto current = admin.scopes().retention(topic.topic);
     if (current && current->retention_origin.starts_with(prefix)) continue;  // a nearer policy
-    const auto excess = excess_of(admin, topic.topic, policy);
+    const auto excess =
+        excess_of(admin, topic.topic, policy, current ? current->retention : std::nullopt);
     if (is_missing(excess) || (excess && excess->empty())) continue;
     if (++listed > kMaxListedTopics) {
       lines += "  and more topics\n";
@@ -200,7 +299,7 @@ std::string consequences_of_retention(client::Admin admin, const std::string& pa
     lines += "  " + topic_url(topic.topic) + ": " +
              (excess ? *excess : "could not be checked (" + excess.error().message + ')') + '\n';
   }
-  return lines.empty() ? lines : "This change deletes stored messages immediately:\n" + lines;
+  return lines.empty() ? lines : "This change deletes stored messages:\n" + lines;
 }
 
 }  // namespace andyx::cli

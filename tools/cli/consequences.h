@@ -16,13 +16,20 @@ Result<std::string> consequences_of(client::Admin admin, const TopicDelete& comm
 Result<std::string> consequences_of(client::Admin admin, const TopicPurge& command);
 Result<std::string> consequences_of(client::Admin admin, const SubscriptionDelete& command);
 Result<std::string> consequences_of(client::Admin admin, const SubscriptionReset& command);
+// Returns an empty string unless the command lowers the replication factor.
+Result<std::string> consequences_of(client::Admin admin, const TopicAlter& command);
+
+// Describes the dead-letter topic that remains if `topic` is deleted, without a final LF. Returns
+// an empty string if there is none or it cannot be queried.
+std::string remaining_dead_letters(client::Admin admin, const std::string& topic);
 
 // Describes the deletion of the topics that match a pattern.
 std::string consequences_of_deleting(client::Admin admin,
                                      const std::vector<client::TopicInfo>& topics);
 
 // Describes the stored messages that are deleted immediately if `policy` becomes the policy of the
-// scope or topic `path`. Returns an empty string if there are none.
+// scope or topic `path`, and the delayed messages that may be deleted before they are due. Returns
+// an empty string if there are none.
 std::string consequences_of_retention(client::Admin admin, const std::string& path,
                                       const client::RetentionPolicy& policy);
 

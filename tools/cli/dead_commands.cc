@@ -7,6 +7,7 @@
 #include <mutex>
 
 #include "tools/cli/dead_letters.h"
+#include "tools/cli/print_result.h"
 #include "tools/cli/session.h"
 #include "tools/cli/show_text.h"
 #include "tools/common/output.h"
@@ -29,6 +30,32 @@ void append_line(std::string& out, const client::Message& message) {
   append_message(out, Print::kKeyValue, message);
 }
 
+// Explains why a command found no dead letters.
+void note_none(client::Admin& admin, const std::string& topic,
+               const std::optional<std::string>& subscription) {
+  std::string text = topic_url(topic) + " has no waiting dead letters";
+  if (subscription) {
+    text += " of the subscription '" + *subscription + "'";
+    const auto all = admin.list_subscriptions(topic);
+    if (all &&
+        std::ranges::find(*all, *subscription, &client::SubscriptionInfo::name) == all->end())
+      text += ", which does not exist. Run andyx-cli subscription list " + topic_name(topic);
+  }
+  print_note(text);
+}
+
+void note_before_list(const Session& session, const DeadLetters& letters) {
+  if (letters.redriven_after_first > 0) {
+    print_note("this list can include up to " +
+               counted(letters.redriven_after_first, "dead letter") +
+               " that dead redrive has already sent back and will not send again");
+  }
+  if (!session.json()) {
+    print_note(
+        "the columns are partition:offset, subscription, original partition:offset, deliveries, key (if any) and payload");
+  }
+}
+
 }  // namespace
 
 Outcome run_command(Session& session, const DeadList& command) {
@@ -40,6 +67,7 @@ Outcome run_command(Session& session, const DeadList& command) {
     if (letters.error().code != ErrorCode::kUnknownTopic) return std::unexpected(letters.error());
     if (auto topic = admin.describe_topic(command.topic); !topic)
       return std::unexpected(topic.error());
+    note_none(admin, command.topic, command.subscription);
     return tools::kDone;
   }
   std::uint64_t printed = 0;
@@ -62,6 +90,7 @@ Outcome run_command(Session& session, const DeadList& command) {
       client::Message message;
       while (!enough() && read->messages.next(message)) {
         if (!is_dead_of(message, command.subscription)) continue;
+        if (printed == 0) note_before_list(session, *letters);
         if (session.json())
           append_message(output.buffer(), Print::kJson, message);
         else
@@ -73,6 +102,8 @@ Outcome run_command(Session& session, const DeadList& command) {
     }
   }
   if (Status flushed = output.flush(); !flushed) return std::unexpected(flushed.error());
+  if (printed == 0 && !enough() && status == tools::kDone)
+    note_none(admin, command.topic, command.subscription);
   return status;
 }
 
@@ -91,6 +122,7 @@ Outcome run_command(Session& session, const DeadRedrive& command) {
     std::printf("%llu %s sent back to %s\n", static_cast<unsigned long long>(done.sent),
                 done.sent == 1 ? "message" : "messages", topic_url(command.topic).c_str());
   if (!done.status) return std::unexpected(done.status.error());
+  if (done.sent == 0 && command.count != 0U) note_none(admin, command.topic, command.subscription);
   return tools::kDone;
 }
 

@@ -131,6 +131,7 @@ Result<DeadLetters> find_dead(client::Admin& admin, const std::string& topic) {
   found.waiting = 0;
   for (const auto& partition : redriven->partitions) {
     found.waiting += partition.lag_messages;
+    found.redriven_after_first += partition.answered_above_floor;
     if (partition.partition < found.first.size())
       found.first[partition.partition] =
           std::max(found.first[partition.partition], partition.floor);

@@ -25,8 +25,9 @@ std::optional<std::string_view> origin_header(const client::Message& message,
 bool is_dead_of(const client::Message& message, const std::optional<std::string>& subscription);
 
 struct DeadLetters {
-  std::vector<Offset> first;  // in each partition, that was not sent back
-  std::uint64_t waiting = 0;  // that were not
+  std::vector<Offset> first;               // in each partition, that was not sent back
+  std::uint64_t waiting = 0;               // that were not
+  std::uint64_t redriven_after_first = 0;  // already redriven, but stored after one that was not
 };
 // kUnknownTopic: there are none yet.
 Result<DeadLetters> find_dead(client::Admin& admin, const std::string& topic);

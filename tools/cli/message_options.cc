@@ -206,10 +206,11 @@ void add_consumer(CLI::App& app, Consume& consume) {
       "Redeliver a message that is not acknowledged within this many milliseconds (default: "
       "never). Time spent waiting for the reader of the output does not count",
       1, limits::kMaxAckTimeoutMs);
-  add_number<std::uint64_t>(app, "--prefetch", consume.prefetch, "N",
-                            "Number of messages to prefetch per partition. Other consumers cannot "
-                            "receive them (default 100 with --type shared, otherwise 1000000)",
-                            1, limits::kMaxCreditMessages);
+  add_number<std::uint64_t>(
+      app, "--prefetch", consume.prefetch, "N",
+      "Total number of messages to prefetch, divided among the partitions (at least one each). Other consumers cannot "
+      "receive them (default 100 with --type shared, otherwise 1000000)",
+      1, limits::kMaxCreditMessages);
   add_number<std::uint32_t>(app, "--max-deliveries", consume.max_deliveries, "N",
                             "Move a message to the dead-letter topic after N failed deliveries "
                             "(default: never). See andyx-cli help dead",

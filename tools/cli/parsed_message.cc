@@ -1,5 +1,6 @@
 #include "tools/cli/parsed_message.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "protocol/net/loop.h"
@@ -110,6 +111,11 @@ Result<std::string> unescape_field(std::string_view text) {
 
 Result<ParsedMessage> parse_json_message(std::string_view line) {
   using ParsedJson = nlohmann::ordered_json;  // headers stay in their order
+  if (const std::size_t first = line.find_first_not_of(" \t");
+      first != std::string_view::npos && line[first] == '[') {
+    return unfit_line(
+        "found a JSON array, but one object per line is needed; convert it with jq -c '.[]'");
+  }
   try {
     return message_of(ParsedJson::parse(line));
   } catch (const ParsedJson::parse_error& error) {
@@ -126,7 +132,8 @@ Result<ParsedMessage> message_of(const ParsedJson& object) {
   auto payload = find_bytes(object, "payload");
   if (!payload) return std::unexpected(payload.error());
   if (!*payload) {
-    return unfit_line("no \"payload\" or \"payload_base64\" field in the JSON object");
+    return unfit_line(R"(no "payload" or "payload_base64" field in the JSON object; )"
+                      R"(the expected form is {"key":"optional","payload":"text"})");
   }
   message.payload = std::move(**payload);
   auto key = find_bytes(object, "key");
@@ -165,6 +172,18 @@ Result<ParsedMessage> parse_tsv_message(std::string_view line) {
   if (!payload) return std::unexpected(payload.error());
   message.payload = std::move(*payload);
   return message;
+}
+
+bool has_spreadsheet_quoting(std::string_view text) {
+  while (true) {
+    const std::size_t tab = text.find('\t');
+    const std::string_view field = text.substr(0, tab);
+    if (field.starts_with('"') &&
+        (std::ranges::count(field, '"') % 2 == 1 || field.substr(1).contains(R"("")")))
+      return true;
+    if (tab == std::string_view::npos) return false;
+    text.remove_prefix(tab + 1);
+  }
 }
 
 }  // namespace andyx::cli

@@ -32,4 +32,8 @@ Result<ParsedMessage> message_of(const ParsedJson& object);
 // Key, TAB, payload, as append_message escapes them. kBadArgument for anything else.
 Result<ParsedMessage> parse_tsv_message(std::string_view line);
 
+// Returns true if one of the tab-separated fields of `text` looks as if a spreadsheet had quoted
+// it: it starts with a quotation mark, and either lacks the closing one or contains doubled ones.
+bool has_spreadsheet_quoting(std::string_view text);
+
 }  // namespace andyx::cli

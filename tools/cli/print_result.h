@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include <cstdio>
 #include <string>
 
 #include "tools/cli/session.h"
@@ -15,6 +16,11 @@ inline Outcome print(std::string text) {
   output.buffer() = std::move(text);
   if (Status flushed = output.flush(); !flushed) return std::unexpected(flushed.error());
   return tools::kDone;
+}
+
+// Prints a remark on standard error, so that the output that scripts read does not change.
+inline void print_note(const std::string& text) {
+  std::fprintf(stderr, "andyx-cli: note: %s\n", text.c_str());
 }
 
 // Prints what came, as JSON or as a table; or hands the error on.

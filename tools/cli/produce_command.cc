@@ -49,6 +49,8 @@ bool is_loss(const Error& error) { return error.code == ErrorCode::kAcknowledged
 class Outcomes {
  public:
   void add(const client::BatchOutcome& outcome) {
+    if (outcome.error == nullptr || outcome.error->stored == Storedness::kNotStored)
+      certain_ += outcome.count;
     if (outcome.error == nullptr) {
       if (outcome.copies < fewest_copies_) fewest_copies_ = outcome.copies;
       return;
@@ -63,6 +65,8 @@ class Outcomes {
     const std::scoped_lock lock(mutex_);
     return error_;
   }
+  // Returns the number of messages that are known to be either stored or not stored.
+  std::uint64_t certain() const { return certain_; }
   // That hold each message, at least; 0: not known.
   std::uint32_t fewest_copies() const {
     const std::uint32_t fewest = fewest_copies_;
@@ -73,6 +77,7 @@ class Outcomes {
   static constexpr std::uint32_t kNone = ~std::uint32_t{0};
 
   std::atomic<bool> failed_ = false;
+  std::atomic<std::uint64_t> certain_ = 0;
   std::atomic<std::uint32_t> fewest_copies_ = kNone;
   mutable std::mutex mutex_;  // guards error_
   Error error_;
@@ -105,6 +110,18 @@ class TooLarge {
   std::string others_;
 };
 
+// Prints a warning and returns true if a TSV message looks like the export of a spreadsheet.
+bool warn_of_quoting(const ProduceInput& input, const client::OutMessage& message) {
+  if (!has_spreadsheet_quoting(message.key.value_or("")) &&
+      !has_spreadsheet_quoting(message.payload))
+    return false;
+  std::fprintf(
+      stderr,
+      "andyx-cli: warning: %s has a field that looks quoted by a spreadsheet. --input tsv is the format of read --print tsv: quotation marks are stored unchanged, and every line break starts a new message\n",
+      input.place().c_str());
+  return true;
+}
+
 // Sends every message but those over the topic's limit; stops at the first that is refused for
 // another reason, at a signal, and soon after a batch has failed.
 Status send_messages(ProduceInput& input, client::Producer& producer, const Produce& command,
@@ -118,6 +135,7 @@ Status send_messages(ProduceInput& input, client::Producer& producer, const Prod
   constexpr std::uint64_t kProgressEveryMessages = 1024;
   client::OutMessage message;
   TooLarge too_large;
+  bool check_quoting = command.input == Input::kTsv;
   while (!outcomes.failed()) {
     const Result<bool> more = input.next(message);
     if (!more && more.error().code != ErrorCode::kMessageTooLarge)
@@ -127,6 +145,7 @@ Status send_messages(ProduceInput& input, client::Producer& producer, const Prod
       continue;
     }
     if (!*more || signal.stopped()) break;
+    if (check_quoting && warn_of_quoting(input, message)) check_quoting = false;
     if (Status sent = producer.send(message); !sent) {
       sent.error().message = input.place() + ": " + sent.error().message;
       if (sent.error().code != ErrorCode::kMessageTooLarge) return sent;
@@ -227,12 +246,21 @@ Outcome run_command(Session& session, const Produce& command) {
                  acknowledged.c_str());
     return std::unexpected(outcomes->error());
   }
-  std::fprintf(stderr, "andyx-cli: %s acknowledged before this error:\n", acknowledged.c_str());
+  if (messages.unfit() && flushed && stats.messages_acked == 0 && !outcomes->failed())
+    std::fputs("andyx-cli: nothing was sent because of this error:\n", stderr);
+  else
+    std::fprintf(stderr, "andyx-cli: %s acknowledged before this error:\n", acknowledged.c_str());
   if (!sent && messages.unfit()) {  // as a file that cannot be read
     tools::print_error("andyx-cli", sent.error());
     return tools::kWrongUsage;
   }
-  return std::unexpected(sent ? flushed.error() : sent.error());
+  Error error = sent ? flushed.error() : sent.error();
+  if (error.code == ErrorCode::kTimedOut && error.specific_remedy.empty() &&
+      outcomes->certain() == messages.messages()) {
+    error.specific_remedy =
+        "The unacknowledged messages were not stored, so you can send them again. Run andyx-cli cluster status, or allow more time with --timeout.";
+  }
+  return std::unexpected(std::move(error));
 }
 
 }  // namespace andyx::cli

@@ -57,9 +57,12 @@ Result<bool> ProduceInput::next(client::OutMessage& message) {
     text.remove_suffix(1);
   if (Status taken = take_apart(text, message); !taken) {
     unfit_ = true;
-    return fail(
-        taken.error().code, place() + ": " + taken.error().message,
-        "Correct this line and send the input again from this line on; the earlier lines have been sent. To send lines unchanged, use --input lines.");
+    const std::string retry =
+        messages_ == 1
+            ? "Correct the input and send it again."
+            : "Correct this line and send the input again from this line on; the earlier lines have been sent.";
+    return fail(taken.error().code, place() + ": " + taken.error().message,
+                retry + " To send lines unchanged, use --input lines.");
   }
   return true;
 }

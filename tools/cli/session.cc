@@ -17,6 +17,27 @@ template <typename C>
 constexpr bool kOffline =
     std::is_same_v<C, MetadataRestore> || std::is_same_v<C, MetadataForceRecover>;
 
+template <typename C, typename... Listed>
+constexpr bool kOneOf = (std::is_same_v<C, Listed> || ...);
+
+template <typename C>
+constexpr bool kReadOnly =
+    kOneOf<C, Read, TopicList, TopicDescribe, SubscriptionList, SubscriptionDescribe, DeadList,
+           ProducerList, NodeStatus, ScopeList, ScopeDescribe, RetentionShow, ClusterStatusCommand,
+           ClusterNodes, ClusterSafeToStop, MetadataBackup>;
+
+// Replaces the general remedy for a missing response, which warns that the request may have taken
+// effect.
+Error with_read_only_remedy(Error error) {
+  const bool unanswered =
+      error.code == ErrorCode::kTimedOut || error.code == ErrorCode::kConnectionLost;
+  if (unanswered && error.specific_remedy.empty()) {
+    error.specific_remedy =
+        "Nothing was changed, so you can retry. Check that the server is running and reachable, run andyx-cli cluster status, or allow more time with --timeout.";
+  }
+  return error;
+}
+
 tools::ExitStatus ended(const Outcome& outcome, tools::ExitStatus (*status_of)(const Error&)) {
   if (outcome) return *outcome;
   tools::print_error("andyx-cli", outcome.error());
@@ -42,7 +63,7 @@ Error with_login_remedy(Error error, bool anonymous) {
 tools::ExitStatus wrong_usage(const Error&) { return tools::kWrongUsage; }
 
 tools::ExitStatus run_connected(const Arguments& arguments, client::Client client, bool anonymous) {
-  Session session{arguments.global, std::move(client)};
+  Session session{arguments.global, std::move(client), anonymous};
   const Outcome outcome = std::visit(
       [&session](const auto& command) -> Outcome {
         using C = std::decay_t<decltype(command)>;
@@ -50,6 +71,9 @@ tools::ExitStatus run_connected(const Arguments& arguments, client::Client clien
           return run_offline(command);
         } else if constexpr (std::is_same_v<C, Call>) {
           return command(session);
+        } else if constexpr (kReadOnly<C>) {
+          const Outcome read = run_command(session, command);
+          return read ? read : std::unexpected(with_read_only_remedy(read.error()));
         } else {
           return run_command(session, command);
         }
@@ -85,7 +109,8 @@ tools::ExitStatus run(const Arguments& arguments) {
   client_options.request_timeout_ms = options.timeout_ms;
   Result<client::Client> client = client::Client::connect(std::move(client_options));
   if (!client) {
-    tools::print_error("andyx-cli", with_login_remedy(client.error(), anonymous));
+    tools::print_error("andyx-cli",
+                       with_login_remedy(with_read_only_remedy(client.error()), anonymous));
     return tools::exit_status_of_start(client.error());
   }
   return run_connected(arguments, std::move(*client), anonymous);

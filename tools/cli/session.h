@@ -9,6 +9,7 @@ namespace andyx::cli {
 struct Session {
   GlobalOptions options;
   client::Client client;
+  bool anonymous = false;  // no credentials were given
 
   bool json() const { return options.output == OutputFormat::kJson; }
 };

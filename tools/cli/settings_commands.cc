@@ -1,4 +1,6 @@
 // Settings of every level, and what may be changed of a topic.
+#include "tools/cli/confirmation.h"
+#include "tools/cli/consequences.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/show.h"
 #include "tools/cli/show_scope.h"
@@ -13,20 +15,8 @@ Result<client::ScopeInfo> set_or_get(Session& session, const std::string& path,
   return set.empty() ? scopes.settings(path) : scopes.set_settings(path, set);
 }
 
-}  // namespace
-
-Outcome run_command(Session& session, const SettingsCommand& command) {
-  std::string path = command.path;
-  if (command.of_topic) {
-    const auto topic = TopicName::parse(path);
-    if (!topic) return std::unexpected(topic.error());
-    path = topic->path();
-  }
-  return show(session, set_or_get(session, path, command.set), &settings_json, &settings_table);
-}
-
 // The settings first: they are refused as a whole, and then nothing has happened yet.
-Outcome run_command(Session& session, const TopicAlter& command) {
+Outcome alter_topic(Session& session, const TopicAlter& command) {
   if (!command.set.empty()) {
     const auto topic = TopicName::parse(command.topic);
     if (!topic) return std::unexpected(topic.error());
@@ -40,6 +30,24 @@ Outcome run_command(Session& session, const TopicAlter& command) {
                                    .replication_factor = command.replication_factor.value_or(0)};
   return show(session, session.client.admin().alter_topic(command.topic, change), &topic_json,
               &topic_table);
+}
+
+}  // namespace
+
+Outcome run_command(Session& session, const SettingsCommand& command) {
+  std::string path = command.path;
+  if (command.of_topic) {
+    const auto topic = TopicName::parse(path);
+    if (!topic) return std::unexpected(topic.error());
+    path = topic->path();
+  }
+  return show(session, set_or_get(session, path, command.set), &settings_json, &settings_table);
+}
+
+Outcome run_command(Session& session, const TopicAlter& command) {
+  return run_confirmed(
+      session, [&] { return consequences_of(session.client.admin(), command); },
+      [&] { return alter_topic(session, command); });
 }
 
 }  // namespace andyx::cli

@@ -24,6 +24,8 @@ struct TopicStats {
 std::string topic_stats_table(const std::vector<TopicStats>& topics, bool rates);
 std::string topic_stats_json(const std::vector<TopicStats>& topics);
 
+// Returns false if the partition's main could not report its counts, which are then all 0.
+bool is_reported(const client::SubscriptionPartitionInfo& partition);
 std::string subscription_table(const client::SubscriptionInfo& subscription, bool wide);
 std::string subscription_json(const client::SubscriptionInfo& subscription);
 // As described; with a column for the topic where they are not all of one.

@@ -57,7 +57,7 @@ std::string settings_rows(const client::ScopeInfo& scope) {
   for (const client::Setting& setting : scope.settings) {
     const bool majority = setting.key == "min-in-sync" && setting.value.empty();
     table.add({setting.key, majority ? "majority of replicas" : setting.value,
-               setting.origin.empty() ? "default" : setting.origin});
+               setting.origin.empty() ? "(server default)" : setting.origin});
   }
   return table.text();
 }

@@ -61,6 +61,19 @@ std::uint64_t total_lag(const client::SubscriptionInfo& subscription) {
   return total(subscription, &client::SubscriptionPartitionInfo::lag_messages);
 }
 
+// Marks a value that covers only the partitions that were reported: "12+?", or "?" for none.
+std::string marked_if_partial(const client::SubscriptionInfo& subscription,
+                              const std::string& value) {
+  if (std::ranges::all_of(subscription.partitions, is_reported)) return value;
+  return total_lag(subscription) == 0 ? "?" : value + "+?";
+}
+
+std::string lag_text(const client::SubscriptionInfo& subscription) {
+  const std::uint64_t lag = total_lag(subscription);
+  if (std::ranges::all_of(subscription.partitions, is_reported)) return counted(lag, "message");
+  return lag == 0 ? "unknown" : "at least " + counted(lag, "message");
+}
+
 std::uint64_t oldest_lag(const client::SubscriptionInfo& subscription) {
   std::uint64_t age_ms = 0;
   for (const auto& p : subscription.partitions) age_ms = std::max(age_ms, p.lag_ms);
@@ -75,9 +88,7 @@ using Reasons = std::map<std::string, std::vector<std::uint32_t>>;
 Reasons blocked_by(const client::SubscriptionInfo& subscription) {
   Reasons reasons;
   for (const auto& p : subscription.partitions) {
-    const std::string_view code = blocked_reason(p.blocked).code;
-    const bool unknown = code == "unavailable" || code == "not_open";
-    if (!p.blocked.empty() && (p.lag_messages > 0 || unknown))
+    if (!p.blocked.empty() && (p.lag_messages > 0 || !is_reported(p)))
       reasons[p.blocked].push_back(p.partition);
   }
   return reasons;
@@ -118,12 +129,16 @@ OverallState overall_state(const client::SubscriptionInfo& subscription) {
 
 }  // namespace
 
+bool is_reported(const client::SubscriptionPartitionInfo& partition) {
+  const std::string_view code = blocked_reason(partition.blocked).code;
+  return code != "unavailable" && code != "not_open";
+}
+
 std::string subscription_table(const client::SubscriptionInfo& subscription, bool wide) {
-  std::string out = subscription.name + " of " + topic_url(subscription.topic) + "  " +
-                    kind_of(subscription) + ", " +
-                    std::string(tools::mode_choices().word_of(subscription.mode)) + "\ncreated " +
-                    tools::format_time_s(subscription.created_us) + ", lag " +
-                    counted(total_lag(subscription), "message");
+  std::string out =
+      subscription.name + " of " + topic_url(subscription.topic) + "  " + kind_of(subscription) +
+      ", " + std::string(tools::mode_choices().word_of(subscription.mode)) + "\ncreated " +
+      tools::format_time_s(subscription.created_us) + ", lag " + lag_text(subscription);
   if (const auto delayed = total(subscription, &client::SubscriptionPartitionInfo::delayed))
     out += ", " + counted(delayed, "delayed message") + " not yet due";
   const OverallState state = overall_state(subscription);
@@ -137,12 +152,14 @@ std::string subscription_table(const client::SubscriptionInfo& subscription, boo
                       "?>DEAD", "?>LOST", "?>EXPIRED", "~CONSUMER", "+STATE"},
                      wide);
   for (const client::SubscriptionPartitionInfo& p : subscription.partitions) {
-    table.add({number(p.partition), number(p.floor), number(p.committed_offset),
-               number(p.lag_messages), tools::short_bytes(static_cast<double>(p.lag_bytes)),
-               age(p.lag_ms), number(p.answered_above_floor), number(p.in_flight),
-               number(p.waiting_redelivery), number(p.delayed), number(p.skipped),
-               number(p.dead_lettered), number(p.lost), number(p.expired),
-               p.attached_consumer.empty() ? "-" : p.attached_consumer,
+    const auto known = [&p](const std::string& text) { return is_reported(p) ? text : "?"; };
+    const auto count = [&known](std::uint64_t value) { return known(number(value)); };
+    table.add({number(p.partition), count(p.floor), count(p.committed_offset),
+               count(p.lag_messages), known(tools::short_bytes(static_cast<double>(p.lag_bytes))),
+               known(age(p.lag_ms)), count(p.answered_above_floor), count(p.in_flight),
+               count(p.waiting_redelivery), count(p.delayed), count(p.skipped),
+               count(p.dead_lettered), count(p.lost), count(p.expired),
+               known(p.attached_consumer.empty() ? "-" : p.attached_consumer),
                std::string(blocked_reason(p.blocked).description)});
   }
   out += table.text();
@@ -193,8 +210,8 @@ std::string subscriptions_table(const std::vector<client::SubscriptionInfo>& sub
         subscription.name,
         kind_of(subscription),
         std::string(tools::mode_choices().word_of(subscription.mode)),
-        number(total_lag(subscription)),
-        age(oldest_lag(subscription)),
+        marked_if_partial(subscription, number(total_lag(subscription))),
+        marked_if_partial(subscription, age(oldest_lag(subscription))),
         subscription.note.empty() ? number(subscription.consumers.size()) : "?",
         overall_state(subscription).description,
         tools::format_time_s(subscription.created_us)};

@@ -158,11 +158,13 @@ std::string topic_table(const client::TopicInfo& topic, bool wide) {
                       "?OBSERVERS", ">START", ">COMMITTED", "+DURABLE", ">MESSAGES", ">BYTES"},
                      wide);
   for (const client::PartitionInfo& p : topic.partitions) {
+    const auto known = [&p](const std::string& text) { return p.note.empty() ? text : "?"; };
     table.add({number(p.partition), number(p.main), number(p.main_epoch), number_list(p.replicas),
                number_list(p.in_sync), number(p.min_in_sync), list_or_none(p.eligible),
-               list_or_none(p.observers), number(p.start_offset), number(p.committed_offset),
-               durable_text(p), number(p.committed_offset - p.start_offset),
-               tools::short_bytes(static_cast<double>(p.bytes))});
+               list_or_none(p.observers), known(number(p.start_offset)),
+               known(number(p.committed_offset)), durable_text(p),
+               known(number(p.committed_offset - p.start_offset)),
+               known(tools::short_bytes(static_cast<double>(p.bytes)))});
   }
   return topic_url(topic.topic) + "  id " + number(topic.topic_id) + "  created " +
          tools::format_time_s(topic.created_us) + '\n' + missing_lines(topic) +

@@ -63,6 +63,14 @@ void warn_of_unconfirmed(const client::UserChange& change) {
       change.unconfirmed.size() == 1 ? "has" : "have");
 }
 
+// Call this after a successful change. If the server accepted it from an anonymous client, it does
+// not enforce permissions. The admin socket (a path) needs no credentials, so it proves nothing.
+void note_if_unenforced(const Session& session) {
+  if (!session.anonymous || session.options.server.contains('/')) return;
+  print_note(
+      "these permissions are not enforced yet: the server accepted this command without credentials. To enforce them, start the server with --require-auth, or set authorization=true on a tenant");
+}
+
 Outcome print_changed(Session& session, const Result<client::UserChange>& change) {
   if (!change) return std::unexpected(change.error());
   warn_of_unconfirmed(*change);
@@ -118,7 +126,9 @@ Outcome create_user(Session& session, const UserEdit& user) {
     if (!password) return local_error(password.error());
     made.password = std::move(*password);
   }
-  return print_changed(session, session.client.admin().users().create(made));
+  const auto created = session.client.admin().users().create(made);
+  if (created) note_if_unenforced(session);
+  return print_changed(session, created);
 }
 
 Outcome alter_user(Session& session, const UserEdit& user) {
@@ -176,6 +186,7 @@ Outcome create_token(Session& session, const TokenSpec& token) {
        .quotas = token.quotas});
   if (!made) return std::unexpected(made.error());
   warn_of_unconfirmed(made->change);
+  note_if_unenforced(session);
   if (!session.json()) {
     std::fprintf(stderr, "andyx-cli: save this token now; it cannot be shown again\n");
     return print(made->token + '\n');

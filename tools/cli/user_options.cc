@@ -34,10 +34,8 @@ void add_expiry(CLI::App& app, std::optional<TimeUs>& expires_us) {
 }
 
 // `edit` outlives the parser in what the command does.
-void add_edit(CLI::App& app, UserEdit& edit) {
-  app.add_option("NAME", edit.name, "Name of the user, or key of a token")
-      ->required()
-      ->type_name("");
+void add_edit(CLI::App& app, UserEdit& edit, const std::string& name_help) {
+  app.add_option("NAME", edit.name, name_help)->required()->type_name("");
   add_places(app, "--admin", edit.administer,
              "Allow administering, producing and consuming on this resource");
   add_places(app, "--produce", edit.produce, "Allow producing to this resource");
@@ -58,7 +56,7 @@ void add_users(CLI::App& app, Chosen& chosen) {
   const auto deleted = std::make_shared<std::string>();
   CLI::App& create = add_call(group, "create", "Create a user", chosen,
                               [created](Session& s) { return create_user(s, *created); });
-  add_edit(create, *created);
+  add_edit(create, *created, "Name of the user");
   create
       .add_flag("--certificate", created->certificate,
                 "Authenticate with a client certificate issued to NAME instead of a password")
@@ -69,7 +67,7 @@ void add_users(CLI::App& app, Chosen& chosen) {
   CLI::App& alter =
       add_call(group, "alter", "Change a user's permissions, password, quotas or expiry", chosen,
                [altered](Session& s) { return alter_user(s, *altered); });
-  add_edit(alter, *altered);
+  add_edit(alter, *altered, "Name of the user, or key of a token");
   add_places(alter, "--remove", altered->remove, "Remove the grant for this resource");
   alter.add_flag("--new-password", altered->ask_password, "Prompt for a new password");
   alter.add_flag("--never-expires", altered->never_expires, "Remove the expiry time");

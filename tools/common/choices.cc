@@ -9,7 +9,11 @@ namespace andyx::tools {
 const Choices<client::Acks>& acks_choices() {
   static const Choices<client::Acks> kChoices{{{"none", client::Acks::kNone},
                                                {"main", client::Acks::kMain},
-                                               {"quorum", client::Acks::kQuorum}}};
+                                               {"quorum", client::Acks::kQuorum}},
+                                              {{"0", client::Acks::kNone},
+                                               {"1", client::Acks::kMain},
+                                               {"all", client::Acks::kQuorum},
+                                               {"-1", client::Acks::kQuorum}}};
   return kChoices;
 }
 

@@ -20,6 +20,7 @@ struct Choices {
     Enum value;
   };
   std::vector<Entry> entries;
+  std::vector<Entry> kafka_words{};  // not accepted, but recognized for a hint
 
   std::optional<Enum> value_of(std::string_view word) const {
     for (const Entry& entry : entries) {
@@ -32,6 +33,15 @@ struct Choices {
       if (entry.value == value) return entry.word;
     }
     return "unknown";
+  }
+  // Returns "; Kafka's 'all' is 'quorum' here" or an empty string.
+  std::string hint_for(std::string_view word) const {
+    for (const Entry& entry : kafka_words) {
+      if (entry.word == word)
+        return "; Kafka's '" + std::string(word) + "' is '" + std::string(word_of(entry.value)) +
+               "' here";
+    }
+    return {};
   }
   // "none|main|quorum"
   std::string words() const {

@@ -38,6 +38,12 @@ class WrappingFormatter final : public CLI::Formatter {
     }
     return text;
   }
+
+  // Omits CLI11's own sentence about required options; the description of a group states the rule.
+  std::string make_description(const CLI::App* app) const override {
+    if (app->get_require_option_min() == 0) return CLI::Formatter::make_description(app);
+    return app->get_description() + '\n';
+  }
 };
 
 inline void add_tls_options(CLI::App& app, client::TlsOptions& tls) {
@@ -82,7 +88,8 @@ CLI::Option* add_choice(CLI::App& app, const std::string& name, Target& target,
   const auto set = [&target, &choices, name](const CLI::results_t& words) {
     const auto found = choices.value_of(words.back());
     if (!found) {
-      throw CLI::ValidationError(name, "'" + words.back() + "' is not one of " + choices.words());
+      throw CLI::ValidationError(name, "'" + words.back() + "' is not one of " + choices.words() +
+                                           choices.hint_for(words.back()));
     }
     target = *found;
     return true;

@@ -10,7 +10,9 @@ constexpr std::size_t kGap = 2;
 constexpr std::size_t kLineLetters = 100;
 constexpr std::size_t kLeastCut = 12;  // of a cell that is cut, at least so much stays
 
-bool says_something(const std::string& cell) { return !cell.empty() && cell != "0" && cell != "-"; }
+bool says_something(const std::string& cell) {
+  return !cell.empty() && cell != "0" && cell != "-" && cell != "?";
+}
 
 // Bytes that begin a letter of UTF-8.
 std::size_t letters(const std::string& text) {

@@ -11,7 +11,7 @@ class Table {
   // Marks before a column's name say how it is shown; they are not shown themselves:
   //   >  aligned to the right (numbers)
   //   +  in wide tables only
-  //   ?  in others only where a row says something: neither "0" nor "-" nor nothing
+  //   ?  in others only where a row says something: not "0", "-", "?" or nothing
   //   ~  may be cut at its end so that a line has no more than 100 letters; the last one only
   explicit Table(std::vector<std::string> columns, bool wide = false);
 
