@@ -294,7 +294,7 @@ ERROR_CODES: dict[str, ErrorCode] = {
     ),
     "not_yours": ErrorCode(
         62,
-        "Acknowledge only messages that were delivered to this consumer.",
+        "The message may be processed again. Acknowledge sooner or extend the ack timeout, and acknowledge only messages that this consumer received.",
         False,
         False,
     ),
@@ -402,7 +402,7 @@ ERROR_CODES: dict[str, ErrorCode] = {
     ),
     "no_controller": ErrorCode(
         96,
-        "Retry after a delay. If this persists, bring the nodes with the metadata role back online. Producing and consuming continue in the meantime.",
+        "Retry after a delay. If this persists, bring the nodes with the metadata role back online. Partitions whose in-sync replicas are all online keep working in the meantime.",
         False,
         True,
     ),
