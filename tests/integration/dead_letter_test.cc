@@ -153,7 +153,7 @@ TEST_CASE("size retention reports deleted dead letters, and the count survives a
   cli.ok({"retention", "set", pay_dead, "--size", "1"});  // The newest batch always stays.
   REQUIRE(wait_until([&] { return starts_at(cli, pay_dead, 2); }));
   CHECK(first_partition(cli, pay_dead).at("expired_dead_letters") == 2);
-  CHECK(wait_until([&] { return cli.json({"cluster", "status"}).at("note") != ""; }));
+  CHECK(wait_until([&] { return !cli.json({"cluster", "status"}).value("note", "").empty(); }));
 
   // This returns once the internal log, which also carries the count, is replicated.
   cli.ok({"subscription", "create", pay_dead, "triage"});

@@ -259,7 +259,7 @@ Result<std::string> consequences_of(client::Admin admin, const SubscriptionReset
   if (is_missing(subscription)) return std::unexpected(subscription.error());
   const std::string target = "This moves the subscription " + command.subscription + " on " +
                              partition_prefix(command.partition) + topic_url(command.topic);
-  const std::string unknown = target + ". It skips or redelivers an unknown number of messages.\n";
+  std::string unknown = target + ". It skips or redelivers an unknown number of messages.\n";
   if (!subscription) return unknown;
   std::uint64_t skipped = 0, repeated = 0;
   for (const client::SubscriptionPartitionInfo& p : subscription->partitions) {

@@ -15,12 +15,12 @@ namespace andyx::client {
 class ForkGuard {
  public:
   ForkGuard() {
-    [[maybe_unused]] static const int registered =
-        pthread_atfork(nullptr, nullptr, [] { forks_.fetch_add(1, std::memory_order_relaxed); });
+    [[maybe_unused]] static const int registered = pthread_atfork(
+        nullptr, nullptr, [] { fork_count.fetch_add(1, std::memory_order_relaxed); });
   }
 
   // Makes no system call, unlike a comparison of process ids: every send() checks it.
-  bool inherited() const { return forks_.load(std::memory_order_relaxed) != forks_at_start_; }
+  bool inherited() const { return fork_count.load(std::memory_order_relaxed) != forks_at_start_; }
 
   static std::unexpected<Error> error() {
     return fail(ErrorCode::kBadArgument,
@@ -29,8 +29,8 @@ class ForkGuard {
   }
 
  private:
-  static inline std::atomic<std::uint32_t> forks_{0};  // between the first process and this one
-  const std::uint32_t forks_at_start_ = forks_.load(std::memory_order_relaxed);
+  static inline std::atomic<std::uint32_t> fork_count{0};  // between the first process and this one
+  const std::uint32_t forks_at_start_ = fork_count.load(std::memory_order_relaxed);
 };
 
 }  // namespace andyx::client
