@@ -2,12 +2,15 @@
 // file $NAMES_SHIM_FILE, all others as ever. A line of it is a name and its addresses, or "never":
 // that look-up goes on until the line changes. A name without a line does not exist.
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
+#include <array>
 #include <chrono>
 #include <cstdlib>
-#include <fstream>
 #include <iterator>
 #include <sstream>
 #include <string>
@@ -32,8 +35,23 @@ std::pair<ino_t, long> version() {
   return {file.st_ino, file.st_mtim.tv_nsec};
 }
 
+// Reads the file with raw system calls, which the thread sanitizer does not see, just as it does
+// not see those of the real getaddrinfo. A look-up can outlive its loop and get the number of a
+// descriptor that libuv has closed. The sanitizer misses that close, and would report a race with
+// its opener.
+std::string read_names() {
+  std::string text;
+  const long fd = syscall(SYS_openat, AT_FDCWD, path_of_names(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return text;
+  std::array<char, 4'096> buffer{};
+  for (long bytes = 0; (bytes = syscall(SYS_read, fd, buffer.data(), buffer.size())) > 0;)
+    text.append(buffer.data(), static_cast<std::size_t>(bytes));
+  syscall(SYS_close, fd);
+  return text;
+}
+
 std::vector<std::string> line_of(std::string_view host) {
-  std::ifstream file(path_of_names());
+  std::istringstream file(read_names());
   for (std::string line; std::getline(file, line);) {
     std::istringstream words(line);
     std::string name;
