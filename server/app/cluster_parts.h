@@ -12,7 +12,7 @@
 
 #include "protocol/net/loop.h"
 #include "server/broker/node.h"
-#include "server/broker/node_replication.h"
+#include "server/broker/replication/node_replication.h"
 #include "server/cluster/cluster_controller.h"
 #include "server/cluster/controller_link.h"
 #include "server/cluster/heartbeats.h"

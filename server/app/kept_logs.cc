@@ -7,7 +7,7 @@
 
 #include "server/app/applied_metadata.h"
 #include "server/base/log.h"
-#include "server/broker/log_ids.h"
+#include "server/broker/partition/log_ids.h"
 
 namespace andyx::server {
 namespace {

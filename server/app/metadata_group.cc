@@ -9,7 +9,7 @@
 #include "raft/host/bootstrap.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/held_metadata.h"
-#include "server/broker/log_ids.h"
+#include "server/broker/partition/log_ids.h"
 #include "server/core/metadata/metadata_peer.h"
 #include "server/metadata/snapshot.h"
 

@@ -15,7 +15,7 @@
 #include "server/app/stored_metadata.h"
 #include "server/base/jwt_keys.h"
 #include "server/base/log.h"
-#include "server/broker/due_rows.h"
+#include "server/broker/partition/due_rows.h"
 #include "server/cluster/fallback_metadata_log.h"
 #include "server/core/metadata/metadata_peer.h"
 #include "server/native/native_door.h"

@@ -79,6 +79,7 @@ struct Config {
   std::vector<net::Address> join;    // nodes of the cluster to join; empty: begins one of its own
   std::uint32_t cores = 0;           // event loops; 0: one for each CPU
   std::uint32_t busy_poll_us = 200;  // of a loop (WriteQueue::busy_poll), of the storage writer
+  bool dev = false;                  // a temporary server for development and tests
   bool fsync = true;
   bool direct_io = true;
   bool accept_data_loss = false;
@@ -87,6 +88,7 @@ struct Config {
   std::uint32_t max_connections = limits::kMaxConnections;
   std::uint64_t max_message_bytes = limits::kMaxMessageBytes;
   std::uint64_t tail_cache_bytes = limits::kTailCacheBytes;  // of the node, shared by its loops
+  std::uint64_t memory_limit_bytes = 0;  // 0: derived from the cgroup's limit or the machine
   std::uint64_t generation_bytes = limits::kGenerationBytes;
   std::uint64_t min_free_bytes = 0;  // 0: storage's default
   std::uint32_t idle_timeout_ms = limits::kIdleTimeoutMs;

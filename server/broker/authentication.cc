@@ -6,7 +6,7 @@
 #include "server/base/jwt_keys.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/replication_control.h"
+#include "server/broker/replication/replication_control.h"
 #include "server/broker/session.h"
 
 namespace andyx::server {

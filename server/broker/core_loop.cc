@@ -4,9 +4,9 @@
 #include <cstdlib>
 
 #include "server/base/log.h"
-#include "server/broker/log_ids.h"
 #include "server/broker/mains.h"
-#include "server/broker/partition.h"
+#include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/partition.h"
 #include "server/cluster/node_links.h"
 #include "server/core/metadata/partition_replication.h"
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "server/broker/core_loop.h"
-#include "server/broker/partition.h"
+#include "server/broker/partition/partition.h"
 
 namespace andyx::server {
 namespace {

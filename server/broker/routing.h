@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "server/broker/core_loop.h"
-#include "server/broker/partition.h"
+#include "server/broker/partition/partition.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {

@@ -9,7 +9,7 @@
 #include "server/base/jwt_claims.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/partition.h"
+#include "server/broker/partition/partition.h"
 #include "server/core/metadata/external_name.h"
 
 namespace andyx::server {

@@ -8,7 +8,7 @@
 #include "server/base/storage_trouble.h"
 #include "server/broker/authentication.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/replication_control.h"
+#include "server/broker/replication/replication_control.h"
 #include "server/broker/session.h"
 #include "server/core/cluster/node_in_sync.h"
 #include "server/http/routes.h"

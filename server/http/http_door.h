@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "server/broker/listening_door.h"
+#include "server/api/listening_door.h"
 #include "server/http/gateway.h"
 #include "server/http/message.h"
 #include "server/http/password_hasher.h"

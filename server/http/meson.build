@@ -62,9 +62,9 @@ http_lib = static_library('andyx_http',
   include_directories: server_inc,
   override_options: quickly_built,
   link_with: console_lib,
-  dependencies: [broker_dep, shown_dep, json, boost, curl])
+  dependencies: [api_dep, shown_dep, json, boost, curl])
 http_dep = declare_dependency(
   link_with: http_lib,
   sources: server_schema_headers,
   include_directories: server_inc,
-  dependencies: [broker_dep, shown_dep])
+  dependencies: [api_dep, shown_dep])

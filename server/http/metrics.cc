@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "protocol/auth/dead_letter_topic.h"
+#include "server/api/measures.h"
 #include "server/base/process_info.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/measures.h"
 #include "server/broker/session.h"
 #include "server/cluster/cluster_controller.h"
 #include "server/core/cluster/cluster_status.h"

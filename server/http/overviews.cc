@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "protocol/base/blocked_reason.h"
+#include "server/api/lagging.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/dead_letter_access.h"
-#include "server/broker/lagging.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
 #include "server/http/routes.h"

@@ -11,7 +11,7 @@
 #include "protocol/auth/crypto.h"
 #include "protocol/batch/key_hash.h"
 #include "protocol/net/loop.h"
-#include "server/broker/append.h"
+#include "server/api/append.h"
 #include "server/broker/node.h"
 #include "server/http/input.h"
 #include "server/http/routes.h"

@@ -1,6 +1,6 @@
 // What an operator changes about the cluster. Each is a wish to the controller, from any node.
+#include "server/api/operate.h"
 #include "server/base/log.h"
-#include "server/broker/operate.h"
 #include "server/broker/session.h"
 #include "server/core/cluster/cluster_status.h"
 #include "server/native/handlers.h"

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "server/broker/cluster_overview.h"
+#include "server/api/cluster_overview.h"
 #include "server/broker/over_mains.h"
 #include "server/broker/session.h"
 #include "server/native/handlers.h"

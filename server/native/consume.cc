@@ -1,8 +1,8 @@
 // Consuming: a consumer attaches and leaves; the flow of one partition to it.
-#include "server/broker/consume.h"
+#include "server/api/consume.h"
 
 #include "server/broker/session.h"
-#include "server/broker/subscription_start.h"
+#include "server/broker/subscription/subscription_start.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

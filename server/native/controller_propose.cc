@@ -1,5 +1,5 @@
 // Between nodes: a change of the metadata that was proposed on a node which does not lead.
-#include "server/broker/cluster_requests.h"
+#include "server/api/cluster_requests.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

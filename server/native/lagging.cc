@@ -1,5 +1,5 @@
 // Between nodes: the subscriptions that lag on the mains of this one.
-#include "server/broker/lagging.h"
+#include "server/api/lagging.h"
 
 #include <vector>
 

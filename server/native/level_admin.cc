@@ -1,7 +1,7 @@
 // Tenants, products, components, and the settings and retention of every level.
+#include "server/api/levels.h"
+#include "server/api/operate.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/levels.h"
-#include "server/broker/operate.h"
 #include "server/broker/session.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"

@@ -1,10 +1,10 @@
 // Where the mains of topics are; for producers it creates what is missing.
 #include <map>
 
-#include "server/broker/append.h"
+#include "server/api/append.h"
+#include "server/api/topics.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
-#include "server/broker/topics.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"
 #include "server/native/topic_info.h"

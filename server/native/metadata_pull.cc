@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "protocol/base/limits.h"
-#include "server/broker/metadata_source.h"
+#include "server/api/metadata_source.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "protocol/frame/frame_writer.h"
-#include "server/broker/listening_door.h"
+#include "server/api/listening_door.h"
 #include "server/native/client_connection.h"
 
 namespace andyx::server {

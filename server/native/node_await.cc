@@ -1,5 +1,5 @@
 // Between nodes: waiting until this one knows metadata that another one has.
-#include "server/broker/cluster_requests.h"
+#include "server/api/cluster_requests.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

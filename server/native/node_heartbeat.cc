@@ -1,5 +1,5 @@
 // A node lives, and says how it is.
-#include "server/broker/cluster_requests.h"
+#include "server/api/cluster_requests.h"
 #include "server/broker/session.h"
 #include "server/native/handlers.h"
 

@@ -1,6 +1,6 @@
 // A node that starts asks to be taken in. Any node may be asked: its controller passes the
 // registration on to where the metadata is led.
-#include "server/broker/cluster_requests.h"
+#include "server/api/cluster_requests.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
 #include "server/cluster/introductions.h"

@@ -1,7 +1,7 @@
 // What this node says of itself.
+#include "server/api/node_overview.h"
 #include "server/base/process_info.h"
 #include "server/base/storage_trouble.h"
-#include "server/broker/node_overview.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

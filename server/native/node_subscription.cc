@@ -1,5 +1,5 @@
 // Between nodes: what a subscription's coordinator asks of the mains of its partitions.
-#include "server/broker/cluster_requests.h"
+#include "server/api/cluster_requests.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

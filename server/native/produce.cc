@@ -1,6 +1,6 @@
 // Produce; opening and closing producers.
-#include "server/broker/append.h"
-#include "server/broker/named_producers.h"
+#include "server/api/append.h"
+#include "server/api/named_producers.h"
 #include "server/broker/session.h"
 #include "server/core/partition/producer_table.h"
 #include "server/native/handlers.h"

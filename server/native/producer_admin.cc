@@ -1,5 +1,5 @@
 // Named producers: create, delete, list.
-#include "server/broker/named_producers.h"
+#include "server/api/named_producers.h"
 #include "server/broker/session.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "protocol/frame/frame_writer.h"
-#include "server/broker/pull_sessions.h"
+#include "server/broker/replication/pull_sessions.h"
 #include "server/broker/session_events.h"
 
 namespace andyx::server {

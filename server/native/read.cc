@@ -1,5 +1,5 @@
 // Read by offset, and the offset of a start position.
-#include "server/broker/read.h"
+#include "server/api/read.h"
 
 #include "server/broker/session.h"
 #include "server/native/handlers.h"

@@ -2,7 +2,7 @@
 // there is something to tell.
 #include <algorithm>
 
-#include "server/broker/cluster_requests.h"
+#include "server/api/cluster_requests.h"
 #include "server/broker/session.h"
 #include "server/native/handlers.h"
 #include "server/native/pushed_frames.h"

@@ -1,5 +1,5 @@
 // Another copy of a partition asks for what is damaged on its disk, or missing at its end.
-#include "server/broker/cluster_requests.h"
+#include "server/api/cluster_requests.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

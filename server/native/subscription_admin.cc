@@ -3,9 +3,9 @@
 #include <map>
 #include <numeric>
 
+#include "server/api/subscriptions.h"
 #include "server/broker/session.h"
-#include "server/broker/subscription_start.h"
-#include "server/broker/subscriptions.h"
+#include "server/broker/subscription/subscription_start.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {

@@ -1,7 +1,7 @@
 // Topics: create, alter, purge, delete, list, describe.
+#include "server/api/topics.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
-#include "server/broker/topics.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"
 #include "server/native/topic_info.h"

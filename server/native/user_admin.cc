@@ -1,7 +1,7 @@
 // Users and tokens: create, alter, delete, list.
+#include "server/api/users.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
-#include "server/broker/users.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"
 

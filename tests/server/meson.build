@@ -1,7 +1,7 @@
 # Debian's RocksDB is not instrumented for TSan: the memory twin serves there.
 rocksdb_tests = []
 if get_option('b_sanitize') != 'thread'
-  rocksdb_tests = files('app/applied_metadata_test.cc', 'broker/due_restart_test.cc', 'app/metadata_start_test.cc')
+  rocksdb_tests = files('app/applied_metadata_test.cc', 'broker/partition/due_restart_test.cc', 'app/metadata_start_test.cc')
 endif
 
 server_tests = executable('server_tests',
@@ -10,7 +10,7 @@ server_tests = executable('server_tests',
     'core/subscription/coordinator_core_random_test.cc',
     'core/subscription/coordinator_core_test.cc',
     'broker/allowance_test.cc',
-    'broker/due_index_test.cc',
+    'broker/partition/due_index_test.cc',
     'core/partition/due_summary_test.cc',
     'core/partition/dedup_window_test.cc',
     'core/partition/lost_messages_test.cc',
@@ -29,11 +29,11 @@ server_tests = executable('server_tests',
     'metadata/metadata_snapshot_test.cc',
     'metadata/metadata_bytes_test.cc',
     'core/partition/partition_core_test.cc',
-    'broker/partition_damage_test.cc',
-    'broker/partition_retention_test.cc',
-    'broker/produce_queue_test.cc',
-    'broker/producer_fence_test.cc',
-    'broker/producer_places_test.cc',
+    'broker/partition/partition_damage_test.cc',
+    'broker/partition/partition_retention_test.cc',
+    'broker/partition/produce_queue_test.cc',
+    'broker/partition/producer_fence_test.cc',
+    'broker/partition/producer_places_test.cc',
     'core/partition/producer_table_test.cc',
     'metadata/proposal_relay_test.cc',
     'metadata/raft_controllers_test.cc',
@@ -51,7 +51,7 @@ server_tests = executable('server_tests',
   dependencies: [server_dep, metadata_memory_dep, doctest])
 test('server', server_tests, timeout: 300, suite: ['unit', 'tsan'])
 
-sole_copy_tests = executable('sole_copy_tests', files('broker/sole_copy_test.cc'),
+sole_copy_tests = executable('sole_copy_tests', files('broker/replication/sole_copy_test.cc'),
   override_options: test_options,
   dependencies: [server_dep, doctest])
 test('sole-copy', sole_copy_tests, suite: ['unit', 'tsan'])
@@ -141,10 +141,10 @@ test('cluster', cluster_tests, timeout: 300, suite: ['unit', 'tsan'])
 # Handlers and coordinators over nodes, likewise.
 over_nodes_tests = executable('over_nodes_tests',
   files(
-    'broker/line_protocol.cc',
-    'broker/line_protocol_test.cc',
+    'api/line_protocol.cc',
+    'api/line_protocol_test.cc',
     'broker/mains_test.cc',
-    'broker/two_nodes_test.cc',
+    'broker/replication/two_nodes_test.cc',
     '../integration/support/raw_connection.cc',
   ),
   override_options: test_options,
@@ -153,9 +153,9 @@ test('over-nodes', over_nodes_tests, timeout: 300, suite: ['unit', 'tsan'])
 # Nodes in one process, with loops and threads of their own.
 replicated_partition_tests = executable('replicated_partition_tests',
   files(
-    'broker/healing_test.cc',
+    'broker/replication/healing_test.cc',
     'broker/kept_disk.cc',
-    'broker/replicated_partition_test.cc',
+    'broker/replication/replicated_partition_test.cc',
     'broker/test_cluster.cc',
   ),
   cpp_args: get_option('b_sanitize') != 'thread' ? ['-DANDYX_ROCKSDB_DISKS'] : [],

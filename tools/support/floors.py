@@ -19,6 +19,7 @@ SERVER = [
     "server/native",
     "server/http",
     *ANSWERS,
+    "server/api",
     "server/broker",
     "server/cluster",
     "server/stores",
@@ -39,17 +40,23 @@ SERVER = [
     *PROTOCOL,
 ]
 CLIENT = ["clients/cpp/src", "clients/cpp/include/andyx", *PROTOCOL]
+# These folders and server/broker call each other, so they form one layer.
+BROKER_PARTS = ["server/broker/partition", "server/broker/replication", "server/broker/subscription"]
 
 INCLUDE = re.compile(r'^\s*#\s*include "([^"]+)"', re.MULTILINE)
 
 
+def floor_of(folder: str) -> str:
+    return "server/broker" if folder in BROKER_PARTS else folder
+
+
 def folder_of(include: str) -> str:
     folder = str(pathlib.PurePosixPath(include).parent)
-    return "clients/cpp/include/andyx" if folder == "andyx" else folder
+    return "clients/cpp/include/andyx" if folder == "andyx" else floor_of(folder)
 
 
 def faults_of(path: pathlib.Path, floors: list[str]) -> list[str]:
-    below = floors[floors.index(str(path.parent)) :]
+    below = floors[floors.index(floor_of(str(path.parent))) :]
     return [
         f"{path}: includes {include}, which lies above {path.parent} (see tools/support/floors.py)"
         for include in INCLUDE.findall(path.read_text(encoding="utf-8"))
@@ -65,7 +72,7 @@ def main() -> int:
     seen: list[str] = []
     faults: list[str] = []
     for tower in (SERVER, CLIENT):
-        for folder in dict.fromkeys(tower):
+        for folder in dict.fromkeys(tower + BROKER_PARTS if tower is SERVER else tower):
             seen.append(folder)  # a new file changes its folder
             for path in sorted(pathlib.Path(folder).glob("*.*")):
                 if path.suffix not in (".h", ".cc"):

@@ -8,7 +8,7 @@
 
 #include "server/app/data_directory.h"
 #include "server/app/kept_logs.h"
-#include "server/broker/log_ids.h"
+#include "server/broker/partition/log_ids.h"
 #include "server/metadata/recovered_image.h"
 #include "tests/server/core/metadata/cluster_history.h"
 #include "tests/storage/support/test_batches.h"

@@ -2,8 +2,8 @@
 
 #include <doctest/doctest.h>
 
-#include "server/broker/coordinator.h"
 #include "server/broker/image_waiters.h"
+#include "server/broker/subscription/coordinator.h"
 
 namespace andyx::server {
 namespace {

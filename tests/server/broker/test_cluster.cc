@@ -3,7 +3,7 @@
 #include "common_generated.h"
 #include "frame_generated.h"
 #include "protocol/frame/frame_verify.h"
-#include "server/broker/log_ids.h"
+#include "server/broker/partition/log_ids.h"
 #include "server/core/metadata/partition_replication.h"
 #include "server/core/partition/due_row.h"
 #include "server/core/replication/internal_log_record.h"

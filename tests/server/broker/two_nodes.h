@@ -16,7 +16,7 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/node.h"
 #include "server/broker/over_mains.h"
-#include "server/broker/partition.h"
+#include "server/broker/partition/partition.h"
 #include "server/cluster/node_links.h"
 #include "server/native/native_door.h"
 #include "tests/integration/support/wait_until.h"

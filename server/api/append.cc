@@ -1,0 +1,117 @@
+#include "server/api/append.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "server/broker/routing.h"
+#include "server/broker/session.h"
+
+namespace andyx::server {
+namespace {
+
+// Formats a duration for an error message, in the largest unit that divides it.
+std::string duration_text(std::int64_t ms) {
+  constexpr std::pair<std::int64_t, const char*> kUnits[] = {
+      {86'400'000, "d"}, {3'600'000, "h"}, {60'000, "m"}, {1'000, "s"}};
+  for (const auto& [unit_ms, unit] : kUnits)
+    if (ms >= unit_ms && ms % unit_ms == 0) return std::to_string(ms / unit_ms) + unit;
+  return std::to_string(ms) + "ms";
+}
+
+Status check_deliver_at(ByteSpan batch, const batch::Header& header, const Topic* topic) {
+  if ((header.flags & batch::kFlagDeliverAt) == 0) return {};
+  const TimeUs now_us = net::wall_time_us();
+  for (std::uint32_t i = 0; i < header.count; ++i) {
+    Status timely = check_delivery_time(batch::deliver_at_us(batch, i), now_us, topic);
+    if (timely) continue;
+    if (header.count > 1) {
+      timely.error().message += "; the other messages of its batch were rejected with it";
+      timely.error().specific_remedy += " Send the other messages again.";
+    }
+    return timely;
+  }
+  return {};
+}
+
+// The limit is told: the client leaves out what is too large, and sends the others.
+std::expected<void, AppendRefusal> check_size(const AppendRequest& request, std::uint64_t limit) {
+  if (limit >= limits::kMaxMessageBytes) return {};
+  const auto size = batch::largest_message_bytes(request.batch.span(), request.header);
+  if (size <= limit) return {};
+  return std::unexpected(AppendRefusal{
+      .error = {ErrorCode::kMessageTooLarge, "a message of " + std::to_string(size) +
+                                                 " bytes exceeds the limit of " +
+                                                 std::to_string(limit) + " bytes for this topic"},
+      .limit_bytes = limit});
+}
+
+std::expected<void, AppendRefusal> check(CoreLoop& here, const AppendRequest& request) {
+  const auto refused = [](const Error& error) { return std::unexpected(AppendRefusal{error}); };
+  if (request.header.producer_id >= kInternalProducers)
+    return refused({.code = ErrorCode::kBadBatch,
+                    .message = "producer ids of 2^63 and above are reserved for the server",
+                    .specific_remedy = "Use the producer id that the server assigned."});
+  const auto topic = here.image().find_topic(request.topic);
+  if (topic) {
+    if (auto active = check_active(*topic); !active) return refused(active.error());
+  }
+  const std::uint64_t of_node = here.node().config.max_message_bytes;
+  if (auto fits = check_size(request, topic ? max_message_bytes(*topic, of_node) : of_node); !fits)
+    return fits;
+  if (auto timely = check_deliver_at(request.batch.span(), request.header, topic.get()); !timely)
+    return refused(timely.error());
+  if (request.acks > protocol::Acks::MAX)
+    return refused({.code = ErrorCode::kBadArgument,
+                    .message = "the value of acks is unknown",
+                    .specific_remedy = "Set acks to none, main or quorum."});
+  return {};
+}
+
+}  // namespace
+
+Status check_delivery_time(TimeUs at_us, TimeUs now_us, const Topic* topic) {
+  constexpr auto kMaxDelayMs = static_cast<std::int64_t>(limits::kMaxDeliverAheadMs);
+  if (at_us < 0 || at_us - now_us > kMaxDelayMs * 1'000) {
+    return fail(ErrorCode::kBadArgument,
+                "a message has the delivery time " + std::to_string(at_us) +
+                    " (microseconds since 1970), which is negative or more than " +
+                    std::to_string(kMaxDelayMs / 86'400'000) + " days ahead",
+                "Choose a delivery time within that limit, and check its unit.");
+  }
+  const std::int64_t hard_ms = topic == nullptr ? kNotSet : topic->effective.retention.hard_ms;
+  if (hard_ms == kNotSet || at_us - now_us <= hard_ms * 1'000) return {};
+  return fail(
+      ErrorCode::kBadArgument,
+      "a message is due in " + duration_text((at_us - now_us + 999'999) / 1'000'000 * 1'000) +
+          ", but the hard retention of topic " + topic->name.url() + " would delete it after " +
+          duration_text(hard_ms),
+      "Choose an earlier delivery time, or increase the topic's hard retention. Soft retention "
+      "keeps a delayed message until it has been acknowledged.");
+}
+
+void append(Session& session, AppendRequest request, AppendDone done) {
+  CoreLoop& here = session.loop();
+  if (auto good = check(here, request); !good) return done(std::unexpected(good.error()));
+  const TopicId topic = request.topic;
+  const std::uint32_t index = request.partition;
+  with_partition(
+      here, topic, index,
+      [request = std::move(request), done = std::move(done)](Result<Partition*> found) mutable {
+        if (!found) return done(std::unexpected(AppendRefusal{found.error()}));
+        (*found)->produce_queue().produce(request.header, std::move(request.batch), request.epoch,
+                                          request.acks, std::move(done), request.newest_ack);
+      });
+}
+
+void append_from_node(Session& session, TopicId topic, std::uint32_t partition, SharedBytes batch,
+                      StatusDone done) {
+  with_partition(
+      session.loop(), topic, partition,
+      [batch = std::move(batch), done = std::move(done)](Result<Partition*> found) mutable {
+        if (!found) return done(std::unexpected(found.error()));
+        (*found)->produce_queue().append_internal(std::move(batch), std::move(done));
+      });
+}
+
+}  // namespace andyx::server

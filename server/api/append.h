@@ -1,0 +1,32 @@
+// Appending a batch of messages to a partition.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "server/broker/partition/append_request.h"
+#include "server/core/metadata/image.h"
+
+namespace andyx::server {
+
+class Session;
+
+// Returns kBadArgument if a message is due too far ahead, or after hard retention would delete it.
+// A time that has passed is valid. `topic` is null if it does not exist.
+Status check_delivery_time(TimeUs at_us, TimeUs now_us, const Topic* topic);
+
+// `done` when it is as durable as asked, on the partition's loop as a rule.
+void append(Session& session, AppendRequest request, AppendDone done);
+
+// A batch that the server itself has made, on another node: a dead letter. `done` when it is
+// committed, also when it was stored before.
+void append_from_node(Session& session, TopicId topic, std::uint32_t partition, SharedBytes batch,
+                      StatusDone done);
+
+// What a message of the topic may have, on a node with this limit of its own.
+inline std::uint64_t max_message_bytes(const Topic& topic, std::uint64_t of_node) {
+  const std::uint64_t own = topic.effective.max_message_bytes;
+  return own == 0 ? of_node : std::min(own, of_node);
+}
+
+}  // namespace andyx::server

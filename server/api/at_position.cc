@@ -1,0 +1,74 @@
+#include "server/api/at_position.h"
+
+#include <algorithm>
+
+#include "server/broker/first_error.h"
+
+namespace andyx::server {
+
+Status check_position(const protocol::Start& position) {
+  if (position.kind() <= protocol::StartKind::MAX) return {};
+  return fail(ErrorCode::kBadArgument, "the kind of position is unknown",
+              "Specify earliest, latest, an offset or a time.");
+}
+
+Result<std::vector<std::uint32_t>> named_partitions(const Topic& topic, std::int32_t partition,
+                                                    const protocol::Start& position) {
+  if (auto good = check_position(position); !good) return std::unexpected(good.error());
+  const auto count = static_cast<std::int64_t>(topic.partitions().size());
+  if (partition >= count) {
+    return fail(ErrorCode::kUnknownPartition,
+                "the topic has no partition " + std::to_string(partition));
+  }
+  if (partition >= 0) return std::vector{static_cast<std::uint32_t>(partition)};
+  std::vector<std::uint32_t> all;
+  for (std::uint32_t index = 0; index < count; ++index) all.push_back(index);
+  return all;
+}
+
+void at_position_here(CoreLoop& here, const AtPosition& what, StatusDone done) {
+  auto outcome = std::make_shared<FirstError>();
+  auto count = std::make_shared<std::atomic<std::size_t>>(0);
+  auto all_done = std::make_shared<OnLastRelease>(
+      here, [outcome, count, wanted = what.partitions.size(), done = std::move(done)]() mutable {
+        if (auto error = outcome->get()) return done(std::unexpected(*error));
+        if (count->load() == wanted) return done({});
+        done(fail(ErrorCode::kNotMain, "some of the partitions are not open on their main yet"));
+      });
+  const auto visit = [only = std::make_shared<const std::vector<std::uint32_t>>(what.partitions),
+                      at = what.position, work = what.work, outcome, count,
+                      all_done](Partition& partition, std::uint32_t index) {
+    if (std::ranges::find(*only, index) == only->end()) return;
+    partition.reader().resolve(at.kind(), at.value(),
+                               [keep = partition.shared_from_this(), work, outcome, count,
+                                all_done](Result<Offset> offset) {
+                                 if (!offset) return outcome->note(std::unexpected(offset.error()));
+                                 work(*keep, *offset,
+                                      [outcome, count, all_done](const Status& worked) {
+                                        outcome->note(worked);
+                                        if (worked) ++*count;
+                                      });
+                               });
+  };
+  for_each_partition(here, what.topic, visit, [all_done] {});
+}
+
+void at_position_on_mains(
+    CoreLoop& here, const AtPosition& what,
+    std::function<frame::Body(flatbuffers::FlatBufferBuilder&, const MainShare&, Position)> remote,
+    StatusDone done) {
+  MainsQuestion question;
+  question.topic = what.topic->id;
+  question.from = what.partitions.front();
+  question.to = what.partitions.back() + 1;
+  question.once = true;
+  question.local = [what](CoreLoop& home, const MainShare& share, Position, StatusDone answered) {
+    AtPosition mine = what;
+    mine.partitions = share.partitions;
+    at_position_here(home, mine, std::move(answered));
+  };
+  question.remote = std::move(remote);
+  ask_mains(here, std::move(question), std::move(done));
+}
+
+}  // namespace andyx::server

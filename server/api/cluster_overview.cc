@@ -1,0 +1,152 @@
+#include "server/api/cluster_overview.h"
+
+#include <utility>
+
+#include "server/base/storage_trouble.h"
+#include "server/broker/loop_load.h"
+#include "server/broker/over_mains.h"
+#include "server/broker/replication/replication_control.h"
+#include "server/broker/session.h"
+#include "server/core/metadata/metadata_peer.h"
+#include "server/metadata/raft_metadata_log.h"
+
+namespace andyx::server {
+namespace {
+
+using Members = ClusterController::Members;
+
+// The Raft group of the metadata as this node's peer knows it, on `here`; empty where it runs none.
+void with_members(CoreLoop& here, std::move_only_function<void(Members)> done) {
+  RaftMetadataLog* raft = here.node().raft;
+  if (raft == nullptr) return done({});
+  raft->status([&here, done = std::move(done)](raft::NodeStatus status) mutable {
+    here.net_loop().post([&here, done = std::move(done), status = std::move(status)]() mutable {
+      done({.voters = nodes_of(status.conf.voters, here.image()),
+            .learners = nodes_of(status.conf.learners, here.image()),
+            .leader = node_of(status.soft.leader)});
+    });
+  });
+}
+
+NodeReport report_of_itself(CoreLoop& here) {
+  const storage::ShardStatus storage = here.node().shard->status();
+  NodeReport report;
+  report.version = here.image().position;
+  report.server_version = ANDYX_VERSION;
+  auto measured = measured_load(here.node());
+  report.bytes_in = measured.bytes_in;
+  report.bytes_out = measured.bytes_out;
+  report.load = std::move(measured.load);
+  report.disk_bytes = storage.disk_bytes;
+  report.disk_free_bytes = storage.free_bytes;
+  report.storage_problem = why_it_stores_nothing(storage, here.node().config.data_dir);
+  return report;
+}
+
+// Counts from the node's start if it has never heard from a controller.
+std::uint64_t without_controller_ms(const Node& node) {
+  const std::uint64_t uptime_ms = (net::monotonic_ns() - node.started_ns) / 1'000'000;
+  const std::uint64_t heard_ms =
+      node.replication == nullptr ? 0 : node.replication->heard_controller_ms();
+  return heard_ms == 0 ? uptime_ms : net::boottime_ns() / 1'000'000 - heard_ms;
+}
+
+// Most images are asked about more than once.
+PartitionCounts counts_of(const std::shared_ptr<const Image>& image) {
+  thread_local std::weak_ptr<const Image> counted;
+  thread_local PartitionCounts counts;
+  if (counted.lock() != image) {
+    counts = count_partitions(*image);
+    counted = image;
+  }
+  return counts;
+}
+
+ClusterOverview overview_of(CoreLoop& here, Members members, std::string silence) {
+  const Node& node = here.node();
+  ClusterOverview view{.image = here.image_pointer(),
+                       .members = std::move(members),
+                       .facts = {.controller = node.controller->leader(),
+                                 .voters = {},
+                                 .reports = {},
+                                 .astray = {},
+                                 .silence = std::move(silence)},
+                       .summary = {},
+                       .evenness = {},
+                       .epoch = node.controller->epoch(),
+                       .moving = 0,
+                       .metadata_store = {}};
+  // A controller that has lost its majority sees no leader before it gives up its role.
+  if (view.facts.controller == 0 && view.facts.silence.empty())
+    view.facts.silence = "no controller has been elected";
+  view.facts.voters = view.members.voters;
+  view.facts.without_controller_ms = without_controller_ms(node);
+  view.facts.self = node.config.node_id;
+  view.facts.hold = node.hold.reason();
+  view.metadata_store =
+      node.metadata_store.empty() ? describe_voters(*view.image, view.facts) : node.metadata_store;
+  if (node.cluster != nullptr) {
+    view.facts.reports = node.cluster->reports();
+    drop_stale_reports(*view.image, view.facts.reports);
+    view.facts.astray = node.cluster->astray();
+    view.evenness = node.cluster->evenness();
+    view.moving = node.cluster->moving();
+  }
+  view.facts.reports.emplace(node.config.node_id, report_of_itself(here));
+  view.summary = summarize(*view.image, counts_of(view.image), view.facts);
+  return view;
+}
+
+// `locally` where this node is the one to answer: `silence` says why the controller does not, and
+// is empty where this is the controller.
+using Locally = std::move_only_function<void(std::string silence)>;
+void ask_controller(Session& session, ToController elsewhere, Locally locally) {
+  CoreLoop& here = session.loop();
+  const Node& node = here.node();
+  if (node.controller->leading()) return locally({});
+  // The controller's response would hide that this node does not serve clients.
+  if (node.hold.reason())
+    return locally("node " + std::to_string(node.config.node_id) + " is not ready");
+  const NodeId to = node.controller->leader();
+  if (to == 0 || to == node.config.node_id)
+    return locally("no controller has been elected, or the new one is not ready yet");
+  if (session.node_id() != 0)
+    return locally("node " + std::to_string(to) + " is now the controller");
+  call_node(here, to, elsewhere.question, limits::kNodeGatherMs,
+            [to, answered = std::move(elsewhere.answered),
+             locally = std::move(locally)](const Result<NodeFrame>& answer) mutable {
+              if (answer) return answered(*answer);
+              locally("node " + std::to_string(to) + ": " + answer.error().message);
+            });
+}
+
+}  // namespace
+
+void look_at_cluster(Session& session, ToController elsewhere,
+                     std::move_only_function<void(const ClusterOverview&)> here) {
+  CoreLoop& loop = session.loop();
+  ask_controller(session, std::move(elsewhere),
+                 [&loop, here = std::move(here)](std::string silence) mutable {
+                   with_members(loop, [&loop, silence = std::move(silence),
+                                       here = std::move(here)](Members members) mutable {
+                     here(overview_of(loop, std::move(members), std::move(silence)));
+                   });
+                 });
+}
+
+// Without the controller nobody knows who is alive: nothing is safe then.
+void advise_stop(Session& session, NodeId node, ToController elsewhere,
+                 std::move_only_function<void(const SafeToStop&)> here) {
+  CoreLoop& loop = session.loop();
+  ask_controller(
+      session, std::move(elsewhere),
+      [&loop, node, here = std::move(here)](const std::string& silence) mutable {
+        if (!silence.empty())
+          return here({.safe = false, .why = "the controller did not respond: " + silence});
+        with_members(loop, [&loop, node, here = std::move(here)](const Members& members) mutable {
+          here(safe_to_stop(loop.image(), node, members.voters));
+        });
+      });
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,195 @@
+#include "server/api/cluster_requests.h"
+
+#include <limits>
+#include <utility>
+
+#include "server/broker/first_error.h"
+#include "server/broker/over_mains.h"
+#include "server/broker/partition/log_ids.h"
+#include "server/broker/session.h"
+#include "server/broker/subscription/subscription_start.h"
+#include "server/core/cluster/cluster_status.h"
+
+namespace andyx::server {
+
+void await_metadata(Session& session, Position version, StatusDone done) {
+  after_image(session.loop(), version, std::move(done));
+}
+
+void propose_for_node(Session& session, const Uuid& command_id, ByteSpan wish,
+                      Done<ProposalAnswer> done) {
+  session.loop().node().controller->propose_for(command_id, wish, std::move(done));
+}
+
+// ---- Members ----
+
+namespace {
+
+// One with a Raft peer has nothing to do where a database has the metadata.
+Status check_metadata_store(const Image& image, const NodeSpec& node) {
+  if (node.peer_port == 0 || !metadata_in_database(image)) return {};
+  return fail(ErrorCode::kBadArgument,
+              "this cluster stores its metadata in a database, but the joining node is "
+              "configured for Raft",
+              "Start the node with --roles broker, or with the same --metadata-store "
+              "as the other metadata nodes.");
+}
+
+// What can be told here, before anything is proposed.
+Status check_joining(const Image& image, const NodeSpec& node, const std::string& cluster_id) {
+  const std::string cluster = image.cluster_id.text();
+  if (!cluster_id.empty() && cluster_id != cluster) {
+    return fail(ErrorCode::kWrongCluster,
+                "this is cluster " + cluster + ", but the data directory of node " +
+                    std::to_string(node.node_id) + " belongs to cluster " + cluster_id,
+                "Specify a node of the right cluster with --join, or start the node with "
+                "an empty data directory.");
+  }
+  const auto known = image.find_node(node.node_id);
+  const bool may_replace = node.empty && image.feature_level >= FeatureLevel::kSafeDefaults;
+  if (known != nullptr && known->disk_id != node.disk_id && !may_replace) {
+    return fail(
+        ErrorCode::kNodeConflict,
+        "node id " + std::to_string(node.node_id) + " is already used by the node at " +
+            net::Address{known->host, known->port}.text() + " with disk id " +
+            known->disk_id.text(),
+        "Use that node's data directory, or a new --node-id. Until every node runs version 0.3.0, a lost disk cannot be replaced under the same id: start the node with a new id, then drain and remove the old one.");
+  }
+  return known != nullptr && !node.empty ? Status{} : check_metadata_store(image, node);
+}
+
+}  // namespace
+
+void take_in(Session& session, NodeSpec node, const std::string& cluster_id,
+             Done<std::shared_ptr<const Image>> done) {
+  if (auto checked = check_joining(session.image(), node, cluster_id); !checked)
+    return done(std::unexpected(checked.error()));
+  if (auto held = session.loop().node().hold.reason(); held && !held->retriable())
+    return done(fail(ErrorCode::kUnreachable, held->message));
+  Controller& controller = *session.loop().node().controller;
+  controller.propose(std::move(node),
+                     [&controller, done = std::move(done)](const Status& registered) mutable {
+                       if (!registered) return done(std::unexpected(registered.error()));
+                       done(controller.image());
+                     });
+}
+
+void take_heartbeat(Session& session, NodeReport report, Done<NodeSessions::Answer> done) {
+  session.carries_heartbeats();
+  on_control_loop(session.loop(),
+                  [id = session.node_id(), incarnation = session.node_incarnation(),
+                   report = std::move(report), done = std::move(done)](Result<Node*> node) mutable {
+                    if (!node) return done(std::unexpected(node.error()));
+                    if (NodeSessions* const sessions = (*node)->sessions)
+                      return done(sessions->heartbeat(id, incarnation, report));
+                    done(fail(ErrorCode::kNotController,
+                              "node " + std::to_string((*node)->config.node_id) +
+                                  " is not the controller and does not accept heartbeats"));
+                  });
+}
+
+// ---- Subscriptions ----
+
+void revoke_partitions(Session& session, TopicId topic, SubscriptionId subscription,
+                       const std::vector<RevokedPartition>& partitions, StatusDone done) {
+  CoreLoop& here = session.loop();
+  auto outcome = std::make_shared<FirstError>();
+  auto all = std::make_shared<OnLastRelease>(here, [outcome, done = std::move(done)]() mutable {
+    if (auto error = outcome->get()) return done(std::unexpected(*error));
+    done({});
+  });
+  for (const auto& [partition, epoch] : partitions) {
+    revoke_here(here, topic, partition, subscription, epoch,
+                [outcome, all](Status drained) { outcome->note(drained); });
+  }
+}
+
+void await_start(Session& session, TopicId topic, SubscriptionId subscription,
+                 std::vector<std::uint32_t> partitions, Position version, StatusDone done) {
+  CoreLoop& here = session.loop();
+  after_image(here, version,
+              [&here, topic, subscription, partitions = std::move(partitions),
+               done = std::move(done)](Status known) mutable {
+                if (!known) return done(std::move(known));
+                ready_here(here, topic, subscription, partitions, std::move(done));
+              });
+}
+
+// ---- Replicas ----
+
+namespace {
+
+void pull_here(CoreLoop& owner, const std::vector<ReplicaPull>& pulls,
+               const std::shared_ptr<ReplicaLink>& link, std::size_t max_bytes,
+               std::uint32_t max_wait_ms) {
+  for (const ReplicaPull& pull : pulls) {
+    if (auto* partition = owner.find_copy(pull.partition))
+      partition->replicated_log(pull.internal).fetch(pull.entry, link, max_bytes, max_wait_ms);
+    else if (!pull.entry.progress_only)  // not here yet, or no more: the replica asks again
+      owner.pulls().send_answer(link, refusal_of(pull.partition, pull.internal, pull.entry));
+  }
+}
+
+}  // namespace
+
+void pull_replicas(Session& session, const std::vector<ReplicaPull>& pulls,
+                   const std::shared_ptr<ReplicaLink>& link, std::size_t max_bytes,
+                   std::uint32_t max_wait_ms) {
+  CoreLoop& here = session.loop();
+  Node& node = here.node();
+  std::vector<std::vector<ReplicaPull>> by_loop(node.loops.size());
+  for (const ReplicaPull& pull : pulls)
+    by_loop[node.loop_of(pull.partition).index()].push_back(pull);
+  for (std::uint32_t index = 0; index < by_loop.size(); ++index) {
+    if (by_loop[index].empty()) continue;
+    CoreLoop& owner = *node.loops[index];
+    auto run = [&owner, own = std::move(by_loop[index]), link, max_bytes, max_wait_ms] {
+      pull_here(owner, own, link, max_bytes, max_wait_ms);
+    };
+    if (&owner == &here)
+      run();
+    else
+      owner.net_loop().post(std::move(run));
+  }
+}
+
+namespace {
+
+// Any loop; `done` on `here`.
+void read_from_disk(CoreLoop& here, storage::LogId log, Offset from, Offset to,
+                    Done<std::vector<SharedBytes>> done) {
+  here.off_loop([&here, log, from, to, done = std::move(done)]() mutable {
+    auto read = Healing::read_copy(*here.node().shard, log, from, to);
+    here.net_loop().post(
+        [read = std::move(read), done = std::move(done)]() mutable { done(std::move(read)); });
+  });
+}
+
+}  // namespace
+
+void read_tail(Session& session, PartitionId partition, Offset from, MainEpoch last_epoch,
+               Done<std::vector<SharedBytes>> done) {
+  CoreLoop& here = session.loop();
+  CoreLoop& owner = here.node().loop_of(partition);
+  owner.net_loop().post(
+      [&here, &owner, partition, from, last_epoch, done = std::move(done)]() mutable {
+        Partition* const copy = owner.find_copy(partition);
+        if (copy != nullptr && copy->replicated_log(false).gives_tail(from, last_epoch)) {
+          return read_from_disk(here, data_log(partition), from, std::numeric_limits<Offset>::max(),
+                                std::move(done));
+        }
+        here.net_loop().post([done = std::move(done)]() mutable { done({}); });
+      });
+}
+
+void read_copy(Session& session, PartitionId partition, bool internal, Offset from, Offset to,
+               Done<std::vector<SharedBytes>> done) {
+  CoreLoop& here = session.loop();
+  CoreLoop& owner = here.node().loop_of(partition);
+  owner.net_loop().post(
+      [&owner, partition, node = session.node_id()] { owner.healing().asked_by(partition, node); });
+  read_from_disk(here, internal ? internal_log(partition) : data_log(partition), from, to,
+                 std::move(done));
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,282 @@
+#include "server/api/consume.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "server/broker/core_loop.h"
+#include "server/broker/routing.h"
+#include "server/broker/session.h"
+#include "server/broker/subscription/subscription_start.h"
+
+namespace andyx::server {
+namespace {
+
+// ---- Attaching ----
+
+// A consumer on its way to the coordinator.
+struct Attaching {
+  TopicId topic = 0;
+  std::shared_ptr<const SubscriptionRecord> subscription;
+  AttachRequest request;
+  Coordinator::Place place;
+};
+
+Status check(const Topic& topic, const ConsumerRequest& request) {
+  if (!request.name.empty()) {
+    if (auto good = check_name(request.name, "consumer"); !good) return good;
+  }
+  if (auto active = check_active(topic); !active) return active;
+  if (topic.subscriptions.find(std::string_view(request.subscription.name))) return {};
+  const std::string missing =
+      "topic " + topic.name.url() + " has no subscription named " + request.subscription.name;
+  if (!request.create) return fail(ErrorCode::kUnknownSubscription, missing);
+  if (topic.effective.subscription_auto_create) return {};
+  return fail(
+      ErrorCode::kCreationNotAllowed, missing + ", and subscription-auto-create is false",
+      "Check the subscription name. If it is correct, create the subscription before you consume, or set subscription-auto-create to true.");
+}
+
+// On the session's loop, when the coordinator has said yes.
+void attached(CoreLoop& here, CoreLoop& coordinator, std::uint64_t session, ConsumerAttached now,
+              Done<ConsumerAttached> done) {
+  auto* found = here.find_session(session);
+  if (found == nullptr) {  // it went while it attached
+    coordinator.net_loop().post([&coordinator, id = now.subscription, epoch = now.attach_epoch] {
+      if (auto* there = coordinator.find_coordinator(id)) there->detach(epoch);
+    });
+    return;
+  }
+  found->add_attachment({&coordinator, now.subscription, now.attach_epoch, now.topic});
+  done(std::move(now));
+}
+
+// What the coordinator tells this session later comes behind its answer: both cross by the mailbox
+// of its loop.
+void attach(CoreLoop& here, Attaching attaching, Done<ConsumerAttached> done) {
+  const auto topic = here.image().find_topic(attaching.topic);
+  if (!topic) return done(fail(ErrorCode::kUnknownTopic, "the topic was deleted"));
+  CoreLoop& coordinator = coordinator_loop(here.node(), *topic, *attaching.subscription);
+  coordinator.net_loop().post(
+      [&here, &coordinator, attaching = std::move(attaching), done = std::move(done)]() mutable {
+        // As this loop knows the topic: it ends those that are attached when it learns otherwise.
+        if (const auto now = coordinator.image().find_topic(attaching.topic)) {
+          if (auto active = check_active(*now); !active)
+            return done(std::unexpected(active.error()));
+        }
+        auto found = coordinator.coordinator(attaching.topic, *attaching.subscription);
+        if (!found) return done(std::unexpected(found.error()));
+        const std::uint64_t session = attaching.place.session;
+        auto now = (*found)->attach(std::move(attaching.request), std::move(attaching.place));
+        if (!now) return done(std::unexpected(now.error()));
+        ConsumerAttached consumer{attaching.topic, attaching.subscription->id, now->attach_epoch,
+                                  std::move(now->grants)};
+        here.net_loop().post([&here, &coordinator, session, consumer = std::move(consumer),
+                              done = std::move(done)]() mutable {
+          attached(here, coordinator, session, std::move(consumer), std::move(done));
+        });
+      });
+}
+
+}  // namespace
+
+void attach_consumer(Session& session, ConsumerRequest request, Done<ConsumerAttached> done) {
+  CoreLoop& here = session.loop();
+  const auto topic = here.image().topic_named(request.topic);
+  if (!topic) return done(std::unexpected(topic.error()));
+  if (auto good = check(**topic, request); !good) return done(std::unexpected(good.error()));
+  Attaching attaching{
+      .topic = (*topic)->id,
+      .subscription = nullptr,
+      .request = {.name = request.name.empty() ? session.peer() : std::move(request.name),
+                  .session = request.session,
+                  .connection = session.id(),
+                  .priority = request.priority,
+                  .take_over = request.take_over},
+      .place = {&here, session.id(), session.peer(), net::wall_time_us()}};
+  here.node().controller->ensure_subscription(
+      (*topic)->name, std::move(request.subscription),
+      [&here, name = (*topic)->name, attaching = std::move(attaching),
+       done = std::move(done)](Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
+        if (!record) return done(std::unexpected(record.error()));
+        attaching.subscription = *record;
+        const Node& node = here.node();
+        if (auto ours = check_coordinator(*node.controller->image(), node.config.node_id,
+                                          attaching.topic, **record);
+            !ours)
+          return done(std::unexpected(ours.error()));
+        when_started(here, std::move(name), *record,
+                     [&here, attaching = std::move(attaching),
+                      done = std::move(done)](const Status& started) mutable {
+                       if (!started) return done(std::unexpected(started.error()));
+                       attach(here, std::move(attaching), std::move(done));
+                     });
+      });
+}
+
+void detach_consumer(Session& session, SubscriptionId subscription, std::uint64_t attach_epoch,
+                     StatusDone done) {
+  const auto attachment = session.remove_attachment(subscription, attach_epoch);
+  if (!attachment) return done({});
+  attachment->coordinator->net_loop().post(
+      [attachment = *attachment, done = std::move(done)]() mutable {
+        if (auto* found = attachment.coordinator->find_coordinator(attachment.subscription))
+          found->detach(attachment.attach_epoch);
+        done({});
+      });
+}
+
+// ---- Streams ----
+
+namespace {
+
+// Runs `work(subscription)` on the stream's loop; null: it is not there any more.
+template <typename Work>
+void on_stream(const Session::Stream& stream, Work work) {
+  stream.owner->run_or_post([stream, work = std::move(work)]() mutable {
+    auto* partition = stream.owner->find_partition(stream.partition);
+    work(partition == nullptr ? nullptr : partition->subscriptions().find(stream.subscription));
+  });
+}
+
+constexpr std::uint64_t kProveMainMs = 2'000;
+
+// The subscription, where a stream may be opened on this partition now.
+Result<Subscription*> may_open(Partition& partition, SubscriptionId id) {
+  // As the partition's loop knows the topic: it ends all streams when it learns otherwise.
+  if (const auto topic = partition.loop().image().find_topic(partition.topic_id())) {
+    if (auto active = check_active(*topic); !active) return std::unexpected(active.error());
+  }
+  if (!partition.serving()) return std::unexpected(partition.not_main());
+  auto* subscription = partition.subscriptions().find(id);
+  if (subscription != nullptr && subscription->ready()) return subscription;
+  return fail(ErrorCode::kUnknownSubscription,
+              partition.describe() + " has no subscription with id " + std::to_string(id));
+}
+
+// Where the controller is not heard another node may be main by now: then the in-sync set has to
+// say that there is none.
+void prove_main(Partition& partition, StatusDone done) {
+  const auto owed = std::make_shared<StatusDone>(std::move(done));
+  const auto answer = [owed](const Status& proved) {
+    if (auto waiting = std::exchange(*owed, nullptr)) waiting(proved);
+  };
+  partition.cursor_log().prove_main(answer);
+  CoreLoop& here = partition.loop();
+  const auto alive = std::make_shared<bool>(true);
+  here.deadlines().add(
+      here.net_loop().now_ms() + kProveMainMs, alive, [alive, answer, name = partition.describe()] {
+        answer(fail(
+            ErrorCode::kNotMain,
+            name +
+                ": this node cannot confirm that it is still the main, because it cannot reach the controller or all in-sync replicas"));
+      });
+}
+
+void open_stream(Session& session, const StreamRequest& request, bool proved_main,
+                 Done<StreamOpened> done) {
+  CoreLoop& here = session.loop();
+  with_partition(
+      here, request.topic, request.partition,
+      [&here, request, proved_main, key = StreamKey{session.id(), request.stream},
+       to = session.events(), done = std::move(done)](Result<Partition*> found) mutable {
+        if (!found) return done(std::unexpected(found.error()));
+        Partition& partition = **found;
+        auto subscription = may_open(partition, request.subscription);
+        if (!subscription) return done(std::unexpected(subscription.error()));
+        if (proved_main || partition.replicated_log(false).heard_controller())
+          return (*subscription)->open_stream(key, std::move(to), request.options, std::move(done));
+        // By way of the session's loop: it may have ended meanwhile, or closed the stream, or given
+        // its number to another one.
+        prove_main(partition, [&here, request, key, id = partition.id(),
+                               done = std::move(done)](const Status& proved) mutable {
+          if (!proved) return done(std::unexpected(proved.error()));
+          here.net_loop().post([&here, request, key, id, done = std::move(done)]() mutable {
+            auto* now = here.find_session(key.connection);
+            const auto* stream = now == nullptr ? nullptr : now->find_stream(request.stream);
+            if (stream != nullptr && stream->partition == id &&
+                stream->subscription == request.subscription)
+              return open_stream(*now, request, true, std::move(done));
+            done(
+                fail(ErrorCode::kUnknownStream, "the stream was closed while it was being opened"));
+          });
+        });
+      });
+}
+
+}  // namespace
+
+void open_stream(Session& session, const StreamRequest& request, Done<StreamOpened> done) {
+  CoreLoop& here = session.loop();
+  const PartitionRecord* record = here.image().find_partition(request.topic, request.partition);
+  // A number used again (the server had ended that stream, or the client starts anew) names the new
+  // one.
+  session.close_stream(request.stream);
+  if (record != nullptr) {
+    const Session::Stream stream{&here.node().loop_of(record->partition_id), record->partition_id,
+                                 request.subscription, request.topic};
+    if (auto added = session.add_stream(request.stream, stream); !added)
+      return done(std::unexpected(added.error()));
+  }
+  if (request.options.ack_timeout_us > std::uint64_t{limits::kMaxAckTimeoutMs} * 1'000) {
+    return done(fail(
+        ErrorCode::kBadArgument,
+        "the ack timeout exceeds the limit of " + std::to_string(limits::kMaxAckTimeoutMs) + " ms",
+        "Use a shorter ack timeout, and extend it for messages that need more time."));
+  }
+  open_stream(session, request, false, std::move(done));
+}
+
+void close_stream(Session& session, std::uint32_t number,
+                  std::optional<std::vector<OffsetRange>> in_hand, StatusDone done) {
+  const auto stream = session.remove_stream(number);
+  if (!stream) return done({});
+  on_stream(*stream, [key = StreamKey{session.id(), number}, in_hand = std::move(in_hand),
+                      done = std::move(done)](Subscription* subscription) mutable {
+    if (subscription != nullptr) subscription->close_stream(key, in_hand);
+    done({});
+  });
+}
+
+void add_credit(Session& session, std::uint32_t number, std::uint64_t bytes,
+                std::uint64_t messages) {
+  const auto* stream = session.find_stream(number);
+  if (stream == nullptr) return;
+  on_stream(*stream,
+            [key = StreamKey{session.id(), number}, bytes, messages](Subscription* subscription) {
+              if (subscription != nullptr) subscription->credit(key, bytes, messages);
+            });
+}
+
+void answer_messages(Session& session, ConsumerAnswer answer, StatusDone done) {
+  const auto* stream = session.find_stream(answer.stream);
+  if (stream == nullptr) {
+    return done(fail(ErrorCode::kUnknownStream, "stream " + std::to_string(answer.stream) +
+                                                    " is not open on this connection"));
+  }
+  if (answer.kind > protocol::AnswerKind::MAX)
+    return done(fail(ErrorCode::kBadArgument,
+                     "the kind of acknowledgement is not known to this server",
+                     "Upgrade the server, or use a kind that its version supports."));
+  if (answer.ranges.size() > limits::kMaxRangesPerAnswer) {
+    return done(fail(ErrorCode::kBadArgument,
+                     "the acknowledgement exceeds the limit of " +
+                         std::to_string(limits::kMaxRangesPerAnswer) + " offset ranges",
+                     "Split the ranges across several requests."));
+  }
+  if (answer.delay_ms > limits::kMaxRedeliveryDelayMs) {
+    return done(fail(ErrorCode::kBadArgument,
+                     "the redelivery delay exceeds the limit of " +
+                         std::to_string(limits::kMaxRedeliveryDelayMs) + " ms",
+                     "Use a shorter delay."));
+  }
+  on_stream(*stream, [key = StreamKey{session.id(), answer.stream}, answer = std::move(answer),
+                      done = std::move(done)](Subscription* subscription) mutable {
+    if (subscription == nullptr)
+      return done(fail(ErrorCode::kUnknownStream,
+                       "the subscription was deleted, or its partition has moved to another node"));
+    subscription->answer(key, answer.kind, answer.ranges, answer.delay_ms, std::move(done));
+  });
+}
+
+}  // namespace andyx::server

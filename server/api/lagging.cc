@@ -1,0 +1,184 @@
+#include "server/api/lagging.h"
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <map>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "frame_generated.h"
+#include "protocol/base/blocked_reason.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/over_mains.h"
+#include "server/broker/partition/partition.h"
+#include "server/broker/session.h"
+
+namespace andyx::server {
+namespace {
+
+// Partitions whose oldest unanswered message may have to be read, for each loop and look.
+constexpr std::size_t kMostAges = 1'000;
+
+bool is_worse(const LaggingSubscription& one, const LaggingSubscription& other) {
+  return std::pair(one.lag_ms, one.lag_messages) > std::pair(other.lag_ms, other.lag_messages);
+}
+
+// Keeps the first reason of a subscription's partitions, unless a later one needs attention.
+void merge_blocked(std::string& kept, std::string_view other) {
+  if (kept.empty() || (blocked_reason(kept).healthy && !blocked_reason(other).healthy))
+    kept = other;
+}
+
+class Gathering {
+ public:
+  explicit Gathering(std::shared_ptr<const Image> image) : image_(std::move(image)) {}
+
+  void add(LaggingSubscription&& one) {
+    LaggingSubscription& sum = found_[{one.topic->id, one.name}];
+    sum.topic = std::move(one.topic);
+    sum.name = std::move(one.name);
+    sum.lag_messages += one.lag_messages;
+    sum.lag_ms = std::max(sum.lag_ms, one.lag_ms);
+    sum.in_flight += one.in_flight;
+    merge_blocked(sum.blocked, one.blocked);
+  }
+  void add(NodeId node, const Result<NodeFrame>& answer) {
+    const auto* reply = answer ? answer->frame->body_as_LaggingReply() : nullptr;
+    if (reply == nullptr) return silent_.push_back(node);
+    if (reply->subscriptions() == nullptr) return;
+    for (const auto* one : *reply->subscriptions()) {
+      const auto topic = image_->find_topic(one->topic_id());
+      if (!topic) continue;
+      add({.topic = topic,
+           .name = one->subscription()->str(),
+           .lag_messages = one->lag_messages(),
+           .lag_ms = one->lag_ms(),
+           .in_flight = one->in_flight(),
+           .blocked = one->blocked() == nullptr ? "" : one->blocked()->str()});
+    }
+  }
+
+  Lagging release() {
+    Lagging lagging{.subscriptions = {}, .silent = std::move(silent_)};
+    for (auto& [id, one] : found_) lagging.subscriptions.push_back(std::move(one));
+    std::ranges::sort(lagging.subscriptions, is_worse);
+    return lagging;
+  }
+
+ private:
+  const std::shared_ptr<const Image> image_;
+  std::map<std::pair<TopicId, std::string>, LaggingSubscription> found_;
+  std::vector<NodeId> silent_;
+};
+
+using Keep = std::shared_ptr<void>;
+using Part = std::deque<LaggingSubscription>;  // of one loop
+
+// A subscription of one partition with unanswered messages.
+struct Behind {
+  std::pair<TopicId, SubscriptionId> id;
+  std::uint64_t lag;
+  Subscription* subscription;
+};
+struct BehindInAll {
+  std::uint64_t lag;
+  std::span<const Behind> partitions;
+};
+
+std::vector<Behind> behind_on(CoreLoop& loop) {
+  std::vector<Behind> found;
+  for (const auto& [id, partition] : loop.partitions()) {
+    if (!partition->is_main()) continue;
+    for (const auto& [subscription_id, subscription] : partition->subscriptions()) {
+      const std::uint64_t lag = subscription->core().stats().lag;
+      if (lag > 0)
+        found.push_back({{partition->topic_id(), subscription_id}, lag, subscription.get()});
+    }
+  }
+  std::ranges::sort(found, {}, &Behind::id);
+  return found;
+}
+
+// On that loop. Of more than kMostLagging, those with most messages.
+void look_at(CoreLoop& loop, Part& part, const Keep& keep) {
+  const std::vector<Behind> behind = behind_on(loop);
+  std::vector<BehindInAll> all;
+  for (auto at = behind.begin(); at != behind.end();) {
+    const auto end =
+        std::find_if(at, behind.end(), [&](const Behind& one) { return one.id != at->id; });
+    std::uint64_t lag = 0;
+    for (const Behind& one : std::span(at, end)) lag += one.lag;
+    all.push_back({lag, {at, end}});
+    at = end;
+  }
+  if (all.size() > kMostLagging) {
+    std::ranges::nth_element(all, all.begin() + kMostLagging, std::greater{}, &BehindInAll::lag);
+    all.resize(kMostLagging);
+  }
+  const std::size_t ages =
+      std::max<std::size_t>(kMostAges / std::max<std::size_t>(all.size(), 1), 1);
+  for (const BehindInAll& sum : all) {
+    auto topic = loop.image().find_topic(sum.partitions.front().id.first);
+    if (!topic) continue;
+    LaggingSubscription& told = part.emplace_back();
+    told.topic = std::move(topic);
+    told.name = sum.partitions.front().subscription->record().name;
+    told.lag_messages = sum.lag;
+    for (const Behind& one : sum.partitions) {
+      const SubscriptionCore& core = one.subscription->core();
+      told.in_flight += core.stats().in_flight;
+      merge_blocked(told.blocked, core.blocked());
+      if (&one - sum.partitions.data() >= static_cast<std::ptrdiff_t>(ages)) continue;
+      one.subscription->find_lag_start([&told, keep](LagStart start) {
+        const TimeUs age = std::max<TimeUs>(net::wall_time_us() - start.since_us, 0);
+        told.lag_ms = std::max(told.lag_ms, static_cast<std::uint64_t>(age) / 1'000);
+      });
+    }
+  }
+}
+
+}  // namespace
+
+void lagging_here(Session& session, LaggingDone done) {
+  CoreLoop& here = session.loop();
+  const auto parts = std::make_shared<std::vector<Part>>(here.node().loops.size());
+  const Keep all = std::make_shared<OnLastRelease>(
+      here, [parts, image = here.image_pointer(), done = std::move(done)]() mutable {
+        Gathering sum(std::move(image));
+        for (Part& part : *parts) {
+          for (LaggingSubscription& one : part) sum.add(std::move(one));
+        }
+        Lagging lagging = sum.release();
+        if (lagging.subscriptions.size() > kMostLagging) lagging.subscriptions.resize(kMostLagging);
+        done(std::move(lagging));
+      });
+  for (std::size_t i = 0; i < parts->size(); ++i) {
+    CoreLoop& loop = *here.node().loops[i];
+    loop.net_loop().post([&loop, part = &(*parts)[i], all] { look_at(loop, *part, all); });
+  }
+}
+
+void lagging_everywhere(Session& session, LaggingDone done) {
+  CoreLoop& here = session.loop();
+  const auto found = std::make_shared<Gathering>(here.image_pointer());
+  const std::shared_ptr<void> all = std::make_shared<OnLastRelease>(
+      here, [found, done = std::move(done)]() mutable { done(found->release()); });
+  lagging_here(session, [found, all](Lagging lagging) {
+    for (LaggingSubscription& one : lagging.subscriptions) found->add(std::move(one));
+  });
+  if (here.links() == nullptr) return;
+  const auto question = [](flatbuffers::FlatBufferBuilder& builder) {
+    return node_body(protocol::Body::LaggingList, protocol::CreateLaggingList(builder));
+  };
+  for (const NodeRecord& node : here.image().nodes) {
+    const bool serves = node.alive && (node.roles & kBrokerRole) != 0;
+    if (!serves || node.id == here.node().config.node_id) continue;
+    here.links()->call_able(
+        node.id, kTellsLagging, question, limits::kNodeGatherMs,
+        [found, all, id = node.id](const Result<NodeFrame>& answer) { found->add(id, answer); });
+  }
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,161 @@
+#include "server/api/levels.h"
+
+#include <algorithm>
+#include <cassert>
+
+#include "server/broker/follow.h"
+#include "server/broker/routing.h"
+#include "server/broker/session.h"
+#include "server/core/metadata/proposal.h"
+#include "server/core/metadata/setting_keys.h"
+
+namespace andyx::server {
+namespace {
+
+// Where no level says anything, this node does.
+std::string value_here(const CoreLoop& here, const LevelPath& path, const ShownSetting& shown) {
+  const Node& node = here.node();
+  if (!shown.value.empty()) return shown.value;
+  if (shown.key == setting::kAuthorization)
+    return std::string(word_of(node.config.access.authorization));
+  if (shown.key == setting::kDefaultPartitions)
+    return std::to_string(node.config.default_partitions);
+  if (shown.key == setting::kMinInSync) {
+    const auto topic =
+        path.level == Level::kTopic ? here.image().find_topic(path.topic_name()) : nullptr;
+    return std::to_string(topic ? topic->wanted_min_in_sync()
+                                : default_min_in_sync(kDefaultReplicationFactor));
+  }
+  assert(shown.key == setting::kMaxMessageBytes);
+  return std::to_string(node.config.max_message_bytes);
+}
+
+bool is_quota(std::string_view key) {
+  return std::ranges::find(kQuotaKeys, key, &QuotaKey::key) != std::ranges::end(kQuotaKeys);
+}
+
+// Nodes of the first version refuse it.
+bool is_later(const std::pair<std::string, std::string>& setting) {
+  const auto& [key, value] = setting;
+  const auto known = find_setting(key, Level::kTenant);
+  if (!known) return false;
+  const std::string_view name = (*known)->key;
+  const bool guards = name == setting::kAuthorization || name == setting::kEncryption;
+  return is_quota(name) || (guards && !value.empty() && value != "false");
+}
+
+// The metadata know the bound of every node; this one may have a lower one.
+Status check_here(const Node& node, std::string_view key, std::string_view value) {
+  if (key != setting::kMaxMessageBytes || value.empty()) return {};
+  const std::uint64_t limit = node.config.max_message_bytes;
+  if (number_of(value) <= limit) return {};
+  return fail(ErrorCode::kBadArgument,
+              std::string(key) + " must be at most " + std::to_string(limit) +
+                  " (the node's max-message-bytes), but is " + std::to_string(number_of(value)),
+              "Specify a smaller value, or raise max-message-bytes in the "
+              "configuration of every node.");
+}
+
+// The default tenant is created with its first topic, but users can configure it before that.
+bool is_pending_default(const Image& image, const LevelPath& path) {
+  return path.level == Level::kTenant && path.path == "default" && !image.scopes.find(path);
+}
+
+// Runs `change` on the session's loop, after creating `path` if it is the missing default tenant.
+void with_level(CoreLoop& here, const LevelPath& path, StatusDone done,
+                std::move_only_function<void(StatusDone)> change) {
+  if (!is_pending_default(here.image(), path)) return change(std::move(done));
+  here.node().controller->propose(
+      CreateScopeCommand{path.path, {}},
+      [&here, done = std::move(done), change = std::move(change)](const Status& created) mutable {
+        if (!created && created.error().code != ErrorCode::kScopeExists) return done(created);
+        here.net_loop().post([done = std::move(done), change = std::move(change)]() mutable {
+          change(std::move(done));
+        });
+      });
+}
+
+Result<LevelDescription> describe(const CoreLoop& here, const LevelPath& path) {
+  const Image& image = here.image();
+  const Status there = check_exists(image, path);
+  if (!there && !is_pending_default(image, path)) return std::unexpected(there.error());
+  LevelDescription out = there ? outline_level(image, path) : LevelDescription{.path = path};
+  out.settings = shown_settings(image, path);
+  for (ShownSetting& shown : out.settings) shown.value = value_here(here, path, shown);
+  out.retention = find_retention(image, path);
+  return out;
+}
+
+// As the level is when all know the change.
+StatusDone then_describe(Session& session, LevelPath path, Done<LevelDescription> done) {
+  CoreLoop& here = session.loop();
+  return when_all_know(
+      here, [&here, path = std::move(path), done = std::move(done)](const Status& changed) mutable {
+        if (!changed) return done(std::unexpected(changed.error()));
+        done(describe(here, path));
+      });
+}
+
+}  // namespace
+
+Status check_quotas(Session& session) {
+  if (session.is_node()) return {};
+  Status may = session.loop().access().check(session, Right::kOperate, Place::cluster());
+  if (!may) may.error().message.insert(0, "only a cluster administrator can set quotas: ");
+  return may;
+}
+
+LevelDescription outline_level(const Image& image, const LevelPath& path) {
+  LevelDescription out{.path = path, .children = count_children(image, path)};
+  if (path.level == Level::kTopic) {
+    const auto topic = image.find_topic(path.topic_name());
+    out.active = topic->effective.tenant_active;
+    out.created_us = topic->created_us;
+    return out;
+  }
+  const auto scope = image.scopes.find(path);
+  out.description = scope->description;
+  out.active = image.scopes.find(LevelPath{Level::kTenant, path.topic_name().tenant})->active;
+  out.created_us = scope->created_us;
+  return out;
+}
+
+Result<LevelDescription> describe_level(const Session& session, const LevelPath& path) {
+  return describe(session.loop(), path);
+}
+
+void create_level(Session& session, const LevelPath& path, std::string description,
+                  Done<LevelDescription> done) {
+  session.loop().node().controller->propose(CreateScopeCommand{path.path, std::move(description)},
+                                            then_describe(session, path, std::move(done)));
+}
+
+void change_settings(Session& session, const LevelPath& path, Settings settings,
+                     Done<LevelDescription> done) {
+  Node& node = session.loop().node();
+  for (const auto& [key, value] : settings) {
+    if (auto good = check_here(node, key, value); !good) return done(std::unexpected(good.error()));
+  }
+  if (std::ranges::any_of(settings, is_quota, &Settings::value_type::first)) {
+    if (auto may = check_quotas(session); !may) return done(std::unexpected(may.error()));
+  }
+  const bool later = std::ranges::any_of(settings, is_later);
+  SetSettingsCommand command{path.path, std::move(settings)};
+  CoreLoop& here = session.loop();
+  with_level(here, path, then_describe(session, path, std::move(done)),
+             [&here, later, command = std::move(command)](StatusDone described) mutable {
+               if (later) return propose_to_current(here, std::move(command), std::move(described));
+               here.node().controller->propose(std::move(command), std::move(described));
+             });
+}
+
+void change_retention(Session& session, const LevelPath& path,
+                      std::optional<RetentionPolicy> policy, Done<LevelDescription> done) {
+  CoreLoop& here = session.loop();
+  with_level(here, path, then_describe(session, path, std::move(done)),
+             [&here, command = SetRetentionCommand{path.path, policy}](StatusDone described) {
+               here.node().controller->propose(command, std::move(described));
+             });
+}
+
+}  // namespace andyx::server

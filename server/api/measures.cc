@@ -1,0 +1,142 @@
+#include "server/api/measures.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/auth/dead_letter_topic.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/partition.h"
+#include "server/broker/routing.h"
+#include "server/broker/session.h"
+
+namespace andyx::server {
+namespace {
+
+// Of the oldest unanswered messages that are not in memory, for each loop and look. Subscriptions
+// beyond it say how many messages they lag, and neither bytes nor time.
+constexpr std::size_t kMostDiskReads = 1'000;
+
+using Keep = std::shared_ptr<void>;
+
+// One loop's part; written on that loop.
+class Look {
+ public:
+  Look(CoreLoop& loop, bool each_partition, LoopMeasures& to, Keep keep)
+      : loop_(loop), each_partition_(each_partition), to_(to), keep_(std::move(keep)) {}
+
+  void run() {
+    const std::uint64_t now_ms = net::boottime_ns() / 1'000'000, turned_ms = loop_.turned_ms();
+    to_.connections = static_cast<std::uint32_t>(loop_.session_count());
+    to_.partitions = static_cast<std::uint32_t>(loop_.partitions().size());
+    to_.mailbox = loop_.net_loop().queued();
+    to_.cached_bytes = loop_.cache_budget().used_bytes();
+    to_.delay_ms = turned_ms != 0 && now_ms > turned_ms ? now_ms - turned_ms : 0;
+    to_.counters = loop_.counters();
+    for (const auto& [id, partition] : loop_.partitions()) {
+      // Followers report counts of 0, so that Prometheus sees the first increase after a failover.
+      TopicMeasures& topic = measures_of(partition->topic_id());
+      if (topic.topic && partition->is_main()) look_at(*partition, topic);
+    }
+    for (const auto& [id, counts] : loop_.topic_counters().all()) measures_of(id).counts = counts;
+  }
+
+ private:
+  TopicMeasures& measures_of(TopicId id) {
+    TopicMeasures& topic = to_.topics[id];
+    if (!topic.topic) topic.topic = loop_.image().find_topic(id);
+    return topic;
+  }
+
+  void look_at(Partition& partition, TopicMeasures& topic) {
+    ++topic.partitions;
+    const PartitionRecord& record = topic.topic->partitions()[partition.index()];
+    const Offset start = partition.core().start_offset(),
+                 committed = partition.core().committed_offset();
+    if (record.in_sync.size() + record.observers.size() < record.replicas.size())
+      ++topic.under_replicated;
+    topic.stored_messages += committed - start;
+    topic.stored_bytes += partition.stored_bytes();
+    topic.lost_messages += partition.lost_messages().count();
+    if (is_dead_letter_topic(partition.topic_name()) && start < committed)
+      topic.waiting_dead_letters += handled_dead_letters(partition).add(start, committed - 1);
+    for (const Offset durable : partition.replica_offsets()) {
+      if (durable != kNoOffset && durable < committed)
+        topic.replica_lag_messages = std::max(topic.replica_lag_messages, committed - durable);
+    }
+    if (each_partition_) topic.each.push_back({partition.index(), start, committed});
+    for (const auto& [id, subscription] : partition.subscriptions())
+      look_at(partition, *subscription, topic.subscriptions[id]);
+  }
+
+  void look_at(Partition& partition, Subscription& subscription, SubscriptionMeasures& to) {
+    const SubscriptionCore& core = subscription.core();
+    const SubscriptionCore::Stats stats = core.stats();
+    to.name = subscription.record().name;
+    to.lag_messages += stats.lag;
+    to.in_flight += stats.in_flight;
+    to.waiting_redelivery += stats.waiting_redelivery;
+    to.delayed += stats.delayed;
+    if (stats.lag == 0 || ++reads_ > kMostDiskReads) return;
+    subscription.find_lag_start([&partition, &to, keep = keep_](LagStart start) {
+      const TimeUs age_us = std::max<TimeUs>(net::wall_time_us() - start.since_us, 0);
+      to.lag_ms = std::max(to.lag_ms, static_cast<std::uint64_t>(age_us) / 1'000);
+      partition.reader().bytes_from(start.offset, [&to, keep](Result<std::uint64_t> bytes) {
+        if (bytes) to.lag_bytes += *bytes;
+      });
+    });
+  }
+
+  CoreLoop& loop_;
+  const bool each_partition_;
+  LoopMeasures& to_;
+  const Keep keep_;
+  std::size_t reads_ = 0;
+};
+
+void join(TopicMeasures& to, TopicMeasures&& from) {
+  if (from.topic) to.topic = from.topic;
+  to.partitions += from.partitions;
+  to.under_replicated += from.under_replicated;
+  to.stored_messages += from.stored_messages;
+  to.stored_bytes += from.stored_bytes;
+  to.replica_lag_messages = std::max(to.replica_lag_messages, from.replica_lag_messages);
+  to.lost_messages += from.lost_messages;
+  to.waiting_dead_letters += from.waiting_dead_letters;
+  to.counts += from.counts;
+  to.each.insert(to.each.end(), from.each.begin(), from.each.end());
+  for (auto& [id, one] : from.subscriptions) {
+    SubscriptionMeasures& sum = to.subscriptions[id];
+    sum.name = std::move(one.name);
+    sum.lag_messages += one.lag_messages;
+    sum.lag_bytes += one.lag_bytes;
+    sum.lag_ms = std::max(sum.lag_ms, one.lag_ms);
+    sum.in_flight += one.in_flight;
+    sum.waiting_redelivery += one.waiting_redelivery;
+    sum.delayed += one.delayed;
+  }
+}
+
+}  // namespace
+
+void measure(Session& session, bool each_partition,
+             std::move_only_function<void(const NodeMeasures&)> done) {
+  CoreLoop& here = session.loop();
+  auto all = std::make_shared<NodeMeasures>();
+  all->loops.resize(here.node().loops.size());
+  const Keep keep = std::make_shared<OnLastRelease>(here, [all, done = std::move(done)]() mutable {
+    for (LoopMeasures& loop : all->loops) {
+      for (auto& [id, topic] : std::exchange(loop.topics, {}))
+        join(all->topics[id], std::move(topic));
+    }
+    std::erase_if(all->topics, [](const auto& each) { return each.second.topic == nullptr; });
+    done(*all);
+  });
+  for (std::size_t i = 0; i < all->loops.size(); ++i) {
+    CoreLoop& loop = *here.node().loops[i];
+    loop.net_loop().post([&loop, each_partition, to = &all->loops[i], keep] {
+      Look(loop, each_partition, *to, keep).run();
+    });
+  }
+}
+
+}  // namespace andyx::server

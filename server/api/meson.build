@@ -1,0 +1,22 @@
+api_lib = static_library('andyx_api',
+  files(
+    'append.cc',
+    'at_position.cc',
+    'cluster_overview.cc',
+    'cluster_requests.cc',
+    'consume.cc',
+    'consumers_view.cc',
+    'lagging.cc',
+    'levels.cc',
+    'measures.cc',
+    'metadata_source.cc',
+    'named_producers.cc',
+    'node_overview.cc',
+    'operate.cc',
+    'read.cc',
+    'subscriptions.cc',
+    'topics.cc',
+    'users.cc',
+  ),
+  dependencies: broker_dep)
+api_dep = declare_dependency(link_with: api_lib, dependencies: broker_dep)

@@ -1,0 +1,397 @@
+#include "server/api/named_producers.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "frame_generated.h"
+#include "server/broker/over_mains.h"
+#include "server/broker/session.h"
+
+namespace andyx::server {
+namespace {
+
+using protocol::ProducerInstance;
+
+// The loop that keeps the places of a topic's producers: that of its first partition, on the node
+// that is its main.
+CoreLoop& producer_home(Node& node, const Topic& topic) {
+  return node.loop_of(topic.partitions().front().partition_id);
+}
+
+Status check_producer_home(const Node& node, const Topic& topic) {
+  return check_main(topic.partitions().front(), node.config.node_id,
+                    "the registry of the topic's named producers");
+}
+
+// ---- Opening ----
+
+struct Opening {
+  CoreLoop* here = nullptr;  // the session's
+  CoreLoop* home = nullptr;  // the places'
+  TopicName topic;
+  ProducerKey key;
+  ProducerSpec spec;
+  ProducerPlaces::Holder who;
+  ProducerId resumed_id = 0;  // reconnect
+  std::uint32_t resumed_epoch = 0;
+
+  bool single() const { return spec.instance == ProducerInstance::single; }
+};
+using OpenDone = Done<ProducerOpened>;
+
+// A reconnect goes on only where nobody has opened the producer in between.
+Status check_resumed(const Topic& topic, const Opening& opening) {
+  if (opening.resumed_id == 0) return {};
+  const auto fenced = [&](const std::string& why) {
+    return fail(ErrorCode::kProducerFenced, "producer " + opening.key.name + ": " + why);
+  };
+  const auto fence = topic.fences.find(opening.resumed_id);
+  if (fence && fence->epoch == kFencedForGood) return fenced("it was deleted");
+  if (!opening.single()) return {};
+  const auto record = topic.producers.find(std::string_view(opening.key.name));
+  if (!record || record->producer_id != opening.resumed_id) return fenced("it was deleted");
+  if (record->epoch != opening.resumed_epoch || record->session != opening.who.session) {
+    return fenced("it has since been reopened with epoch " + std::to_string(record->epoch));
+  }
+  return {};
+}
+
+void release(const Opening& opening, ProducerId id) {
+  opening.home->net_loop().post([home = opening.home, key = opening.key,
+                                 connection = opening.who.connection,
+                                 id] { home->producer_places().release(key, connection, id); });
+}
+
+// On the session's loop, when everything is done.
+void opened(const Opening& opening, const ProducerOpened& producer, OpenDone done) {
+  auto* session = opening.here->find_session(opening.who.connection);
+  if (session == nullptr) return release(opening, producer.id);  // it went meanwhile
+  session->producers().push_back(
+      {opening.home, opening.key.topic, opening.key.name, producer.id, opening.single()});
+  done(producer);
+}
+
+// On the home loop, when every loop has applied the epoch.
+void settle(Opening opening, const ProducerOpened& producer, OpenDone done) {
+  auto& places = opening.home->producer_places();
+  if (!opening.single()) {
+    opening.who.producer_id = producer.id;
+    places.add(opening.key, opening.who);
+  } else if (!places.opened(opening.key, opening.who.connection, producer.id)) {
+    return done(fail(ErrorCode::kProducerFenced,
+                     "producer " + opening.key.name +
+                         ": the same session has reopened it on another connection"));
+  }
+  opening.here->net_loop().post(
+      [opening = std::move(opening), producer, done = std::move(done)]() mutable {
+        opened(opening, producer, std::move(done));
+      });
+}
+
+void refuse(const Opening& opening, const Error& error, OpenDone done) {
+  if (opening.single()) release(opening, 0);
+  done(std::unexpected(error));
+}
+
+// On the home loop, when it knows the epoch. An id that a multiple producer gets is new: there is
+// nobody to be fenced.
+void when_fenced(Opening opening, const ProducerOpened& producer, OpenDone done) {
+  if (!opening.single()) return settle(std::move(opening), producer, std::move(done));
+  CoreLoop& home = *opening.home;
+  const TopicId topic = opening.key.topic;
+  await_mains(home, topic, limits::kMainsAnswerMs,
+              [opening = std::move(opening), producer,
+               done = std::move(done)](const Status& fenced) mutable {
+                if (fenced) return settle(std::move(opening), producer, std::move(done));
+                refuse(
+                    opening,
+                    {.code = fenced.error().code,
+                     .message = "producer " + opening.key.name +
+                                ": the previous instance could not be fenced on all partitions: " +
+                                fenced.error().message,
+                     .specific_remedy = fenced.error().specific_remedy},
+                    std::move(done));
+              });
+}
+
+// Any thread: every loop here is to know the epoch.
+void when_applied(Opening opening, const ProducerOpened& producer, OpenDone done) {
+  CoreLoop& home = *opening.home;
+  after_all_loops(home.node(), home,
+                  [opening = std::move(opening), producer, done = std::move(done)]() mutable {
+                    when_fenced(std::move(opening), producer, std::move(done));
+                  });
+}
+
+// On the home loop, with the place taken where there is one.
+void raise_epoch(Opening opening, OpenDone done) {
+  auto topic = opening.home->image().find_topic(opening.key.topic);
+  if (!topic) {
+    return refuse(opening, {ErrorCode::kUnknownTopic, opening.topic.url() + " was deleted"},
+                  std::move(done));
+  }
+  if (auto here = check_producer_home(opening.home->node(), *topic); !here)
+    return refuse(opening, here.error(), std::move(done));
+  if (auto resumed = check_resumed(*topic, opening); !resumed)
+    return refuse(opening, resumed.error(), std::move(done));
+  Node& node = opening.home->node();
+  TopicName name = opening.topic;
+  ProducerSpec spec = opening.spec;
+  const auto known = topic->producers.find(std::string_view(spec.name));
+  spec.known_epoch = known ? known->epoch : 0;
+  node.controller->open_producer(
+      std::move(name), std::move(spec),
+      [&node, opening = std::move(opening),
+       done = std::move(done)](Result<OpenedProducer> raised) mutable {
+        if (!raised) return refuse(opening, raised.error(), std::move(done));
+        ProducerOpened producer{raised->producer_id, raised->record->epoch};
+        if (!opening.single() && opening.resumed_id != 0) producer.id = opening.resumed_id;
+        if (producer.id != 0) return when_applied(std::move(opening), producer, std::move(done));
+        node.producer_ids.take([opening = std::move(opening), producer,
+                                done = std::move(done)](const Result<ProducerId>& id) mutable {
+          if (!id) return refuse(opening, id.error(), std::move(done));
+          producer.id = *id;
+          when_applied(std::move(opening), producer, std::move(done));
+        });
+      });
+}
+
+Status check_request(Session& session, const NamedProducerRequest& request) {
+  if (auto named = check_name(request.name, "the producer name"); !named) return named;
+  if (request.topic.empty())
+    return fail(ErrorCode::kBadArgument, "a named producer requires a topic",
+                "Specify the topic when you open a named producer.");
+  if (request.instance > ProducerInstance::MAX)
+    return fail(ErrorCode::kBadArgument, "the producer's instance type is unknown",
+                "Specify the instance type single or multiple.");
+  if (request.instance == ProducerInstance::single && request.session == 0)
+    return fail(ErrorCode::kBadArgument, "a producer of instance type single requires a session id",
+                "Specify a random session id other than 0.");
+  if (session.producers().size() >= limits::kMaxNamedProducersPerConnection) {
+    return fail(ErrorCode::kLimitReached,
+                "this connection has reached its limit of " +
+                    std::to_string(limits::kMaxNamedProducersPerConnection) +
+                    " open named producers",
+                "Close producers that you no longer need, or open the producer on "
+                "another connection.");
+  }
+  return {};
+}
+
+}  // namespace
+
+void open_producer(Session& session, Done<ProducerOpened> done) {
+  session.loop().node().producer_ids.take(
+      [done = std::move(done)](const Result<ProducerId>& id) mutable {
+        if (!id) return done(std::unexpected(id.error()));
+        done(ProducerOpened{.id = *id});
+      });
+}
+
+void open_named_producer(Session& session, NamedProducerRequest request,
+                         Done<ProducerOpened> done) {
+  CoreLoop& here = session.loop();
+  if (auto good = check_request(session, request); !good)
+    return done(std::unexpected(good.error()));
+  const auto found = here.image().topic_named(request.topic);
+  if (!found) return done(std::unexpected(found.error()));
+  const Topic& topic = **found;
+  if (auto active = check_active(topic); !active) return done(std::unexpected(active.error()));
+  if (auto home = check_producer_home(here.node(), topic); !home)
+    return done(std::unexpected(home.error()));
+  Opening opening{.here = &here,
+                  .home = &producer_home(here.node(), topic),
+                  .topic = topic.name,
+                  .key = {topic.id, request.name},
+                  .spec = {request.name, request.instance, request.session},
+                  .who = {.connection = session.id(),
+                          .session = request.session,
+                          .peer = session.peer(),
+                          .since_us = net::wall_time_us()},
+                  .resumed_id = request.resumed_id,
+                  .resumed_epoch = request.resumed_epoch};
+  opening.home->net_loop().post([opening = std::move(opening), done = std::move(done)]() mutable {
+    if (opening.single()) {
+      auto taken =
+          opening.home->producer_places().take(opening.key, opening.who, opening.who.since_us);
+      if (!taken) return done(std::unexpected(taken.error()));
+    }
+    raise_epoch(std::move(opening), std::move(done));
+  });
+}
+
+void close_producer(Session& session, ProducerId id, StatusDone done) {
+  auto& producers = session.producers();
+  const auto found = std::ranges::find(producers, id, &Session::Producer::producer_id);
+  if (found == producers.end()) return done({});
+  const Session::Producer producer = std::move(*found);
+  std::erase_if(producers, [&](const auto& one) { return one.producer_id == id; });
+  producer.home->net_loop().post(
+      [producer, session_id = session.id(), done = std::move(done)]() mutable {
+        producer.home->producer_places().release({producer.topic, producer.name}, session_id,
+                                                 producer.producer_id);
+        done({});
+      });
+}
+
+// ---- Creating, deleting, listing ----
+
+namespace {
+
+using Records = std::vector<std::shared_ptr<const ProducerRecord>>;
+
+NamedProducers::Entry entry_of(const ProducerRecord& record, std::uint32_t connected) {
+  return {record.name,  record.instance,   record.producer_id,
+          record.epoch, record.created_us, connected};
+}
+
+// These records, and how many have each open. At the producers' home.
+void describe(CoreLoop& here, const Topic& topic, Records records, Done<NamedProducers> done) {
+  CoreLoop& home = producer_home(here.node(), topic);
+  home.net_loop().post(
+      [&home, id = topic.id, records = std::move(records), done = std::move(done)]() mutable {
+        NamedProducers out;
+        for (const auto& record : records) {
+          out.entries.push_back(
+              entry_of(*record, home.producer_places().connected({id, record->name})));
+        }
+        done(std::move(out));
+      });
+}
+
+Records records_behind(const Topic& topic, std::string_view after) {
+  Records records;
+  // One more than an answer has, so that it says that there is more.
+  for (auto it = first_behind(topic.producers, after);
+       it != topic.producers.end() && records.size() <= limits::kMaxTablesOfList; ++it)
+    records.push_back(it.item());
+  return records;
+}
+
+// The home of the topic's producers where that is another node that is to be asked. What a node has
+// passed on goes no further: kNotMain.
+struct Home {
+  std::shared_ptr<const Topic> topic;
+  NodeId elsewhere = 0;
+};
+Result<Home> home_of(Session& session, const std::string& topic) {
+  auto found = session.image().topic_named(topic);
+  if (!found) return std::unexpected(found.error());
+  const auto here = check_producer_home(session.loop().node(), **found);
+  if (here) return Home{std::move(*found), 0};
+  if (here.error().node == 0 || session.node_id() != 0) return std::unexpected(here.error());
+  return Home{std::move(*found), here.error().node};
+}
+
+NamedProducers read_reply(const protocol::ProducerReply& reply) {
+  NamedProducers out;
+  out.more = reply.more();
+  if (reply.note() != nullptr) out.note = reply.note()->str();
+  if (reply.producers() == nullptr) return out;
+  for (const auto* info : *reply.producers()) {
+    out.entries.push_back({info->name() ? info->name()->str() : std::string(), info->instance(),
+                           info->producer_id(), info->producer_epoch(), info->created_us(),
+                           info->connected()});
+  }
+  return out;
+}
+
+NodeLinks::Done then_read(NodeId node, Done<NamedProducers> done) {
+  return [node, done = std::move(done)](Result<NodeFrame> answer) mutable {
+    if (!answer) return done(std::unexpected(said_by(node, answer.error())));
+    const auto* reply = answer->frame->body_as_ProducerReply();
+    if (reply == nullptr) return done(std::unexpected(not_understood(node)));
+    done(read_reply(*reply));
+  };
+}
+
+}  // namespace
+
+void create_named_producer(Session& session, const std::string& topic, const std::string& name,
+                           ProducerInstance instance, Done<NamedProducers> done) {
+  CoreLoop& here = session.loop();
+  const auto home = home_of(session, topic);
+  if (!home) return done(std::unexpected(home.error()));
+  if (home->elsewhere != 0) {
+    const auto fill = [topic, name, instance](flatbuffers::FlatBufferBuilder& builder) {
+      return node_body(
+          protocol::Body::ProducerCreate,
+          protocol::CreateProducerCreateDirect(builder, topic.c_str(), name.c_str(), instance));
+    };
+    return pass_on(here, home->elsewhere, fill, then_read(home->elsewhere, std::move(done)));
+  }
+  here.node().controller->propose(
+      ProducerProposal{home->topic->name, name, instance},
+      when_known(here, [&here, id = home->topic->id, name,
+                        done = std::move(done)](const Status& created) mutable {
+        if (!created) return done(std::unexpected(created.error()));
+        auto now = here.image().find_topic(id);
+        auto record = now ? now->producers.find(std::string_view(name)) : nullptr;
+        if (!record)
+          return done(fail(ErrorCode::kUnknownProducer, "producer " + name + " was deleted",
+                           "Create the producer again."));
+        describe(here, *now, {std::move(record)}, std::move(done));
+      }));
+}
+
+void delete_named_producer(Session& session, const std::string& topic, const std::string& name,
+                           StatusDone done) {
+  const auto at = home_of(session, topic);
+  if (!at) return done(std::unexpected(at.error()));
+  if (const NodeId node = at->elsewhere; node != 0) {
+    const auto fill = [topic, name](flatbuffers::FlatBufferBuilder& builder) {
+      return node_body(protocol::Body::ProducerDelete,
+                       protocol::CreateProducerDeleteDirect(builder, topic.c_str(), name.c_str()));
+    };
+    return pass_on(session.loop(), node, fill,
+                   [node, done = std::move(done)](const Result<NodeFrame>& answer) mutable {
+                     done(answer ? Status{} : std::unexpected(said_by(node, answer.error())));
+                   });
+  }
+  CoreLoop& home = producer_home(session.loop().node(), *at->topic);
+  home.net_loop().post([&home, path = at->topic->name, key = ProducerKey{at->topic->id, name},
+                        done = std::move(done)]() mutable {
+    auto ids = home.producer_places().open_ids(key);
+    home.node().controller->propose(
+        ProducerDeletion{std::move(path), key.name, ids},
+        when_known(home, [&home, key, ids, done = std::move(done)](Status deleted) mutable {
+          if (!deleted) return done(std::move(deleted));
+          // Fenced at every main before the answer.
+          home.producer_places().forget(key, ids);
+          await_mains(home, key.topic, limits::kMainsAnswerMs, std::move(done));
+        }));
+  });
+}
+
+// The records are known everywhere; who has one open, at home only.
+void list_named_producers(Session& session, const std::string& topic, const std::string& after,
+                          Done<NamedProducers> done) {
+  CoreLoop& here = session.loop();
+  const auto found = here.image().topic_named(topic);
+  if (!found) return done(std::unexpected(found.error()));
+  const auto home = check_producer_home(here.node(), **found);
+  if (home) return describe(here, **found, records_behind(**found, after), std::move(done));
+  if (session.node_id() != 0) return done(std::unexpected(home.error()));
+  const NodeId node = home.error().node;
+  auto without = [topic = *found, after, node](const Error& error) {
+    NamedProducers out;
+    for (const auto& record : records_behind(*topic, after))
+      out.entries.push_back(entry_of(*record, 0));
+    out.note =
+        "cannot determine which clients have these producers open: " + main_is_silent(node, error);
+    return out;
+  };
+  if (node == 0) return done(without(home.error()));
+  const auto fill = [topic, after](flatbuffers::FlatBufferBuilder& builder) {
+    return node_body(protocol::Body::ProducerList,
+                     protocol::CreateProducerListDirect(builder, topic.c_str(), after.c_str()));
+  };
+  pass_on(here, node, fill,
+          [node, without = std::move(without),
+           done = std::move(done)](Result<NodeFrame> answer) mutable {
+            if (!answer && ask_again(answer.error().code)) return done(without(answer.error()));
+            then_read(node, std::move(done))(std::move(answer));
+          });
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,27 @@
+#include "server/api/node_overview.h"
+
+#include <utility>
+
+#include "server/broker/routing.h"
+#include "server/broker/session.h"
+
+namespace andyx::server {
+
+void look_at_node(Session& session, std::move_only_function<void(const NodeOverview&)> done) {
+  CoreLoop& here = session.loop();
+  auto loops = std::make_shared<std::vector<NodeOverview::Loop>>(here.node().loops.size());
+  auto all =
+      std::make_shared<OnLastRelease>(here, [&here, loops, done = std::move(done)]() mutable {
+        const Node& node = here.node();
+        done({node, here.image_pointer(), std::move(*loops), node.shard->status()});
+      });
+  for (auto& loop : here.node().loops) {
+    loop->net_loop().post([owner = loop.get(), loops, all] {
+      (*loops)[owner->index()] = {static_cast<std::uint32_t>(owner->session_count()),
+                                  static_cast<std::uint32_t>(owner->partitions().size()),
+                                  owner->net_loop().queued(), owner->cache_budget().used_bytes()};
+    });
+  }
+}
+
+}  // namespace andyx::server

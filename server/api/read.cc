@@ -1,0 +1,72 @@
+#include "server/api/read.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "frame_generated.h"
+#include "server/broker/over_mains.h"
+#include "server/broker/session.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint32_t kMaxReadWaitMs = 60'000;
+
+}  // namespace
+
+void read(Session& session, const ReadRequest& request, Done<BatchesRead> done) {
+  CoreLoop& here = session.loop();
+  const PartitionReader::Request wanted{
+      .offset = request.offset,
+      .max_bytes = std::clamp<std::size_t>(request.max_bytes, 1, limits::kMaxReadBytes),
+      .deadline_ms = request.max_wait_ms == 0
+                         ? 0
+                         : here.net_loop().now_ms() + std::min(request.max_wait_ms, kMaxReadWaitMs),
+      .epoch = request.epoch};
+  with_partition(here, request.topic, request.partition,
+                 [wanted, done = std::move(done)](Result<Partition*> found) mutable {
+                   if (!found) return done(std::unexpected(found.error()));
+                   (*found)->reader().read(wanted, std::move(done));
+                 });
+}
+
+namespace {
+
+void look_up_here(CoreLoop& here, TopicId topic, std::uint32_t partition, const protocol::Start& at,
+                  Done<FoundOffset> done) {
+  with_partition(here, topic, partition,
+                 [at, done = std::move(done)](Result<Partition*> found) mutable {
+                   if (!found) return done(std::unexpected(found.error()));
+                   auto shared = std::make_shared<Done<FoundOffset>>(std::move(done));
+                   (*found)->reader().resolve(
+                       at.kind(), at.value(),
+                       [shared, keep = (*found)->shared_from_this()](Result<Offset> offset) {
+                         if (!offset) return (*shared)(std::unexpected(offset.error()));
+                         (*shared)(FoundOffset{*offset, keep->core().start_offset(),
+                                               keep->core().committed_offset()});
+                       });
+                 });
+}
+
+}  // namespace
+
+void look_up_offset(Session& session, TopicId topic, std::uint32_t partition,
+                    const protocol::Start& at, Done<FoundOffset> done) {
+  CoreLoop& here = session.loop();
+  const PartitionRecord* record = here.image().find_partition(topic, partition);
+  const NodeId main = record == nullptr ? 0 : record->main;
+  if (main == 0 || main == here.node().config.node_id || session.node_id() != 0)
+    return look_up_here(here, topic, partition, at, std::move(done));
+  const auto fill = [topic, partition, at](flatbuffers::FlatBufferBuilder& builder) {
+    return node_body(protocol::Body::LookupOffset,
+                     protocol::CreateLookupOffset(builder, topic, partition, &at));
+  };
+  pass_on(here, main, fill, [main, done = std::move(done)](Result<NodeFrame> answer) mutable {
+    if (!answer) return done(std::unexpected(said_by(main, answer.error())));
+    const auto* found = answer->frame->body_as_LookupOffsetReply();
+    if (found == nullptr) return done(std::unexpected(not_understood(main)));
+    done(FoundOffset{found->offset(), found->start_offset(), found->committed_offset()});
+  });
+}
+
+}  // namespace andyx::server

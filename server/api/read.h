@@ -1,0 +1,25 @@
+// Reading a partition by offset, without a subscription.
+#pragma once
+
+#include <cstdint>
+
+#include "server/broker/partition/read_request.h"
+
+namespace andyx::server {
+
+class Session;
+
+// kNotMain, kOffsetOutOfRange, kCorrupt (with the offset to go on at). On the partition's loop as a
+// rule.
+void read(Session& session, const ReadRequest& request, Done<BatchesRead> done);
+
+struct FoundOffset {
+  Offset offset = 0;
+  Offset start_offset = 0, committed_offset = 0;
+};
+
+// The offset that a position means now. Asks the partition's main where that is another node.
+void look_up_offset(Session& session, TopicId topic, std::uint32_t partition,
+                    const protocol::Start& at, Done<FoundOffset> done);
+
+}  // namespace andyx::server

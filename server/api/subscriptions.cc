@@ -1,0 +1,232 @@
+#include "server/api/subscriptions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "frame_generated.h"
+#include "server/api/at_position.h"
+#include "server/api/operate.h"
+#include "server/broker/follow.h"
+#include "server/broker/session.h"
+#include "server/broker/subscription/subscription_start.h"
+
+namespace andyx::server {
+namespace {
+
+using Describing = std::shared_ptr<SubscriptionDescription>;
+
+// ---- Describing ----
+
+// Of the oldest unanswered message that is due: for how long, and what is stored from it on.
+// Perhaps later, on the partition's loop; `view` is kept by what `keep` holds.
+void measure_lag(Partition& partition, Subscription& subscription, SubscriptionOnPartition& view,
+                 const std::shared_ptr<void>& keep) {
+  subscription.find_lag_start([&partition, &view, keep](LagStart start) {
+    const TimeUs age_us = net::wall_time_us() - start.since_us;
+    view.lag_ms = static_cast<std::uint64_t>(std::max<TimeUs>(age_us, 1'000)) / 1'000;
+    partition.reader().bytes_from(start.offset, [&view, keep](Result<std::uint64_t> bytes) {
+      if (bytes) view.lag_bytes = *bytes;
+    });
+  });
+}
+
+void look_at(Partition& partition, SubscriptionDescription& to, std::uint32_t index,
+             const std::shared_ptr<void>& keep) {
+  auto* subscription = partition.subscriptions().find(to.record->id);
+  if (subscription == nullptr) return;
+  const SubscriptionCore& core = subscription->core();
+  SubscriptionOnPartition& view = to.partitions[index];
+  view.start = partition.core().start_offset();
+  view.stats = core.stats();
+  view.blocked = core.blocked();
+  if (view.blocked.empty() && partition.reader().waits_for_healing())
+    view.blocked = "waiting for damaged messages to be fetched from another copy";
+  measure_lag(partition, *subscription, view, keep);
+}
+
+// At the coordinator's loop, where this node has it.
+void look_at_consumers(CoreLoop& here, const Describing& to, const std::shared_ptr<void>& keep) {
+  CoreLoop& coordinator = coordinator_loop(here.node(), *to->topic, *to->record);
+  coordinator.net_loop().post([&coordinator, to, keep] {
+    to->consumers = view_of(coordinator.find_coordinator(to->record->id));
+  });
+}
+
+void read_info(const protocol::SubscriptionPartitionInfo& info, SubscriptionOnPartition& view) {
+  view.start = info.start_offset();
+  view.stats.committed = info.committed_offset();
+  view.stats.floor = info.floor();
+  view.stats.answered_above_floor = info.answered_above_floor();
+  view.stats.in_flight = info.in_flight();
+  view.stats.waiting_redelivery = info.waiting_redelivery();
+  view.stats.skipped = info.skipped();
+  view.stats.lost = info.lost();
+  view.stats.expired = info.expired();
+  view.stats.lag = info.lag_messages();
+  view.stats.credit_messages = info.credit_messages();
+  view.stats.credit_bytes = info.credit_bytes();
+  view.stats.delayed = info.delayed();
+  view.stats.dead_lettered = info.dead_lettered();
+  view.blocked = info.blocked() ? info.blocked()->str() : std::string();
+  view.lag_bytes = info.lag_bytes();
+  view.lag_ms = info.lag_ms();
+}
+
+// What another node says of its partitions, and of the consumers where it coordinates them.
+void take_share(const MainShare& share, const Result<NodeFrame>& answer,
+                SubscriptionDescription& to) {
+  const bool coordinates = share.node == to.coordinating().main;
+  if (!answer) {
+    const std::string why = main_is_silent(share.node, answer.error());
+    for (const std::uint32_t index : share.partitions) to.partitions[index].blocked = why;
+    if (coordinates) to.consumers.note = "the coordinating partition is unavailable: " + why;
+    return;
+  }
+  const auto* reply = answer->frame->body_as_SubscriptionReply();
+  if (reply == nullptr || reply->subscriptions() == nullptr || reply->subscriptions()->size() != 1)
+    return;
+  const auto* info = reply->subscriptions()->Get(0);
+  if (coordinates) to.consumers = view_of(*info, to.shared());
+  if (info->partitions() == nullptr) return;
+  for (const auto* one : *info->partitions()) {
+    if (one->partition() < to.partitions.size()) read_info(*one, to.partitions[one->partition()]);
+  }
+}
+
+// The topic and the subscription, with nothing known of the partitions yet.
+Result<Describing> find(const CoreLoop& here, std::string_view topic, std::string_view name) {
+  auto found = here.image().topic_named(topic);
+  if (!found) return std::unexpected(found.error());
+  auto record = find_subscription(**found, name);
+  if (!record) return std::unexpected(record.error());
+  auto description = std::make_shared<SubscriptionDescription>();
+  description->partitions.resize((*found)->partitions().size());
+  description->topic = std::move(*found);
+  description->record = std::move(*record);
+  return description;
+}
+
+void describe(CoreLoop& here, const Describing& to, SubscriptionDescribed done) {
+  std::shared_ptr<void> all = std::make_shared<OnLastRelease>(
+      here, [to, done = std::move(done)]() mutable { done(std::move(to)); });
+  if (to->coordinating().main == here.node().config.node_id) look_at_consumers(here, to, all);
+  MainsGathering gathering;
+  gathering.visit = [to](Partition& partition, std::uint32_t index, const auto& keep) {
+    look_at(partition, *to, index, keep);
+  };
+  gathering.remote = [to](flatbuffers::FlatBufferBuilder& builder, const MainShare& share,
+                          Position version) {
+    return node_body(protocol::Body::SubscriptionDescribe,
+                     protocol::CreateSubscriptionDescribeDirect(
+                         builder, to->topic->name.path().c_str(), to->record->name.c_str(),
+                         &share.partitions, share.node == to->coordinating().main, version));
+  };
+  gathering.answered = [to](const MainShare& share, const Result<NodeFrame>& answer) {
+    take_share(share, answer, *to);
+  };
+  gather(here, to->topic, std::move(gathering), [all] {});
+}
+
+}  // namespace
+
+void describe_subscription(Session& session, std::string_view topic, std::string_view name,
+                           SubscriptionDescribed done) {
+  auto to = find(session.loop(), topic, name);
+  if (!to) return done(std::unexpected(to.error()));
+  describe(session.loop(), *to, std::move(done));
+}
+
+void describe_subscription_here(Session& session, LocalSubscription of,
+                                SubscriptionDescribed done) {
+  CoreLoop& here = session.loop();
+  const Position version = of.version;
+  after_image(here, version,
+              [&here, of = std::move(of), done = std::move(done)](const Status& known) mutable {
+                if (!known) return done(std::unexpected(known.error()));
+                auto found = find(here, of.topic, of.name);
+                if (!found) return done(std::unexpected(found.error()));
+                std::shared_ptr<void> all = std::make_shared<OnLastRelease>(
+                    here, [to = *found, done = std::move(done)]() mutable { done(std::move(to)); });
+                if (of.with_consumers) look_at_consumers(here, *found, all);
+                for_each_partition(
+                    here, (*found)->topic,
+                    [to = *found, all](Partition& partition, std::uint32_t index) {
+                      look_at(partition, *to, index, all);
+                    },
+                    [all] {});
+              });
+}
+
+// ---- Changing ----
+
+void create_subscription(Session& session, TopicName topic, SubscriptionSpec spec,
+                         SubscriptionDescribed done) {
+  CoreLoop& here = session.loop();
+  TopicName name = topic;
+  here.node().controller->create_subscription(
+      std::move(topic), std::move(spec),
+      [&here, name = std::move(name),
+       done = std::move(done)](Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
+        if (!record) return done(std::unexpected(record.error()));
+        when_started(
+            here, name, *record,
+            [&here, name, record = *record, done = std::move(done)](const Status& started) mutable {
+              if (!started) return done(std::unexpected(started.error()));
+              when_all_know(here, [&here, name, record, done = std::move(done)]() mutable {
+                auto to = find(here, name.path(), record->name);
+                if (!to) return done(std::unexpected(to.error()));
+                describe(here, *to, std::move(done));
+              });
+            });
+      });
+}
+
+void delete_subscription(Session& session, TopicName topic, std::string name, StatusDone done) {
+  propose(session, SubscriptionDeletion{std::move(topic), std::move(name)}, std::move(done));
+}
+
+// ---- Moving ----
+
+namespace {
+
+AtPosition reset(const SubscriptionDescription& what, const protocol::Start& to,
+                 std::vector<std::uint32_t> partitions) {
+  const auto work = [id = what.record->id](Partition& partition, Offset offset,
+                                           std::function<void(const Status&)> done) {
+    auto* subscription = partition.subscriptions().find(id);
+    if (subscription == nullptr)
+      return done(fail(ErrorCode::kUnknownSubscription, "the subscription was deleted"));
+    subscription->reset(offset, std::move(done));
+  };
+  return {.topic = what.topic, .position = to, .partitions = std::move(partitions), .work = work};
+}
+
+}  // namespace
+
+void reset_subscription(Session& session, std::string_view topic, std::string_view name,
+                        const protocol::Start& to, std::int32_t partition, StatusDone done) {
+  const auto found = find(session.loop(), topic, name);
+  if (!found) return done(std::unexpected(found.error()));
+  auto partitions = named_partitions(*(*found)->topic, partition, to);
+  if (!partitions) return done(std::unexpected(partitions.error()));
+  const auto remote = [what = *found, to](flatbuffers::FlatBufferBuilder& builder,
+                                          const MainShare& share, Position version) {
+    return node_body(protocol::Body::SubscriptionReset,
+                     protocol::CreateSubscriptionResetDirect(
+                         builder, what->topic->name.path().c_str(), what->record->name.c_str(), &to,
+                         -1, &share.partitions, version));
+  };
+  at_position_on_mains(session.loop(), reset(**found, to, std::move(*partitions)), remote,
+                       std::move(done));
+}
+
+void reset_subscription_here(Session& session, std::string_view topic, std::string_view name,
+                             const protocol::Start& to, std::vector<std::uint32_t> partitions,
+                             StatusDone done) {
+  const auto found = find(session.loop(), topic, name);
+  if (!found) return done(std::unexpected(found.error()));
+  if (auto good = check_position(to); !good) return done(good);
+  at_position_here(session.loop(), reset(**found, to, std::move(partitions)), std::move(done));
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,64 @@
+// Subscriptions: created, described, moved to another position, deleted. Their partitions are asked
+// at their mains, their consumers at the coordinator, on whatever node these are.
+//
+// Called on the session's loop, which is also where `done` runs unless the controller refuses.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common_generated.h"
+#include "server/api/consumers_view.h"
+#include "server/core/metadata/image.h"
+#include "server/core/subscription/subscription_core.h"
+#include "server/metadata/controller.h"
+#include "server/runtime/done.h"
+
+namespace andyx::server {
+
+class Session;
+
+struct SubscriptionOnPartition {
+  Offset start = 0;  // of the partition's log
+  SubscriptionCore::Stats stats;
+  std::string blocked = "it is not open at its main";  // until something else is known
+  std::uint64_t lag_bytes = 0;
+  std::uint64_t lag_ms = 0;
+};
+
+struct SubscriptionDescription {
+  std::shared_ptr<const Topic> topic;
+  std::shared_ptr<const SubscriptionRecord> record;
+  std::vector<SubscriptionOnPartition> partitions;  // all of the topic
+  ConsumersView consumers;
+
+  bool shared() const { return record->type == protocol::SubscriptionType::shared; }
+  const PartitionRecord& coordinating() const { return topic->partitions()[record->coordinator]; }
+};
+using SubscriptionDescribed = Done<std::shared_ptr<const SubscriptionDescription>>;
+
+// `done` when its start is fixed and durable on every partition.
+void create_subscription(Session& session, TopicName topic, SubscriptionSpec spec,
+                         SubscriptionDescribed done);
+void delete_subscription(Session& session, TopicName topic, std::string name, StatusDone done);
+// Within limits::kNodeGatherMs: a partition whose main does not answer is listed with the reason.
+void describe_subscription(Session& session, std::string_view topic, std::string_view name,
+                           SubscriptionDescribed done);
+// To a position, on one partition or (-1) on all. What was answered or in flight is forgotten.
+void reset_subscription(Session& session, std::string_view topic, std::string_view name,
+                        const protocol::Start& to, std::int32_t partition, StatusDone done);
+
+// ---- What another node asks for these: of partitions that have their main here.
+struct LocalSubscription {
+  std::string topic, name;
+  Position version = 0;         // of the metadata that this node is to know first
+  bool with_consumers = false;  // this node has the coordinator
+};
+void describe_subscription_here(Session& session, LocalSubscription of, SubscriptionDescribed done);
+void reset_subscription_here(Session& session, std::string_view topic, std::string_view name,
+                             const protocol::Start& to, std::vector<std::uint32_t> partitions,
+                             StatusDone done);
+
+}  // namespace andyx::server

@@ -1,0 +1,256 @@
+#include "server/api/topics.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "frame_generated.h"
+#include "server/api/at_position.h"
+#include "server/api/operate.h"
+#include "server/broker/follow.h"
+#include "server/broker/session.h"
+#include "server/broker/subscription/subscription_start.h"
+
+namespace andyx::server {
+namespace {
+
+// ---- Describing ----
+
+using Partitions = std::vector<PartitionDescription>;
+
+PartitionDescription describe(Partition& partition) {
+  const LostMessages& lost = partition.lost_messages();
+  return {partition.core().start_offset(),
+          partition.core().committed_offset(),
+          partition.stored_bytes(),
+          {},
+          partition.replica_offsets(),
+          lost.count(),
+          lost.ranges(),
+          partition.loop().healing().damaged_copies(partition.id()),
+          partition.cursor_log().expired_dead_letters().count};
+}
+
+NotOpen tell_why(const std::shared_ptr<Partitions>& partitions) {
+  return [partitions](std::uint32_t index, const std::string& why) {
+    (*partitions)[index].note = "the partition cannot be opened on its main: " + why;
+  };
+}
+
+PartitionDescription read_info(const protocol::PartitionInfo& info) {
+  PartitionDescription out{.start = info.start_offset(),
+                           .committed = info.committed_offset(),
+                           .bytes = info.bytes(),
+                           .note = info.note() ? info.note()->str() : std::string(),
+                           .lost = info.lost(),
+                           .expired_dead_letters = info.expired_dead_letters()};
+  if (const auto* offsets = info.replica_offsets())
+    out.replica_offsets.assign(offsets->begin(), offsets->end());
+  if (const auto* damaged = info.damaged()) out.damaged.assign(damaged->begin(), damaged->end());
+  if (const auto* ranges = info.lost_ranges()) {
+    for (const auto* range : *ranges) out.lost_ranges.push_back({range->first(), range->last()});
+  }
+  return out;
+}
+
+// What another node says of its partitions.
+void take_share(const MainShare& share, const Result<NodeFrame>& answer, Partitions& partitions) {
+  if (!answer) {
+    for (const std::uint32_t index : share.partitions)
+      partitions[index].note = main_is_silent(share.node, answer.error());
+    return;
+  }
+  const auto* reply = answer->frame->body_as_TopicReply();
+  if (reply == nullptr || reply->topics() == nullptr || reply->topics()->size() != 1) return;
+  const auto* infos = reply->topics()->Get(0)->partitions();
+  if (infos == nullptr) return;
+  for (const auto* info : *infos) {
+    if (info->partition() < partitions.size()) partitions[info->partition()] = read_info(*info);
+  }
+}
+
+// Asks every partition at its main.
+void describe(CoreLoop& here, std::shared_ptr<const Topic> topic, Done<TopicDescription> done) {
+  auto partitions = std::make_shared<Partitions>(topic->partitions().size());
+  MainsGathering gathering;
+  gathering.visit = [partitions](Partition& partition, std::uint32_t index, const auto&) {
+    (*partitions)[index] = describe(partition);
+  };
+  gathering.not_open = tell_why(partitions);
+  gathering.remote = [name = topic->name.path()](flatbuffers::FlatBufferBuilder& builder,
+                                                 const MainShare& share, Position version) {
+    return node_body(
+        protocol::Body::TopicDescribe,
+        protocol::CreateTopicDescribeDirect(builder, name.c_str(), &share.partitions, version));
+  };
+  gathering.answered = [partitions](const MainShare& share, const Result<NodeFrame>& answer) {
+    take_share(share, answer, *partitions);
+  };
+  gather(here, topic, std::move(gathering), [topic, partitions, done = std::move(done)]() mutable {
+    done(TopicDescription{std::move(topic), std::move(*partitions)});
+  });
+}
+
+}  // namespace
+
+void describe_topic(Session& session, std::string_view name, Done<TopicDescription> done) {
+  auto topic = session.image().topic_named(name);
+  if (!topic) return done(std::unexpected(topic.error()));
+  describe(session.loop(), std::move(*topic), std::move(done));
+}
+
+void describe_topic_here(Session& session, std::string name, Position version,
+                         Done<TopicDescription> done) {
+  CoreLoop& here = session.loop();
+  after_image(here, version,
+              [&here, name = std::move(name), done = std::move(done)](const Status& known) mutable {
+                if (!known) return done(std::unexpected(known.error()));
+                auto topic = here.image().topic_named(name);
+                if (!topic) return done(std::unexpected(topic.error()));
+                auto partitions = std::make_shared<Partitions>((*topic)->partitions().size());
+                const auto visit = [partitions](Partition& partition, std::uint32_t index) {
+                  (*partitions)[index] = describe(partition);
+                };
+                for_each_partition(
+                    here, *topic, visit,
+                    [topic = *topic, partitions, done = std::move(done)]() mutable {
+                      done(TopicDescription{std::move(topic), std::move(*partitions)});
+                    },
+                    tell_why(partitions));
+              });
+}
+
+// ---- Changing ----
+
+void create_topic(Session& session, TopicProposal topic, Done<TopicDescription> done) {
+  CoreLoop& here = session.loop();
+  here.node().controller->create_topic(
+      std::move(topic),
+      [&here, done = std::move(done)](Result<std::shared_ptr<const Topic>> created) mutable {
+        if (!created) return done(std::unexpected(created.error()));
+        when_all_know(here, [&here, created = *created, done = std::move(done)]() mutable {
+          describe(here, std::move(created), std::move(done));
+        });
+      });
+}
+
+// A start that failed (a full disk, a main that is away) is made up for when it is asked for again:
+// the description is true anyhow.
+void alter_topic(Session& session, TopicAlteration change, Done<TopicDescription> done) {
+  CoreLoop& here = session.loop();
+  here.node().controller->alter_topic(
+      std::move(change),
+      [&here, done = std::move(done)](Result<std::shared_ptr<const Topic>> changed) mutable {
+        if (!changed) return done(std::unexpected(changed.error()));
+        after_all_loops(
+            here.node(), here, [&here, topic = *changed, done = std::move(done)]() mutable {
+              const TopicId id = topic->id;
+              const auto partitions = static_cast<std::uint32_t>(topic->partitions().size());
+              when_ready_on_mains(
+                  here, id, 0, 0, partitions,
+                  [&here, topic = std::move(topic), done = std::move(done)](const Status&) mutable {
+                    describe(here, std::move(topic), std::move(done));
+                  });
+            });
+      });
+}
+
+void delete_topic(Session& session, TopicName name, StatusDone done) {
+  propose(session, TopicDeletion{std::move(name)}, std::move(done));
+}
+
+// ---- Finding ----
+
+namespace {
+
+using Found = std::move_only_function<void(const WantedTopics&)>;
+
+bool is_missing(const WantedTopic& one) {
+  return !one.topic && one.topic.error().code == ErrorCode::kUnknownTopic;
+}
+
+// Creates the missing ones from `first` on, one after the other.
+void create_missing(CoreLoop& here, std::shared_ptr<WantedTopics> wanted,
+                    WantedTopics::iterator first, Found done) {
+  const auto next = std::find_if(first, wanted->end(), is_missing);
+  if (next == wanted->end()) return done(*wanted);
+  auto created = [&here, wanted, next,
+                  done = std::move(done)](Result<std::shared_ptr<const Topic>> topic) mutable {
+    const bool there = topic.has_value();
+    auto go_on = [&here, wanted, next, topic = std::move(topic), done = std::move(done)]() mutable {
+      next->topic = std::move(topic);
+      create_missing(here, std::move(wanted), next + 1, std::move(done));
+    };
+    if (there)
+      when_all_know(here, std::move(go_on));
+    else
+      here.net_loop().post(std::move(go_on));
+  };
+  here.node().controller->auto_create_topic(
+      *TopicName::parse(next->name), here.node().config.default_partitions, std::move(created));
+}
+
+}  // namespace
+
+void find_topics(Session& session, const std::vector<std::string>& names, bool for_produce,
+                 Found done) {
+  CoreLoop& here = session.loop();
+  auto wanted = std::make_shared<WantedTopics>();
+  for (const std::string& name : names) wanted->push_back({name, here.image().topic_named(name)});
+  if (for_produce && here.node().config.auto_create_topics)
+    return create_missing(here, wanted, wanted->begin(), std::move(done));
+  for (WantedTopic& one : *wanted) {
+    if (!for_produce || !is_missing(one)) continue;
+    one.topic =
+        fail(ErrorCode::kCreationNotAllowed,
+             one.topic.error().message + ", and this node does not create topics automatically",
+             "Check the topic name. If it is correct, create the topic before you produce to it.");
+  }
+  done(*wanted);
+}
+
+// ---- Emptying. The copies follow as with retention ----
+
+namespace {
+
+AtPosition purge(std::shared_ptr<const Topic> topic, const protocol::Start& before,
+                 std::vector<std::uint32_t> partitions) {
+  const auto work = [](Partition& partition, Offset to,
+                       const std::function<void(const Status&)>& done) {
+    partition.advance_start(to, true);
+    if (partition.core().start_offset() >= to) return done({});
+    done(fail(ErrorCode::kStorageFailed, "cannot purge " + partition.describe(),
+              "Check the log of the partition's main for the cause, then purge again."));
+  };
+  return {.topic = std::move(topic),
+          .position = before,
+          .partitions = std::move(partitions),
+          .work = work};
+}
+
+}  // namespace
+
+void purge_topic(Session& session, std::string_view name, const protocol::Start& before,
+                 std::int32_t partition, StatusDone done) {
+  const auto topic = session.image().topic_named(name);
+  if (!topic) return done(std::unexpected(topic.error()));
+  auto partitions = named_partitions(**topic, partition, before);
+  if (!partitions) return done(std::unexpected(partitions.error()));
+  const auto remote = [topic = *topic, before](flatbuffers::FlatBufferBuilder& builder,
+                                               const MainShare& share, Position version) {
+    return node_body(protocol::Body::TopicPurge,
+                     protocol::CreateTopicPurgeDirect(builder, topic->name.path().c_str(), &before,
+                                                      -1, &share.partitions, version));
+  };
+  at_position_on_mains(session.loop(), purge(*topic, before, std::move(*partitions)), remote,
+                       std::move(done));
+}
+
+void purge_topic_here(Session& session, std::string_view name, const protocol::Start& before,
+                      std::vector<std::uint32_t> partitions, StatusDone done) {
+  const auto topic = session.image().topic_named(name);
+  if (!topic) return done(std::unexpected(topic.error()));
+  if (auto good = check_position(before); !good) return done(good);
+  at_position_here(session.loop(), purge(*topic, before, std::move(partitions)), std::move(done));
+}
+
+}  // namespace andyx::server

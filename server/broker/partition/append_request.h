@@ -1,0 +1,51 @@
+// A request to append a batch to a partition, and its response. Values.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <functional>
+#include <vector>
+
+#include "common_generated.h"
+#include "protocol/base/shared_bytes.h"
+#include "protocol/batch/batch_reader.h"
+#include "server/core/partition/dedup_window.h"
+#include "server/runtime/done.h"
+
+namespace andyx::server {
+
+struct Appended {
+  Offset base_offset = 0;  // kNoOffset where acks are none
+  TimeUs append_time_us = 0;
+  MainEpoch epoch = 0;
+  bool duplicate = false;   // it was stored before, with these offsets
+  std::uint8_t copies = 0;  // nodes that have it durably
+};
+
+struct AppendRefusal {
+  Error error;
+  bool may_retry = true;  // false: somebody has to do something first, whatever the code says
+  std::uint64_t limit_bytes = 0;               // of kMessageTooLarge: what a message may have
+  std::vector<RepeatedMessage> repeated = {};  // of kDuplicateMessage
+};
+
+using AppendAnswer = std::expected<Appended, AppendRefusal>;
+using AppendDone = std::move_only_function<void(AppendAnswer)>;
+
+// The acknowledgement of a batch: the main's epoch, and the offset after the batch.
+struct Acknowledged {
+  MainEpoch epoch = 0;  // 0: there is none
+  Offset end = 0;
+};
+
+struct AppendRequest {
+  TopicId topic = 0;
+  std::uint32_t partition = 0;
+  MainEpoch epoch = 0;  // as the client knows it; 0: any
+  protocol::Acks acks = protocol::Acks::quorum;
+  batch::Header header;          // as batch::verify_batch gave it
+  SharedBytes batch;             // this is the only use of these bytes: they are patched in place
+  Acknowledged newest_ack = {};  // that this producer has received for this partition
+};
+
+}  // namespace andyx::server

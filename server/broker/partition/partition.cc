@@ -1,0 +1,623 @@
+#include "server/broker/partition/partition.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/base/log.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/dedup_recover.h"
+#include "server/broker/partition/due_rows.h"
+#include "server/broker/partition/log_ids.h"
+#include "server/broker/replication/replication_control.h"
+#include "server/core/metadata/partition_replication.h"
+#include "server/core/partition/due_row.h"
+#include "server/core/partition/state_keys.h"
+#include "server/core/replication/internal_log_record.h"
+
+namespace andyx::server {
+namespace {
+
+// `empty_at`: where a log that storage does not know begins.
+Result<PartitionCore::Recovered> recover_core(storage::StorageShard& shard, PartitionId id,
+                                              std::uint32_t dedup_window_ms, Offset empty_at = 0) {
+  PartitionCore::Recovered recovered;
+  auto state = shard.log_state(data_log(id));
+  if (!state && empty_at == 0) return recovered;
+  if (!state) state = storage::LogState{.start_offset = empty_at, .end_offset = empty_at};
+  recovered.start_offset = state->start_offset;
+  recovered.end_offset = state->end_offset;
+  recovered.last_append_time_us = state->last_append_time_us;
+  auto producers = ProducerSnapshot::recover(shard, id, *state);
+  if (!producers) return std::unexpected(producers.error());
+  recovered.producers = std::move(*producers);
+  auto dedup = recover_dedup(shard, data_log(id), dedup_window_ms, net::wall_time_us());
+  if (!dedup) return std::unexpected(dedup.error());
+  recovered.dedup = std::move(*dedup);
+  return recovered;
+}
+
+Result<LostMessages> read_lost_messages(const storage::StorageShard& shard, PartitionId id) {
+  const auto row = shard.get(storage::Table::kCursor, lost_messages_key(id));
+  if (!row) return std::unexpected(row.error());
+  return *row ? LostMessages::decode(**row) : LostMessages();
+}
+
+// All small state of a partition but the rows of its due index.
+std::vector<storage::StatePut> rows_to_delete(PartitionId id) {
+  std::vector<storage::StatePut> puts;
+  for (std::string key : {producer_snapshot_key(id), cursor_snapshot_key(id), due_removed_key(id),
+                          epochs_row_key(id, false), epochs_row_key(id, true), cut_note_key(id),
+                          lost_messages_key(id), sole_copy_key(id), DiscardWatch::row_key(id)})
+    puts.push_back({storage::Table::kCursor, std::move(key), std::nullopt});
+  return puts;
+}
+
+}  // namespace
+
+// ---- Opening ----
+
+Partition::Partition(CoreLoop& loop, std::shared_ptr<const Topic> topic,
+                     const PartitionRecord& record, PartitionCore core)
+    : loop_(loop),
+      id_(record.partition_id),
+      topic_id_(topic->id),
+      index_(record.index),
+      topic_name_(topic->name.path()),
+      topic_(std::move(topic)),
+      core_(std::move(core)),
+      log_(loop, *this, id_, false, {}),
+      sole_copy_(loop, id_),
+      discards_(*this, log_.copy()),
+      cache_(loop.cache_budget()),
+      produce_queue_(*this, core_, log_),
+      reader_(loop, *this, core_, cache_, traffic_),
+      cursor_log_(loop, *this, id_),
+      subscriptions_(*this),
+      due_(loop, *this, core_.end_offset()),
+      retention_(loop, *this, core_.end_offset()) {}
+
+Partition::~Partition() = default;
+
+Result<std::shared_ptr<Partition>> Partition::open(CoreLoop& loop,
+                                                   const std::shared_ptr<const Topic>& topic,
+                                                   const PartitionRecord& record,
+                                                   const ReplicationRecord& replication) {
+  auto& shard = *loop.node().shard;
+  if (auto whole = finish_cut(shard, record.partition_id); !whole)
+    return std::unexpected(whole.error());
+  auto recovered = recover_core(shard, record.partition_id, topic->effective.dedup_window_ms);
+  if (!recovered) return std::unexpected(recovered.error());
+  auto lost = read_lost_messages(shard, record.partition_id);
+  if (!lost) return std::unexpected(lost.error());
+  auto partition = std::make_shared<Partition>(
+      loop, topic, record, PartitionCore(record.main_epoch, std::move(*recovered)));
+  partition->lost_messages_ = std::move(*lost);
+  if (auto status = partition->log_.recover(); !status) return std::unexpected(status.error());
+  if (auto status = partition->sole_copy_.recover(); !status)
+    return std::unexpected(status.error());
+  if (auto status = partition->discards_.recover(); !status) return std::unexpected(status.error());
+  const bool alone = replication.replicas.size() <= 1;  // it serves when it is open
+  if (auto status = partition->cursor_log_.recover(alone); !status)
+    return std::unexpected(status.error());
+  if (partition->core().end_offset() > 0) {
+    if (auto status = partition->due_.recover(); !status) return std::unexpected(status.error());
+    partition->watch();  // rows of delayed messages are to be counted
+  }
+  partition->apply_topic(topic);
+  if (!alone) {
+    partition->core_.commits_by_set(partition->log_.copy().committed);
+    partition->due_.suspend();  // counted when it becomes main
+  }
+  partition->adopt(replication);
+  return partition;
+}
+
+std::string Partition::describe() const {
+  return topic_name_ + " partition " + std::to_string(index_);
+}
+
+std::uint64_t Partition::stored_bytes() const {
+  auto state = loop_.node().shard->log_state(data_log(id_));
+  return state ? state->bytes : 0;
+}
+
+void Partition::apply_topic(const std::shared_ptr<const Topic>& topic) {
+  topic_ = topic;
+  core_.dedup().set_window(topic->effective.dedup_window_ms);
+  if (serving_) subscriptions_.sync();
+  retention_.set_policy(topic->effective.retention);
+  if (retention_.active()) watch();
+}
+
+// ---- Batches on their way to storage ----
+
+void Partition::append(const PartitionCore::Produced& produced, const batch::Header& header,
+                       SharedBytes batch, protocol::Acks acks, std::uint64_t token) {
+  batch::patch_server_fields(batch.mutable_data(), produced.epoch, produced.base_offset,
+                             produced.append_time_us);
+  batch::Header stored = header;
+  stored.main_epoch = produced.epoch;
+  stored.base_offset = produced.base_offset;
+  stored.append_time_us = produced.append_time_us;
+  traffic_.add_in(batch.size());
+  loop_.topic_counters().of(topic_id_).traffic +=
+      {.messages_in = header.count, .bytes_in = batch.size()};
+  bool pins_much = batch.size() * limits::kMinPinShare < batch.charged_bytes();
+  cache_.append(produced.base_offset, header.count,
+                pins_much ? SharedBytes::copy_of(batch.span()) : batch);
+  std::vector<storage::StatePut> puts;
+  if (auto row = log_.appended(stored, batch, acks, token)) puts.push_back(std::move(*row));
+  if (discards_.at_risk(acks))
+    puts.push_back(discards_.will_acknowledge({produced.epoch, produced.end_offset}));
+  write(stored, std::move(batch), std::move(puts), Awaited::kYes);
+  log_.act();
+}
+
+// As replica.
+void Partition::store(const batch::Header& header, SharedBytes batch,
+                      std::vector<storage::StatePut> puts, Awaited awaited) {
+  std::vector<std::uint64_t> ids;
+  if (core_.dedup().on()) ids = message_ids(batch.span(), header);
+  if (header.lost()) count_lost(header, puts);
+  core_.replicated(header, ids);
+  write(header, std::move(batch), std::move(puts), awaited);
+}
+
+// With what is derived from it.
+void Partition::write(const batch::Header& header, SharedBytes batch,
+                      std::vector<storage::StatePut> puts, Awaited awaited) {
+  if (header.producer_id != 0) producer_snapshot_.changed();
+  Writing writing{.from = header.base_offset,
+                  .to = header.end_offset(),
+                  .append_time_us = header.append_time_us,
+                  .size_bytes = batch.size(),
+                  .due = {}};
+  if ((header.flags & batch::kFlagDeliverAt) != 0) {
+    writing.due = DueIndex::rows_of(batch.span(), header, header.append_time_us);
+    auto rows = due_.puts_of(writing.due);
+    puts.insert(puts.end(), std::make_move_iterator(rows.begin()),
+                std::make_move_iterator(rows.end()));
+  }
+  std::vector<storage::LogAppend> appends;
+  appends.push_back({data_log(id_), std::move(batch)});
+  write_begins();
+  loop_.writes().add(
+      std::move(appends), std::move(puts),
+      [self = shared_from_this(), writing = std::move(writing)](ErrorCode error) {
+        self->written(writing, error);
+      },
+      awaited);
+}
+
+void Partition::written(const Writing& batch, ErrorCode error) {
+  if (deleted_ || removed_) return write_ended();
+  --writes_under_way_;
+  if (error == ErrorCode::kOk) {
+    core_.durable(batch.to);
+    due_.added(batch.due);
+    retention_.appended(batch.to, batch.append_time_us, batch.size_bytes);
+    if (!batch.due.empty()) watch();
+    log_.written(batch.from, batch.to, error);
+    if (take_over_) settle_role();
+    return;
+  }
+  Offset from = batch.from;
+  if (error == ErrorCode::kStorageFailed) {
+    core_.storage_failed();
+    from = core_.committed_offset();
+  } else {
+    core_.append_refused(from, batch.to);
+  }
+  cache_.truncate(from);
+  produce_queue_.refused(from, error);
+  log_.written(batch.from, batch.to, error);
+  if (error == ErrorCode::kStorageFailed) produce_queue_.storage_failed();
+}
+
+void Partition::committed_moved(Offset committed) {
+  core_.committed(committed);
+  if (!is_main()) return;
+  produce_queue_.committed();
+  reader_.committed_moved();
+  subscriptions_.committed(core_.committed_offset());
+}
+
+SharedBytes Partition::remembered(Offset offset) {
+  const CachedBatch* found = cache_.find(offset);
+  return found != nullptr && found->base_offset == offset ? found->bytes : SharedBytes{};
+}
+
+void Partition::snapshot_producers() { producer_snapshot_.write(loop_.writes(), id_, core_); }
+
+// ---- What becomes of messages as time goes ----
+
+void Partition::watch() {
+  if (!std::exchange(watched_, true)) loop_.watch(id_);
+}
+
+bool Partition::every_second(TimeUs now_us, std::size_t& reads_left) {
+  if (role_ == Role::kReplica) {  // its start follows its main's, and so do its delayed messages
+    const LocalCopy& internal = cursor_log_.log().copy();
+    return watched_ = due_.every_second_of_replica(internal.committed, reads_left);
+  }
+  if (!serving_) return watched_ = false;
+  const bool due = due_.every_second(now_us, !subscriptions_.empty(), reads_left);
+  cursor_log_.due_rows_removed(due_.rows_removed_to());
+  retention_.every_second(now_us, reads_left);
+  watched_ = due || retention_.active();
+  return watched_;
+}
+
+void Partition::advance_start(Offset to, bool asked) {
+  to = std::min(to, core_.committed_offset());
+  if (to <= core_.start_offset() || !serving_ || core_.failed() || !shorten_log(to)) return;
+  log_.start_advanced(to);
+  core_.start_advanced(to);
+  cache_.drop_below(to);
+  for (auto& [id, subscription] : subscriptions_) subscription->log_start_advanced(to, asked);
+}
+
+// As replica.
+void Partition::start_moved(Offset start) {
+  shorten_log(start);
+  core_.start_advanced(start);
+}
+
+bool Partition::shorten_log(Offset start) {
+  const auto advanced = loop_.node().shard->advance_start(data_log(id_), start);
+  if (!advanced)
+    log::warn("could not advance the start of a log",
+              {{"partition", describe()}, {"error", advanced.error().message}});
+  return advanced.has_value();
+}
+
+void Partition::count_lost(const batch::Header& header, std::vector<storage::StatePut>& puts) {
+  if (!lost_messages_.add(header.base_offset, header.end_offset())) return;
+  std::erase_if(puts, [key = lost_messages_key(id_)](const storage::StatePut& put) {
+    return put.key == key;  // of the batch before it
+  });
+  puts.push_back({storage::Table::kCursor, lost_messages_key(id_), lost_messages_.encode()});
+}
+
+void Partition::restored(std::span<const SharedBytes> batches) {
+  for (const SharedBytes& bytes : batches) {
+    const auto header = batch::read_header(bytes.span());
+    if (!header->lost()) {
+      core_.producers().restored(*header);
+      core_.dedup().restored(message_ids(bytes.span(), *header), header->base_offset,
+                             header->append_time_us);
+      continue;
+    }
+    for (auto& [id, subscription] : subscriptions_)
+      subscription->lose(header->base_offset, header->last_offset());
+  }
+}
+
+// ---- Roles: the image says them ----
+
+Error Partition::not_main() const {
+  const NodeId self = loop_.node().config.node_id;
+  if (is_main() && record_.in_sync.size() < record_.min_in_sync) {
+    return {
+        .code = ErrorCode::kNotMain,
+        .message =
+            describe() +
+            " is unavailable: its main has changed, and fewer than min-in-sync replicas are in sync",
+        .node = self,
+        .specific_remedy = "Start the nodes that hold the partition's other replicas."};
+  }
+  if (is_main())
+    return {ErrorCode::kNotMain, describe() + ": this node is still taking over as its main", self};
+  if (record_.main == 0) return {ErrorCode::kNotMain, describe() + " currently has no main"};
+  return {ErrorCode::kNotMain, describe() + ": its main is node " + std::to_string(record_.main),
+          record_.main == self ? 0 : record_.main};
+}
+
+void Partition::adopt(const ReplicationRecord& record) {
+  if (deleted_ || removed_) return;
+  record_ = record;
+  if (knows_this_start()) sole_copy_.update(!replicated(), shared_from_this());
+  if (replicated() && is_main()) core_.commits_by_set(core_.committed_offset());
+  if (is_main()) {
+    log_.image_moved(record_);
+    cursor_log_.image_moved(internal_record());
+    if (log_.leads() && cursor_log_.log().leads())
+      core_.begin_epoch(log_.epoch());
+    else
+      step_down();
+  }
+  settle_role();
+}
+
+ReplicationRecord Partition::internal_record() const {
+  const MainCore* main = log_.main();
+  return internal_log_record(record_,
+                             main != nullptr && main->pending() ? &*main->pending() : nullptr);
+}
+
+// The next role begins when nothing of the last one is left: no cut, no refused write.
+void Partition::settle_role() {
+  if (removed_) return free_copy();
+  if (deleted_ || core_.failed() || !log_.settled() || !cursor_log_.log().settled()) return;
+  if (is_main()) {
+    if (replicated() && log_.main() == nullptr) log_.image_moved(record_);
+    if (replicated() && cursor_log_.log().main() == nullptr)
+      cursor_log_.image_moved(internal_record());
+    if (!cursor_log_.loaded() && !serving_) cursor_log_.load();
+    return;
+  }
+  const NodeId self = loop_.node().config.node_id;
+  if (record_.main == self) {
+    if (may_lead() && taken_over()) become_main();
+    return;
+  }
+  take_over_.reset();
+  if (std::exchange(role_, Role::kReplica) != Role::kReplica) watch();
+  core_.commits_by_set(log_.copy().committed);
+  log_.follow(record_);
+  cursor_log_.follow(record_);
+}
+
+// An image from before this start of the node may be out of date: other copies may have come since.
+bool Partition::knows_this_start() const {
+  const Node& node = loop_.node();
+  const auto me = loop_.image().find_node(node.config.node_id);
+  return !me || me->incarnation == node.incarnation;
+}
+
+// Without such an image only what the disk says counts: the only copy has no other main.
+bool Partition::may_lead() const {
+  const Node& node = loop_.node();
+  if (!replicated()) return knows_this_start() || sole_copy_.noted();
+  const ReplicaMember* me = record_.find(node.config.node_id);
+  return me != nullptr && me->incarnation == node.incarnation;
+}
+
+bool Partition::taken_over() {
+  if (!take_over_ || take_over_->epoch() != record_.main_epoch) {
+    const std::vector<NodeId> others = who_may_hold_more();
+    if (others.empty()) return true;
+    take_over_ = std::make_shared<TakeOver>(loop_, log_, id_, record_.main_epoch, others, [this] {
+      if (take_over_) settle_role();
+    });
+    take_over_->begin();
+  }
+  return take_over_->finished();
+}
+
+// Where the last main is known, and was followed: that one, if it lives. Else any copy that does.
+std::vector<NodeId> Partition::who_may_hold_more() const {
+  const NodeId self = loop_.node().config.node_id;
+  MainEpoch known = log_.epoch();
+  NodeId main = self;
+  if (const ReplicaCore* followed = log_.replica();
+      followed != nullptr && followed->matched() && followed->epoch() > known) {
+    known = followed->epoch();
+    main = followed->main();
+  }
+  std::vector<NodeId> others;
+  if (!replicated()) return others;
+  if (known + 1 == record_.main_epoch) {
+    const auto before = loop_.image().find_node(main);
+    if (main != self && before && before->alive) others.push_back(main);
+    return others;
+  }
+  for (const ReplicaMember& member : record_.replicas) {
+    if (member.node != self && member.alive && !member.observer) others.push_back(member.node);
+  }
+  return others;
+}
+
+void Partition::become_main() {
+  ++loop_.counters().mains;
+  take_over_.reset();
+  role_ = Role::kMain;
+  traffic_ = {};
+  core_.begin_epoch(record_.main_epoch);
+  if (replicated()) {
+    core_.commits_by_set(log_.copy().committed);
+    log::info("became the main of a partition",
+              {{"partition", describe()}, {"epoch", record_.main_epoch}});
+  }
+  log_.lead(record_);
+  cursor_log_.lead(internal_record());
+  if (!cursor_log_.loaded()) cursor_log_.load();
+  serve_if_ready();
+}
+
+void Partition::cursors_loaded(DueKey due_removed_to) {
+  due_.resume(core_.durable_offset(), due_removed_to);
+  retention_.restart(core_.durable_offset());
+  retention_.set_policy(topic_->effective.retention);
+  serve_if_ready();
+}
+
+void Partition::serve_if_ready() {
+  const bool ready = cursor_log_.loaded() && log_.serving() && cursor_log_.log().serving();
+  if (!is_main() || serving_ || !ready) return;
+  serving_ = true;
+  watch();
+  subscriptions_.serve(cursor_log_.take_content());
+}
+
+void Partition::step_down() {
+  // The cores answer who waits for copies; then the role is gone.
+  log_.stand_down();
+  role_ = Role::kNone;
+  const Error gone = not_main();
+  fail_everybody(
+      {ErrorCode::kTimedOut,
+       describe() + ": this node stopped being the main, so the batch may or may not have "
+                    "been stored"},
+      gone);
+  discards_.stepped_down();
+  cursor_log_.stand_down(gone);
+  due_.suspend();
+  cache_.clear();
+  log::info("no longer the main of a partition",
+            {{"partition", describe()}, {"epoch", core_.epoch()}, {"main", record_.main}});
+  loop_.main_lost(topic_id_, index_, gone);
+}
+
+bool Partition::tick_replication() {
+  const bool messages = log_.tick(), internal = cursor_log_.log().tick();
+  if (is_main() && !serving_) settle_role();
+  return messages || internal || (is_main() && !serving_);
+}
+
+// ---- The in-sync set ----
+
+// Growth is sent when both logs wait for the joiner: only then it holds what either has committed.
+void Partition::consider_growth() {
+  const MainCore* messages = log_.main();
+  const MainCore* internal = cursor_log_.log().main();
+  if (messages == nullptr || internal == nullptr) return;
+  const auto &wanted = messages->pending(), &agreed = internal->pending();
+  if (!wanted || !agreed || wanted->version != agreed->version || !cursor_log_.whole_in_log())
+    return;
+  for (const SetProposal::Member& member : wanted->in_sync) {
+    const bool waited_for = record_.is_in_sync(member.node) ||
+                            std::ranges::find(agreed->in_sync, member) != agreed->in_sync.end();
+    if (!waited_for) return;
+  }
+  send_proposal(*wanted);
+}
+
+void Partition::send_proposal(const SetProposal& proposal) {
+  if (grows(record_, proposal) && sole_copy_.noted())  // comes again
+    return sole_copy_.update(!replicated(), shared_from_this());
+  if (auto* control = loop_.node().replication)
+    control->propose_in_sync(topic_id_, index_, proposal);
+}
+
+void Partition::propose(const SetProposal& proposal) {
+  cursor_log_.image_moved(internal_record());  // it sees who is to join
+  propose_internal(proposal);
+}
+
+void Partition::propose_internal(const SetProposal& proposal) {
+  if (grows(record_, proposal))
+    consider_growth();
+  else
+    send_proposal(proposal);
+}
+
+void Partition::ask_for_new_epoch(MainEpoch epoch) {
+  if (auto* control = loop_.node().replication) control->ask_new_epoch(topic_id_, index_, epoch);
+}
+
+void Partition::pulls_failing(bool failing) {
+  if (auto* control = loop_.node().replication) control->pulls_failing(id_, failing);
+}
+
+// ---- As main, for replicas ----
+
+std::vector<Offset> Partition::replica_offsets() const {
+  std::vector<Offset> offsets;
+  for (const ReplicaMember& member : record_.replicas) {
+    const bool here = member.node == loop_.node().config.node_id;
+    const auto known = log_.main() != nullptr ? log_.main()->durable_of(member.node) : std::nullopt;
+    offsets.push_back(here ? core_.durable_offset() : known.value_or(kNoOffset));
+  }
+  return offsets;
+}
+
+std::vector<std::uint8_t> Partition::state_below(Offset start) {
+  return core_.producers().encode(start);
+}
+
+// The note makes an interrupted cut whole at the next start: rows of delayed messages go with them.
+ReplicatedLog::CutWork Partition::cut_work(const CutLog& cut, ByteSpan state) {
+  discards_.truncating(cut);
+  ReplicatedLog::CutWork work;
+  auto& shard = *loop_.node().shard;
+  work.before = [&shard, id = id_, cut] { return note_cut(shard, id, cut); };
+  if (cut.restart_at) {
+    std::optional<std::string> producers;
+    if (!state.empty()) producers.emplace(state.begin(), state.end());
+    work.reset_puts.push_back(
+        {storage::Table::kCursor, producer_snapshot_key(id_), std::move(producers)});
+  }
+  work.after = [self = shared_from_this(), &shard, id = id_, empty_at = cut.restart_at.value_or(0),
+                window_ms = topic_->effective.dedup_window_ms]() -> Result<net::Task> {
+    if (auto whole = finish_cut(shard, id); !whole) return std::unexpected(whole.error());
+    auto recovered = recover_core(shard, id, window_ms, empty_at);
+    if (!recovered) return std::unexpected(recovered.error());
+    auto lost = read_lost_messages(shard, id);
+    if (!lost) return std::unexpected(lost.error());
+    return net::Task([self, recovered = std::move(*recovered), lost = std::move(*lost)]() mutable {
+      self->lost_messages_ = std::move(lost);
+      self->core_.recovered(std::move(recovered));
+      self->core_.dedup().set_window(self->topic_->effective.dedup_window_ms);
+    });
+  };
+  return work;
+}
+
+// ---- The end: of the topic, or of this copy ----
+
+void Partition::close_deleted() {
+  deleted_ = true;
+  close({ErrorCode::kUnknownTopic, describe() + ": the topic was deleted"});
+  if (writes_under_way_ == 0) free_space();
+}
+
+void Partition::close_removed() {
+  if (is_main()) step_down();
+  removed_ = true;
+  close(not_main());
+  free_copy();
+}
+
+void Partition::close(const Error& gone) {
+  fail_everybody(gone, gone);
+  log_.stand_down();
+  cursor_log_.close(gone);
+  due_.close();
+  cache_.clear();
+}
+
+void Partition::fail_everybody(const Error& waiters, const Error& others) {
+  produce_queue_.fail_all(waiters);
+  reader_.fail_parked(others);
+  subscriptions_.close(others);
+  serving_ = false;
+}
+
+void Partition::write_ended() {
+  if (--writes_under_way_ != 0) return;
+  if (deleted_) return free_space();
+  if (removed_) free_copy();
+}
+
+void Partition::free_space() {
+  auto& shard = *loop_.node().shard;
+  for (auto log : {data_log(id_), internal_log(id_)}) {
+    if (!shard.log_state(log)) continue;
+    if (auto dropped = shard.drop_log(log); !dropped) {
+      log::warn("could not delete a log",
+                {{"partition", describe()}, {"error", dropped.error().message}});
+    }
+  }
+  loop_.writes().add({}, rows_to_delete(id_), [](ErrorCode) {}, Awaited::kNo);
+  due_.remove_all();
+}
+
+// Its ids stay usable: the copy may come back.
+void Partition::free_copy() {
+  const bool idle = writes_under_way_ == 0 && !log_.cutting() && !cursor_log_.log().cutting();
+  if (!idle || std::exchange(freed_, true)) return;
+  loop_.off_loop([self = shared_from_this()]() mutable {
+    auto& shard = *self->loop_.node().shard;
+    Status freed = shard.reset_log(data_log(self->id_), 0, rows_to_delete(self->id_));
+    if (freed) freed = shard.reset_log(internal_log(self->id_), 0, {});
+    if (freed) freed = drop_due_rows(shard, self->id_);
+    if (!freed)
+      log::warn("could not delete a replica that is no longer assigned to this node",
+                {{"partition", self->describe()}, {"error", freed.error().message}});
+    auto& loop = self->loop_.net_loop();
+    loop.post([self = std::move(self)] { self->loop_.copy_freed(self->id_); });
+  });
+}
+
+}  // namespace andyx::server

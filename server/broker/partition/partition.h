@@ -1,0 +1,203 @@
+// A copy of a partition on its loop: the shell around PartitionCore. As main it patches and stores
+// batches, answers producers and readers, and holds the tail cache and the subscriptions' shells;
+// as replica it stores what the main sends and keeps what is derived from it ready for the day that
+// it becomes main. Which of them it is comes from the image; the cores under the two logs
+// (messages, internal) do it, and here is what has to happen around them.
+//
+// Thread: its loop. Life: shared, because writes and reads under way keep it; closed when its topic
+// is deleted, or the copy is taken from this node.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "server/broker/partition/discard_watch.h"
+#include "server/broker/partition/due_index.h"
+#include "server/broker/partition/partition_reader.h"
+#include "server/broker/partition/produce_queue.h"
+#include "server/broker/partition/producer_snapshot.h"
+#include "server/broker/partition/retention.h"
+#include "server/broker/replication/replicated_log.h"
+#include "server/broker/replication/sole_copy.h"
+#include "server/broker/replication/take_over.h"
+#include "server/broker/subscription/cursor_log.h"
+#include "server/broker/subscription/partition_subscriptions.h"
+#include "server/core/metadata/image.h"
+#include "server/core/partition/lost_messages.h"
+#include "server/core/partition/partition_core.h"
+#include "server/core/partition/tail_cache.h"
+#include "server/core/partition/traffic_meter.h"
+
+namespace andyx::server {
+
+class CoreLoop;
+
+class Partition final : public std::enable_shared_from_this<Partition>,
+                        private ReplicatedLog::Owner {
+ public:
+  // Recovers what storage holds of it; blocks on the disk where there is something (at start).
+  // `replication`: of `record`; names this node among the copies.
+  static Result<std::shared_ptr<Partition>> open(CoreLoop& loop,
+                                                 const std::shared_ptr<const Topic>& topic,
+                                                 const PartitionRecord& record,
+                                                 const ReplicationRecord& replication);
+  Partition(CoreLoop& loop, std::shared_ptr<const Topic> topic, const PartitionRecord& record,
+            PartitionCore core);
+  ~Partition();
+
+  CoreLoop& loop() const { return loop_; }
+  PartitionId id() const { return id_; }
+  TopicId topic_id() const { return topic_id_; }
+  std::uint32_t index() const { return index_; }
+  std::string describe() const override;  // "tenant/…/topic partition 3", for messages
+  const std::string& topic_name() const { return topic_name_; }  // tenant/…/topic
+  const Topic& topic() const { return *topic_; }                 // as the loop's image has it
+  const PartitionCore& core() const { return core_; }
+  std::uint64_t stored_bytes() const;
+  // Of clients, while it is main.
+  TrafficMeter& traffic() { return traffic_; }
+
+  ProduceQueue& produce_queue() { return produce_queue_; }
+  DiscardWatch& discards() { return discards_; }
+  PartitionReader& reader() { return reader_; }
+  PartitionSubscriptions& subscriptions() { return subscriptions_; }
+  CursorLog& cursor_log() { return cursor_log_; }
+  // Delayed messages. A new subscription's due cursor begins at due_index().removed_to().
+  DueIndex& due_index() { return due_; }
+  ReplicatedLog& replicated_log(bool internal) { return internal ? cursor_log_.log() : log_; }
+
+  // ---- Roles.
+  // The partition's record as the image has it now, and the state of its copies' nodes.
+  void adopt(const ReplicationRecord& record);
+  bool is_main() const { return role_ == Role::kMain; }
+  // Committed messages may be read, consumers may attach. A main that takes over serves only when
+  // its log end at election is committed; until then, and elsewhere, answer not_main().
+  bool serving() const { return serving_; }
+  Error not_main() const;
+  bool replicated() const { return record_.replicas.size() > 1; }
+  const ReplicationRecord& replication() const { return record_; }
+  // How far each copy is durable, in the order of the record's; kNoOffset: not known.
+  std::vector<Offset> replica_offsets() const;
+  bool tick_replication();
+  // The copy is taken from this node: everything of it is freed, then CoreLoop::copy_freed.
+  void close_removed();
+  bool removed() const { return removed_; }
+
+  // Subscriptions come and go with their topic's record, and epochs of named producers rise.
+  void apply_topic(const std::shared_ptr<const Topic>& topic);
+  // Called while it asks for that (watch). `reads_left`: jobs that the read pool may still be given
+  // in this second. False: not needed again for now.
+  bool every_second(TimeUs now_us, std::size_t& reads_left);
+  // The topic is gone: answers everybody, frees the space.
+  void close_deleted();
+  void snapshot_producers();
+
+  // Of the produce queue: a batch with its place in the log, to storage and to the other copies.
+  void append(const PartitionCore::Produced& produced, const batch::Header& header,
+              SharedBytes batch, protocol::Acks acks, std::uint64_t token);
+  // Messages below `to` are gone, by retention unless somebody `asked` for it. Never back, never
+  // past what is committed.
+  void advance_start(Offset to, bool asked = false);
+
+  // ---- Damage on the disk: what is gone for good is counted, and passed.
+  const LostMessages& lost_messages() const { return lost_messages_; }
+  // Messages that are about to be marked as lost in the log here: counted in `puts`, once.
+  void count_lost(const batch::Header& header, std::vector<storage::StatePut>& puts);
+  // These batches are in the log again, or in it as lost.
+  void restored(std::span<const SharedBytes> batches);
+  // The batch that begins at `offset`, committed or not, from memory; empty: not there.
+  SharedBytes remembered(Offset offset) override;
+
+  // ---- Of both logs, and of the due index.
+  // A deleted partition frees its space behind the last write.
+  void write_begins() { ++writes_under_way_; }
+  void write_ended();
+  void settled() override { settle_role(); }
+  void serving_begins() override { serve_if_ready(); }
+  void ask_for_new_epoch(MainEpoch epoch) override;
+  void pulls_failing(bool failing) override;
+  void propose_internal(const SetProposal& proposal);
+  // The internal log was read by a main that takes over; rows of the due index were removed up to
+  // there.
+  void cursors_loaded(DueKey due_removed_to);
+
+ private:
+  enum class Role : std::uint8_t { kNone, kMain, kReplica };
+
+  void settle_role();
+  bool knows_this_start() const;
+  bool may_lead() const;
+  bool taken_over();
+  std::vector<NodeId> who_may_hold_more() const;
+  void become_main();
+  void serve_if_ready();
+  void step_down();
+  ReplicationRecord internal_record() const;
+  void consider_growth();
+  void send_proposal(const SetProposal& proposal);
+  void watch();
+  bool shorten_log(Offset start);
+  void close(const Error& gone);
+  void fail_everybody(const Error& waiters, const Error& others);
+  void free_space();
+  void free_copy();
+
+  // A batch on its way to storage.
+  struct Writing {
+    Offset from = 0, to = 0;
+    TimeUs append_time_us = 0;
+    std::size_t size_bytes = 0;
+    std::vector<DueKey> due;
+  };
+  void write(const batch::Header& header, SharedBytes batch, std::vector<storage::StatePut> puts,
+             Awaited awaited);
+  void written(const Writing& batch, ErrorCode error);
+
+  // ReplicatedLog::Owner.
+  std::shared_ptr<void> keep() override { return shared_from_this(); }
+  void committed_moved(Offset committed) override;
+  void answer(std::uint64_t token, ErrorCode error) override {
+    produce_queue_.answer(token, error);
+  }
+  void propose(const SetProposal& proposal) override;
+  std::vector<std::uint8_t> state_below(Offset start) override;
+  void store(const batch::Header& header, SharedBytes batch, std::vector<storage::StatePut> puts,
+             Awaited awaited) override;
+  void start_moved(Offset start) override;
+  ReplicatedLog::CutWork cut_work(const CutLog& cut, ByteSpan state) override;
+
+  CoreLoop& loop_;
+  PartitionId id_;
+  TopicId topic_id_;
+  std::uint32_t index_;
+  std::string topic_name_;
+  std::shared_ptr<const Topic> topic_;
+  PartitionCore core_;
+  ReplicationRecord record_;
+  ReplicatedLog log_;
+  Role role_ = Role::kNone;
+  std::shared_ptr<TakeOver> take_over_;  // before it leads
+  SoleCopy sole_copy_;
+  DiscardWatch discards_;
+  bool serving_ = false;
+  TailCache cache_;
+  TrafficMeter traffic_;
+  ProduceQueue produce_queue_;
+  PartitionReader reader_;
+  CursorLog cursor_log_;
+  PartitionSubscriptions subscriptions_;
+  DueIndex due_;
+  Retention retention_;
+  ProducerSnapshot producer_snapshot_;
+  LostMessages lost_messages_;
+  bool watched_ = false;
+  std::uint32_t writes_under_way_ = 0;
+  bool deleted_ = false;
+  bool removed_ = false;
+  bool freed_ = false;
+};
+
+}  // namespace andyx::server

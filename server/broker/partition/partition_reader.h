@@ -1,0 +1,90 @@
+// What a partition gives to whoever reads it: committed batches from memory or from the log, never
+// lost ones; and positions in it by time, age and bytes. Reads wait: for messages to come, and a
+// moment for damaged ones that another copy may have.
+//
+// Thread: the partition's loop. Owned by Partition.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "protocol/base/error.h"
+#include "server/broker/partition/read_request.h"
+#include "server/core/partition/tail_cache.h"
+#include "server/core/partition/traffic_meter.h"
+
+namespace andyx::server {
+
+class CoreLoop;
+class Partition;
+class PartitionCore;
+
+class PartitionReader {
+ public:
+  PartitionReader(CoreLoop& loop, const Partition& partition, const PartitionCore& core,
+                  const TailCache& cache, TrafficMeter& traffic)
+      : loop_(loop), partition_(partition), core_(core), cache_(cache), traffic_(traffic) {}
+
+  struct Request {
+    Offset offset = 0;
+    std::size_t max_bytes = 0;
+    std::uint64_t deadline_ms = 0;    // long poll until then; 0: answer at once
+    MainEpoch epoch = 0;              // as the client knows it; 0: any
+    std::uint64_t heal_until_ms = 0;  // of what is damaged; 0: not read yet
+  };
+  void read(Request request, Done<BatchesRead> done);
+  void expire(std::uint64_t now_ms);
+  // The committed offset has moved: some long polls have their answer.
+  void committed_moved();
+  // Answers every long poll.
+  void fail_parked(const Error& reason);
+
+  // The offset that a start position means now; `found` on this loop, perhaps at once.
+  void resolve(protocol::StartKind kind, std::int64_t value,
+               std::function<void(Result<Offset>)> found);
+
+  // What a consumer may be given from memory: the batch that holds `offset`; null: read it from
+  // storage with fetch. From the start of the log on where retention has passed `offset` meanwhile.
+  const CachedBatch* cached(Offset offset) const;
+  using Fetched = std::move_only_function<void(Result<std::vector<SharedBytes>>)>;
+  void fetch(Offset offset, std::size_t max_bytes, Fetched fetched);
+  // Deliveries wait for messages that are damaged here and may be on another node.
+  bool waits_for_healing() const { return healing_waits_ > 0; }
+
+  // Reads committed batches from the one that holds `offset`, at least one, for descriptions of
+  // lag. Unlike fetch(), it does not wait for repairs. Calls `fetched` on this loop, possibly
+  // immediately.
+  void peek(Offset offset, std::size_t max_bytes, Fetched fetched);
+  // Estimates the bytes that are stored from `offset` to the end, for descriptions of lag. Calls
+  // `found` on this loop, perhaps immediately.
+  void bytes_from(Offset offset, std::function<void(Result<std::uint64_t>)> found);
+
+ private:
+  struct Parked {
+    Request request;
+    Done<BatchesRead> done;
+  };
+
+  std::vector<SharedBytes> cached_batches(Offset offset, std::size_t max_bytes) const;
+  void answer(Request request, Done<BatchesRead> done);
+  void answer_from_log(const Request& request, Result<std::vector<SharedBytes>> read,
+                       Done<BatchesRead> done);
+  void give(std::vector<SharedBytes> batches, Done<BatchesRead> done);
+  template <typename Over>
+  std::vector<Parked> take_parked(Over over);
+  void read_again(Offset offset, std::size_t max_bytes, Fetched fetched);
+  void read_log(Offset offset, std::size_t max_bytes, Fetched fetched);
+  void end_before_lost(Offset offset, Result<std::vector<SharedBytes>>& read) const;
+  void drop_uncommitted(std::vector<SharedBytes>& batches) const;
+
+  CoreLoop& loop_;
+  const Partition& partition_;
+  const PartitionCore& core_;
+  const TailCache& cache_;
+  TrafficMeter& traffic_;
+  std::vector<Parked> parked_;  // long polls
+  std::uint32_t healing_waits_ = 0;
+};
+
+}  // namespace andyx::server

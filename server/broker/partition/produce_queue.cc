@@ -1,0 +1,187 @@
+#include "server/broker/partition/produce_queue.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/base/count_text.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/dedup_recover.h"
+#include "server/broker/partition/partition.h"
+#include "server/broker/partition/producer_fence.h"
+
+namespace andyx::server {
+namespace {
+
+// A refusal by storage, for whom it concerns.
+std::string why_refused(ErrorCode error) {
+  switch (error) {
+    case ErrorCode::kStorageFailed:
+      return ": the storage shard has stopped";
+    case ErrorCode::kDiskFull:
+      return ": the node's disk is nearly full";
+    default:
+      return ": storage rejected the batch";
+  }
+}
+
+}  // namespace
+
+void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch,
+                           protocol::Acks acks, AppendDone done, Acknowledged newest_ack) {
+  acks = std::max(acks, static_cast<protocol::Acks>(partition_.topic().effective.min_acks));
+  Waiter waiter{std::move(done), acks, {}};
+  if (!partition_.is_main()) return waiter.fail(partition_.not_main());
+  if (auto open = check_fence(partition_.topic().fences, header); !open)
+    return waiter.fail({.code = open.error().code,
+                        .message = partition_.describe() + ": " + open.error().message,
+                        .specific_remedy = open.error().specific_remedy});
+  if (auto held = partition_.discards().check(newest_ack); !held) return waiter.fail(held.error());
+  if (auto may = may_take(header, acks); !may) return waiter.fail(may.error());
+  std::vector<std::uint64_t> ids;
+  if (core_.dedup().on()) ids = message_ids(batch.span(), header);
+  auto produced = core_.produce(header, epoch, net::wall_time_us(), ids);
+  if (!produced) {
+    const ErrorCode code = produced.error().code;
+    const bool gap = code == ErrorCode::kOutOfSequence || code == ErrorCode::kUnknownProducer;
+    // What follows a batch that a full disk refused is refused for the same reason.
+    if (code == ErrorCode::kDiskFull ||
+        (gap && partition_.loop().node().shard->status().error == ErrorCode::kDiskFull)) {
+      return refuse(waiter.done, ErrorCode::kDiskFull, why_refused(ErrorCode::kDiskFull));
+    }
+    return waiter.fail({.code = code,
+                        .message = partition_.describe() + ": " + produced.error().message,
+                        .specific_remedy = produced.error().specific_remedy});
+  }
+  waiter.produced = *produced;
+  const bool append_it = !produced->duplicate && produced->repeated.empty();
+  const std::uint64_t token = wait_for(std::move(waiter), append_it);
+  if (append_it) partition_.append(*produced, header, std::move(batch), acks, token);
+}
+
+// A duplicate is not refused here: its original may be stored, which a refusal would deny.
+Status ProduceQueue::may_take(const batch::Header& header, protocol::Acks acks) const {
+  auto may = log_.may_append(acks);
+  if (may) return {};
+  const auto verdict = core_.producers().check(header);
+  if (verdict && verdict->duplicate && log_.leads()) return {};
+  return fail(may.error().code, partition_.describe() + ": " + may.error().message,
+              may.error().specific_remedy);
+}
+
+// Answers at once, or when it is stored as durably as asked. The token of the answer to come, 0
+// where there is no other copy.
+std::uint64_t ProduceQueue::wait_for(Waiter waiter, bool append_it) {
+  const protocol::Acks acks = waiter.acks;
+  const Offset end = waiter.produced.end_offset;
+  if (acks == protocol::Acks::none) waiter.produced.base_offset = kNoOffset;
+  if (acks == protocol::Acks::none && append_it && log_.heard_controller()) {
+    give(std::move(waiter));
+    return 0;
+  }
+  if (log_.main() == nullptr) {
+    if (!append_it && (acks == protocol::Acks::none || core_.committed_offset() >= end))
+      give(std::move(waiter));
+    else
+      waiters_.push(end, std::move(waiter));
+    return 0;
+  }
+  const std::uint64_t token = next_token_++;
+  waiting_.emplace(token, std::move(waiter));
+  if (!append_it) log_.duplicate(end, acks, token);
+  return token;
+}
+
+void ProduceQueue::append_internal(SharedBytes batch, StatusDone stored) {
+  if (!partition_.is_main()) return stored(std::unexpected(partition_.not_main()));
+  auto header = batch::read_header(batch.span());
+  if (!header) return stored(std::unexpected(header.error()));
+  constexpr auto kAcks = protocol::Acks::quorum;
+  if (auto may = may_take(*header, kAcks); !may) return stored(may);
+  auto produced = core_.produce(*header, 0, net::wall_time_us());
+  if (!produced) {
+    if (produced.error().code == ErrorCode::kDuplicateUnknown) return stored({});
+    return stored(std::unexpected(produced.error()));
+  }
+  const bool append_it = !produced->duplicate;
+  auto done = [stored = std::move(stored)](const AppendAnswer& outcome) mutable {
+    stored(outcome ? Status{} : std::unexpected(outcome.error().error));
+  };
+  const std::uint64_t token = wait_for({std::move(done), kAcks, *produced}, append_it);
+  if (append_it) partition_.append(*produced, *header, std::move(batch), kAcks, token);
+}
+
+// ---- What came of it ----
+
+void ProduceQueue::committed() {
+  waiters_.pop(core_.committed_offset(), [this](Waiter&& waiter) { give(std::move(waiter)); });
+}
+
+void ProduceQueue::answer(std::uint64_t token, ErrorCode error) {
+  auto found = waiting_.extract(token);
+  if (found.empty()) return;  // told before it was appended: acks none
+  Waiter waiter = std::move(found.mapped());
+  if (error == ErrorCode::kOk) return give(std::move(waiter));
+  refuse(waiter.done, error,
+         error == ErrorCode::kDiskFull
+             ? why_refused(error)
+             : ": the replicas did not acknowledge the batch while this node was the "
+               "main, so it may or may not have been stored");
+}
+
+void ProduceQueue::refused(Offset from, ErrorCode error) {
+  waiters_.fail_from(from,
+                     [&](Waiter&& waiter) { refuse(waiter.done, error, why_refused(error)); });
+  committed();  // a repeat behind what was refused, of what is stored
+}
+
+void ProduceQueue::storage_failed() {
+  constexpr auto kError = ErrorCode::kStorageFailed;
+  fail_all({kError, partition_.describe() + why_refused(kError)});
+}
+
+void ProduceQueue::fail_all(const Error& error) {
+  waiters_.fail_from(0, [&](Waiter&& waiter) { waiter.fail(error); });
+  for (auto& [token, waiter] : std::exchange(waiting_, {})) waiter.fail(error);
+}
+
+// Where another copy is in sync, it leads soon, and takes the same bytes. Else somebody has to make
+// room: the client should say so, not try again.
+void ProduceQueue::refuse(AppendDone& done, ErrorCode error, const std::string& why) const {
+  const bool waits_for_somebody =
+      error == ErrorCode::kDiskFull && partition_.replication().in_sync.size() < 2;
+  done(std::unexpected(AppendRefusal{.error = {error, partition_.describe() + why},
+                                     .may_retry = !waits_for_somebody}));
+}
+
+void ProduceQueue::give(Waiter waiter) {
+  PartitionCore::Produced& produced = waiter.produced;
+  // The originals are committed: whoever repeats them is told where they are.
+  if (!produced.repeated.empty()) {
+    Error error{ErrorCode::kDuplicateMessage,
+                partition_.describe() + ": " + count_text(produced.repeated.size(), "message") +
+                    " in the batch had a message id that was already stored"};
+    return waiter.done(std::unexpected(
+        AppendRefusal{.error = std::move(error), .repeated = std::move(produced.repeated)}));
+  }
+  if (!produced.duplicate) {
+    const TimeUs took_us = net::wall_time_us() - produced.append_time_us;
+    partition_.loop().counters().produced.add(
+        static_cast<std::uint64_t>(std::max<TimeUs>(took_us, 0)));
+  }
+  if (DiscardWatch& discards = partition_.discards(); discards.at_risk(waiter.acks))
+    discards.acknowledged({produced.epoch, produced.end_offset});
+  waiter.done(Appended{.base_offset = produced.base_offset,
+                       .append_time_us = produced.append_time_us,
+                       .epoch = produced.epoch,
+                       .duplicate = produced.duplicate,
+                       .copies = copies(waiter.acks)});
+}
+
+// On how many nodes that is which is answered now.
+std::uint8_t ProduceQueue::copies(protocol::Acks acks) const {
+  if (acks != protocol::Acks::quorum) return acks == protocol::Acks::main ? 1 : 0;
+  return static_cast<std::uint8_t>(
+      std::max<std::size_t>(partition_.replication().in_sync.size(), 1));
+}
+
+}  // namespace andyx::server

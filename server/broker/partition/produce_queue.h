@@ -1,0 +1,64 @@
+// Producers of a partition that wait for an answer: takes their batches, and answers when these are
+// stored as durably as asked, or why they are not.
+//
+// Thread: the partition's loop. Owned by Partition.
+#pragma once
+
+#include <cstdint>
+#include <unordered_map>
+
+#include "protocol/batch/batch_reader.h"
+#include "server/broker/partition/append_request.h"
+#include "server/core/partition/partition_core.h"
+
+namespace andyx::server {
+
+class Partition;
+class ReplicatedLog;
+
+class ProduceQueue {
+ public:
+  ProduceQueue(Partition& partition, PartitionCore& core, ReplicatedLog& log)
+      : partition_(partition), core_(core), log_(log) {}
+
+  // `batch` is verified and is the caller's only use of those bytes: they are patched in place.
+  // `epoch`: as the client knows it; 0: any.
+  void produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch, protocol::Acks acks,
+               AppendDone done, Acknowledged newest_ack = {});
+  // A batch of the server's own (producer id from kInternalProducers on); `stored` on this loop
+  // when it is committed, also when it was stored before.
+  void append_internal(SharedBytes batch, StatusDone stored);
+
+  void committed();
+  // What came of the batch with this token: the log's core says it, where there are other copies.
+  void answer(std::uint64_t token, ErrorCode error);
+  // By storage: what begins at `from` or behind it.
+  void refused(Offset from, ErrorCode error);
+  void storage_failed();
+  // Everybody.
+  void fail_all(const Error& error);
+
+ private:
+  struct Waiter {
+    AppendDone done;
+    protocol::Acks acks = protocol::Acks::quorum;
+    PartitionCore::Produced produced;
+
+    void fail(const Error& error) { done(std::unexpected(AppendRefusal{.error = error})); }
+  };
+
+  Status may_take(const batch::Header& header, protocol::Acks acks) const;
+  std::uint64_t wait_for(Waiter waiter, bool append_it);
+  void give(Waiter waiter);
+  void refuse(AppendDone& done, ErrorCode error, const std::string& why) const;
+  std::uint8_t copies(protocol::Acks acks) const;
+
+  Partition& partition_;
+  PartitionCore& core_;
+  ReplicatedLog& log_;
+  AckQueue<Waiter> waiters_;                           // of a main without other copies
+  std::unordered_map<std::uint64_t, Waiter> waiting_;  // by token, of others
+  std::uint64_t next_token_ = 1;
+};
+
+}  // namespace andyx::server

@@ -1,0 +1,29 @@
+// A request to read a partition by offset, and its response. Values.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "common_generated.h"
+#include "protocol/base/ids.h"
+#include "protocol/base/shared_bytes.h"
+#include "server/runtime/done.h"
+
+namespace andyx::server {
+
+struct ReadRequest {
+  TopicId topic = 0;
+  std::uint32_t partition = 0;
+  Offset offset = 0;
+  std::size_t max_bytes = 0;      // about; at least one batch where there is one
+  std::uint32_t max_wait_ms = 0;  // for messages, where there are none yet; bounded
+  MainEpoch epoch = 0;            // as the client knows it; 0: any
+};
+
+struct BatchesRead {
+  Offset start_offset = 0, committed_offset = 0;  // of the partition
+  MainEpoch epoch = 0;
+  std::vector<SharedBytes> batches;  // the first may begin below the offset
+};
+
+}  // namespace andyx::server

@@ -1,0 +1,155 @@
+#include "server/broker/partition/retention.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/auth/dead_letter_topic.h"
+#include "server/base/log.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/partition.h"
+#include "server/core/subscription/offset_set.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint64_t kLogDeadLettersEveryMs = 60'000;
+
+// On the read pool.
+Result<RetentionCore::TimeFound> find_time(storage::StorageShard& shard, PartitionId id,
+                                           TimeUs time_us) {
+  auto offset = shard.find_time(data_log(id), time_us);
+  if (!offset) return std::unexpected(offset.error());
+  RetentionCore::TimeFound found{.offset = *offset, .append_time_us = std::nullopt};
+  auto batches = shard.read(data_log(id), *offset, 1);
+  if (!batches && batches.error().go_on_at > *offset) return found;  // damaged: asked again
+  if (!batches) return std::unexpected(batches.error());
+  if (!batches->empty()) {
+    found.append_time_us = batch::read_header(batches->front().span())->append_time_us;
+  }
+  return found;
+}
+
+Result<RetentionCore::Found> find_all(storage::StorageShard& shard, PartitionId id,
+                                      const RetentionCore::Look& look) {
+  RetentionCore::Found found;
+  for (auto [before_us, answer] :
+       {std::pair(look.soft_before_us, &found.soft), std::pair(look.hard_before_us, &found.hard)}) {
+    if (!before_us) continue;
+    auto at = find_time(shard, id, *before_us);
+    if (!at) return std::unexpected(at.error());
+    *answer = *at;
+  }
+  if (look.max_bytes) {
+    auto sized = shard.find_size(data_log(id), *look.max_bytes);
+    if (!sized) return std::unexpected(sized.error());
+    found.size = {.offset = sized->from, .bytes = sized->bytes};
+  }
+  return found;
+}
+
+}  // namespace
+
+void Retention::every_second(TimeUs now_us, std::size_t& reads_left) {
+  if (!core_.active()) return;
+  core_.clock(now_us);
+  advance();  // as far as answers have come
+  if (looking_ || reads_left == 0 || loop_.draining()) return;
+  const auto look = core_.look(now_us);
+  if (!look) return;
+  --reads_left;
+  look_up(look);
+}
+
+void Retention::look_up(const RetentionCore::Look& look) {
+  auto job = [this, keep = partition_.shared_from_this(), look, life = life_]() mutable {
+    auto found = find_all(*loop_.node().shard, partition_.id(), look);
+    auto& loop = loop_.net_loop();
+    loop.post([this, keep = std::move(keep), look, life, found = std::move(found)] {
+      if (life != life_) return;
+      looking_ = false;
+      if (!found) {  // asked again in a second
+        log::warn("cannot check a partition for expired messages; retrying in a second",
+                  {{"partition", partition_.describe()}, {"error", found.error().message}});
+        return;
+      }
+      core_.found(look, *found);
+      advance();
+    });
+  };
+  // A read pool that is full is asked again in a second.
+  looking_ = loop_.node().read_pool->submit(std::move(job));
+}
+
+void Retention::advance() {
+  const Offset start = partition_.core().start_offset();
+  Offset needed = start;  // what soft retention may not touch
+  if (core_.soft_start() > start)
+    needed = std::min(lowest_needed(), partition_.due_index().oldest_delayed());
+  if (is_dead_letter_topic(partition_.topic_name()))
+    advance_dead_letter_topic(needed);
+  else
+    partition_.advance_start(core_.start(needed));
+}
+
+void Retention::advance_dead_letter_topic(Offset needed) {
+  const Offset start = partition_.core().start_offset();
+  if (core_.start(needed) > start) {
+    // Both are taken first, because moving the start of the log raises every ack floor.
+    OffsetSet handled = handled_dead_letters(partition_);
+    const Offset lowest_ack_floor = lowest_needed();
+    partition_.advance_start(core_.start(std::min(needed, handled.floor())));
+
+    // After a failover, the new main may delete letters that the previous one has counted.
+    const ExpiredDeadLetters before = partition_.cursor_log().expired_dead_letters();
+    const Offset from = std::max(start, before.end), to = partition_.core().start_offset();
+    const auto count_below = [&](Offset end) {
+      return from < end ? handled.add(from, end - 1) : 0;
+    };
+    // From its ack floor on, a subscription reports the loss to the cluster status itself.
+    const std::uint64_t unreported = count_below(std::min(to, lowest_ack_floor));
+    const std::uint64_t expired = unreported + count_below(to);
+    if (unreported > 0) loop_.node().expired.add(unreported);
+    if (expired > 0) partition_.cursor_log().set_expired_dead_letters({before.count + expired, to});
+    loop_.topic_counters().of(partition_.topic_id()).expired_dead_letters += expired;
+    unlogged_dead_letters_ += expired;
+  }
+  log_expired_dead_letters();
+}
+
+// The ack floor alone does not show this: a subscription never saw what is below the offset at
+// which it was created or to which it was reset.
+OffsetSet handled_dead_letters(Partition& partition) {
+  OffsetSet handled(partition.core().start_offset());
+  for (const auto& [id, subscription] : partition.subscriptions()) {
+    if (!subscription->started()) continue;
+    const CursorChange state = subscription->core().state();
+    if (state.start < state.floor) handled.add(state.start, state.floor - 1);
+    for (const OffsetRange& range : state.answered) handled.add(range.first, range.last);
+  }
+  return handled;
+}
+
+void Retention::log_expired_dead_letters() {
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  if (unlogged_dead_letters_ == 0 || now_ms < next_log_ms_) return;
+  next_log_ms_ = now_ms + kLogDeadLettersEveryMs;
+  log::warn(
+      "hard or size retention deleted unhandled dead letters",
+      {{"partition", partition_.describe()},
+       {"expired_dead_letters", std::exchange(unlogged_dead_letters_, 0)},
+       {"remedy",
+        "Redrive dead letters sooner, or give the dead-letter topic its own retention policy."}});
+}
+
+// The lowest offset that a subscription has not answered. One that has no start yet needs all.
+Offset Retention::lowest_needed() const {
+  Offset lowest = kNoOffset;
+  for (const auto& [id, subscription] : partition_.subscriptions()) {
+    if (!subscription->started()) return partition_.core().start_offset();
+    lowest = std::min(lowest, subscription->core().oldest_unanswered());
+  }
+  return lowest;
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,391 @@
+#include "server/broker/replication/healing.h"
+
+#include <algorithm>
+#include <string>
+
+#include "frame_generated.h"
+#include "protocol/batch/batch_slice.h"
+#include "protocol/batch/lost_batch.h"
+#include "server/base/log.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/over_mains.h"
+#include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/partition.h"
+#include "server/broker/replication/replication_control.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::size_t kAtOnce = 4;
+constexpr std::uint64_t kAgainMs = 1'000;  // after nobody could help
+constexpr std::uint64_t kRefusedMs = 10'000;
+constexpr std::uint64_t kAskingMs = 3 * kAgainMs;  // of a copy that was heard of last
+constexpr std::uint32_t kAnswerMs = 5'000;
+constexpr std::size_t kReadBytes = PullSessions::kMaxAnswerBytes;
+constexpr NodeId kMemory = 0;  // of this node, among those that are asked
+
+PartitionId partition_of(storage::LogId log) { return log >> 1; }
+bool is_internal(storage::LogId log) { return (log & 1) != 0; }
+
+std::string range_text(Offset from, Offset to) {
+  return std::to_string(from) + ".." + std::to_string(to - 1);
+}
+
+// 0: the table does not reach so far back.
+MainEpoch epoch_at(const EpochTable& epochs, Offset offset) {
+  MainEpoch epoch = 0;
+  for (const EpochTable::Entry& entry : epochs.entries()) {
+    if (entry.start <= offset) epoch = entry.epoch;
+  }
+  return epoch;
+}
+
+// What of a batch lies in the stretch, as a batch: not all of it where the log begins within it.
+Result<SharedBytes> part_in(const storage::LostStretch& stretch, const SharedBytes& bytes,
+                            const batch::Header& header) {
+  const Offset from = std::max(header.base_offset, stretch.from);
+  const Offset to = std::min(header.end_offset(), stretch.to);
+  if (to - from == header.count) return bytes;
+  if (header.lost())
+    return batch::make_lost_batches(from, to, header.main_epoch, header.append_time_us).front();
+  if (auto whole = batch::verify_checksum(bytes.span(), header); !whole)
+    return std::unexpected(whole.error());
+  return batch::slice_batch(bytes.span(), static_cast<std::uint32_t>(from - header.base_offset),
+                            static_cast<std::uint32_t>(to - from));
+}
+
+// The first ones that lie in the stretch, one after the other. One main alone writes in an epoch
+// and gives each offset once: so a batch of the same epoch is the one that was here.
+std::vector<SharedBytes> fitting(std::vector<SharedBytes> batches,
+                                 const storage::LostStretch& stretch, const EpochTable& epochs) {
+  std::vector<SharedBytes> fit;
+  Offset next = 0;
+  for (SharedBytes& bytes : batches) {
+    const auto header = batch::read_header(bytes.span());
+    if (!header || header->base_offset >= stretch.to) break;
+    if (header->end_offset() <= stretch.from) continue;
+    const MainEpoch epoch = epoch_at(epochs, std::max(header->base_offset, stretch.from));
+    const bool follows = fit.empty() || header->base_offset == next;
+    if (!follows || (epoch != 0 && epoch != header->main_epoch)) break;
+    auto part = part_in(stretch, bytes, *header);
+    if (!part) break;
+    next = header->end_offset();
+    fit.push_back(std::move(*part));
+  }
+  return fit;
+}
+
+// Each in the epoch of what was there, so that the tables of main epochs stay true.
+std::vector<SharedBytes> lost_batches(const storage::LostStretch& stretch,
+                                      const EpochTable& epochs) {
+  std::vector<SharedBytes> batches;
+  for (Offset from = stretch.from; from < stretch.to;) {
+    Offset to = stretch.to;
+    for (const EpochTable::Entry& entry : epochs.entries()) {
+      if (entry.start > from) to = std::min(to, entry.start);
+    }
+    const MainEpoch known = epoch_at(epochs, from);
+    const MainEpoch epoch = std::max<MainEpoch>(known != 0 ? known : stretch.epoch, 1);
+    for (SharedBytes& bytes : batch::make_lost_batches(from, to, epoch, stretch.append_time_us))
+      batches.push_back(std::move(bytes));
+    from = to;
+  }
+  return batches;
+}
+
+}  // namespace
+
+std::vector<SharedBytes> batches_of(const NodeFrame& answer) {
+  std::vector<SharedBytes> batches;
+  const auto* body = answer.frame->body_as_ReplicaReadReply();
+  if (body == nullptr || body->batches() == nullptr) return batches;
+  const auto views = batch::split_batches({body->batches()->data(), body->batches()->size()});
+  if (!views) return batches;
+  for (const ByteSpan view : *views) {
+    const auto at = static_cast<std::size_t>(view.data() - answer.bytes.data());
+    batches.push_back(answer.bytes.slice(at, view.size()));
+  }
+  return batches;
+}
+
+// ---- What is lost ----
+
+void Healing::look() {
+  const auto& shard = *loop_.node().shard;
+  const std::uint64_t changes = shard.status().lost_changes;
+  if (std::exchange(seen_changes_, changes) == changes) return;
+  std::map<Key, Wound> wounds;
+  for (const storage::LostStretch& stretch : shard.lost()) {
+    const PartitionId partition = partition_of(stretch.log);
+    if (&loop_.node().loop_of(partition) != &loop_) continue;
+    Wound* const known = find(stretch);
+    wounds.emplace(Key{stretch.log, stretch.from},
+                   known != nullptr ? std::move(*known) : Wound{.stretch = stretch});
+  }
+  wounds_ = std::move(wounds);
+  tell_damaged();
+  wake();
+}
+
+void Healing::tell_damaged() {
+  std::set<PartitionId> damaged;
+  for (const auto& [key, wound] : wounds_) damaged.insert(partition_of(key.first));
+  for (const auto& [partition, why] : loop_.unopened()) damaged.insert(partition);
+  if (auto* control = loop_.node().replication) {
+    for (const PartitionId id : damaged) {
+      if (!damaged_.contains(id)) control->copy_damaged(id, true);
+    }
+    for (const PartitionId id : damaged_) {
+      if (!damaged.contains(id)) control->copy_damaged(id, false);
+    }
+  }
+  damaged_ = std::move(damaged);
+}
+
+Healing::Wound* Healing::find(const storage::LostStretch& stretch) {
+  const auto found = wounds_.find({stretch.log, stretch.from});
+  const bool same = found != wounds_.end() && found->second.stretch.to == stretch.to;
+  return same ? &found->second : nullptr;
+}
+
+bool Healing::is_lost(storage::LogId log, Offset offset) const {
+  const auto behind = wounds_.upper_bound({log, offset});
+  if (behind == wounds_.begin()) return false;
+  const storage::LostStretch& stretch = std::prev(behind)->second.stretch;
+  return stretch.log == log && offset < stretch.to;
+}
+
+void Healing::asked_by(PartitionId partition, NodeId node) {
+  asked_ms_[{partition, node}] = loop_.net_loop().now_ms();
+}
+
+std::vector<NodeId> Healing::damaged_copies(PartitionId partition) const {
+  std::vector<NodeId> nodes;
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  for (auto at = asked_ms_.lower_bound({partition, 0});
+       at != asked_ms_.end() && at->first.first == partition; ++at) {
+    if (now_ms < at->second + kAskingMs) nodes.push_back(at->first.second);
+  }
+  if (damaged(partition)) nodes.push_back(loop_.node().config.node_id);
+  std::ranges::sort(nodes);
+  return nodes;
+}
+
+// ---- Who waits ----
+
+void Healing::wait(storage::LogId log, Offset offset, std::uint64_t until_ms, net::Task again) {
+  waiting_.push_back({log, offset, until_ms, std::move(again)});
+  look();
+}
+
+void Healing::wake() {
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  std::vector<Waiting> waiting;
+  for (Waiting& each : waiting_) {
+    if (now_ms < each.until_ms && is_lost(each.log, each.offset))
+      waiting.push_back(std::move(each));
+    else
+      loop_.net_loop().post(std::move(each.again));
+  }
+  waiting_ = std::move(waiting);
+}
+
+// ---- Healing ----
+
+void Healing::short_tick() {
+  if (!waiting_.empty()) wake();
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  if (!asked_ms_.empty())
+    std::erase_if(asked_ms_, [&](const auto& each) { return now_ms >= each.second + kAskingMs; });
+  if (loop_.draining()) return;
+  for (auto& [key, wound] : wounds_) {
+    if (under_way_ >= kAtOnce) return;
+    if (!wound.under_way && now_ms >= wound.again_ms) tend(wound);
+  }
+}
+
+void Healing::tend(Wound& wound) {
+  const storage::LogId log = wound.stretch.log;
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  Partition* const copy = loop_.find_copy(partition_of(log));
+  wound.again_ms = now_ms + kAgainMs;
+  if (copy == nullptr || copy->removed()) return;
+  if (wound.asked.insert(kMemory).second) {
+    if (auto batches = remembered(*copy, wound.stretch); !batches.empty()) {
+      wound.under_way = true;
+      ++under_way_;
+      return restore(wound.stretch, {std::move(batches), kMemory});
+    }
+  }
+  // The main first: it hears so who is damaged, and has what was filled.
+  const ReplicationRecord& record = copy->replication();
+  const NodeId self = loop_.node().config.node_id;
+  NodeId next = 0;
+  bool nobody_has_it = true;
+  for (const ReplicaMember& member : record.replicas) {
+    if (member.node == self) continue;
+    // Of a node that is away and drained nothing is hoped for any more.
+    const auto node = loop_.image().find_node(member.node);
+    const bool given_up = !member.alive && node && node->draining;
+    nobody_has_it &= given_up || (member.alive && wound.without.contains(member.node));
+    if (!member.alive || wound.asked.contains(member.node)) continue;
+    if (next == 0 || member.node == record.main) next = member.node;
+  }
+  if (next != 0) return ask(wound, next);
+  if (nobody_has_it && copy->replicated_log(is_internal(log)).leads()) return fill(wound, *copy);
+  wound.asked.clear();
+  wound.without.clear();
+}
+
+// What was written lately is in memory still.
+std::vector<SharedBytes> Healing::remembered(Partition& copy,
+                                             const storage::LostStretch& stretch) const {
+  std::vector<SharedBytes> batches;
+  if (is_internal(stretch.log)) return batches;
+  for (Offset at = stretch.from; at < stretch.to;) {
+    SharedBytes bytes = copy.remembered(at);
+    if (bytes.empty()) break;
+    const auto header = batch::read_header(bytes.span());
+    if (!header || !batch::verify_checksum(bytes.span(), *header)) break;
+    at = header->end_offset();
+    batches.push_back(std::move(bytes));
+  }
+  return fitting(std::move(batches), stretch, copy.replicated_log(false).copy().epochs);
+}
+
+void Healing::ask(Wound& wound, NodeId node) {
+  const storage::LostStretch stretch = wound.stretch;
+  const bool awaited = std::ranges::any_of(
+      waiting_, [&](const Waiting& waiting) { return waiting.log == stretch.log; });
+  wound.again_ms = 0;
+  if (!awaited && !loop_.node().catch_up_pace.take(kReadBytes)) return;  // in a moment
+  wound.asked.insert(node);
+  wound.under_way = true;
+  ++under_way_;
+  const auto question = [&](flatbuffers::FlatBufferBuilder& builder) {
+    return node_body(
+        protocol::Body::ReplicaRead,
+        protocol::CreateReplicaRead(builder, partition_of(stretch.log), is_internal(stretch.log),
+                                    stretch.from, stretch.to));
+  };
+  auto done = [this, stretch, node, awaited](Result<NodeFrame> answer) {
+    const std::size_t had = answer ? answer->bytes.size() : 0;
+    if (!awaited && had < kReadBytes) loop_.node().catch_up_pace.give_back(kReadBytes - had);
+    answered(stretch, node, std::move(answer));
+  };
+  if (loop_.links() == nullptr)
+    return done(fail(ErrorCode::kUnreachable, "this node has no connections to other nodes"));
+  loop_.links()->call_able(node, kReadsCopies, question, kAnswerMs, std::move(done));
+}
+
+void Healing::answered(const storage::LostStretch& stretch, NodeId node, Result<NodeFrame> answer) {
+  Partition* const copy = loop_.find_copy(partition_of(stretch.log));
+  const auto* body = answer ? answer->frame->body_as_ReplicaReadReply() : nullptr;
+  const bool has_nothing =
+      body != nullptr && (body->batches() == nullptr || body->batches()->size() == 0);
+  if (body != nullptr && !has_nothing && copy != nullptr) {
+    auto batches = fitting(batches_of(*answer), stretch,
+                           copy->replicated_log(is_internal(stretch.log)).copy().epochs);
+    if (!batches.empty()) return restore(stretch, {std::move(batches), node});
+  }
+  --under_way_;
+  Wound* const wound = find(stretch);
+  if (wound == nullptr) return;
+  wound->under_way = false;
+  if (has_nothing) wound->without.insert(node);
+}
+
+void Healing::fill(Wound& wound, Partition& copy) {
+  const storage::LostStretch stretch = wound.stretch;
+  const bool internal = is_internal(stretch.log);
+  log::error(internal ? "subscription acknowledgements are lost because they are corrupt on "
+                        "disk; the affected messages will be redelivered"
+                      : "messages are lost: they are corrupt on disk, and no other replica has "
+                        "them",
+             {{"topic", copy.topic_name()},
+              {"partition", copy.index()},
+              {"offsets", range_text(stretch.from, stretch.to)}});
+  wound.under_way = true;
+  ++under_way_;
+  restore(stretch, {lost_batches(stretch, copy.replicated_log(internal).copy().epochs), kMemory});
+}
+
+// Lost messages are counted before the log says so: what is counted twice is known.
+void Healing::restore(const storage::LostStretch& stretch, Patch patch) {
+  Partition* const copy = loop_.find_copy(partition_of(stretch.log));
+  std::vector<storage::StatePut> puts;
+  if (copy != nullptr && !is_internal(stretch.log)) {
+    for (const SharedBytes& bytes : patch.batches) {
+      const auto header = batch::read_header(bytes.span());
+      if (header && header->lost()) copy->count_lost(*header, puts);
+    }
+  }
+  auto put_in_place = [this, stretch, patch = std::move(patch)]() mutable {
+    loop_.off_loop([this, stretch, patch = std::move(patch)]() mutable {
+      const Status status = loop_.node().shard->restore(stretch.log, patch.batches);
+      loop_.net_loop().post(
+          [this, stretch, patch = std::move(patch), status] { restored(stretch, patch, status); });
+    });
+  };
+  if (puts.empty()) return put_in_place();
+  loop_.cursor_writes().add(
+      {}, std::move(puts),
+      [put_in_place = std::move(put_in_place)](ErrorCode) mutable { put_in_place(); },
+      Awaited::kNo);
+}
+
+void Healing::restored(const storage::LostStretch& stretch, const Patch& patch,
+                       const Status& status) {
+  --under_way_;
+  Partition* const copy = loop_.find_copy(partition_of(stretch.log));
+  const std::string where = copy != nullptr ? copy->describe() : "a removed partition";
+  if (Wound* const wound = find(stretch)) {
+    wound->under_way = false;
+    const bool own = patch.from == kMemory;  // of others: the next one is asked
+    wound->again_ms = status || !own ? 0 : loop_.net_loop().now_ms() + kRefusedMs;
+  }
+  if (!status) {
+    log::warn("could not repair corrupt data on disk",
+              {{"partition", where},
+               {"offsets", range_text(stretch.from, stretch.to)},
+               {"error", status.error().message}});
+  } else if (copy != nullptr) {
+    const auto first = batch::read_header(patch.batches.front().span());
+    const auto last = batch::read_header(patch.batches.back().span());
+    if (!first->lost()) {
+      log::info("repaired corrupt data on disk",
+                {{"partition", where},
+                 {"log", is_internal(stretch.log) ? "internal" : "messages"},
+                 {"offsets", range_text(first->base_offset, last->end_offset())},
+                 {"from_node", patch.from == kMemory ? loop_.node().config.node_id : patch.from}});
+    }
+    if (!is_internal(stretch.log)) copy->restored(patch.batches);
+  }
+  look();
+}
+
+// ---- For other copies ----
+
+Result<std::vector<SharedBytes>> Healing::read_copy(storage::StorageShard& shard,
+                                                    storage::LogId log, Offset from, Offset to) {
+  const auto state = shard.log_state(log).value_or(storage::LogState{});
+  from = std::max(from, state.start_offset);
+  to = std::min(to, state.end_offset);
+  while (from < to) {
+    auto read = shard.read(log, from, kReadBytes);
+    if (!read && read.error().go_on_at > from) {
+      from = read.error().go_on_at;
+      continue;
+    }
+    if (!read && read.error().code == ErrorCode::kOffsetOutOfRange) break;  // retention took it
+    if (read) {
+      std::erase_if(*read, [to](const SharedBytes& bytes) {
+        return batch::read_header(bytes.span())->base_offset >= to;
+      });
+    }
+    return read;
+  }
+  return std::vector<SharedBytes>{};
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,274 @@
+#include "server/broker/replication/main_log.h"
+
+#include <algorithm>
+
+#include "frame_generated.h"
+#include "protocol/batch/batch_slice.h"
+#include "server/base/log.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/replication/replicated_log.h"
+#include "server/broker/replication/replication_control.h"
+#include "server/runtime/frame_writer.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint64_t kPullHealsWithinMs = 1'000;
+
+// Reads the batches that a replica lacks. After a purge or soft retention the log can start inside
+// a batch; a new replica then gets only the rest of that batch.
+Result<std::vector<SharedBytes>> read_for_replica(storage::StorageShard& shard, storage::LogId log,
+                                                  Offset from, std::size_t max_bytes) {
+  auto batches = shard.read(log, from, max_bytes);
+  if (!batches || batches->empty()) return batches;
+  const ByteSpan first = batches->front().span();
+  if (batch::read_header(first)->base_offset == from) return batches;
+  const auto rest = batch::batch_from(first, from);
+  if (!rest) return std::unexpected(rest.error());
+  return std::vector{*rest};  // alone, because it is uncompressed and may fill the frame
+}
+
+}  // namespace
+
+// ---- The role ----
+
+void MainLog::begin(const ReplicationRecord& record) {
+  const Node& node = loop_.node();
+  core_ = std::make_unique<MainCore>(
+      node.config.node_id, record, log_.copy_,
+      node.replication != nullptr ? node.replication->heard_controller_ms() : 0,
+      replication_now_ms(), options_);
+  loop_.pulls().watch(log_.partition_);
+}
+
+void MainLog::image_moved(const ReplicationRecord& record) {
+  core_->image_moved(record, replication_now_ms());
+  loop_.pulls().wake(log_.partition_);
+}
+
+void MainLog::resign() {
+  ReplicationRecord ended = core_->record();
+  ended.main = 0;
+  ++ended.main_epoch;
+  core_->image_moved(ended, replication_now_ms());
+}
+
+void MainLog::end() {
+  core_.reset();
+  recent_.clear();
+}
+
+bool MainLog::heard_controller() const {
+  if (const auto* control = loop_.node().replication)
+    core_->controller_answered(control->heard_controller_ms());
+  return core_->heard_controller(replication_now_ms());
+}
+
+// ---- Appends ----
+
+Status MainLog::may_append(protocol::Acks level) const {
+  heard_controller();
+  return core_->may_append(level, replication_now_ms());
+}
+
+void MainLog::appended(const batch::Header& header, const SharedBytes& batch, protocol::Acks level,
+                       std::uint64_t token) {
+  recent_.push_back({header, batch});
+  core_->appended(header.end_offset(), level, token, replication_now_ms());
+  loop_.pulls().wake(log_.partition_);
+}
+
+void MainLog::duplicate(Offset end, protocol::Acks level, std::uint64_t token) {
+  heard_controller();
+  core_->duplicate(end, level, token, replication_now_ms());
+}
+
+void MainLog::durable(Offset end) {
+  // Records of the internal log are small, and no cache has them.
+  const std::size_t kept = log_.internal_ ? 32 : 0;
+  while (recent_.size() > kept && recent_.front().header.end_offset() <= end) recent_.pop_front();
+  heard_controller();
+  core_->durable(end, replication_now_ms());
+}
+
+void MainLog::start_advanced(Offset start) {
+  core_->start_advanced(start, replication_now_ms());
+  log_.act();
+}
+
+void MainLog::refused(Offset from, bool first) {
+  while (!recent_.empty() && recent_.back().header.end_offset() > from) recent_.pop_back();
+  if (first) core_->append_refused(from, replication_now_ms());
+}
+
+// ---- What the core wants done ----
+
+bool MainLog::act() {
+  if (!core_) return false;
+  const std::vector<MainAction> actions = core_->take_actions();
+  for (const MainAction& action : actions) act_on(action);
+  return !actions.empty();
+}
+
+void MainLog::act_on(const MainAction& action) {
+  if (const auto* fetch = std::get_if<AnswerFetch>(&action)) answer_fetch(*fetch);
+  if (const auto* producer = std::get_if<AnswerProducer>(&action))
+    log_.owner_.answer(producer->token, producer->error);
+  if (const auto* set = std::get_if<ProposeSet>(&action)) log_.owner_.propose(set->proposal);
+  if (const auto* moved = std::get_if<CommittedMoved>(&action))
+    log_.owner_.committed_moved(moved->committed);
+  if (std::holds_alternative<ServingBegins>(action)) log_.owner_.serving_begins();
+  if (std::holds_alternative<AskForNewEpoch>(action)) log_.owner_.ask_for_new_epoch(log_.epoch());
+}
+
+// ---- Pulls ----
+
+MainLog::Puller* MainLog::find_puller(NodeId node) {
+  const auto found = std::ranges::find(pullers_, node, &Puller::node);
+  return found == pullers_.end() ? nullptr : &*found;
+}
+
+void MainLog::fetch(const FetchEntry& entry, const std::shared_ptr<ReplicaLink>& link,
+                    std::size_t max_bytes, std::uint64_t max_wait_ms) {
+  const std::uint64_t now_ms = replication_now_ms();
+  Puller* puller = find_puller(entry.replica);
+  if (puller == nullptr) puller = &pullers_.emplace_back(Puller{.node = entry.replica});
+  puller->link = link;
+  puller->max_bytes = std::min(max_bytes, PullSessions::kMaxAnswerBytes);
+  puller->until_ms = now_ms + max_wait_ms;
+  heard_controller();
+  core_->fetch(entry, now_ms + max_wait_ms, now_ms);
+  log_.act();
+  if (lively()) loop_.pulls().wake(log_.partition_);
+}
+
+void MainLog::answer_fetch(const AnswerFetch& action) {
+  Puller* const found = find_puller(action.replica);
+  if (found == nullptr) return;
+  Puller& puller = *found;
+  const FetchAnswer& answer = action.answer;
+  if (answer.kind != FetchAnswer::Kind::kMatched || answer.from >= answer.to)
+    return send_answer(puller, answer, {});
+  auto batches = in_memory(answer.from, answer.to, puller.max_bytes);
+  if (batches.empty()) return read_for(action, puller);
+  send_answer(puller, answer, std::move(batches));
+}
+
+std::vector<SharedBytes> MainLog::in_memory(Offset from, Offset to, std::size_t max_bytes) {
+  std::vector<SharedBytes> batches;
+  std::size_t bytes = 0;
+  while (from < to) {
+    const auto kept = std::ranges::lower_bound(
+        recent_, from, {}, [](const Appended& each) { return each.header.base_offset; });
+    const bool here = kept != recent_.end() && kept->header.base_offset == from;
+    SharedBytes next = here ? kept->bytes : log_.owner_.remembered(from);
+    if (next.empty() || (!batches.empty() && bytes + next.size() > max_bytes)) break;
+    from = batch::read_header(next.span())->end_offset();
+    bytes += next.size();
+    batches.push_back(std::move(next));
+  }
+  return batches;
+}
+
+// What is not in memory is durable.
+void MainLog::read_for(const AnswerFetch& action, Puller& known) {
+  const Offset seen_end = std::exchange(known.seen_end, action.answer.to);
+  const Offset grown =
+      seen_end == 0 || seen_end > action.answer.to ? 0 : action.answer.to - seen_end;
+  const Puller puller = known;
+  auto begin = [this, keep = log_.owner_.keep(), action, puller, grown](
+                   std::size_t max_bytes, PullSessions::ReadEnded ended) mutable {
+    auto job = [this, keep, action, puller, grown, max_bytes, ended = std::move(ended)]() mutable {
+      auto read = read_for_replica(*loop_.node().shard, log_.id(), action.answer.from,
+                                   std::min(max_bytes, puller.max_bytes));
+      auto& loop = loop_.net_loop();
+      loop.post([this, keep = std::move(keep), action, puller, grown, read = std::move(read),
+                 ended = std::move(ended)]() mutable {
+        std::size_t bytes = 0;
+        Offset records = 0;
+        for (std::size_t i = 0; read && i < read->size(); ++i) {
+          bytes += (*read)[i].size();
+          records += batch::read_header((*read)[i].span())->count;
+        }
+        log_.grew(grown, bytes, records);
+        ended(bytes);
+        answer_read(action, puller, std::move(read));
+      });
+    };
+    loop_.off_loop(std::move(job));
+  };
+  auto give_up = [this, keep = log_.owner_.keep(), action, puller] {
+    answer_read(action, puller, std::vector<SharedBytes>{});
+  };
+  loop_.pulls().read_later(puller.link,
+                           {.awaited = core_->waits_for(puller.node) ? Awaited::kYes : Awaited::kNo,
+                            .until_ms = puller.until_ms,
+                            .begin = std::move(begin),
+                            .give_up = std::move(give_up)});
+}
+
+// With nothing: the replica asks again.
+void MainLog::answer_read(const AnswerFetch& action, const Puller& puller,
+                          Result<std::vector<SharedBytes>> read) {
+  // A main that has resigned meanwhile has said so already.
+  if (!core_ || core_->resigned() || core_->epoch() != action.answer.main_epoch) return;
+  // Damaged: another copy heals this one in a moment, and the replica asks again then.
+  if (!read && read.error().go_on_at > action.answer.from) {
+    return loop_.healing().wait(log_.id(), action.answer.from,
+                                loop_.net_loop().now_ms() + kPullHealsWithinMs,
+                                [this, keep = log_.owner_.keep(), action, puller] {
+                                  answer_read(action, puller, std::vector<SharedBytes>{});
+                                });
+  }
+  const bool gone = !read && read.error().code == ErrorCode::kOffsetOutOfRange;  // by retention
+  if (!read && !gone) {
+    log::error("could not read the messages that a replica is missing",
+               {{"log", log_.owner_.describe()}, {"error", read.error().message}});
+    return;
+  }
+  send_answer(puller, action.answer, gone ? std::vector<SharedBytes>{} : std::move(*read));
+}
+
+void MainLog::send_answer(const Puller& puller, const FetchAnswer& answer,
+                          std::vector<SharedBytes> batches) {
+  const auto body = [&](flatbuffers::FlatBufferBuilder& builder,
+                        flatbuffers::Offset<flatbuffers::Vector<std::uint8_t>> payload) {
+    flatbuffers::Offset<flatbuffers::Vector<std::uint8_t>> state;
+    // Also where it diverges: nothing that the replica holds may be left, and then it begins here.
+    if (answer.kind == FetchAnswer::Kind::kReset || answer.kind == FetchAnswer::Kind::kDiverged)
+      state = builder.CreateVector(log_.owner_.state_below(answer.start));
+    const auto made = protocol::CreateReplicaAnswer(
+        builder, log_.partition_, log_.internal_, static_cast<std::uint8_t>(answer.kind),
+        static_cast<std::uint8_t>(answer.refusal), answer.main_epoch, answer.epoch,
+        answer.incarnation, answer.request, answer.from, answer.to, answer.epoch_end, answer.start,
+        answer.durable, answer.committed, state, payload);
+    return frame::Body{static_cast<std::uint8_t>(protocol::Body::ReplicaAnswer), made.Union()};
+  };
+  auto frame =
+      batches.empty()
+          ? frame_writer().write(
+                0, [&](flatbuffers::FlatBufferBuilder& builder) { return body(builder, {}); })
+          : frame_writer().write_with_payload(0, std::move(batches), body);
+  loop_.pulls().send_answer(puller.link, std::move(frame));
+}
+
+// ---- Time ----
+
+void MainLog::tick() {
+  heard_controller();
+  core_->tick(replication_now_ms());
+}
+
+bool MainLog::lively() const {
+  if (!core_) return false;
+  // Somebody who is there and not in sync may join: but not while nothing is heard of him.
+  const ReplicationRecord& record = core_->record();
+  const auto may_join = [&](const ReplicaMember& member) {
+    return !member.observer && member.alive && !record.is_in_sync(member.node) &&
+           core_->durable_of(member.node);
+  };
+  return log_.copy_.committed < log_.copy_.end || core_->pending() || !core_->serving() ||
+         std::ranges::any_of(record.replicas, may_join);
+}
+
+}  // namespace andyx::server

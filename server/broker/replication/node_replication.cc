@@ -1,0 +1,82 @@
+#include "server/broker/replication/node_replication.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "server/core/cluster/cluster_view.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::size_t kMaxReported = 1'024;
+
+}  // namespace
+
+NodeReplication::NodeReplication(Controller& controller, std::function<std::uint64_t()> heard_ms,
+                                 std::function<void()> turned_bad)
+    : controller_(controller), heard_ms_(std::move(heard_ms)), turned_bad_(std::move(turned_bad)) {}
+
+// What these come to is seen in the image; a main asks again until it is.
+void NodeReplication::propose_in_sync(TopicId topic, std::uint32_t index,
+                                      const SetProposal& proposal) {
+  const auto which = std::pair(topic, index);
+  {
+    const std::lock_guard lock(asked_->mutex);
+    const auto [open, is_new] = asked_->open.try_emplace(which, proposal);
+    if (!is_new && open->second == proposal) return;
+    open->second = proposal;
+  }
+  controller_.propose(ChangeInSyncCommand{topic, index, proposal},
+                      [asked = asked_, which, proposal](const Status&) {
+                        const std::lock_guard lock(asked->mutex);
+                        const auto open = asked->open.find(which);
+                        if (open != asked->open.end() && open->second == proposal)
+                          asked->open.erase(open);
+                      });
+}
+
+void NodeReplication::ask_new_epoch(TopicId topic, std::uint32_t index, MainEpoch epoch) {
+  controller_.propose(ElectMainCommand{.topic_id = topic, .partition = index, .main_epoch = epoch},
+                      [](const Status&) {});
+}
+
+void NodeReplication::report_discarded(TopicId topic, std::uint32_t index, DiscardedRange range) {
+  controller_.propose(ReportDiscardedCommand{topic, index, range}, [](const Status&) {});
+}
+
+void NodeReplication::pulls_failing(PartitionId partition, bool failing) {
+  note(failing_, partition, failing);
+}
+
+void NodeReplication::copy_damaged(PartitionId partition, bool damaged) {
+  note(damaged_, partition, damaged);
+}
+
+void NodeReplication::note(std::set<PartitionId>& list, PartitionId partition, bool bad) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (!bad) {
+      list.erase(partition);
+      return;
+    }
+    if (!list.insert(partition).second) return;
+  }
+  turned_bad_();
+}
+
+std::vector<PartitionId> NodeReplication::failing() const { return some_of(failing_); }
+
+std::vector<PartitionId> NodeReplication::damaged() const {
+  std::vector<PartitionId> some = some_of(damaged_);
+  if (some.size() == kMaxReported) some.push_back(kAndOthers);
+  return some;
+}
+
+std::vector<PartitionId> NodeReplication::some_of(const std::set<PartitionId>& list) const {
+  const std::lock_guard lock(mutex_);
+  const auto count = std::min(list.size(), kMaxReported);
+  return {list.begin(), std::next(list.begin(), static_cast<std::ptrdiff_t>(count))};
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,286 @@
+#include "server/broker/replication/replicated_log.h"
+
+#include <algorithm>
+#include <cassert>
+
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/log_ids.h"
+#include "server/core/partition/state_keys.h"
+
+namespace andyx::server {
+
+ReplicatedLog::ReplicatedLog(CoreLoop& loop, Owner& owner, PartitionId partition, bool internal,
+                             MainOptions options)
+    : loop_(loop),
+      owner_(owner),
+      partition_(partition),
+      internal_(internal),
+      main_(*this, loop, options),
+      replica_(*this, loop) {}
+
+storage::LogId ReplicatedLog::id() const {
+  return internal_ ? internal_log(partition_) : data_log(partition_);
+}
+
+std::string ReplicatedLog::epochs_key() const { return epochs_row_key(partition_, internal_); }
+
+// ---- Recovery ----
+
+Status ReplicatedLog::recover() {
+  auto& shard = *loop_.node().shard;
+  const auto state = shard.log_state(id());
+  copy_ = {};
+  if (!state) return {};
+  copy_.start = copy_.committed = state->start_offset;
+  copy_.end = copy_.durable = state->end_offset;
+  const auto row = shard.get(storage::Table::kCursor, epochs_key());
+  if (!row) return std::unexpected(row.error());
+  if (!*row) return search_epochs();
+  auto table =
+      EpochTable::decode({reinterpret_cast<const std::uint8_t*>((*row)->data()), (*row)->size()});
+  if (!table) return std::unexpected(table.error());
+  copy_.epochs = std::move(*table);
+  // A cut, or a move of the start, does not write the row.
+  copy_.epochs.truncate(copy_.end);
+  copy_.epochs.trim(copy_.start);
+  return {};
+}
+
+// A log from before there was a row: epochs rise with the offsets, so that each begins where a
+// search by halves finds it.
+Status ReplicatedLog::search_epochs() {
+  auto& shard = *loop_.node().shard;
+  // Of the batch that holds `offset`; where that is damaged, of the next whole one, if there is
+  // any.
+  const auto header_at = [&](Offset offset) -> Result<std::optional<batch::Header>> {
+    while (offset < copy_.end) {
+      const auto batches = shard.read(id(), offset, 1);
+      if (batches && batches->empty())
+        return fail(ErrorCode::kCorrupt, "the log ends before its recorded end offset");
+      if (batches) return *batch::read_header(batches->front().span());
+      if (batches.error().go_on_at <= offset) return std::unexpected(batches.error());
+      offset = batches.error().go_on_at;
+    }
+    return std::nullopt;
+  };
+  for (Offset at = copy_.start; at < copy_.end;) {
+    const auto first = header_at(at);
+    if (!first) return std::unexpected(first.error());
+    if (!*first) break;
+    const MainEpoch epoch = (*first)->main_epoch;
+    copy_.epochs.record(epoch, at);
+    // [at, low) is of this epoch, what lies from `high` on is not.
+    Offset low = (*first)->end_offset(), high = copy_.end;
+    while (low < high) {
+      const Offset half = low + (high - low) / 2;
+      const auto middle = header_at(half);
+      if (!middle) return std::unexpected(middle.error());
+      if (*middle && (*middle)->main_epoch == epoch)
+        low = (*middle)->end_offset();
+      else
+        high = *middle ? std::min(half, (*middle)->base_offset) : half;
+    }
+    at = low;
+  }
+  return {};
+}
+
+storage::StatePut ReplicatedLog::epochs_row() const {
+  const auto bytes = copy_.epochs.encode();
+  return {storage::Table::kCursor, epochs_key(), std::string(bytes.begin(), bytes.end())};
+}
+
+// ---- Roles ----
+
+void ReplicatedLog::lead(const ReplicationRecord& record) {
+  assert(settled() && !main());
+  replica_.end();
+  leads_ = true;
+  epoch_ = record.main_epoch;
+  if (record.replicas.size() > 1) {
+    main_.begin(record);
+  } else {
+    copy_.committed = copy_.durable;
+    owner_.committed_moved(copy_.committed);
+  }
+  act();
+}
+
+void ReplicatedLog::follow(const ReplicationRecord& record) {
+  assert(settled() && !main() && !leads_);
+  replica_.follow(record);
+  act();
+}
+
+void ReplicatedLog::extend(const std::vector<SharedBytes>& batches) {
+  assert(!main() && !replica() && !leads_);
+  for (const SharedBytes& bytes : batches) {
+    if (!storing()) return;  // storage said so at once
+    const auto header = batch::read_header(bytes.span());
+    const bool begins = copy_.epochs.record(header->main_epoch, header->base_offset);
+    copy_.end = header->end_offset();
+    store(*header, bytes, begins, Awaited::kYes);
+  }
+}
+
+void ReplicatedLog::image_moved(const ReplicationRecord& record) {
+  if (!leads_) return;
+  if (record.main_epoch > epoch_ && !main() && record.main == loop_.node().config.node_id)
+    epoch_ = record.main_epoch;  // alone: nobody else has written in between
+  if (!main()) {
+    if (record.main_epoch > epoch_) return stood_down();
+    // It gets other copies.
+    if (record.replicas.size() > 1 && record.main == loop_.node().config.node_id && settled())
+      lead(record);
+    return;
+  }
+  main_.image_moved(record);
+  act();
+  if (main()->resigned()) stood_down();
+}
+
+void ReplicatedLog::stand_down() {
+  if (main() && !main()->resigned()) {
+    main_.resign();
+    act();
+  }
+  stood_down();
+}
+
+void ReplicatedLog::stood_down() {
+  main_.end();
+  replica_.end();
+  leads_ = false;
+}
+
+bool ReplicatedLog::heard_controller() const { return !main() || main_.heard_controller(); }
+
+// ---- Appends ----
+
+Status ReplicatedLog::may_append(protocol::Acks level) {
+  if (!leads_) return fail(ErrorCode::kNotMain, "this node is not the main");
+  if (failed_) return fail(ErrorCode::kStorageFailed, "the storage shard has stopped");
+  return main() ? main_.may_append(level) : Status{};
+}
+
+std::optional<storage::StatePut> ReplicatedLog::appended(const batch::Header& header,
+                                                         const SharedBytes& batch,
+                                                         protocol::Acks level,
+                                                         std::uint64_t token) {
+  ++writes_under_way_;
+  const MainEpoch before = copy_.epochs.last_epoch();
+  if (main()) {
+    main_.appended(header, batch, level, token);
+  } else {
+    copy_.epochs.record(header.main_epoch, header.base_offset);
+    copy_.end = header.end_offset();
+  }
+  if (copy_.epochs.last_epoch() == before) return std::nullopt;
+  return epochs_row();
+}
+
+void ReplicatedLog::duplicate(Offset end, protocol::Acks level, std::uint64_t token) {
+  main_.duplicate(end, level, token);
+  act();
+}
+
+void ReplicatedLog::start_advanced(Offset start) {
+  if (main()) return main_.start_advanced(start);
+  copy_.start = std::max(copy_.start, start);
+  copy_.epochs.trim(copy_.start);
+}
+
+// What a replica has pulled.
+void ReplicatedLog::store(const batch::Header& header, SharedBytes batch, bool begins_epoch,
+                          Awaited awaited) {
+  std::vector<storage::StatePut> puts;
+  if (begins_epoch) puts.push_back(epochs_row());
+  ++writes_under_way_;
+  owner_.store(header, std::move(batch), std::move(puts), awaited);
+}
+
+void ReplicatedLog::written(Offset from, Offset to, ErrorCode error) {
+  --writes_under_way_;
+  if (error == ErrorCode::kOk) {
+    if (main()) {
+      main_.durable(to);
+    } else if (replica()) {
+      replica_.durable(to);
+    } else {
+      copy_.durable = std::max(copy_.durable, to);
+      if (leads_) {
+        copy_.committed = copy_.durable;
+        owner_.committed_moved(copy_.committed);
+      }
+    }
+    return settle();
+  }
+  if (error == ErrorCode::kStorageFailed) {  // its owner tells everybody
+    failed_ = true;
+    main_.end();
+    replica_.end();
+    return;
+  }
+  const bool first = !refused_from_ && from < copy_.end;
+  if (first) refused_from_ = from;
+  if (main()) {
+    main_.refused(from, first);
+  } else if (first && !replica()) {
+    copy_.end = from;
+    copy_.epochs.truncate(from);
+  }
+  settle();
+}
+
+// A refused write is over with the last one under way, which may have been stored: what storage
+// refuses at once is answered before what it has taken.
+void ReplicatedLog::settle() {
+  const bool refusal_ends = writes_under_way_ == 0 && refused_from_;
+  if (refusal_ends) {
+    if (replica()) replica_.store_refused(*refused_from_);
+    refused_from_.reset();
+  }
+  act();
+  if (refusal_ends && settled()) owner_.settled();
+}
+
+void ReplicatedLog::act() {
+  if (std::exchange(acting_, true)) return;  // the loop below takes it
+  while (main_.act() || replica_.act()) {
+  }
+  acting_ = false;
+}
+
+// ---- From other nodes ----
+
+void ReplicatedLog::fetch(const FetchEntry& entry, const std::shared_ptr<ReplicaLink>& link,
+                          std::size_t max_bytes, std::uint64_t max_wait_ms) {
+  if (main()) return main_.fetch(entry, link, max_bytes, max_wait_ms);
+  if (!entry.progress_only)
+    loop_.pulls().send_answer(link, refusal_of(partition_, internal_, entry));
+}
+
+void ReplicatedLog::answered(const protocol::ReplicaAnswer& body, const SharedBytes& frame) {
+  // Behind writes that storage refuses there is nothing to store: it is asked for again.
+  if (replica() && !refused_from_) replica_.answered(body, frame);
+}
+
+void ReplicatedLog::main_unreachable(NodeId main) {
+  if (replica() && replica()->main() == main) replica_.main_unreachable();
+}
+
+void ReplicatedLog::grew(Offset grown, std::size_t bytes, Offset records) {
+  loop_.node().catch_up_pace.grew(records == 0 ? 0
+                                               : static_cast<std::size_t>(grown) * bytes / records);
+}
+
+// ---- Time ----
+
+bool ReplicatedLog::tick() {
+  if (main()) main_.tick();
+  if (replica()) replica_.tick();
+  act();
+  return main_.lively() || replica_.lively();
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,37 @@
+#include "server/broker/replication/sole_copy.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/broker/core_loop.h"
+#include "server/core/partition/state_keys.h"
+
+namespace andyx::server {
+
+Status SoleCopy::recover() {
+  const auto row = loop_.node().shard->get(storage::Table::kCursor, sole_copy_key(id_));
+  if (!row) return std::unexpected(row.error());
+  noted_ = row->has_value();
+  return {};
+}
+
+// Noted is what may be on the disk: from the first write on, until it is known to be gone.
+void SoleCopy::update(bool alone, std::shared_ptr<void> keep) {
+  if (writing_ || alone == noted_) return;
+  writing_ = true;
+  noted_ = true;
+  std::vector<storage::StatePut> puts;
+  puts.push_back({storage::Table::kCursor, sole_copy_key(id_),
+                  alone ? std::optional<std::string>("1") : std::nullopt});
+  loop_.cursor_writes().add(
+      {}, std::move(puts),
+      [this, alone, keep = std::move(keep)](ErrorCode error) {
+        writing_ = false;
+        if (error == ErrorCode::kOk) noted_ = alone;
+      },
+      Awaited::kNo);
+}
+
+}  // namespace andyx::server

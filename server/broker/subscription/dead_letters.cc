@@ -1,0 +1,245 @@
+#include "server/broker/subscription/dead_letters.h"
+
+#include <array>
+#include <utility>
+
+#include "frame_generated.h"
+#include "protocol/auth/dead_letter_topic.h"
+#include "protocol/batch/batch_builder.h"
+#include "server/base/log.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/follow.h"
+#include "server/broker/over_mains.h"
+#include "server/broker/partition/partition.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint64_t kRetryMs = 1'000;
+constexpr std::uint32_t kStoreMs = 10'000;  // on another node
+
+// Returns a producer id that the metadata never assigns. Each source partition counts its own
+// sequence, and several of them share a dead-letter partition if that topic has fewer partitions.
+// With a common id, the letters of one would be dropped as duplicates of the letters of another.
+ProducerId internal_producer(SubscriptionId id, std::uint32_t partition) {
+  return kInternalProducers | (ProducerId{partition} + 1) << 32 | id;
+}
+
+}  // namespace
+
+struct DeadLetters::Round {
+  std::uint64_t sequence = 0;
+  std::vector<SubscriptionCore::DeadLetter> letters;
+  std::vector<SharedBytes> batches;  // as far as they are made
+  std::weak_ptr<bool> alive;
+  std::shared_ptr<Partition> partition;
+  std::optional<Error> failed;
+  std::uint64_t expired = 0;  // letters that were deleted before they could be read
+};
+
+DeadLetters::DeadLetters(Partition& partition, const SubscriptionRecord& record,
+                         SubscriptionCore& core, std::function<void()> progressed)
+    : partition_(partition), record_(record), core_(core), progressed_(std::move(progressed)) {}
+
+void DeadLetters::work(std::weak_ptr<bool> alive) {
+  if (busy_ || (!core_.dead_round() && !core_.begin_dead_round())) return;
+  busy_ = true;
+  partition_.cursor_log().changed(
+      record_.id, [this, alive, keep = partition_.shared_from_this()](Status durable) {
+        if (alive.expired()) return;
+        auto round = std::make_shared<Round>();
+        round->alive = alive;
+        round->partition = keep;
+        if (!durable) {
+          round->failed = durable.error();
+          return finished(round);
+        }
+        const auto begun = core_.dead_round();
+        round->sequence = begun->sequence;
+        round->letters = begun->letters;
+        read_next(round);
+      });
+}
+
+// Reads the messages one after the other, then stores the letters.
+void DeadLetters::read_next(const std::shared_ptr<Round>& round) {
+  const std::size_t index = round->batches.size();
+  if (round->failed || index == round->letters.size()) return send(round);
+  const Offset offset = round->letters[index].offset;
+  if (offset < partition_.core().start_offset()) {  // retention took it: nothing left to send
+    ++round->expired;
+    round->batches.emplace_back();
+    return read_next(round);
+  }
+  if (const CachedBatch* cached = partition_.reader().cached(offset))
+    return message_read(round, std::vector{cached->bytes});
+  partition_.reader().fetch(offset, 1, [this, round](Result<std::vector<SharedBytes>> read) {
+    if (!round->alive.expired()) message_read(round, std::move(read));
+  });
+}
+
+void DeadLetters::message_read(const std::shared_ptr<Round>& round,
+                               Result<std::vector<SharedBytes>> read) {
+  const std::size_t index = round->batches.size();
+  if (read && read->empty())
+    read = fail(ErrorCode::kInternal,
+                "cannot read a message that reached max-deliveries from its partition");
+  const bool lost = read && batch::read_header(read->front().span())->lost();
+  if (lost) {
+    round->batches.emplace_back();  // nothing left to send
+  } else if (read) {
+    auto letter = make_letter(round->letters[index], round->sequence + index, read->front());
+    if (letter)
+      round->batches.push_back(std::move(*letter));
+    else
+      round->failed = letter.error();
+  } else {
+    round->failed = read.error();
+  }
+  read_next(round);
+}
+
+// The message as it was, with headers that say where it comes from.
+Result<SharedBytes> DeadLetters::make_letter(const SubscriptionCore::DeadLetter& letter,
+                                             std::uint64_t sequence,
+                                             const SharedBytes& batch) const {
+  auto reader = batch::BatchReader::open(batch.span());
+  if (!reader) return std::unexpected(reader.error());
+  batch::Record record;
+  const auto index = static_cast<std::uint32_t>(letter.offset - reader->header().base_offset);
+  if (auto read = reader->read(index, record); !read) return std::unexpected(read.error());
+  const std::string offset = std::to_string(letter.offset);
+  const std::string index_text = std::to_string(partition_.index());
+  const std::string deliveries = std::to_string(letter.deliveries);
+  const std::array<batch::RecordHeader, 6> origin{{{"andyx-dead-topic", partition_.topic_name()},
+                                                   {"andyx-dead-partition", index_text},
+                                                   {"andyx-dead-offset", offset},
+                                                   {"andyx-dead-subscription", record_.name},
+                                                   {"andyx-dead-deliveries", deliveries},
+                                                   {"andyx-dead-reason", "max-deliveries"}}};
+  std::vector<batch::RecordHeader> headers = record.headers;
+  headers.insert(headers.end(), origin.begin(), origin.end());
+  batch::BatchBuilder builder;
+  batch::RecordInput input{
+      .key = record.key, .payload = record.payload, .headers = headers, .time_us = record.time_us};
+  auto added = builder.add(input);
+  if (!added) {  // at the limits of a message: without the origin
+    input.headers = record.headers;
+    added = builder.add(input);
+  }
+  if (!added) return std::unexpected(added.error());
+  return builder.build(
+      {.producer_id = internal_producer(record_.id, partition_.index()), .sequence = sequence});
+}
+
+void DeadLetters::send(const std::shared_ptr<Round>& round) {
+  if (round->failed) return finished(round);
+  CoreLoop& home = partition_.loop();
+  const auto topic = home.image().find_topic(partition_.topic_id());
+  if (!topic) {
+    round->failed = Error{ErrorCode::kUnknownTopic, "the topic was deleted"};
+    return finished(round);
+  }
+  TopicName name = topic->name;
+  name.topic = dead_letter_topic(name.topic);
+  const auto partitions = static_cast<std::uint32_t>(topic->partitions().size());
+  home.node().controller->ensure_topic(
+      std::move(name), partitions, [this, round, &home](Result<std::shared_ptr<const Topic>> dead) {
+        const bool there = dead.has_value();
+        auto go_on = [this, round, dead = std::move(dead)] {
+          if (round->alive.expired()) return;
+          if (dead) return store(round, **dead);
+          round->failed = dead.error();
+          finished(round);
+        };
+        if (there)
+          when_all_know(home, std::move(go_on));
+        else
+          home.net_loop().post(std::move(go_on));
+      });
+}
+
+void DeadLetters::store(const std::shared_ptr<Round>& round, const Topic& dead) {
+  CoreLoop& home = partition_.loop();
+  const auto& target = dead.partitions()[partition_.index() % dead.partitions().size()];
+  auto all_stored = std::make_shared<OnLastRelease>(home, [this, round] {
+    if (!round->alive.expired()) finished(round);
+  });
+  if (target.main != home.node().config.node_id) {
+    // Where it is by now, when this one is main no more: the next try sees that.
+    for (const SharedBytes& batch : round->batches) {
+      if (!batch.empty()) store_on_node(round, dead, target, batch, all_stored);
+    }
+    return;
+  }
+  CoreLoop& owner = home.node().loop_of(target.partition_id);
+  auto outcome = [round, all_stored, &home](const Status& stored) {
+    if (stored) return;
+    home.net_loop().post([round, all_stored, error = stored.error()] { round->failed = error; });
+  };
+  owner.net_loop().post([&owner, id = target.partition_id, round, outcome] {
+    auto* partition = owner.find_partition(id);
+    for (SharedBytes& batch : round->batches) {
+      if (batch.empty()) continue;
+      if (partition == nullptr)
+        outcome(fail(ErrorCode::kUnknownTopic, "the dead-letter topic was deleted"));
+      else
+        partition->produce_queue().append_internal(std::move(batch), outcome);
+    }
+  });
+}
+
+void DeadLetters::store_on_node(const std::shared_ptr<Round>& round, const Topic& dead,
+                                const PartitionRecord& target, const SharedBytes& batch,
+                                const std::shared_ptr<OnLastRelease>& all_stored) {
+  if (target.main == 0) {
+    round->failed =
+        Error{ErrorCode::kNotMain, "the partition of the dead-letter topic currently has no main"};
+    return;
+  }
+  const auto fill = [&](flatbuffers::FlatBufferBuilder& builder) {
+    auto bytes = builder.CreateVector(batch.data(), batch.size());
+    return node_body(protocol::Body::Produce,
+                     protocol::CreateProduce(builder, dead.id, target.index, target.main_epoch,
+                                             protocol::Acks::quorum, bytes));
+  };
+  call_node(partition_.loop(), target.main, fill, kStoreMs,
+            [round, all_stored](const Result<NodeFrame>& stored) {
+              if (!stored) round->failed = stored.error();
+            });
+}
+
+void DeadLetters::finished(const std::shared_ptr<Round>& round) {
+  if (!round->failed) {
+    busy_ = false;
+    if (round->expired > 0) report_expired(round->expired);
+    SubscriptionCounts& counts =
+        partition_.loop().topic_counters().of(partition_.topic_id(), record_.id);
+    counts.dead_lettered += round->letters.size() - round->expired;
+    counts.expired += round->expired;
+    core_.dead_round_done(round->sequence);
+    return progressed_();
+  }
+  log::warn("cannot move messages to the dead-letter topic; retrying every second",
+            {{"partition", partition_.describe()},
+             {"subscription", record_.name},
+             {"error", round->failed->message},
+             {"remedy", round->failed->remedy()}});
+  CoreLoop& loop = partition_.loop();
+  loop.deadlines().add(loop.net_loop().now_ms() + kRetryMs, round->alive,
+                       [this, alive = round->alive] {
+                         busy_ = false;
+                         work(alive);
+                       });
+}
+
+// The subscription does not count these as expired, because they were already part of a round.
+void DeadLetters::report_expired(std::uint64_t messages) const {
+  partition_.loop().node().expired.add(messages);
+  log::warn("retention or a purge deleted messages that were waiting for the dead-letter topic",
+            {{"partition", partition_.describe()},
+             {"subscription", record_.name},
+             {"messages", messages}});
+}
+
+}  // namespace andyx::server

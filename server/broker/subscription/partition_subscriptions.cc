@@ -1,0 +1,185 @@
+#include "server/broker/subscription/partition_subscriptions.h"
+
+#include <algorithm>
+
+#include "server/base/log.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/partition.h"
+
+namespace andyx::server {
+
+Subscription* PartitionSubscriptions::find(SubscriptionId id) const {
+  auto found = subscriptions_.find(id);
+  return found == subscriptions_.end() ? nullptr : found->second.get();
+}
+
+void PartitionSubscriptions::serve(const CursorLog::Content& cursors) {
+  delayed_.emplace(partition_.core().durable_offset());
+  restore(cursors);
+  sync(cursors.lost);
+  count_delayed();
+  partition_.cursor_log().serving_begins_here(cursors.snapshot);
+  for (auto& [id, ready] : std::exchange(when_serving_, {})) when_ready(id, std::move(ready));
+}
+
+void PartitionSubscriptions::restore(const CursorLog::Content& cursors) {
+  std::unordered_map<SubscriptionId, std::shared_ptr<const SubscriptionRecord>> records;
+  const auto& of_topic = partition_.topic().subscriptions;
+  for (auto it = of_topic.begin(); it != of_topic.end(); ++it) records.emplace(it->id, it.item());
+  for (const CursorChange& change : cursors.changes) {
+    auto record = records.find(change.subscription);
+    if (record == records.end()) continue;  // deleted since
+    if (change.kind == CursorChange::Kind::kDeleted) {
+      subscriptions_.erase(change.subscription);
+      continue;
+    }
+    auto& subscription = subscriptions_[change.subscription];
+    if (!subscription) subscription = std::make_unique<Subscription>(partition_, record->second);
+    subscription->core().apply(change);
+  }
+  for (auto& [id, subscription] : subscriptions_) {
+    subscription->recovered();
+    pass_lost(*subscription);
+  }
+}
+
+// Lost messages that are known from before.
+void PartitionSubscriptions::pass_lost(Subscription& subscription) const {
+  for (const OffsetRange& range : partition_.lost_messages().ranges())
+    subscription.lose(range.first, range.last);
+}
+
+void PartitionSubscriptions::sync(bool lost_starts) {
+  const auto& of_topic = partition_.topic().subscriptions;
+  for (auto it = subscriptions_.begin(); it != subscriptions_.end();) {
+    if (of_topic.find(it->second->record().name) != nullptr) {
+      ++it;
+      continue;
+    }
+    it->second->end({ErrorCode::kUnknownSubscription,
+                     partition_.describe() + ": the subscription was deleted"});
+    partition_.cursor_log().deleted(it->first);
+    it = subscriptions_.erase(it);
+  }
+  for (auto it = of_topic.begin(); it != of_topic.end(); ++it) {
+    if (subscriptions_.contains(it->id)) continue;
+    auto added =
+        subscriptions_.emplace(it->id, std::make_unique<Subscription>(partition_, it.item()));
+    start(*added.first->second, lost_starts);
+  }
+}
+
+void PartitionSubscriptions::start(const Subscription& subscription, bool lost_start) {
+  const SubscriptionRecord& record = subscription.record();
+  auto start_at = [this, keep = partition_.shared_from_this(),
+                   id = record.id](Result<Offset> start) {
+    auto* found = find(id);
+    if (found == nullptr) return;
+    if (!start) return found->start_failed(start.error());
+    found->start_at(*start);
+    pass_lost(*found);
+    count_delayed();
+  };
+  // Added to the topic after the subscription: all of it is the subscription's, however late this
+  // is asked.
+  if (partition_.index() >= record.initial_partitions)
+    return start_at(partition_.core().start_offset());
+  PartitionReader& reader = partition_.reader();
+  // Where it began is lost: what was the latest then.
+  if (lost_start && record.start_kind == protocol::StartKind::latest)
+    return reader.resolve(protocol::StartKind::time, record.created_us, std::move(start_at));
+  reader.resolve(record.start_kind, record.start_value, std::move(start_at));
+}
+
+void PartitionSubscriptions::when_ready(SubscriptionId id,
+                                        std::move_only_function<void(Status)> ready) {
+  if (!partition_.is_main()) return ready(std::unexpected(partition_.not_main()));
+  if (!partition_.serving()) {
+    when_serving_.emplace_back(id, std::move(ready));
+    return;
+  }
+  if (auto* subscription = find(id)) return subscription->when_ready(std::move(ready));
+  ready(fail(ErrorCode::kUnknownSubscription,
+             partition_.describe() + ": the subscription was deleted"));
+}
+
+void PartitionSubscriptions::close(const Error& reason) {
+  for (auto& [id, ready] : std::exchange(when_serving_, {})) ready(std::unexpected(reason));
+  for (auto& [id, subscription] : subscriptions_) subscription->end(reason);
+  subscriptions_.clear();
+  delayed_.reset();
+}
+
+void PartitionSubscriptions::set_flowing(Subscription& subscription, bool flowing) {
+  const auto found = std::ranges::find(flowing_, &subscription);
+  if (flowing == (found != flowing_.end())) return;
+  if (flowing)
+    flowing_.push_back(&subscription);
+  else
+    flowing_.erase(found);
+}
+
+void PartitionSubscriptions::committed(Offset offset) {
+  if (delayed_ && delayed_->has_uncommitted()) delayed_->committed(offset, started_cores());
+  for (Subscription* subscription : flowing_) subscription->committed(offset);
+}
+
+void PartitionSubscriptions::clock_moved() {
+  if (partition_.due_index().oldest_delayed() == kNoOffset) return;  // nothing waits
+  for (auto& [id, subscription] : subscriptions_) subscription->clock_moved();
+}
+
+// ---- Counting delayed messages ----
+
+std::vector<SubscriptionCore*> PartitionSubscriptions::started_cores() const {
+  std::vector<SubscriptionCore*> cores;
+  for (const auto& [id, subscription] : subscriptions_)
+    if (subscription->started()) cores.push_back(&subscription->core());
+  return cores;
+}
+
+void PartitionSubscriptions::delayed_added(std::span<const DueKey> rows) {
+  if (!delayed_) return;
+  delayed_->added(rows);
+  delayed_->committed(partition_.core().committed_offset(), started_cores());
+}
+
+void PartitionSubscriptions::log_start_advanced(Offset start) {
+  if (!delayed_) return;
+  delayed_->log_start_advanced(start, partition_.due_index().oldest_delayed());
+  count_delayed();
+}
+
+std::optional<DueKey> PartitionSubscriptions::first_uncounted_row() const {
+  return delayed_ && !subscriptions_.empty() ? delayed_->first_needed() : std::nullopt;
+}
+
+// Runs at the end of the turn, so that many subscriptions that change together share one scan.
+void PartitionSubscriptions::count_delayed() {
+  if (!delayed_ || subscriptions_.empty() || std::exchange(count_scheduled_, true)) return;
+  partition_.loop().net_loop().at_end_of_turn([this, keep = partition_.shared_from_this()] {
+    count_scheduled_ = false;
+    if (delayed_ && !partition_.loop().draining()) scan_delayed();
+  });
+}
+
+void PartitionSubscriptions::scan_delayed() {
+  DueIndex& index = partition_.due_index();
+  const auto cores = started_cores();
+  delayed_->committed(partition_.core().committed_offset(), cores);
+  const DueKey now = std::max(DueKey{net::wall_time_us(), kNoOffset}, index.removed_to());
+  const auto read = delayed_->next_read(now, cores);
+  for (auto& [id, subscription] : subscriptions_) subscription->delayed_counted();
+  if (!read) return;
+  index.scan(read->after, read->last, [this](Result<DueIndex::Chunk> chunk) {
+    if (!chunk) {
+      log::warn("cannot count delayed messages; retrying",
+                {{"partition", partition_.describe()}, {"error", chunk.error().message}});
+      return delayed_->read_failed();
+    }
+    delayed_->read_ended(chunk->rows, chunk->next, started_cores());
+    scan_delayed();
+  });
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,75 @@
+// The subscriptions of a partition while this node serves it: their shells, which of them have
+// streams, and who waits for one until the partition serves. They come and go with their topic's
+// record.
+//
+// Thread: the partition's loop. Owned by Partition.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "server/broker/subscription/cursor_log.h"
+#include "server/broker/subscription/subscription.h"
+#include "server/core/subscription/delayed_counter.h"
+
+namespace andyx::server {
+
+class Partition;
+
+class PartitionSubscriptions {
+ public:
+  explicit PartitionSubscriptions(Partition& partition) : partition_(partition) {}
+
+  Subscription* find(SubscriptionId id) const;
+  bool empty() const { return subscriptions_.empty(); }
+  auto begin() const { return subscriptions_.begin(); }  // pairs of id and shell
+  auto end() const { return subscriptions_.end(); }
+
+  // The partition serves: whoever `cursors` knows goes on from there, others start.
+  void serve(const CursorLog::Content& cursors);
+  // As the topic has them now; new ones are started. `lost_starts`: see start().
+  void sync(bool lost_starts = false);
+  // Not served here any more: answers everybody.
+  void close(const Error& reason);
+
+  // Calls `ready` when the subscription's start is fixed and durable here.
+  void when_ready(SubscriptionId id, std::move_only_function<void(Status)> ready);
+  // Finds the offset where a new subscription starts, and starts it there. `lost_start`: it may
+  // have begun before, and what was known of it is gone.
+  void start(const Subscription& subscription, bool lost_start = false);
+
+  // It has streams, and is told when the committed offset moves; or has none any more.
+  void set_flowing(Subscription& subscription, bool flowing);
+  void committed(Offset offset);
+  // The wall clock has jumped: what is due by it may be so now.
+  void clock_moved();
+
+  // Takes new rows of the due index, which are durable.
+  void delayed_added(std::span<const DueKey> rows);
+  // Notes that retention or a purge has moved the start of the log.
+  void log_start_advanced(Offset start);
+  // Brings the subscriptions' counts of delayed messages up to date, in the background.
+  void count_delayed();
+  // Returns the first row of the due index that counting still needs.
+  std::optional<DueKey> first_uncounted_row() const;
+
+ private:
+  std::vector<SubscriptionCore*> started_cores() const;
+  void scan_delayed();
+  void restore(const CursorLog::Content& cursors);
+  void pass_lost(Subscription& subscription) const;
+
+  Partition& partition_;
+  std::optional<DelayedCounter> delayed_;  // while the partition is served
+  bool count_scheduled_ = false;
+  std::vector<std::pair<SubscriptionId, std::move_only_function<void(Status)>>> when_serving_;
+  std::vector<Subscription*> flowing_;  // have streams
+  std::unordered_map<SubscriptionId, std::unique_ptr<Subscription>> subscriptions_;
+};
+
+}  // namespace andyx::server

@@ -1,0 +1,642 @@
+#include "server/broker/subscription/subscription.h"
+
+#include <algorithm>
+#include <cassert>
+#include <map>
+#include <span>
+
+#include "frame_generated.h"
+#include "protocol/batch/batch_slice.h"
+#include "server/base/log.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/partition.h"
+#include "server/core/subscription/credit.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint64_t kSayExpiredEveryMs = 3'600'000;
+
+}  // namespace
+
+Subscription::Subscription(Partition& partition, std::shared_ptr<const SubscriptionRecord> record)
+    : partition_(partition),
+      record_(std::move(record)),
+      core_(record_->id, record_->type, record_->mode, record_->key_ordered),
+      dead_letters_(partition_, *record_, core_, [this] {
+        note_changes();
+        pump_later();
+      }) {}
+
+Subscription::~Subscription() { partition_.subscriptions().set_flowing(*this, false); }
+
+SubscriptionCore& Subscription::core() {
+  if (started_) core_.committed(partition_.core().committed_offset());
+  return core_;
+}
+
+void Subscription::streams_changed() {
+  partition_.subscriptions().set_flowing(*this, !streams_.empty());
+}
+
+Now Subscription::now() const {
+  return {net::wall_time_us(), static_cast<TimeUs>(partition_.loop().net_loop().now_ms()) * 1'000};
+}
+
+// ---- Its start ----
+
+void Subscription::recovered() {
+  started_ = true;
+  core_.open(partition_.core().start_offset(), partition_.core().committed_offset(), now());
+  expired_reported_ = core_.expired();
+  become_ready({});
+  pump_later();  // what a restart has left: delays, a round of dead letters
+}
+
+void Subscription::start_at(Offset offset) {
+  started_ = true;
+  core_.create(offset, partition_.due_index().removed_to());
+  core_.open(partition_.core().start_offset(), partition_.core().committed_offset(), now());
+  make_start_durable();
+}
+
+void Subscription::make_start_durable() {
+  partition_.cursor_log().changed(core_.id(),
+                                  [this, alive = std::weak_ptr(alive_)](Status durable) {
+                                    if (!alive.expired()) become_ready(std::move(durable));
+                                  });
+}
+
+void Subscription::start_failed(const Error& error) { become_ready(std::unexpected(error)); }
+
+void Subscription::become_ready(Status status) {
+  ready_ = status.has_value();
+  if (ready_) durable_due_cursor_ = core_.due_cursor();
+  start_failed_ = !ready_;
+  for (auto& waiting : std::exchange(when_ready_, {})) waiting(status);
+}
+
+void Subscription::when_ready(std::move_only_function<void(Status)> ready) {
+  if (ready_) return ready({});
+  when_ready_.push_back(std::move(ready));
+  if (!std::exchange(start_failed_, false)) return;
+  if (started_) {
+    make_start_durable();
+  } else {
+    partition_.subscriptions().start(*this);
+  }
+}
+
+// ---- Streams ----
+
+void Subscription::open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
+                               SubscriptionCore::StreamOptions options, Done<StreamOpened> done) {
+  StreamId id = next_stream_id_++;
+  auto attached = core().attach(id, options, now());
+  if (!attached) return done(std::unexpected(attached.error()));
+  const Error taken_over{ErrorCode::kStaleAttach,
+                         "another consumer has taken over subscription " + record_->name};
+  for (StreamId ended : attached->ended) end_stream(ended, taken_over);
+  const bool hurries =
+      options.ack_timeout_us > 0 || record_->type == protocol::SubscriptionType::failover;
+  streams_.emplace(id, Stream{.key = key, .to = std::move(to), .hurries = hurries});
+  stream_ids_[key] = id;
+  streams_changed();
+  note_changes();
+  done(StreamOpened{attached->floor, attached->committed});
+  pump_later();
+}
+
+StreamId Subscription::find_stream(StreamKey key) const {
+  auto found = stream_ids_.find(key);
+  return found == stream_ids_.end() ? 0 : found->second;
+}
+
+void Subscription::close_stream(StreamKey key,
+                                const std::optional<std::vector<OffsetRange>>& in_hand) {
+  auto found = stream_ids_.find(key);
+  if (found == stream_ids_.end()) return;
+  if (in_hand)
+    core_.close(found->second, *in_hand, now());
+  else
+    core_.detach(found->second, now());
+  streams_.erase(found->second);
+  stream_ids_.erase(found);
+  streams_changed();
+  if (streams_.empty()) read_ahead_ = {};
+  check_drains();
+  note_changes();
+  pump_later();
+}
+
+// The core has let go of it already.
+void Subscription::end_stream(StreamId id, const Error& reason) {
+  auto found = streams_.find(id);
+  if (found == streams_.end()) return;
+  const Stream ended = std::move(found->second);
+  streams_.erase(found);
+  stream_ids_.erase(ended.key);
+  streams_changed();
+  ended.to->stream_ended(ended.key.stream, reason);
+}
+
+void Subscription::end_all_streams(const Error& reason) {
+  while (!streams_.empty()) {
+    StreamId id = streams_.begin()->first;
+    core_.detach(id, now());
+    end_stream(id, reason);
+  }
+}
+
+void Subscription::end(const Error& reason) {
+  end_all_streams(reason);
+  for (auto& waiting : std::exchange(when_ready_, {})) waiting(std::unexpected(reason));
+  for (Drain& drain : std::exchange(drains_, {})) drain.drained();
+}
+
+void Subscription::revoke(std::uint64_t attach_epoch, std::move_only_function<void()> drained) {
+  core_.revoke(attach_epoch);
+  const std::uint64_t until_ms = partition_.loop().net_loop().now_ms() + limits::kDrainTimeoutMs;
+  drains_.push_back({attach_epoch, until_ms, std::move(drained)});
+  check_drains();
+  arm();
+}
+
+void Subscription::credit(StreamKey key, std::uint64_t bytes, std::uint64_t messages) {
+  StreamId id = find_stream(key);
+  if (id == 0) return;  // it has just been closed
+  if (auto added = core_.credit(id, bytes, messages); !added) {
+    core_.detach(id, now());
+    end_stream(id, added.error());
+    note_changes();
+  }
+  pump_later();
+}
+
+void Subscription::answer(StreamKey key, protocol::AnswerKind kind,
+                          std::span<const OffsetRange> ranges, std::uint64_t delay_ms,
+                          StatusDone done) {
+  StreamId id = find_stream(key);
+  if (id == 0)
+    return done(
+        fail(ErrorCode::kUnknownStream, partition_.describe() + ": the stream is not open"));
+  if (auto answered = core_.answer(id, kind, ranges, delay_ms * 1'000, now()); !answered)
+    return done(answered);
+  if (kind == protocol::AnswerKind::extend) return done({});
+  tell_taken_back();
+  partition_.cursor_log().changed(core_.id(), std::move(done));
+  check_drains();
+  pump_later();
+}
+
+void Subscription::reset(Offset to, StatusDone done) {
+  auto ended = core().reset(to);
+  if (!ended) return done(std::unexpected(ended.error()));
+  for (StreamId id : *ended)
+    end_stream(id, {.code = ErrorCode::kStaleAttach,
+                    .message = "subscription " + record_->name + " was reset",
+                    .specific_remedy = "Subscribe again to continue from the new position."});
+  read_ahead_ = {};
+  lag_search_ = LagSearch();
+  partition_.subscriptions().count_delayed();
+  check_drains();
+  partition_.cursor_log().changed(core_.id(), std::move(done));
+}
+
+void Subscription::note_changes() {
+  if (core_.has_change()) partition_.cursor_log().changed(core_.id(), nullptr);
+}
+
+void Subscription::committed(Offset offset) {
+  core_.committed(offset);
+  pump_later();
+}
+
+void Subscription::lose(Offset first, Offset last) {
+  if (!started_) return;
+  core().lose(first, last);
+  check_drains();
+  note_changes();
+  pump_later();
+}
+
+void Subscription::log_start_advanced(Offset start, bool asked) {
+  if (!started_) return;
+  core().log_start_advanced(start);
+  purged_ = asked;
+  report_expired("retention deleted messages that a subscription had not acknowledged",
+                 "Let the consumers catch up, or increase the topic's hard or size retention.",
+                 expired_logged_ms_);
+  partition_.subscriptions().log_start_advanced(start);
+  read_ahead_ = {};
+  note_changes();
+  pump_later();
+}
+
+void Subscription::delayed_counted() {
+  if (!started_ || core_.expired() == expired_reported_) return;
+  report_expired(
+      "retention deleted delayed messages before they were delivered",
+      "Set the topic's hard and size retention so that they keep messages for longer than the "
+      "longest delay.",
+      delayed_expired_logged_ms_);
+  note_changes();
+}
+
+// Reports the messages that have expired since the last report, unless a purge deleted them.
+void Subscription::report_expired(std::string_view event, std::string_view remedy,
+                                  std::uint64_t& logged_ms) {
+  const std::uint64_t messages = core_.expired() - expired_reported_;
+  expired_reported_ = core_.expired();
+  if (messages == 0 || purged_) return;
+  partition_.loop().node().expired.add(messages);
+  partition_.loop().topic_counters().of(partition_.topic_id(), record_->id).expired += messages;
+  const std::uint64_t now_ms = partition_.loop().net_loop().now_ms();
+  if (logged_ms != 0 && now_ms - logged_ms < kSayExpiredEveryMs) return;
+  logged_ms = now_ms;
+  log::warn(event, {{"partition", partition_.describe()},
+                    {"subscription", record_->name},
+                    {"messages", messages},
+                    {"remedy", remedy}});
+}
+
+// ---- Lag ----
+
+namespace {
+
+// The first batch is enough unless it holds delayed messages. Larger reads skip those not due.
+constexpr int kMaxLagReads = 8;
+constexpr std::size_t kLagReadBytes = 1 * limits::kMiB;
+
+}  // namespace
+
+void Subscription::find_lag_start(std::function<void(LagStart)> found) {
+  if (!started_ || core().stats().lag == 0) return;
+  const Offset oldest = core_.oldest_unanswered();
+  const bool resume = lag_search_.can_resume(oldest, net::wall_time_us()) && lag_search_.next();
+  search_lag(resume ? lag_search_ : LagSearch(oldest), 0, std::move(found));
+}
+
+void Subscription::search_lag(LagSearch search, int reads, std::function<void(LagStart)> found) {
+  if (!search.next() || reads == kMaxLagReads) {
+    if (const auto start = search.result()) found(*start);
+    return;
+  }
+  partition_.reader().peek(
+      *search.next(), reads == 0 || search.found() ? 1 : kLagReadBytes,
+      [this, alive = std::weak_ptr(alive_), search, reads,
+       found = std::move(found)](Result<std::vector<SharedBytes>> batches) mutable {
+        if (alive.expired() || !batches) return;
+        const TimeUs now_us = net::wall_time_us();
+        for (const SharedBytes& batch : *batches) search.read(batch.span(), core(), now_us);
+        if (!search.found()) lag_search_ = search;
+        search_lag(search, reads + 1, std::move(found));
+      });
+}
+
+// ---- Delivering: the batches that the core wants, divided among the streams ----
+
+namespace {
+
+constexpr std::size_t kPumpBytes = 1 * limits::kMiB;  // in one turn of the loop
+constexpr std::size_t kTakeBytes = 4 * limits::kKiB;  // what a batch counts for at least
+constexpr std::size_t kSmallFrameBytes = 256 * limits::kKiB;
+constexpr std::size_t kReadAheadBytes = 1 * limits::kMiB;
+
+}  // namespace
+
+void Subscription::pump_later() {
+  if (std::exchange(pump_scheduled_, true)) return;
+  partition_.loop().net_loop().at_end_of_turn([this, alive = std::weak_ptr(alive_)] {
+    if (alive.expired()) return;
+    pump_scheduled_ = false;
+    pump();
+  });
+}
+
+void Subscription::resume() {
+  for (StreamId id : std::exchange(paused_, {})) {
+    auto found = streams_.find(id);
+    if (found == streams_.end()) continue;
+    if (found->second.to->gate.open_or_wait()) {
+      found->second.paused = false;
+      core_.pause(id, false);
+    } else {
+      paused_.push_back(id);
+    }
+  }
+  pump_later();
+}
+
+void Subscription::pump() {
+  if (!ready_) return;
+  std::size_t sent = 0;
+  while (auto want = core_.next_want()) {
+    if (sent >= kPumpBytes) {  // others on this loop have their turn
+      core_.fetch_failed(*want);
+      partition_.loop().net_loop().post([this, alive = std::weak_ptr(alive_)] {
+        if (!alive.expired()) pump();
+      });
+      break;
+    }
+    auto batch = find_batch(*want);
+    if (batch.empty())
+      fetch(*want);
+    else
+      sent += std::max(kTakeBytes, deliver(*want, batch));
+  }
+  flush_all();
+  mature();
+  dead_letters_.work(alive_);
+  note_changes();
+  arm();
+}
+
+SharedBytes Subscription::find_batch(const SubscriptionCore::Want& want) {
+  if (const CachedBatch* cached = partition_.reader().cached(want.from)) return cached->bytes;
+  auto& ahead = read_ahead_[want.redelivery];
+  while (!ahead.empty()) {
+    auto header = batch::read_header(ahead.front().span());
+    if (header && header->base_offset <= want.from && want.from < header->end_offset())
+      return ahead.front();
+    ahead.pop_front();
+  }
+  return {};
+}
+
+std::size_t Subscription::deliver(const SubscriptionCore::Want& want, const SharedBytes& batch) {
+  auto header = batch::read_header(batch.span());
+  assert(header && header->base_offset <= want.from && want.from < header->end_offset());
+  if (header->lost()) {
+    core_.fetch_failed(want);  // nothing is wanted of it any more
+    core_.lose(header->base_offset, header->last_offset());
+    return 0;
+  }
+  taken_.clear();
+  core_.take(want,
+             {.base_offset = header->base_offset,
+              .count = header->count,
+              .size_bytes = header->size_bytes,
+              .bytes = batch.span(),
+              .delayed = (header->flags & batch::kFlagDeliverAt) != 0},
+             now(), taken_);
+  const std::size_t first = filled_.size();
+  for (const auto& taken : taken_) {
+    Stream& stream = streams_.at(taken.stream);
+    if (stream.out.messages == 0) {
+      if (!stream.out.takes(taken.first, batch.size())) flush(taken.stream, stream);
+      filled_.push_back(taken.stream);
+    }
+    stream.out.add(taken);
+  }
+  std::size_t bytes = 0;
+  for (std::size_t i = first; i < filled_.size(); ++i) {
+    const StreamId id = filled_[i];
+    Stream& stream = streams_.at(id);
+    const std::size_t before = stream.out.bytes;
+    if (auto handed = hand_over(stream, *header, batch); !handed) {
+      stream.out = {};
+      core_.detach(id, now());
+      end_stream(id, handed.error());
+      continue;
+    }
+    bytes += stream.out.bytes - before;
+    const bool small_frames = stream.hurries || stream.to->gate.counted;
+    if (small_frames && stream.out.bytes >= kSmallFrameBytes) flush(id, stream);
+  }
+  return bytes;
+}
+
+// The stream's share of a batch that has been divided: the whole batch, or less where it is a small
+// part, in one piece.
+Status Subscription::hand_over(Stream& stream, const batch::Header& header,
+                               const SharedBytes& batch) {
+  const TimeUs took_us = net::wall_time_us() - header.append_time_us;
+  partition_.loop().counters().delivered.add(
+      static_cast<std::uint64_t>(std::max<TimeUs>(took_us, 0)));
+  Outgoing& out = stream.out;
+  const std::uint64_t messages = std::exchange(out.messages, 0);
+  out.charged_bytes += credit_charge(header.size_bytes, header.count, messages);
+  SharedBytes part = batch;
+  if (out.ranges.size() == out.first_range + 1 && 2 * messages <= header.count) {
+    auto slice = batch::slice_batch(
+        batch.span(), static_cast<std::uint32_t>(out.ranges.back().first() - header.base_offset),
+        static_cast<std::uint32_t>(messages));
+    if (!slice) return std::unexpected(slice.error());
+    part = std::move(*slice);
+  }
+  out.bytes += part.size();
+  out.batches.push_back(std::move(part));
+  return {};
+}
+
+void Subscription::flush(StreamId id, Stream& stream) {
+  Outgoing& out = stream.out;
+  if (out.batches.empty()) return;
+  TrafficCounts sent;
+  for (const SharedBytes& batch : out.batches) sent.bytes_out += batch.size();
+  for (const protocol::OffsetRange& range : out.ranges)
+    sent.messages_out += range.last() - range.first() + 1;
+  partition_.traffic().add_out(sent.bytes_out);
+  TopicCounts& counts = partition_.loop().topic_counters().of(partition_.topic_id());
+  counts.traffic += sent;
+  if (!out.redeliveries.empty())
+    counts.subscriptions[record_->id].redelivered += out.redeliveries.size();
+  stream.to->deliver(stream.key.stream, std::exchange(out, {}));
+  if (stream.paused || stream.to->gate.open_or_wait()) return;
+  stream.paused = true;
+  core_.pause(id, true);
+  paused_.push_back(id);
+}
+
+// Before anything else that their consumers may be told of these messages.
+void Subscription::tell_taken_back() {
+  std::map<StreamId, std::vector<protocol::OffsetRange>> all;
+  for (const SubscriptionCore::TakenBack& one : core_.taken_back())
+    all[one.stream].emplace_back(one.range.first, one.range.last);
+  for (const auto& [id, ranges] : all) {
+    const auto found = streams_.find(id);
+    if (found == streams_.end()) continue;
+    for (std::span rest(ranges); !rest.empty();) {
+      const auto some = rest.first(std::min<std::size_t>(rest.size(), limits::kMaxRangesPerAnswer));
+      found->second.to->taken_back(found->second.key.stream, some);
+      rest = rest.subspan(some.size());
+    }
+  }
+}
+
+void Subscription::flush_all() {
+  for (StreamId id : filled_) {
+    auto found = streams_.find(id);
+    if (found != streams_.end()) flush(id, found->second);
+  }
+  filled_.clear();
+}
+
+void Subscription::fetch(const SubscriptionCore::Want& want) {
+  partition_.reader().fetch(
+      want.from, kReadAheadBytes,
+      [this, alive = std::weak_ptr(alive_), want](Result<std::vector<SharedBytes>> read) {
+        if (!alive.expired()) fetched(want, std::move(read));
+      });
+}
+
+void Subscription::fetched(const SubscriptionCore::Want& want,
+                           Result<std::vector<SharedBytes>> read) {
+  if (read && !read->empty()) {
+    read_ahead_[want.redelivery].assign(std::make_move_iterator(read->begin()),
+                                        std::make_move_iterator(read->end()));
+    core_.fetch_failed(want);  // wanted again at once, and found in the read-ahead
+    pump();
+    return;
+  }
+  core_.fetch_failed(want);
+  if (want.from < partition_.core().start_offset()) return pump_later();  // retention took it
+  Error error = read ? Error{ErrorCode::kInternal, partition_.describe() + ": offset " +
+                                                       std::to_string(want.from) +
+                                                       " is committed but was not found in the log"}
+                     : read.error();
+  log::error("cannot read messages for a subscription; disconnecting its consumers",
+             {{"partition", partition_.describe()},
+              {"subscription", record_->name},
+              {"offset", want.from},
+              {"error", error.message}});
+  end_all_streams(error);
+  note_changes();
+}
+
+// ---- Time: ack timeouts, delays, delayed messages, the end of a drain ----
+
+namespace {
+
+constexpr std::uint64_t kArmAgainMs = 1'000;
+
+}  // namespace
+
+// One entry in the loop's deadlines, for the earliest thing to be done.
+void Subscription::arm() {
+  const Now present = now();
+  std::optional<TimeUs> next_us = core_.next_deadline_us();
+  const auto sooner = [&](TimeUs at_us) { next_us = std::min(next_us.value_or(at_us), at_us); };
+  for (const Drain& drain : drains_) sooner(static_cast<TimeUs>(drain.until_ms) * 1'000);
+  if (!scanning_due_ && core_.mature_room() > 0) {
+    if (const auto due = partition_.due_index().next_due_us_after(core_.due_cursor()))
+      sooner(present.steady_us + std::max<TimeUs>(*due - present.wall_us, 0));
+  }
+  if (!next_us) return;
+  const auto at_ms = static_cast<std::uint64_t>(std::max<TimeUs>(*next_us, 0) / 1'000 + 1);
+  if (at_ms >= wake_at_ms_) return;
+  wake_at_ms_ = at_ms;
+  partition_.loop().deadlines().add(at_ms, alive_, [this, at_ms] {
+    if (at_ms != wake_at_ms_) return;  // an earlier one has taken its place
+    wake_at_ms_ = ~std::uint64_t{0};
+    wake();
+  });
+}
+
+void Subscription::wake() {
+  core_.advance(now());
+  tell_taken_back();
+  check_drains();
+  note_changes();
+  pump();
+}
+
+void Subscription::check_drains() {
+  if (drains_.empty()) return;
+  const std::uint64_t now_ms = partition_.loop().net_loop().now_ms();
+  std::vector<Drain> over;
+  std::erase_if(drains_, [&](Drain& drain) {
+    if (!core_.drained(drain.attach_epoch) && now_ms < drain.until_ms) return false;
+    over.push_back(std::move(drain));
+    return true;
+  });
+  for (Drain& drain : over) {
+    core_.retire(drain.attach_epoch, now());
+    drain.drained();
+  }
+  if (over.empty()) return;
+  // Behind the confirmations of what was answered on them.
+  partition_.cursor_log().changed(core_.id(), [this, alive = std::weak_ptr(alive_)](const Status&) {
+    if (!alive.expired()) end_retired();
+  });
+}
+
+void Subscription::end_retired() {
+  for (const StreamId id : core_.end_retired())
+    end_stream(
+        id, {ErrorCode::kStaleAttach,
+             "the partition was reassigned to another consumer of subscription " + record_->name});
+  if (streams_.empty()) read_ahead_ = {};
+}
+
+// Delayed messages whose time has come: found in the partition's index, noted durably, then
+// delivered.
+void Subscription::mature() {
+  if (scanning_due_ || !ready_) return;
+  const std::size_t room = core_.mature_room();
+  if (room == 0) return;
+  const TimeUs until_us = net::wall_time_us();
+  const auto due = partition_.due_index().next_due_us_after(core_.due_cursor());
+  if (!due || *due > until_us) return;
+  scanning_due_ = true;
+  partition_.subscriptions().count_delayed();
+  partition_.due_index().read(
+      core_.due_cursor(), until_us, room,
+      [this, alive = std::weak_ptr(alive_), room, until_us](Result<std::vector<DueKey>> found) {
+        if (alive.expired()) return;
+        scanning_due_ = false;
+        const bool all = found && found->size() < room;
+        matured(all ? DueKey{until_us, kNoOffset} : DueKey{}, std::move(found));
+      });
+}
+
+void Subscription::matured(DueKey cursor, Result<std::vector<DueKey>> due) {
+  if (!due) {
+    log::error("cannot look up delayed messages; retrying", {{"partition", partition_.describe()},
+                                                             {"subscription", record_->name},
+                                                             {"error", due.error().message}});
+    scanning_due_ = true;
+    return later([this] { scanning_due_ = false; });
+  }
+  // Deliveries during the read may have used up some of the room.
+  if (const std::size_t room = core_.mature_room(); due->size() > room) {
+    if (room == 0) return;
+    due->resize(room);
+    cursor = {};
+  }
+  if (cursor == DueKey{}) cursor = due->back();
+  core_.mature(*due, cursor);
+  make_matured_durable();
+}
+
+void Subscription::make_matured_durable() {
+  partition_.cursor_log().changed(core_.id(),
+                                  [this, alive = std::weak_ptr(alive_)](Status durable) {
+                                    if (alive.expired()) return;
+                                    if (!durable) return later([this] { make_matured_durable(); });
+                                    core_.matured_durable();
+                                    durable_due_cursor_ = core_.due_cursor();
+                                    due_passed_by_all();
+                                    pump_later();
+                                  });
+}
+
+// Rows of the index that no subscription needs any more go.
+void Subscription::due_passed_by_all() {
+  DueKey lowest = durable_due_cursor_;
+  for (const auto& [id, subscription] : partition_.subscriptions())
+    lowest = std::min(lowest, subscription->durable_due_cursor_);
+  partition_.due_index().passed(lowest);
+}
+
+// After a failure of the disk, once more.
+void Subscription::later(std::function<void()> run) {
+  partition_.loop().deadlines().add(partition_.loop().net_loop().now_ms() + kArmAgainMs, alive_,
+                                    [this, run = std::move(run)] {
+                                      run();
+                                      pump();
+                                    });
+}
+
+}  // namespace andyx::server
