@@ -50,10 +50,10 @@ cli_lib = static_library('andyx_cli',
   include_directories: root_inc,
   implicit_include_directories: false,
   override_options: quickly_built,
-  dependencies: [shown_dep, json, threads])
+  dependencies: [tools_common_dep, json, threads])
 cli_dep = declare_dependency(
   link_with: [cli_lib, cli_options_lib],
-  dependencies: [shown_dep, threads])
+  dependencies: [tools_common_dep, threads])
 
 bench_lib = static_library('andyx_bench',
   files(

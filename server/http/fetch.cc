@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "clients/text/message_text.h"
 #include "protocol/auth/crypto.h"
 #include "protocol/base/limits.h"
 #include "server/broker/core_loop.h"
@@ -16,7 +17,6 @@
 #include "server/http/positions.h"
 #include "server/http/routes.h"
 #include "server/http/topic_tail.h"
-#include "tools/cli/message_text.h"
 
 namespace andyx::server::http {
 namespace {

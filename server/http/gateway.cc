@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "clients/cpp/src/inner_client.h"
+#include "clients/text/choices.h"
 #include "server/broker/core_loop.h"
 #include "server/http/taken_messages.h"
 #include "server/http/topic_tail.h"
-#include "tools/common/choices.h"
 
 namespace andyx::server::http {
 namespace {

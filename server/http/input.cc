@@ -5,8 +5,8 @@
 #include <cmath>
 #include <ranges>
 
+#include "clients/text/time_text.h"
 #include "protocol/net/loop.h"
-#include "tools/common/time_text.h"
 
 namespace andyx::server::http {
 namespace {

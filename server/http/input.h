@@ -8,9 +8,9 @@
 #include <set>
 #include <string>
 
+#include "clients/text/choices.h"
 #include "protocol/base/error.h"
 #include "server/http/message.h"
-#include "tools/common/choices.h"
 
 namespace andyx::server::http {
 

@@ -4,12 +4,12 @@
 #include <utility>
 #include <vector>
 
+#include "clients/text/show_scope.h"
+#include "clients/text/show_user.h"
 #include "protocol/base/limits.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
 #include "server/http/routes.h"
-#include "tools/cli/show_scope.h"
-#include "tools/cli/show_user.h"
 
 namespace andyx::server::http {
 namespace {

@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "clients/text/show_text.h"
 #include "server/broker/core_loop.h"
 #include "server/http/topic_tail.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::server::http {
 namespace {

@@ -4,12 +4,12 @@
 #include <utility>
 #include <vector>
 
+#include "clients/text/dead_letters.h"
+#include "clients/text/show.h"
+#include "clients/text/show_text.h"
 #include "protocol/base/limits.h"
 #include "server/http/input.h"
 #include "server/http/routes.h"
-#include "tools/cli/dead_letters.h"
-#include "tools/cli/show.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::server::http {
 namespace {

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "clients/text/show.h"
+#include "clients/text/show_text.h"
 #include "protocol/base/blocked_reason.h"
 #include "server/api/lagging.h"
 #include "server/broker/core_loop.h"
@@ -13,8 +15,6 @@
 #include "server/http/input.h"
 #include "server/http/page.h"
 #include "server/http/routes.h"
-#include "tools/cli/show.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::server::http {
 namespace {

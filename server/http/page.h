@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "clients/text/json_text.h"
 #include "server/http/input.h"
-#include "tools/common/json_text.h"
 
 namespace andyx::server::http {
 

@@ -8,6 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "clients/text/choices.h"
+#include "clients/text/parsed_message.h"
+#include "clients/text/show_text.h"
+#include "clients/text/time_text.h"
 #include "protocol/auth/crypto.h"
 #include "protocol/batch/key_hash.h"
 #include "protocol/net/loop.h"
@@ -15,10 +19,6 @@
 #include "server/broker/node.h"
 #include "server/http/input.h"
 #include "server/http/routes.h"
-#include "tools/cli/parsed_message.h"
-#include "tools/cli/show_text.h"
-#include "tools/common/choices.h"
-#include "tools/common/time_text.h"
 
 namespace andyx::server::http {
 namespace {

@@ -5,11 +5,11 @@
 #include <utility>
 #include <vector>
 
+#include "clients/text/show_text.h"
 #include "protocol/base/limits.h"
 #include "server/http/input.h"
 #include "server/http/routes.h"
 #include "server/http/taken_messages.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::server::http {
 namespace {

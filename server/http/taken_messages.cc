@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "clients/cpp/src/inner_client.h"
+#include "clients/text/message_text.h"
 #include "server/broker/core_loop.h"
-#include "tools/cli/message_text.h"
 
 namespace andyx::server::http {
 namespace {

@@ -1,7 +1,7 @@
 #include "server/http/topic_tail.h"
 
+#include "clients/text/message_text.h"
 #include "server/broker/core_loop.h"
-#include "tools/cli/message_text.h"
 
 namespace andyx::server::http {
 namespace {

@@ -3,12 +3,12 @@
 #include <utility>
 #include <vector>
 
+#include "clients/text/show.h"
+#include "clients/text/start_check.h"
 #include "protocol/base/limits.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
 #include "server/http/routes.h"
-#include "tools/cli/show.h"
-#include "tools/cli/start_check.h"
 
 namespace andyx::server::http {
 namespace {

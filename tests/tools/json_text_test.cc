@@ -1,4 +1,4 @@
-#include "tools/common/json_text.h"
+#include "clients/text/json_text.h"
 
 #include <doctest/doctest.h>
 

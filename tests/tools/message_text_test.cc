@@ -1,4 +1,4 @@
-#include "tools/cli/message_text.h"
+#include "clients/text/message_text.h"
 
 #include <doctest/doctest.h>
 

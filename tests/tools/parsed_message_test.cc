@@ -1,4 +1,4 @@
-#include "tools/cli/parsed_message.h"
+#include "clients/text/parsed_message.h"
 
 #include <doctest/doctest.h>
 
@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/cli/message_text.h"
+#include "clients/text/message_text.h"
 
 using namespace andyx;
 

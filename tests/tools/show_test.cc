@@ -1,11 +1,11 @@
-#include "tools/cli/show.h"
+#include "clients/text/show.h"
 
 #include <doctest/doctest.h>
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "tools/common/time_text.h"
+#include "clients/text/time_text.h"
 
 using namespace andyx;
 

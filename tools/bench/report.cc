@@ -4,7 +4,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
-#include "tools/common/progress.h"
+#include "clients/text/progress.h"
 
 namespace andyx::bench {
 namespace {

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "clients/cpp/src/client_impl.h"
+#include "clients/text/progress.h"
 #include "protocol/net/loop.h"
 #include "tools/bench/connect.h"
 #include "tools/bench/run.h"
-#include "tools/common/progress.h"
 
 namespace andyx::bench {
 namespace {

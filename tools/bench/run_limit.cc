@@ -1,9 +1,9 @@
 #include <algorithm>
 
+#include "clients/text/progress.h"
 #include "tools/bench/disk_ways.h"
 #include "tools/bench/limit.h"
 #include "tools/bench/run.h"
-#include "tools/common/progress.h"
 
 namespace andyx::bench {
 namespace {

@@ -4,8 +4,8 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "tools/common/progress.h"
-#include "tools/common/table.h"
+#include "clients/text/progress.h"
+#include "clients/text/table.h"
 
 namespace andyx::bench {
 namespace {

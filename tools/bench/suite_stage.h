@@ -8,10 +8,10 @@
 #include <string>
 
 #include "andyx/client.h"
+#include "clients/text/progress.h"
 #include "tools/bench/options.h"
 #include "tools/bench/suite_report.h"
 #include "tools/bench/workers.h"
-#include "tools/common/progress.h"
 #include "tools/common/stop_signal.h"
 
 namespace andyx::bench {

@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <random>
 
-#include "tools/common/choices.h"
+#include "clients/text/choices.h"
 
 namespace andyx::bench {
 namespace {

@@ -9,11 +9,11 @@
 #include <thread>
 #include <vector>
 
+#include "clients/text/progress.h"
 #include "tools/bench/consumer_worker.h"
 #include "tools/bench/producer_worker.h"
 #include "tools/bench/report.h"
 #include "tools/bench/run.h"
-#include "tools/common/progress.h"
 
 namespace andyx::bench {
 

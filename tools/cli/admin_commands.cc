@@ -2,12 +2,12 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "clients/text/show.h"
+#include "clients/text/show_text.h"
+#include "clients/text/start_check.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/consequences.h"
 #include "tools/cli/print_result.h"
-#include "tools/cli/show.h"
-#include "tools/cli/show_text.h"
-#include "tools/cli/start_check.h"
 #include "tools/cli/topic_pattern.h"
 #include "tools/cli/watch.h"
 

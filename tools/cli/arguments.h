@@ -13,10 +13,10 @@
 #include "andyx/client.h"
 #include "andyx/consumer.h"
 #include "andyx/types.h"
+#include "clients/text/scope_arguments.h"
 #include "tools/cli/cluster_arguments.h"
 #include "tools/cli/message_arguments.h"
 #include "tools/cli/metadata_arguments.h"
-#include "tools/cli/scope_arguments.h"
 #include "tools/common/exit_status.h"
 
 namespace andyx::cli {

@@ -1,12 +1,12 @@
 // cluster commands: one request, one answer printed.
 #include <algorithm>
 
+#include "clients/text/show.h"
+#include "clients/text/show_text.h"
 #include "protocol/base/drain_note.h"
 #include "tools/cli/cluster_wait.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
-#include "tools/cli/show.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::cli {
 namespace {

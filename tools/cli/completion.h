@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "clients/text/choices.h"
 #include "tools/cli/command_place.h"
-#include "tools/common/choices.h"
 
 namespace andyx::cli {
 

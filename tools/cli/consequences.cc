@@ -4,11 +4,11 @@
 #include <charconv>
 #include <optional>
 
+#include "clients/text/dead_letters.h"
+#include "clients/text/progress.h"
+#include "clients/text/show.h"
+#include "clients/text/show_text.h"
 #include "protocol/net/loop.h"
-#include "tools/cli/dead_letters.h"
-#include "tools/cli/show.h"
-#include "tools/cli/show_text.h"
-#include "tools/common/progress.h"
 
 namespace andyx::cli {
 namespace {

@@ -5,14 +5,14 @@
 #include <cstdio>
 #include <thread>
 
+#include "clients/text/start_check.h"
+#include "clients/text/time_text.h"
 #include "protocol/net/loop.h"
 #include "tools/cli/message_printer.h"
 #include "tools/cli/printed_messages.h"
 #include "tools/cli/session.h"
-#include "tools/cli/start_check.h"
 #include "tools/common/output.h"
 #include "tools/common/stop_signal.h"
-#include "tools/common/time_text.h"
 
 namespace andyx::cli {
 namespace {

@@ -6,10 +6,10 @@
 #include <cstdio>
 #include <mutex>
 
-#include "tools/cli/dead_letters.h"
+#include "clients/text/dead_letters.h"
+#include "clients/text/show_text.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/session.h"
-#include "tools/cli/show_text.h"
 #include "tools/common/output.h"
 
 namespace andyx::cli {

@@ -11,8 +11,8 @@
 #include "andyx/admin.h"
 #include "andyx/consumer.h"
 #include "andyx/types.h"
+#include "clients/text/message_text.h"
 #include "tools/cli/message_format.h"
-#include "tools/cli/message_text.h"
 
 namespace andyx::cli {
 

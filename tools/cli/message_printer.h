@@ -4,8 +4,8 @@
 
 #include <string>
 
+#include "clients/text/show_text.h"
 #include "tools/cli/session.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::cli {
 

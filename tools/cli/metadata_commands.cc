@@ -3,11 +3,11 @@
 #include <cstdio>
 #include <string_view>
 
+#include "clients/text/show_text.h"
 #include "protocol/base/durable_file.h"
 #include "protocol/batch/backup_file.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/server_program.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::cli {
 namespace {

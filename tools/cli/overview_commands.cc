@@ -10,7 +10,7 @@
 #include <thread>
 #include <utility>
 
-#include "tools/cli/show.h"
+#include "clients/text/show.h"
 #include "tools/cli/topic_pattern.h"
 #include "tools/cli/watch.h"
 

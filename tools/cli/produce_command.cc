@@ -9,13 +9,13 @@
 #include <memory>
 #include <mutex>
 
+#include "clients/text/progress.h"
+#include "clients/text/show_text.h"
 #include "protocol/base/names.h"
 #include "protocol/net/loop.h"
 #include "tools/cli/produce_input.h"
 #include "tools/cli/session.h"
-#include "tools/cli/show_text.h"
 #include "tools/common/output.h"
-#include "tools/common/progress.h"
 #include "tools/common/stop_signal.h"
 
 namespace andyx::cli {

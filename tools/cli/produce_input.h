@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "andyx/producer.h"
+#include "clients/text/parsed_message.h"
 #include "tools/cli/line_reader.h"
 #include "tools/cli/message_arguments.h"
-#include "tools/cli/parsed_message.h"
 
 namespace andyx::cli {
 

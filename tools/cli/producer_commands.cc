@@ -1,9 +1,9 @@
 // producer commands: one request, one answer printed.
+#include "clients/text/show.h"
+#include "clients/text/show_text.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/session.h"
-#include "tools/cli/show.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::cli {
 

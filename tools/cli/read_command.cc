@@ -7,11 +7,11 @@
 #include <thread>
 #include <utility>
 
+#include "clients/text/show_text.h"
 #include "protocol/net/loop.h"
 #include "tools/cli/last_messages.h"
 #include "tools/cli/message_printer.h"
 #include "tools/cli/session.h"
-#include "tools/cli/show_text.h"
 #include "tools/cli/topic_pattern.h"
 #include "tools/common/output.h"
 

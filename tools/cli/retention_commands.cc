@@ -1,11 +1,11 @@
 // Retention policies of every level.
 #include <cstdio>
 
+#include "clients/text/show_scope.h"
 #include "protocol/base/names.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/consequences.h"
 #include "tools/cli/print_result.h"
-#include "tools/cli/show_scope.h"
 
 namespace andyx::cli {
 namespace {

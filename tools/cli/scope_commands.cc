@@ -1,9 +1,9 @@
 // tenant, product and component commands.
+#include "clients/text/show.h"
+#include "clients/text/show_scope.h"
+#include "clients/text/show_text.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
-#include "tools/cli/show.h"
-#include "tools/cli/show_scope.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::cli {
 

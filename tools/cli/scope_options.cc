@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <memory>
 
+#include "clients/text/show_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/size_text.h"
 #include "tools/cli/print_result.h"
-#include "tools/cli/show_text.h"
 #include "tools/common/options.h"
 
 namespace andyx::cli {

@@ -1,10 +1,10 @@
 // Settings of every level, and what may be changed of a topic.
+#include "clients/text/show.h"
+#include "clients/text/show_scope.h"
+#include "clients/text/show_text.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/consequences.h"
 #include "tools/cli/print_result.h"
-#include "tools/cli/show.h"
-#include "tools/cli/show_scope.h"
-#include "tools/cli/show_text.h"
 
 namespace andyx::cli {
 namespace {

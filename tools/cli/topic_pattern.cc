@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <set>
 
-#include "tools/cli/show_text.h"
+#include "clients/text/show_text.h"
 
 namespace andyx::cli {
 namespace {

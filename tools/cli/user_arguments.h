@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "clients/text/scope_arguments.h"
 #include "protocol/base/ids.h"
-#include "tools/cli/scope_arguments.h"
 
 namespace andyx::cli {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "clients/text/show_text.h"
+#include "clients/text/show_user.h"
 #include "protocol/auth/secret_file.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
-#include "tools/cli/show_text.h"
-#include "tools/cli/show_user.h"
 #include "tools/common/credentials.h"
 
 namespace andyx::cli {

@@ -2,10 +2,10 @@
 
 #include <memory>
 
+#include "clients/text/time_text.h"
 #include "tools/cli/scope_options.h"
 #include "tools/cli/user_commands.h"
 #include "tools/common/options.h"
-#include "tools/common/time_text.h"
 
 namespace andyx::cli {
 namespace {

@@ -14,11 +14,11 @@
 #include <type_traits>
 
 #include "andyx/client.h"
+#include "clients/text/choices.h"
+#include "clients/text/time_text.h"
 #include "protocol/net/loop.h"
-#include "tools/common/choices.h"
 #include "tools/common/credentials.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/time_text.h"
 
 namespace andyx::tools {
 

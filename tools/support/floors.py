@@ -11,8 +11,8 @@ import sys
 
 # From the top. A file may include files of its own floor and of those below it.
 PROTOCOL = ["protocol/link", "protocol/tls", "protocol/net", "protocol/auth", "protocol/frame", "protocol/batch", "protocol", "protocol/base"]
-# What the server answers by HTTP with: a client of its own, and the JSON of the command line.
-ANSWERS = ["tools/cli", "tools/common", "clients/cpp/src", "clients/cpp/include/andyx"]
+# What the server answers by HTTP with: a client of its own, and the JSON that it shares with the command line.
+ANSWERS = ["clients/text", "clients/cpp/src", "clients/cpp/include/andyx"]
 SERVER = [
     "server",  # main.cc
     "server/app",
@@ -39,7 +39,7 @@ SERVER = [
     "storage/files",
     *PROTOCOL,
 ]
-CLIENT = ["clients/cpp/src", "clients/cpp/include/andyx", *PROTOCOL]
+CLIENT = [*ANSWERS, *PROTOCOL]
 # These folders and server/broker call each other, so they form one layer.
 BROKER_PARTS = ["server/broker/partition", "server/broker/replication", "server/broker/subscription"]
 

@@ -2,7 +2,7 @@
 
 #include <cstdio>
 
-#include "tools/common/progress.h"
+#include "clients/text/progress.h"
 
 namespace andyx::bench {
 namespace {

@@ -7,12 +7,12 @@
 #include <filesystem>
 #include <thread>
 
+#include "clients/text/choices.h"
+#include "clients/text/progress.h"
 #include "protocol/net/loop.h"
 #include "tools/bench/workers.h"
 #include "tools/bench/workload/rate_search.h"
 #include "tools/bench/workload/sampler.h"
-#include "tools/common/choices.h"
-#include "tools/common/progress.h"
 #include "tools/common/stop_signal.h"
 
 namespace andyx::bench {

@@ -1,4 +1,4 @@
-#include "tools/common/progress.h"
+#include "clients/text/progress.h"
 
 #include <unistd.h>
 

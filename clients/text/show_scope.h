@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "andyx/scopes.h"
-#include "tools/cli/scope_arguments.h"
+#include "clients/text/scope_arguments.h"
 
 namespace andyx::cli {
 

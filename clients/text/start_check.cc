@@ -1,6 +1,6 @@
-#include "tools/cli/start_check.h"
+#include "clients/text/start_check.h"
 
-#include "tools/cli/show_text.h"
+#include "clients/text/show_text.h"
 
 namespace andyx::cli {
 

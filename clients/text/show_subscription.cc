@@ -1,13 +1,13 @@
 #include <algorithm>
 #include <map>
 
+#include "clients/text/choices.h"
+#include "clients/text/progress.h"
+#include "clients/text/show.h"
+#include "clients/text/show_text.h"
+#include "clients/text/table.h"
+#include "clients/text/time_text.h"
 #include "protocol/base/blocked_reason.h"
-#include "tools/cli/show.h"
-#include "tools/cli/show_text.h"
-#include "tools/common/choices.h"
-#include "tools/common/progress.h"
-#include "tools/common/table.h"
-#include "tools/common/time_text.h"
 
 namespace andyx::cli {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/cli/dead_letters.h"
+#include "clients/text/dead_letters.h"
 
 #include <algorithm>
 #include <iterator>

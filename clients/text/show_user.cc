@@ -1,8 +1,8 @@
-#include "tools/cli/show_user.h"
+#include "clients/text/show_user.h"
 
-#include "tools/cli/show_text.h"
-#include "tools/common/table.h"
-#include "tools/common/time_text.h"
+#include "clients/text/show_text.h"
+#include "clients/text/table.h"
+#include "clients/text/time_text.h"
 
 namespace andyx::cli {
 namespace {

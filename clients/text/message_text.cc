@@ -1,10 +1,10 @@
-#include "tools/cli/message_text.h"
+#include "clients/text/message_text.h"
 
 #include <charconv>
 #include <span>
 
-#include "tools/common/json_text.h"
-#include "tools/common/time_text.h"
+#include "clients/text/json_text.h"
+#include "clients/text/time_text.h"
 
 namespace andyx::cli {
 namespace {

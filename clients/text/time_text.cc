@@ -1,4 +1,4 @@
-#include "tools/common/time_text.h"
+#include "clients/text/time_text.h"
 
 #include <array>
 #include <charconv>

@@ -1,11 +1,11 @@
-#include "tools/cli/show_scope.h"
+#include "clients/text/show_scope.h"
 
 #include <algorithm>
 
-#include "tools/cli/show_text.h"
-#include "tools/common/progress.h"
-#include "tools/common/table.h"
-#include "tools/common/time_text.h"
+#include "clients/text/progress.h"
+#include "clients/text/show_text.h"
+#include "clients/text/table.h"
+#include "clients/text/time_text.h"
 
 namespace andyx::cli {
 namespace {

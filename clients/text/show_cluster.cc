@@ -1,7 +1,7 @@
-#include "tools/cli/show.h"
-#include "tools/cli/show_text.h"
-#include "tools/common/progress.h"
-#include "tools/common/table.h"
+#include "clients/text/progress.h"
+#include "clients/text/show.h"
+#include "clients/text/show_text.h"
+#include "clients/text/table.h"
 
 namespace andyx::cli {
 namespace {

@@ -1,8 +1,8 @@
-#include "tools/common/choices.h"
+#include "clients/text/choices.h"
 
 #include <charconv>
 
-#include "tools/common/time_text.h"
+#include "clients/text/time_text.h"
 
 namespace andyx::tools {
 

@@ -1,4 +1,4 @@
-#include "tools/common/table.h"
+#include "clients/text/table.h"
 
 #include <algorithm>
 #include <cassert>

@@ -1,10 +1,10 @@
-#include "tools/cli/parsed_message.h"
+#include "clients/text/parsed_message.h"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "clients/text/time_text.h"
 #include "protocol/net/loop.h"
-#include "tools/common/time_text.h"
 
 namespace andyx::cli {
 namespace {
