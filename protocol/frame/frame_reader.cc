@@ -43,6 +43,13 @@ std::size_t FrameReader::frame_bytes() const {
 std::span<std::uint8_t> FrameReader::receive_buffer() {
   const std::size_t buffered = buffered_bytes();
   const std::size_t frame = frame_bytes();
+  if (!read_ahead_) {
+    // The spare bytes take the start of the next frame, which tells its size.
+    const std::size_t wanted = std::max(frame, buffered) + kSmallSlabBytes;
+    next_slab_bytes_ = std::min(slab_bytes_, kSmallSlabBytes);
+    if (begin_ + std::max(frame, buffered + 1) > slab_.size()) make_room(wanted);
+    return {slab_.mutable_data() + end_, std::min(slab_.size(), begin_ + wanted) - end_};
+  }
   // What the frame may take now: all of it where it fits an ordinary slab, else what has arrived,
   // doubled.
   const std::size_t wanted =
@@ -116,6 +123,15 @@ Result<std::optional<SharedBytes>> FrameReader::next() {
     return SharedBytes::copy_of(frame.span());
   }
   return frame;
+}
+
+void FrameReader::set_read_ahead(bool on) {
+  read_ahead_ = on;
+  const std::size_t buffered = buffered_bytes();
+  if (on || slab_.size() <= 2 * (buffered + kSmallSlabBytes)) return;
+  slab_ = SharedBytes::copy_of(slab_.span().subspan(begin_, buffered));
+  begin_ = 0;
+  end_ = buffered;
 }
 
 SharedBytes FrameReader::take_rest() {

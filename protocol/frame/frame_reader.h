@@ -35,9 +35,15 @@ class FrameReader {
   void set_max_frame_bytes(std::size_t bytes) { max_frame_bytes_ = bytes; }
   std::size_t buffered_bytes() const;  // received, not yet handed out
   std::size_t charged_bytes() const;   // capacity this reader holds
+  // Returns the size of the next frame, or that of a length prefix if the size is not known yet.
+  std::size_t frame_bytes() const;
+
+  // Turns reading ahead on (the default) or off. Without it, the reader holds little more than the
+  // frame that is arriving, and it allocates that frame at once. The caller must therefore check
+  // frame_bytes() before it receives more.
+  void set_read_ahead(bool on);
 
  private:
-  std::size_t frame_bytes() const;
   void make_room(std::size_t wanted_bytes);
 
   std::size_t max_frame_bytes_, slab_bytes_;
@@ -46,6 +52,7 @@ class FrameReader {
   std::size_t large_frame_bytes_ = 0;  // of a late one; fades by the smaller ones since
   SharedBytes slab_;
   std::size_t begin_ = 0, end_ = 0;
+  bool read_ahead_ = true;
 };
 
 }  // namespace andyx::frame

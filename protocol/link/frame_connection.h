@@ -51,6 +51,8 @@ class FrameConnection final : private net::ConnectionHandler {
   FrameConnection& operator=(const FrameConnection&) = delete;
 
   void set_max_frame_bytes(std::size_t bytes) { reader_.set_max_frame_bytes(bytes); }
+  void set_read_ahead(bool on) { reader_.set_read_ahead(on); }
+  const frame::FrameReader& reader() const { return reader_; }
 
   // Never blocks or reorders. False when the queue is over its bound: the frame is queued all the
   // same; stop producing until on_writable.

@@ -16,6 +16,7 @@
 #include "server/base/audit_log.h"
 #include "server/base/config.h"
 #include "server/base/expired_messages.h"
+#include "server/base/memory_budget.h"
 #include "server/base/service_hold.h"
 #include "server/broker/allowance.h"
 #include "server/broker/authentication.h"
@@ -35,12 +36,15 @@ class ClusterController;
 class Introductions;
 class JwtKeys;
 class CoreLoop;
+class MemoryGovernor;
 class ReplicationControl;
 class RaftMetadataLog;
 
 struct Speaker;
 
 struct Node {
+  MemoryBudget memory;  // first, so that it outlives every charge
+  std::shared_ptr<MemoryGovernor> governor;
   Config config;
   net::Address address;    // where it really listens
   net::Address advertise;  // what clients are told
@@ -94,15 +98,10 @@ struct Node {
   std::atomic<std::uint32_t> connections{0};
   ExpiredMessages expired;
   Allowances allowances;
-  std::atomic<std::size_t> bytes_in_flight{0};  // of requests not yet answered
-  std::atomic<std::size_t> late_bytes{0};       // of requests that wait for quotas
 
   // What it tells other nodes of its Raft peer: 1 + its group; 0: it runs none.
   std::uint64_t said_group() const { return raft == nullptr ? 0 : 1 + metadata_group; }
   CoreLoop& loop_of(PartitionId partition) { return *loops[partition % loops.size()]; }
-  bool over_budget() const {
-    return bytes_in_flight.load(std::memory_order_relaxed) > limits::kMaxInFlightBytesPerNode;
-  }
 };
 
 // What this node proves to others; null: it has no secret.

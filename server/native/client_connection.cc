@@ -45,10 +45,7 @@ ClientConnection::ClientConnection(NativeDoor& door, std::uint64_t id,
       session_(loop_, id, connection_->peer(), pushed_),
       opened_ms_(loop_.net_loop().now_ms()) {}
 
-ClientConnection::~ClientConnection() {
-  for (const Late& late : late_)
-    loop_.node().late_bytes.fetch_sub(late.frame.size(), std::memory_order_relaxed);
-}
+ClientConnection::~ClientConnection() = default;
 
 void ClientConnection::hello_done(std::string client_name, NodeId node_id,
                                   std::uint64_t incarnation) {
@@ -131,7 +128,6 @@ void ClientConnection::handle(const protocol::Frame& root, SharedBytes frame) {
   std::size_t charged = frame.size();
   ++requests_in_flight_;
   bytes_in_flight_ += charged;
-  loop_.node().bytes_in_flight.fetch_add(charged, std::memory_order_relaxed);
   throttle();
   const auto* read = root.body_as_Read();
   Reply reply(door_, session_.id(), root.correlation_id(),
@@ -189,8 +185,10 @@ bool ClientConnection::over_budget() const {
          pushed_->gate.congested.load(std::memory_order_relaxed) ||
          late_.size() >= limits::kMaxInFlightRequestsPerConnection ||
          (!late_.empty() &&
-          loop_.node().late_bytes.load(std::memory_order_relaxed) > limits::kMaxLateBytesPerNode) ||
-         (!session_.is_node() && loop_.node().over_budget()) || (relay_ && relay_->congested());
+          loop_.node().memory.used_bytes(MemoryKind::kThrottled) > limits::kMaxLateBytesPerNode) ||
+         (!session_.is_node() && loop_.node().memory.used_bytes(MemoryKind::kRequests) >
+                                     limits::kMaxInFlightBytesPerNode) ||
+         (relay_ && relay_->congested());
 }
 
 void ClientConnection::throttle() {
@@ -219,8 +217,7 @@ bool ClientConnection::is_late(const protocol::Frame& root, const SharedBytes& f
   const RequestKind* kind = find_request(root.body_type());
   const bool follows_others = !late_.empty() && kind != nullptr && kind->waits;
   if (!follows_others && !has_to_wait(session_, root)) return false;
-  loop_.node().late_bytes.fetch_add(frame.size(), std::memory_order_relaxed);
-  late_.push_back({frame, &root});
+  late_.push_back({frame, &root, loop_.node().memory.charge(MemoryKind::kThrottled, frame.size())});
   return true;
 }
 
@@ -228,7 +225,6 @@ void ClientConnection::begin_late() {
   while (!late_.empty() && !closing_ && !session_.usage().waits()) {
     Late late = std::move(late_.front());
     late_.pop_front();
-    loop_.node().late_bytes.fetch_sub(late.frame.size(), std::memory_order_relaxed);
     handle(*late.root, std::move(late.frame));
   }
 }

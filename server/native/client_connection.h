@@ -13,6 +13,7 @@
 
 #include "protocol/base/ids.h"
 #include "protocol/link/frame_connection.h"
+#include "server/base/memory_budget.h"
 #include "server/broker/session.h"
 #include "server/native/pushed_frames.h"
 #include "server/native/relay.h"
@@ -107,6 +108,7 @@ class ClientConnection final : public link::FrameHandler {
   struct Late {
     SharedBytes frame;
     const protocol::Frame* root = nullptr;
+    MemoryCharge charge;
   };
   std::deque<Late> late_;  // requests that wait for a quota, in their order
   std::uint32_t requests_in_flight_ = 0;

@@ -59,7 +59,6 @@ void NativeDoor::take_over(MovingConnection moving) {
 
 void NativeDoor::answer(std::uint64_t connection, std::optional<frame::OutFrame> frame,
                         Charge charge) {
-  loop_.node().bytes_in_flight.fetch_sub(charge.bytes, std::memory_order_relaxed);
   loop_.run_or_post([this, connection, frame = std::move(frame), charge]() mutable {
     if (auto* found = find(connection)) found->answer(std::move(frame), charge);
   });
