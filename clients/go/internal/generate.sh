@@ -7,6 +7,7 @@ schema=../../../protocol/schema
 new=$(mktemp -d)
 trap 'rm -rf "$new"' EXIT
 flatc --go --go-namespace protocol -o "$new" "$schema"/*.fbs
+grep -v '^#' ../../node_messages.txt | while read -r name; do rm "$new/protocol/$name.go"; done
 if [ "${1:-}" = --check ]; then
   diff -r "$new/protocol" protocol
 else
