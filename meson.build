@@ -59,7 +59,9 @@ if meson.is_subproject()  # other projects use the client, and need nothing of w
   subdir_done()
 endif
 
-rocksdb = dependency('rocksdb', include_type: 'system')
+# Storage reads RocksDB's write-ahead log itself, and the layout of that log is not a public interface.
+# Raise the upper bound only after the storage and integration suites have passed with the new version.
+rocksdb = dependency('rocksdb', version: ['>= 7.8', '< 9.11'], include_type: 'system')
 # Many RocksDBs are built without RTTI, and have no typeinfo that a class derived from one of theirs
 # could refer to. So what has such classes goes without, too; UBSan needs it to check types.
 rocksdb_args = get_option('b_sanitize').contains('undefined') ? [] : ['-fno-rtti']
@@ -72,9 +74,9 @@ json = dependency('nlohmann_json', include_type: 'system')
 boost = dependency('boost', include_type: 'system')
 cjose = dependency('cjose', include_type: 'system')
 curl = dependency('libcurl', include_type: 'system')
-hiredis = dependency('hiredis', include_type: 'system')
-odbc = dependency('odbc', include_type: 'system')
-uring = dependency('liburing', include_type: 'system')
+hiredis = dependency('hiredis', required: get_option('redis'), include_type: 'system')
+odbc = dependency('odbc', required: get_option('odbc'), include_type: 'system')
+uring = dependency('liburing', required: get_option('io_uring'), include_type: 'system')
 yaml = dependency('yaml-cpp', include_type: 'system')
 
 # Where no speed is at stake, that of the compiler counts.
@@ -88,6 +90,7 @@ custom_target('floors',
 
 subdir('storage')
 subdir('raft')
+subdir('clients/text')
 subdir('tools/common')
 subdir('server')
 subdir('tools')

@@ -1,8 +1,8 @@
 # Tests mirror the source tree; each folder is one executable.
-# Compile time counts more than speed here; and g++ 12 at -O3 warns of overruns that are not there.
-# The more so for the sanitizers, whose checks take their time to compile; simulators run for long.
+# Test code is not optimized, because that would take longer than running it. The libraries under test
+# keep their optimization, and so do the simulators, which run for a long time.
 sanitized = get_option('b_sanitize') != 'none'
-test_options = ['optimization=@0@'.format(sanitized ? 0 : 1)]
+test_options = ['optimization=0']
 sim_options = ['optimization=@0@'.format(sanitized ? 1 : 2)]
 with_injected_faults = get_option('injected_faults')
 

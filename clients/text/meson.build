@@ -20,5 +20,6 @@ shown_lib = static_library('andyx_shown',
     'time_text.cc',
   ),
   include_directories: root_inc,
+  override_options: quickly_built,
   dependencies: [clients_dep, json])
 shown_dep = declare_dependency(link_with: shown_lib, include_directories: root_inc, dependencies: [clients_dep, json])
