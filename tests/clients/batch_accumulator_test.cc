@@ -16,7 +16,7 @@ struct QuietOwner final : BatchAccumulator::Owner {
 
 TEST_CASE("messages that cannot be sent yet gather in one batch, and hold no other partition up") {
   for (const std::uint32_t linger_ms : {0, 2}) {
-    for (const std::string_view by : {"answer", "time", "flush"}) {
+    for (const std::string_view by : {"answer", "time", "waiter"}) {
       CAPTURE(linger_ms);
       CAPTURE(by);
       const ProducerOptions options{
@@ -38,12 +38,53 @@ TEST_CASE("messages that cannot be sent yet gather in one batch, and hold no oth
       if (by == "answer")
         batches.batch_answered({.count = 1}, first[0].charged_bytes, first[0].sealed_us, 1, 0);
       if (by == "time") batches.look();
-      if (by == "flush") batches.seal_all();
+      if (by == "waiter") batches.seal_for_waiter();
       const auto gathered = batches.take_ready();
       REQUIRE(gathered.size() == 1);
       CHECK(gathered[0].count == 3);
     }
   }
+}
+
+TEST_CASE("by default, a message waits only while other batches are in flight") {
+  const ProducerOptions options{.topic = "t"};
+  QuietOwner owner;
+  BatchAccumulator batches(options, "t", owner);
+  batches.grow(2, {}, 0);
+  const auto send_and_wait = [&](std::uint32_t partition) {
+    REQUIRE(batches.add({.payload = "m", .partition = partition}, nullptr,
+                        BatchAccumulator::WhenFull::kRefuse));
+    batches.seal_for_waiter();
+    return batches.take_ready();
+  };
+  CHECK(batches.linger_ms() == 0);
+  const auto first = send_and_wait(0);
+  REQUIRE(first.size() == 1);
+  for (int i = 0; i < 3; ++i) CHECK(send_and_wait(1).empty());
+  CHECK(batches.linger_ms() == 2);
+
+  SUBCASE("the acknowledgement ends the wait") {
+    batches.batch_answered({.count = 1}, first[0].charged_bytes, first[0].sealed_us, 1, 0);
+  }
+  SUBCASE("the timer ends the wait if no acknowledgement arrives") { batches.linger_is_over(); }
+  const auto shared = batches.take_ready();
+  REQUIRE(shared.size() == 1);
+  CHECK(shared[0].count == 3);
+}
+
+TEST_CASE("an explicit linger also applies while nothing is in flight") {
+  const ProducerOptions options{.topic = "t", .linger_ms = 2};
+  QuietOwner owner;
+  BatchAccumulator batches(options, "t", owner);
+  batches.grow(1, {}, 0);
+  CHECK(batches.linger_ms() == 2);
+  REQUIRE(batches.add({.payload = "m"}, nullptr, BatchAccumulator::WhenFull::kRefuse));
+  batches.seal_for_waiter();
+  const auto first = batches.take_ready();
+  REQUIRE(first.size() == 1);
+  REQUIRE(batches.add({.payload = "m"}, nullptr, BatchAccumulator::WhenFull::kRefuse));
+  batches.batch_answered({.count = 1}, first[0].charged_bytes, first[0].sealed_us, 1, 0);
+  CHECK(batches.take_ready().empty());
 }
 
 TEST_CASE("a batch that became full while it could not be sent does not wait for its linger") {

@@ -17,6 +17,7 @@ constexpr std::size_t kLeastShareBytes = 4 << 10;   // of the buffer, for one pa
 constexpr std::size_t kMostLarger = 4;              // times options.batch_bytes
 constexpr std::size_t kWorthwhileBytes = 32 << 10;  // of a batch, which costs the server work
 constexpr std::size_t kDecideEveryBytes = 8 << 10;  // of a batch: whether callers are to wait
+constexpr std::uint32_t kMaxAutomaticLingerMs = 2;
 constexpr std::size_t kMostRecordOverheadBytes =
     batch::kTableEntryBytes + 3 * batch::kMaxVarintBytes;
 
@@ -219,6 +220,7 @@ void BatchAccumulator::seal(std::uint32_t partition) {
                     .callbacks = std::exchange(slot.callbacks, {})});
   if (options_.idempotent) ++slot.stamp.sequence;
   ++slot.sealed;
+  ++batches_in_flight_;
   turns_.release(partition);
   // A builder keeps up to twice the room of its largest batch; all together stay within the bound.
   if (slots_.size() * 2 * ready_.back().charged_bytes > options_.buffer_bytes) {
@@ -276,9 +278,9 @@ void BatchAccumulator::main_is_away() {
   window_.main_is_away(steady_us());
 }
 
-void BatchAccumulator::seal_all() {
+void BatchAccumulator::seal_for_waiter() {
   std::lock_guard lock(mutex_);
-  seal_unsealed();
+  if (!is_automatic() || batches_in_flight_ == 0) seal_unsealed();
 }
 
 Status BatchAccumulator::flush() {
@@ -333,8 +335,18 @@ void BatchAccumulator::set_max_message_bytes(std::uint64_t bytes) {
   max_message_bytes_ = bytes == 0 ? kAnySize : bytes;
 }
 
+std::uint32_t BatchAccumulator::linger_ms() const {
+  if (!is_automatic()) return options_.linger_ms;
+  std::lock_guard lock(mutex_);
+  return batches_in_flight_ == 0 ? 0 : kMaxAutomaticLingerMs;
+}
+
 void BatchAccumulator::linger_is_over() {
   std::lock_guard lock(mutex_);
+  end_linger();
+}
+
+void BatchAccumulator::end_linger() {
   lingers_ = false;
   std::erase_if(unsealed_, [this](std::uint32_t partition) {
     Slot& slot = slots_[partition];
@@ -413,6 +425,7 @@ void BatchAccumulator::batch_answered(const BatchOutcome& outcome, std::size_t c
   slot.answered += in_order;
   slot.waits_since_us = steady_us();
   if (sealed_us != 0) window_.answered(charged_bytes, sealed_us, slot.waits_since_us);
+  if (--batches_in_flight_ == 0 && is_automatic() && lingers_) end_linger();
   if (slot.overdue && can_send(slot)) let_go(outcome.partition);
   seal_ripe();
   if (waiters_ > 0) changed_.notify_all();

@@ -25,7 +25,7 @@ class BatchAccumulator {
   class Owner {
    public:
     virtual void batches_ready() = 0;   // the first one since take_ready()
-    virtual void linger_begins() = 0;   // linger_is_over() is to follow after linger_ms
+    virtual void linger_begins() = 0;   // linger_is_over() is to follow after linger_ms()
     virtual void look_soon() = 0;       // look() is to follow after kLookMs
     virtual bool may_wait() const = 0;  // this thread, for answers
 
@@ -38,7 +38,10 @@ class BatchAccumulator {
   // ---- Callers ----
   enum class WhenFull { kWait, kRefuse };
   Status add(const OutMessage& message, SendCallback&& callback, WhenFull when_full);
-  void seal_all();
+  // Seals the open batches for a caller that waits for its acknowledgement. With the automatic
+  // linger, they stay open while other batches are in flight, so that concurrent callers share
+  // them.
+  void seal_for_waiter();
   // Seals everything and waits until it is answered. The first error since the last flush().
   Status flush();
   std::uint32_t partitions() const;
@@ -49,6 +52,8 @@ class BatchAccumulator {
   // Partitions that came into being, whose first batches get `first`.
   void grow(std::size_t partitions, const batch::ProducerStamp& first, std::uint32_t random);
   void set_max_message_bytes(std::uint64_t bytes);  // of the topic; 0: not known
+  // Returns how long a linger that begins now lasts.
+  std::uint32_t linger_ms() const;
   void linger_is_over();
   static constexpr std::uint32_t kLookMs = 10;
   void look();          // whether batches that wait may go meanwhile
@@ -97,6 +102,8 @@ class BatchAccumulator {
   }
   Result<std::uint32_t> partition_for(const OutMessage& message);
   std::uint32_t next_in_turn();
+  bool is_automatic() const { return options_.linger_ms == kAutomaticLinger; }
+  void end_linger();
   void seal(std::uint32_t partition);
   void seal_unsealed();
   void let_go(std::uint32_t partition);
@@ -120,6 +127,7 @@ class BatchAccumulator {
   std::deque<std::uint32_t> ripe_;  // partitions whose batches go as soon as the window has room
   bool looks_ = false;
   std::size_t open_batches_ = 0, open_bytes_ = 0;
+  std::size_t batches_in_flight_ = 0;  // sealed and not answered, of all partitions
   bool lingers_ = false;
   std::optional<Error> closed_;
   std::optional<Error> failed_;       // for good: fenced, or its place cannot be had again

@@ -190,8 +190,9 @@ void ProducerImpl::batches_ready() {
 void ProducerImpl::linger_begins() {
   client_->post([self = shared_from_this()] {
     if (self->ended_) return;
-    if (self->options_.linger_ms == 0) return self->accumulator_.linger_is_over();
-    self->linger_timer_->start(self->options_.linger_ms, 0,
+    const std::uint32_t linger_ms = self->accumulator_.linger_ms();
+    if (linger_ms == 0) return self->accumulator_.linger_is_over();
+    self->linger_timer_->start(linger_ms, 0,
                                [impl = self.get()] { impl->accumulator_.linger_is_over(); });
   });
 }
@@ -376,7 +377,7 @@ std::future<SendOutcome> Producer::send_future(const OutMessage& message) {
 
 SendOutcome Producer::send_and_wait(const OutMessage& message) {
   auto outcome = send_future(message);
-  impl_->seal_all();
+  impl_->seal_for_waiter();
   return outcome.get();
 }
 

@@ -40,8 +40,8 @@ class ProducerImpl final : public Part,
     if (message.message_id) warn_if_ids_are_ignored();
     return accumulator_.add(message, std::move(callback), when_full);
   }
-  void seal_all() {
-    if (!client_->inherited()) accumulator_.seal_all();
+  void seal_for_waiter() {
+    if (!client_->inherited()) accumulator_.seal_for_waiter();
   }
   Status flush();
   Status close();

@@ -49,6 +49,10 @@ struct BatchOutcome {
 };
 using BatchCallback = std::function<void(const BatchOutcome&)>;
 
+// The default of ProducerOptions::linger_ms. If no batch is in flight, a message is sent
+// immediately. Otherwise it is sent when those batches are acknowledged, or after 2 ms.
+inline constexpr std::uint32_t kAutomaticLinger = 0xFFFF'FFFE;
+
 struct ProducerOptions {
   std::string topic;   // andyx://tenant/product/component/topic, or a bare name
   std::string name{};  // empty: anonymous; with one the topic keeps a record of the producer
@@ -60,7 +64,8 @@ struct ProducerOptions {
   // the next batch for that partition then fails with kAcknowledgedLost.
   Acks acks = Acks::kQuorum;
   Compression compression = Compression::kNone;
-  std::uint32_t linger_ms = 2;  // how long a batch waits for more messages; 0: not at all
+  // How long a batch waits for more messages. The value 0 disables the wait.
+  std::uint32_t linger_ms = kAutomaticLinger;
   // A batch of this size is sent at once; up to four times as large while the server is behind.
   std::size_t batch_bytes = 64 * 1024;
   std::uint32_t max_in_flight_batches = 10;  // for each partition, 1..10
