@@ -106,7 +106,7 @@ std::array<Usage::Share*, 2> Usage::shares_of(const Place& place) {
 Status Usage::enter(const Place& place) {
   for (Share* share : shares_of(place)) {
     if (share == nullptr) continue;
-    const auto is_new = share->connect();
+    const auto is_new = is_connection_ ? share->connect() : Result<bool>(true);
     if (!is_new) return std::unexpected(is_new.error());
     if (!*is_new) continue;
     for (const QuotaKey& quota : kQuotaKeys) use(*share, quota.member, 0);

@@ -26,6 +26,9 @@ class Usage {
 
   // False: nothing that it does is counted.
   bool counts() const;
+  // Excludes this session from connection quotas. All HTTP connections of a user count as one,
+  // which is the connection of the client that carries their messages.
+  void exempt_from_connection_quota() { is_connection_ = false; }
   // The connection has to do with `place`. kLimitReached: it is one too many.
   Status enter(const Place& place);
   void take_request(const Place& place, std::size_t bytes);
@@ -63,6 +66,7 @@ class Usage {
   void use(const Share& share, std::uint64_t Quotas::* what, std::uint64_t amount);
 
   const Session& session_;
+  bool is_connection_ = true;
   Share user_;
   std::map<std::string, Share, std::less<>> tenants_;
   std::uint64_t until_ns_ = 0;  // 0: it does not wait
