@@ -68,6 +68,7 @@ install_headers(
     'include/andyx/client.h',
     'include/andyx/cluster.h',
     'include/andyx/consumer.h',
+    'include/andyx/dead_letters.h',
     'include/andyx/message_batch.h',
     'include/andyx/producer.h',
     'include/andyx/scopes.h',

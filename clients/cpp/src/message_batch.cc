@@ -35,6 +35,7 @@ Result<MessageBatch> MessageBatch::open(std::uint32_t partition, SharedBytes bat
   MessageBatch out;
   out.partition_ = partition;
   out.bytes_ = std::move(batches);
+  out.size_bytes_ = out.bytes_.size();
   out.ranges_ = std::move(ranges);
   out.redeliveries_ = std::move(redeliveries);
   std::ranges::sort(out.redeliveries_, {}, &Redelivery::offset);

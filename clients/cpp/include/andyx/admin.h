@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -59,6 +60,20 @@ struct TopicInfo {
   std::vector<PartitionInfo> partitions;
 };
 
+// How a subscription retries messages. A consumer's own values take precedence. 0 turns a setting
+// off. A setting that you omit has the default of the subscription's type, which is 0 except for a
+// queue; in a SubscriptionChange, it stays as it is. The server reports every setting.
+struct DeliverySettings {
+  // A message that is not acknowledged within this time fails, and is redelivered.
+  std::optional<std::uint32_t> ack_timeout_ms{};
+  // A message that has failed this many times moves to the dead-letter topic.
+  std::optional<std::uint32_t> max_deliveries{};
+  // The delay before the first retry. It doubles with each failure, up to `max_backoff_ms`
+  // (60 seconds if that is 0). An explicit delay of an unacknowledge takes precedence.
+  std::optional<std::uint32_t> backoff_ms{};
+  std::optional<std::uint32_t> max_backoff_ms{};
+};
+
 struct SubscriptionPartitionInfo {
   std::uint32_t partition = 0;
   Offset start_offset = 0, committed_offset = 0;
@@ -93,13 +108,23 @@ struct SubscriptionInfo {
   bool key_ordered = false;
   std::vector<ConsumerInfo> consumers;  // those that are attached; of describe only
   std::string note;                     // why consumers are missing; empty: they are not
+  DeliverySettings delivery{};
 };
 
 struct SubscriptionSpec {
   SubscriptionType type = SubscriptionType::kUnique;
-  SubscriptionMode mode = SubscriptionMode::kResilient;
+  SubscriptionMode mode = SubscriptionMode::kResilient;  // ignored for a queue
   Start start = Start::latest();
-  bool key_ordered = false;  // shared only
+  bool key_ordered = false;  // shared and queue only
+  DeliverySettings delivery{};
+};
+
+// What you omit stays as it is.
+struct SubscriptionChange {
+  std::optional<SubscriptionType> type{};
+  std::optional<SubscriptionMode> mode{};
+  std::optional<bool> key_ordered{};
+  DeliverySettings delivery{};
 };
 
 // A producer with a name.
@@ -177,6 +202,9 @@ class Admin {
 
   Result<SubscriptionInfo> create_subscription(const std::string& topic, const std::string& name,
                                                const SubscriptionSpec& spec);
+  // Changes a subscription without losing its position.
+  Result<SubscriptionInfo> alter_subscription(const std::string& topic, const std::string& name,
+                                              const SubscriptionChange& change);
   Status delete_subscription(const std::string& topic, const std::string& name);
   Result<std::vector<SubscriptionInfo>> list_subscriptions(const std::string& topic);
   Result<SubscriptionInfo> describe_subscription(const std::string& topic, const std::string& name);
@@ -229,6 +257,7 @@ class Admin {
 
  private:
   friend class Client;
+  friend class DeadLetters;
   explicit Admin(std::shared_ptr<ClientImpl> impl) : impl_(std::move(impl)) {}
   std::shared_ptr<ClientImpl> impl_;
 };

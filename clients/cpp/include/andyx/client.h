@@ -14,6 +14,7 @@
 
 #include "andyx/admin.h"
 #include "andyx/consumer.h"
+#include "andyx/dead_letters.h"
 #include "andyx/producer.h"
 #include "andyx/types.h"
 
@@ -107,6 +108,7 @@ class Client {
   // Attaches to the subscription; creates it with `options.start` where it is missing.
   Result<Consumer> subscribe(ConsumerOptions options);
   Admin admin();
+  DeadLetters dead_letters(std::string topic);  // `topic` is the source topic
 
   // Ends everything at once, without flushing: callbacks get kShuttingDown. Idempotent; not from a
   // callback.

@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "andyx/message_batch.h"
@@ -21,13 +22,14 @@ class ConsumerImpl;
 struct InnerClient;
 
 // kExtend: still working on it; its ack timeout begins anew. kGiveBack: not worked on at all; it is
-// delivered again, and does not count as failed.
+// delivered again, and does not count as failed. kDeadLetter: see Consumer::dead_letter().
 enum class AnswerKind : std::uint8_t {
   kAcknowledge = 0,
   kSkip = 1,
   kUnacknowledge = 2,
   kExtend = 3,
-  kGiveBack = 4
+  kGiveBack = 4,
+  kDeadLetter = 5
 };
 
 // Runs on a thread of the consumer's own; may block, may answer from inside or later.
@@ -37,21 +39,25 @@ struct ConsumerOptions {
   std::string topic;
   std::string subscription;
   std::string name{};  // of this consumer, unique among those attached; empty: a random one
-  SubscriptionType type = SubscriptionType::kUnique;
-  SubscriptionMode mode = SubscriptionMode::kResilient;
+  // If you leave one of these unset, the consumer adopts that of an existing subscription. Without
+  // a type, it also adopts the key ordering. A queue is always nonresilient.
+  Defaulted<SubscriptionType, SubscriptionType::kUnique> type{};
+  Defaulted<SubscriptionMode, SubscriptionMode::kResilient> mode{};
   Start start = Start::latest();  // for a subscription that this call creates
   bool create = true;             // where it is missing; else kUnknownSubscription
   bool key_ordered = false;       // shared: messages of one key stay in order
   std::int32_t priority = 0;      // failover: partitions go to the highest
   bool take_over = false;  // detaches who is in the way: the consumer of a unique subscription, or
                            // the one of the same name; it ends with kStaleAttach
-  // Unanswered for so long since the application got it from its batch: delivered again; 0: never.
+  // These two override the subscription's DeliverySettings for this consumer, unless they are 0.
+  // The timeout starts when the application gets the message from its batch.
   std::uint32_t ack_timeout_ms = 0;
-  std::uint32_t max_deliveries = 0;  // failed so often: to the dead-letter topic; 0: never
+  std::uint32_t max_deliveries = 0;
   std::size_t credit_bytes = 16 * 1024 * 1024;  // received and not yet taken, over all partitions
-  std::uint64_t credit_messages = 1'000'000;    // the same in messages
-  std::uint32_t answer_timeout_ms = 30'000;     // of flush_answers(), without any progress
-  MessageHandler handler{};                     // set: poll() must not be called
+  // The same in messages. With the default, a queue adapts the prefetch to the consumer's speed.
+  std::uint64_t credit_messages = 1'000'000;
+  std::uint32_t answer_timeout_ms = 30'000;  // of flush_answers(), without any progress
+  MessageHandler handler{};                  // set: poll() must not be called
   std::function<void(const Error&)>
       on_error{};  // with a handler: the consumer cannot go on; its thread
   // The partitions that this consumer has from now on, at first and after each change. On the
@@ -60,6 +66,12 @@ struct ConsumerOptions {
   // poll(0) has messages now, or an error: for programs that wait for other things, too. On the
   // client's thread: must not wait, nor call the consumer.
   std::function<void()> on_received{};
+  // In a resilient unique or failover subscription, the consumer prefetches, and returns the next
+  // message of a partition as soon as you have acknowledged the previous one. It pauses while this
+  // many acknowledgements of the partition are not durable yet, so a crash repeats at most this
+  // many messages per partition, in order. With 0, nothing is prefetched, and each message waits
+  // until the previous acknowledgement is durable.
+  std::uint32_t max_unconfirmed_acks = 4'096;
 };
 
 struct ConsumerStats {
@@ -85,7 +97,8 @@ class Consumer {
   // kStaleAttach (another one has taken over), kBadBatch…, kShuttingDown. When the application
   // takes no message and gives no answer for `ack_timeout_ms`, what it has not looked at goes back
   // to the server, for others; the batch ends there. Unless the subscription is shared, only of
-  // partitions that have unanswered messages.
+  // partitions that have unanswered messages. In a resilient subscription and in a queue, a batch
+  // has one message.
   Result<MessageBatch> poll(std::uint32_t timeout_ms);
 
   // Queue an answer and return; neighbours are sent together. An offset that was never delivered,
@@ -105,6 +118,13 @@ class Consumer {
     answer(AnswerKind::kUnacknowledge, m.partition, {m.offset, m.offset}, delay_ms);
   }
   void extend(const Message& m) { answer(AnswerKind::kExtend, m.partition, {m.offset, m.offset}); }
+  // Moves the message to the dead-letter topic without further retries. The first 512 bytes of
+  // `reason` are stored with it. Servers before 0.3.0 redeliver the message instead, and
+  // flush_answers() then fails with kUnsupportedVersion.
+  void dead_letter(const Message& m, std::string_view reason = {}) {
+    dead_letter(m.partition, {m.offset, m.offset}, reason);
+  }
+  void dead_letter(std::uint32_t partition, OffsetRange range, std::string_view reason = {});
   // Every message of the batch, but for those that have gone back to the server unseen.
   void answer(AnswerKind kind, const MessageBatch& batch, std::uint32_t delay_ms = 0);
   void acknowledge(const MessageBatch& batch) { answer(AnswerKind::kAcknowledge, batch); }
@@ -117,6 +137,8 @@ class Consumer {
   Status close();
 
   ConsumerStats stats() const;
+  // Returns the ack timeout that applies: the consumer's own or the subscription's, or 0 for none.
+  std::uint32_t ack_timeout_ms() const;
 
  private:
   friend class Client;

@@ -49,7 +49,7 @@ class MessageBatch {
   std::uint32_t partition() const { return partition_; }
   std::uint64_t count() const { return count_; }  // of messages
   bool empty() const { return count_ == 0; }
-  std::size_t size_bytes() const { return bytes_.size(); }
+  std::size_t size_bytes() const { return size_bytes_; }
   std::span<const OffsetRange> ranges() const { return ranges_; }
 
   // The next message, without allocation or copy. False at the end, where a record is damaged (then
@@ -61,6 +61,7 @@ class MessageBatch {
 
  private:
   friend class ConsumerImpl;
+  friend class SplitDelivery;
   struct Piece {  // a run of messages within one batch
     std::size_t reader;
     Offset first, last;
@@ -78,10 +79,13 @@ class MessageBatch {
 
   std::uint32_t partition_ = 0;
   SharedBytes bytes_;
+  std::size_t size_bytes_ = 0;
   std::vector<OffsetRange> ranges_;
   std::vector<Redelivery> redeliveries_;  // ascending
   std::vector<batch::BatchReader> readers_;
   std::size_t unpacked_ = ~std::size_t{0};  // the one of them that can be read
+  // Replaces `readers_` if this is one message of a larger delivery. It is already unpacked.
+  std::shared_ptr<const batch::BatchReader> shared_reader_;
   std::vector<Piece> pieces_;
   std::uint64_t count_ = 0;
   Status status_;

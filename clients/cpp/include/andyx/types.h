@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <type_traits>
 
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
@@ -20,8 +21,29 @@ enum class Acks : std::uint8_t { kNone = 0, kMain = 1, kQuorum = 2 };
 // Of a producer with a name: any number of them at a time, or one, which fences those before it.
 enum class ProducerInstance : std::uint8_t { kMultiple = 0, kSingle = 1 };
 
-enum class SubscriptionType : std::uint8_t { kUnique = 0, kFailover = 1, kShared = 2 };
+// kQueue is a work queue: a shared, nonresilient subscription that by default has an ack timeout,
+// retries with back-off and a delivery limit, and whose consumers prefetch only a little.
+enum class SubscriptionType : std::uint8_t { kUnique = 0, kFailover = 1, kShared = 2, kQueue = 3 };
 enum class SubscriptionMode : std::uint8_t { kResilient = 0, kNonresilient = 1 };
+
+// An option that behaves like a plain `Enum`, and also records whether you have set it.
+template <typename Enum, Enum Default>
+class Defaulted {
+ public:
+  constexpr Defaulted() = default;
+  constexpr Defaulted(Enum value) : value_(value), is_set_(true) {}
+  constexpr operator Enum() const { return value_; }
+  template <typename Other>
+    requires std::is_arithmetic_v<Other> || std::is_enum_v<Other>
+  constexpr explicit operator Other() const {
+    return static_cast<Other>(value_);
+  }
+  constexpr bool is_set() const { return is_set_; }
+
+ private:
+  Enum value_ = Default;
+  bool is_set_ = false;
+};
 
 // A position in a topic: the first or next message, an offset, or the first message that was
 // appended at or after a time (microseconds since 1970).
