@@ -1,15 +1,18 @@
 #include "protocol/tls/tls.h"
 
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <ctime>
 #include <iterator>
 #include <utility>
 
 #include "protocol/base/file_state.h"
+#include "protocol/base/system_ca.h"
 #include "protocol/tls/client_certificate.h"
 #include "protocol/tls/context.h"
 #include "protocol/tls/openssl_error.h"
@@ -100,13 +103,22 @@ Result<ContextPointer> server_context(const Files& files) {
   return context;
 }
 
+// A bundled OpenSSL has default locations that may not exist on this host.
+void trust_system_cas(SSL_CTX* context) {
+  SSL_CTX_set_default_verify_paths(context);
+  if (std::getenv("SSL_CERT_FILE") != nullptr || !file_state(X509_get_default_cert_file()).empty())
+    return;
+  const std::string file = system_ca_file();
+  if (!file.empty() && SSL_CTX_load_verify_file(context, file.c_str()) != 1) ERR_clear_error();
+}
+
 Result<ContextPointer> client_context(const Client::Options& options) {
   auto context = make_context(TLS_client_method(), options.files);
   if (!context) return context;
   SSL_CTX* const made = context->get();
   const std::string& authorities = options.files.authorities;
   if (authorities.empty())
-    SSL_CTX_set_default_verify_paths(made);
+    trust_system_cas(made);
   else if (SSL_CTX_load_verify_file(made, authorities.c_str()) != 1)
     return wrong("--tls-ca", authorities, kNoCertificate);
   SSL_CTX_set_verify(made, options.verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);

@@ -8,6 +8,7 @@
 
 #include "protocol/base/limits.h"
 #include "protocol/base/secret_text.h"
+#include "protocol/base/system_ca.h"
 #include "protocol/net/tcp.h"
 
 namespace andyx::server {
@@ -107,6 +108,8 @@ Result<std::string> fetch(const FetchOptions& options) {
   if (!options.authorities.empty()) {
     set(CURLOPT_CAINFO, options.authorities.c_str());
     set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));  // these alone
+  } else if (const std::string file = system_ca_file(); !file.empty()) {
+    set(CURLOPT_CAINFO, file.c_str());
   }
   const CURLcode result = curl_easy_perform(curl.get());
   if (result == CURLE_OK) return text;

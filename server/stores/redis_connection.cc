@@ -9,6 +9,8 @@
 #include <charconv>
 #include <utility>
 
+#include "protocol/base/system_ca.h"
+
 namespace andyx::server {
 namespace {
 
@@ -135,6 +137,8 @@ Result<std::unique_ptr<RedisConnection>> RedisConnection::open(const RedisTarget
   if (!target.authorities.empty()) {
     curl_easy_setopt(curl, CURLOPT_CAINFO, target.authorities.c_str());
     curl_easy_setopt(curl, CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+  } else if (const std::string file = system_ca_file(); !file.empty()) {
+    curl_easy_setopt(curl, CURLOPT_CAINFO, file.c_str());
   }
   if (!target.certificate.empty()) {
     curl_easy_setopt(curl, CURLOPT_SSLCERT, target.certificate.c_str());
