@@ -2,6 +2,7 @@ package andyx
 
 import (
 	"context"
+	"maps"
 	"net"
 	"slices"
 	"sort"
@@ -546,10 +547,23 @@ func (c *cluster) learnNodes(reply *wire.MetadataReply) {
 		return
 	}
 	c.nodesVersion = reply.Version
+	previous := maps.Clone(c.nodes)
 	clear(c.nodes)
 	for _, node := range reply.Nodes {
 		if node.Host != "" {
 			c.nodes[node.ID] = net.JoinHostPort(node.Host, strconv.Itoa(int(node.Port)))
+		}
+		if node.Host != "0.0.0.0" && node.Host != "::" {
+			continue
+		}
+		// The node does not know its address, for example behind a mapped port. Use the one that works.
+		if address, known := previous[node.ID]; known {
+			c.nodes[node.ID] = address
+		}
+		for address, l := range c.links {
+			if l.up() && l.node() == node.ID {
+				c.nodes[node.ID] = address
+			}
 		}
 	}
 	all := c.candidates()

@@ -405,9 +405,17 @@ void Cluster::learn_nodes(const protocol::MetadataReply& reply) {
   if (reply.nodes() == nullptr || reply.nodes()->size() == 0 || reply.version() < nodes_version_)
     return;
   nodes_version_ = reply.version();
-  nodes_.clear();
+  const auto previous = std::exchange(nodes_, {});
   for (const auto* node : *reply.nodes()) {
-    if (node->host() != nullptr) nodes_[node->node_id()] = {node->host()->str(), node->port()};
+    if (node->host() == nullptr) continue;
+    const NodeId id = node->node_id();
+    net::Address& address = nodes_[id] = {node->host()->str(), node->port()};
+    if (address.host != "0.0.0.0" && address.host != "::") continue;
+    // The node does not know its address, for example behind a mapped port. Use the one that works.
+    if (const auto known = previous.find(id); known != previous.end()) address = known->second;
+    for (const auto& [text, link] : links_) {
+      if (link->up() && link->node() == id) address = link->address();
+    }
   }
   const auto all = candidates();
   for (const auto& [address, link] : links_) {

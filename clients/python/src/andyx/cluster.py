@@ -393,9 +393,17 @@ class Cluster:
             return
         self._nodes_version = table.Version()
         nodes = [table.Nodes(i) for i in range(table.NodesLength())]
-        self._nodes = {
-            node.NodeId(): Address((node.Host() or b"").decode(), node.Port()) for node in nodes
-        }
+        self._nodes = {node.NodeId(): self._address_of(node) for node in nodes}
+
+    def _address_of(self, node: Any) -> Address:
+        advertised = Address((node.Host() or b"").decode(), node.Port())
+        if advertised.host not in ("0.0.0.0", "::"):
+            return advertised
+        # The node does not know its address, such as behind a mapped port. Use the one that works.
+        for link in self._links.values():
+            if link.connection is not None and link.connection.hello.node_id == node.NodeId():
+                return link.address
+        return self._nodes.get(node.NodeId(), advertised)
 
     def _candidates(self) -> list[Link]:
         """The configured servers, then every node that metadata has named."""
