@@ -1,4 +1,5 @@
 // andyx-server: one node.
+#include <pthread.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -7,13 +8,17 @@
 #include <cstdio>
 #include <cstdlib>
 #include <iostream>
+#include <memory>
 #include <string_view>
 #include <vector>
 
 #include "protocol/base/standard_files.h"
 #include "server/app/certs_command.h"
+#include "server/app/health_command.h"
 #include "server/app/metadata_command.h"
 #include "server/app/server.h"
+#include "server/app/service_notifier.h"
+#include "server/app/temporary_directory.h"
 #include "server/base/log.h"
 
 namespace {
@@ -30,6 +35,21 @@ std::vector<char*> arguments_of_next_start(int argc, char** argv) {
   return arguments;
 }
 
+// Blocks (SIG_BLOCK) or unblocks (SIG_UNBLOCK) SIGTERM and SIGINT in this thread.
+void mask_termination_signals(int how) {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGTERM);
+  sigaddset(&signals, SIGINT);
+  pthread_sigmask(how, &signals, nullptr);
+}
+
+int report_failed_start(const andyx::Error& error) {
+  std::cerr << "andyx-server: " << error.name() << ": " << error.message << "\n  " << error.remedy()
+            << "\n";
+  return 1;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -39,6 +59,8 @@ int main(int argc, char** argv) {
     return server::run_metadata_command(argc - 1, argv + 1);
   if (argc > 1 && std::string_view(argv[1]) == "certs")
     return server::run_certs_command(argc - 1, argv + 1);
+  if (argc > 1 && std::string_view(argv[1]) == "health")
+    return server::run_health_command(argc - 1, argv + 1);
   std::signal(SIGHUP, SIG_IGN);  // until it is watched
   // A container's first process ignores signals that have no handler, and a start can wait for
   // long.
@@ -82,18 +104,34 @@ int main(int argc, char** argv) {
         "metadata",
         {{"listen", peers.text()}});
   }
-  auto started = server::Server::start(std::move(parsed.config));
-  if (!started) {
-    std::cerr << "andyx-server: " << started.error().name() << ": " << started.error().message
-              << "\n  " << started.error().remedy() << "\n";
-    return 1;
+  std::unique_ptr<server::TemporaryDirectory> temporary;
+  if (parsed.config.data_dir.empty()) {
+    // A signal during the start must not leave the directory behind, so it is handled afterwards.
+    mask_termination_signals(SIG_BLOCK);
+    auto created = server::TemporaryDirectory::create();
+    if (!created) return report_failed_start(created.error());
+    temporary = std::move(*created);
+    parsed.config.data_dir = temporary->path();
+    server::log::warn("development mode: all data is deleted when the server stops",
+                      {{"directory", temporary->path()}});
   }
+  server::ServiceNotifier notifier;
+  auto started = server::Server::start(std::move(parsed.config));
+  if (!started) return report_failed_start(started.error());
   (*started)->watch_signals();  // before anybody knows that it serves
+  if (temporary) mask_termination_signals(SIG_UNBLOCK);
+  notifier.ready((*started)->address().text(),
+                 [&started] { return (*started)->loops_have_turned(); });
   std::printf("andyx-server ready on %s\n", (*started)->address().text().c_str());
   std::fflush(stdout);
   const auto end = (*started)->wait_for_end();
+  notifier.stopping(end == server::Server::End::kRestart);
   auto stopped = (*started)->stop();
   if (end == server::Server::End::kRestart && !(*started)->signalled()) {
+    if (temporary) {
+      server::log::error("storage has stopped, and a temporary server does not restart");
+      return 1;
+    }
     server::log::warn("restarting because storage has stopped");
     std::vector<char*> again = arguments_of_next_start(argc, argv);
     stopped = std::unexpected(net::start_process_anew(again.data()));

@@ -30,6 +30,7 @@ constexpr auto kHandOverTime = std::chrono::seconds(2);
 constexpr auto kLookTime = std::chrono::milliseconds(20);
 constexpr auto kSayAgain = std::chrono::seconds(10);
 constexpr auto kAloneAfter = std::chrono::milliseconds(limits::kControllerSilentMs);
+constexpr std::uint64_t kDevReserveBytes = limits::kMiB;
 constexpr unsigned kReadThreads = 4;
 constexpr std::size_t kMaxQueuedReads = 100'000;
 
@@ -86,9 +87,9 @@ Result<std::unique_ptr<Server>> Server::start_once(
   server->health_ = std::move(*health);
   if (auto prepared = server->prepare_access(); !prepared) return std::unexpected(prepared.error());
   const Config& set = server->node_.config;
-  const auto disk =
-      storage::DiskReserve::open(std::move(file_system), set.data_dir + "/reserve",
-                                 storage::DiskReserve::bytes_for(set.generation_bytes));
+  const auto disk = storage::DiskReserve::open(
+      std::move(file_system), set.data_dir + "/reserve",
+      set.dev ? kDevReserveBytes : storage::DiskReserve::bytes_for(set.generation_bytes));
   if (auto opened = server->open_storage(disk); !opened) return std::unexpected(opened.error());
   if (auto started = server->start_controller(disk); !started)
     return std::unexpected(started.error());
@@ -596,6 +597,18 @@ void Server::end(End how) {
 }
 
 Server::End Server::wait_for_end() { return end_.get_future().get(); }
+
+bool Server::loops_have_turned() {
+  if (!loop_probe_.expired()) return false;
+  const auto probe = std::make_shared<bool>();
+  loop_probe_ = probe;
+  const auto post = [&probe](net::Loop& loop) {
+    loop.post([held = probe]() mutable { held.reset(); });
+  };
+  post(*control_loop_);
+  for (auto& loop : node_.loops) post(loop->net_loop());
+  return true;
+}
 
 // In a cluster the mains of this node go to others before it takes no more.
 void Server::hand_over() {

@@ -45,6 +45,9 @@ class Server {
   enum class End : std::uint8_t { kSignal, kRestart };
   End wait_for_end();
   bool signalled() const { return signalled_; }  // also after wait_for_end()
+  // Returns whether the control loop and every event loop have run since the last call that
+  // returned true. Does not block. One thread may call it, until stop().
+  bool loops_have_turned();
 
  private:
   explicit Server(Config config);
@@ -96,6 +99,7 @@ class Server {
   std::vector<KnownNode> known_;       // other nodes, before there is metadata that names them
   bool ends_proved_ = true;            // storage::RecoveryReport, until the node was registered
   std::atomic<bool> alone_{false};     // serves what it has alone, until a controller knows it
+  std::weak_ptr<void> loop_probe_;     // expires when every loop has run the last probe
   bool loops_listen_ = false;
   bool stopped_ = false;
 };

@@ -69,6 +69,24 @@ std::string take_file(CLI::App& app, const std::string& path, std::vector<std::s
   return {};
 }
 
+// Sets the defaults of --dev for the options that were not specified. An empty data directory
+// stands for a temporary one.
+void apply_dev_defaults(CLI::App& app, Config& config) {
+  for (const auto& [name, value] : {std::pair{"--cores", "1"},
+                                    {"--busy-poll-us", "0"},
+                                    {"--direct-io", "false"},
+                                    {"--tail-cache-bytes", "4MiB"},
+                                    {"--generation-bytes", "8MiB"},
+                                    {"--min-free-bytes", "32MiB"}}) {
+    if (CLI::Option* option = app.get_option(name); option->empty())
+      option->add_result(value)->run_callback();
+  }
+  if (CLI::Option* option = app.get_option("--data-dir"); option->empty()) {
+    option->default_str("");
+    config.data_dir.clear();
+  }
+}
+
 // Variables that look like settings. Tools and tests have others, which are nothing to the server.
 void warn_of_variables(const CLI::App& app, std::vector<std::string>& warnings) {
   constexpr std::string_view kPrefix = "ANDYX_";
@@ -172,6 +190,8 @@ std::string contradiction(const Config& config) {
     return "--peer-listen is required, because its default (the port of " + config.listen.text() +
            " plus 1000) is not a valid port";
   }
+  if (config.dev && (!config.join.empty() || !config.metadata_store.is_raft()))
+    return "--dev runs a single node, and cannot be combined with --join or --metadata-store";
   const bool member = std::filesystem::exists(config.data_dir + "/FORMAT");
   if ((config.roles & kMetadataRole) == 0 && config.join.empty() && !member) {
     return "--roles: a node without the metadata role cannot create a cluster; specify --join";
@@ -227,6 +247,7 @@ ParsedConfig parse_config(int argc, const char* const* argv) {
   std::vector<std::string> warnings;
   std::string wrong = raw.config_file.empty() ? "" : take_file(app, raw.config_file, warnings);
   if (wrong.empty()) {
+    if (config.dev) apply_dev_defaults(app, config);
     take_addresses(config, raw);
     wrong = take_access(config.access, raw);
     if (wrong.empty()) wrong = contradiction(config);
