@@ -46,13 +46,13 @@ std::expected<void, AppendRefusal> check_size(const AppendRequest& request, std:
       .limit_bytes = limit});
 }
 
-std::expected<void, AppendRefusal> check(CoreLoop& here, const AppendRequest& request) {
+std::expected<void, AppendRefusal> check(CoreLoop& here, TopicId id, const AppendRequest& request) {
   const auto refused = [](const Error& error) { return std::unexpected(AppendRefusal{error}); };
   if (request.header.producer_id >= kInternalProducers)
     return refused({.code = ErrorCode::kBadBatch,
                     .message = "producer ids of 2^63 and above are reserved for the server",
                     .specific_remedy = "Use the producer id that the server assigned."});
-  const auto topic = here.image().find_topic(request.topic);
+  const auto topic = here.image().find_topic(id);
   if (topic) {
     if (auto active = check_active(*topic); !active) return refused(active.error());
   }
@@ -90,24 +90,26 @@ Status check_delivery_time(TimeUs at_us, TimeUs now_us, const Topic* topic) {
       "keeps a delayed message until it has been acknowledged.");
 }
 
-void append(Session& session, AppendRequest request, AppendDone done) {
-  CoreLoop& here = session.loop();
-  if (auto good = check(here, request); !good) return done(std::unexpected(good.error()));
-  const TopicId topic = request.topic;
+void append(Admitted<Action::kProduce> admitted, AppendRequest request, AppendDone done) {
+  CoreLoop& here = admitted.loop();
+  const TopicId topic = admitted.resource().topic;
+  assert(request.header.producer_id == admitted.resource().id);
+  if (auto good = check(here, topic, request); !good) return done(std::unexpected(good.error()));
   const std::uint32_t index = request.partition;
-  with_partition(
-      here, topic, index,
-      [request = std::move(request), done = std::move(done)](Result<Partition*> found) mutable {
-        if (!found) return done(std::unexpected(AppendRefusal{found.error()}));
-        (*found)->produce_queue().produce(request.header, std::move(request.batch), request.epoch,
-                                          request.acks, std::move(done), request.newest_ack);
-      });
+  with_partition(here, topic, index,
+                 [request = std::move(request), memory = admitted.take_memory(),
+                  done = std::move(done)](Result<Partition*> found) mutable {
+                   if (!found) return done(std::unexpected(AppendRefusal{found.error()}));
+                   (*found)->produce_queue().produce(request.header, std::move(request.batch),
+                                                     request.epoch, request.acks, std::move(done),
+                                                     request.newest_ack, std::move(memory));
+                 });
 }
 
-void append_from_node(Session& session, TopicId topic, std::uint32_t partition, SharedBytes batch,
+void append_from_node(FromNode admitted, TopicId topic, std::uint32_t partition, SharedBytes batch,
                       StatusDone done) {
   with_partition(
-      session.loop(), topic, partition,
+      admitted.loop(), topic, partition,
       [batch = std::move(batch), done = std::move(done)](Result<Partition*> found) mutable {
         if (!found) return done(std::unexpected(found.error()));
         (*found)->produce_queue().append_internal(std::move(batch), std::move(done));

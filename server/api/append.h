@@ -4,23 +4,22 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "server/api/admission.h"
 #include "server/broker/partition/append_request.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
-
-class Session;
 
 // Returns kBadArgument if a message is due too far ahead, or after hard retention would delete it.
 // A time that has passed is valid. `topic` is null if it does not exist.
 Status check_delivery_time(TimeUs at_us, TimeUs now_us, const Topic* topic);
 
 // `done` when it is as durable as asked, on the partition's loop as a rule.
-void append(Session& session, AppendRequest request, AppendDone done);
+void append(Admitted<Action::kProduce> admitted, AppendRequest request, AppendDone done);
 
 // A batch that the server itself has made, on another node: a dead letter. `done` when it is
 // committed, also when it was stored before.
-void append_from_node(Session& session, TopicId topic, std::uint32_t partition, SharedBytes batch,
+void append_from_node(FromNode admitted, TopicId topic, std::uint32_t partition, SharedBytes batch,
                       StatusDone done);
 
 // What a message of the topic may have, on a node with this limit of its own.

@@ -122,10 +122,10 @@ void ask_controller(Session& session, ToController elsewhere, Locally locally) {
 
 }  // namespace
 
-void look_at_cluster(Session& session, ToController elsewhere,
+void look_at_cluster(Admitted<Action::kClusterStatus> admitted, ToController elsewhere,
                      std::move_only_function<void(const ClusterOverview&)> here) {
-  CoreLoop& loop = session.loop();
-  ask_controller(session, std::move(elsewhere),
+  CoreLoop& loop = admitted.loop();
+  ask_controller(admitted.session(), std::move(elsewhere),
                  [&loop, here = std::move(here)](std::string silence) mutable {
                    with_members(loop, [&loop, silence = std::move(silence),
                                        here = std::move(here)](Members members) mutable {
@@ -135,11 +135,11 @@ void look_at_cluster(Session& session, ToController elsewhere,
 }
 
 // Without the controller nobody knows who is alive: nothing is safe then.
-void advise_stop(Session& session, NodeId node, ToController elsewhere,
+void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, ToController elsewhere,
                  std::move_only_function<void(const SafeToStop&)> here) {
-  CoreLoop& loop = session.loop();
+  CoreLoop& loop = admitted.loop();
   ask_controller(
-      session, std::move(elsewhere),
+      admitted.session(), std::move(elsewhere),
       [&loop, node, here = std::move(here)](const std::string& silence) mutable {
         if (!silence.empty())
           return here({.safe = false, .why = "the controller did not respond: " + silence});

@@ -7,14 +7,13 @@
 #include <functional>
 #include <memory>
 
+#include "server/api/admission.h"
 #include "server/broker/node.h"
 #include "server/cluster/cluster_controller.h"
 #include "server/core/cluster/cluster_status.h"
 #include "server/core/cluster/safe_to_stop.h"
 
 namespace andyx::server {
-
-class Session;
 
 // The same question, where the controller is on another node, and that one's answer. What comes
 // from a node is not passed on again.
@@ -35,9 +34,9 @@ struct ClusterOverview {
   std::string metadata_store;  // where they are, and what that is worth; empty: not known
 };
 // `here` where this node is the one to answer.
-void look_at_cluster(Session& session, ToController elsewhere,
+void look_at_cluster(Admitted<Action::kClusterStatus> admitted, ToController elsewhere,
                      std::move_only_function<void(const ClusterOverview&)> here);
-void advise_stop(Session& session, NodeId node, ToController elsewhere,
+void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, ToController elsewhere,
                  std::move_only_function<void(const SafeToStop&)> here);
 
 }  // namespace andyx::server

@@ -12,13 +12,13 @@
 
 namespace andyx::server {
 
-void await_metadata(Session& session, Position version, StatusDone done) {
-  after_image(session.loop(), version, std::move(done));
+void await_metadata(FromNode admitted, Position version, StatusDone done) {
+  after_image(admitted.loop(), version, std::move(done));
 }
 
-void propose_for_node(Session& session, const Uuid& command_id, ByteSpan wish,
+void propose_for_node(FromNode admitted, const Uuid& command_id, ByteSpan wish,
                       Done<ProposalAnswer> done) {
-  session.loop().node().controller->propose_for(command_id, wish, std::move(done));
+  admitted.loop().node().controller->propose_for(command_id, wish, std::move(done));
 }
 
 // ---- Members ----
@@ -60,13 +60,13 @@ Status check_joining(const Image& image, const NodeSpec& node, const std::string
 
 }  // namespace
 
-void take_in(Session& session, NodeSpec node, const std::string& cluster_id,
+void take_in(FromNode admitted, NodeSpec node, const std::string& cluster_id,
              Done<std::shared_ptr<const Image>> done) {
-  if (auto checked = check_joining(session.image(), node, cluster_id); !checked)
+  if (auto checked = check_joining(admitted.image(), node, cluster_id); !checked)
     return done(std::unexpected(checked.error()));
-  if (auto held = session.loop().node().hold.reason(); held && !held->retriable())
+  if (auto held = admitted.loop().node().hold.reason(); held && !held->retriable())
     return done(fail(ErrorCode::kUnreachable, held->message));
-  Controller& controller = *session.loop().node().controller;
+  Controller& controller = *admitted.loop().node().controller;
   controller.propose(std::move(node),
                      [&controller, done = std::move(done)](const Status& registered) mutable {
                        if (!registered) return done(std::unexpected(registered.error()));
@@ -74,9 +74,10 @@ void take_in(Session& session, NodeSpec node, const std::string& cluster_id,
                      });
 }
 
-void take_heartbeat(Session& session, NodeReport report, Done<NodeSessions::Answer> done) {
+void take_heartbeat(FromNode admitted, NodeReport report, Done<NodeSessions::Answer> done) {
+  Session& session = admitted.session();
   session.carries_heartbeats();
-  on_control_loop(session.loop(),
+  on_control_loop(admitted.loop(),
                   [id = session.node_id(), incarnation = session.node_incarnation(),
                    report = std::move(report), done = std::move(done)](Result<Node*> node) mutable {
                     if (!node) return done(std::unexpected(node.error()));
@@ -90,9 +91,9 @@ void take_heartbeat(Session& session, NodeReport report, Done<NodeSessions::Answ
 
 // ---- Subscriptions ----
 
-void revoke_partitions(Session& session, TopicId topic, SubscriptionId subscription,
+void revoke_partitions(FromNode admitted, TopicId topic, SubscriptionId subscription,
                        const std::vector<RevokedPartition>& partitions, StatusDone done) {
-  CoreLoop& here = session.loop();
+  CoreLoop& here = admitted.loop();
   auto outcome = std::make_shared<FirstError>();
   auto all = std::make_shared<OnLastRelease>(here, [outcome, done = std::move(done)]() mutable {
     if (auto error = outcome->get()) return done(std::unexpected(*error));
@@ -104,9 +105,9 @@ void revoke_partitions(Session& session, TopicId topic, SubscriptionId subscript
   }
 }
 
-void await_start(Session& session, TopicId topic, SubscriptionId subscription,
+void await_start(FromNode admitted, TopicId topic, SubscriptionId subscription,
                  std::vector<std::uint32_t> partitions, Position version, StatusDone done) {
-  CoreLoop& here = session.loop();
+  CoreLoop& here = admitted.loop();
   after_image(here, version,
               [&here, topic, subscription, partitions = std::move(partitions),
                done = std::move(done)](Status known) mutable {
@@ -132,10 +133,10 @@ void pull_here(CoreLoop& owner, const std::vector<ReplicaPull>& pulls,
 
 }  // namespace
 
-void pull_replicas(Session& session, const std::vector<ReplicaPull>& pulls,
+void pull_replicas(FromNode admitted, const std::vector<ReplicaPull>& pulls,
                    const std::shared_ptr<ReplicaLink>& link, std::size_t max_bytes,
                    std::uint32_t max_wait_ms) {
-  CoreLoop& here = session.loop();
+  CoreLoop& here = admitted.loop();
   Node& node = here.node();
   std::vector<std::vector<ReplicaPull>> by_loop(node.loops.size());
   for (const ReplicaPull& pull : pulls)
@@ -167,9 +168,9 @@ void read_from_disk(CoreLoop& here, storage::LogId log, Offset from, Offset to,
 
 }  // namespace
 
-void read_tail(Session& session, PartitionId partition, Offset from, MainEpoch last_epoch,
+void read_tail(FromNode admitted, PartitionId partition, Offset from, MainEpoch last_epoch,
                Done<std::vector<SharedBytes>> done) {
-  CoreLoop& here = session.loop();
+  CoreLoop& here = admitted.loop();
   CoreLoop& owner = here.node().loop_of(partition);
   owner.net_loop().post(
       [&here, &owner, partition, from, last_epoch, done = std::move(done)]() mutable {
@@ -182,12 +183,13 @@ void read_tail(Session& session, PartitionId partition, Offset from, MainEpoch l
       });
 }
 
-void read_copy(Session& session, PartitionId partition, bool internal, Offset from, Offset to,
+void read_copy(FromNode admitted, PartitionId partition, bool internal, Offset from, Offset to,
                Done<std::vector<SharedBytes>> done) {
-  CoreLoop& here = session.loop();
+  CoreLoop& here = admitted.loop();
   CoreLoop& owner = here.node().loop_of(partition);
-  owner.net_loop().post(
-      [&owner, partition, node = session.node_id()] { owner.healing().asked_by(partition, node); });
+  owner.net_loop().post([&owner, partition, node = admitted.session().node_id()] {
+    owner.healing().asked_by(partition, node);
+  });
   read_from_disk(here, internal ? internal_log(partition) : data_log(partition), from, to,
                  std::move(done));
 }

@@ -10,6 +10,7 @@
 
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
+#include "server/api/admission.h"
 #include "server/broker/replication/pull_sessions.h"
 #include "server/core/cluster/node_sessions.h"
 #include "server/core/metadata/proposal_answer.h"
@@ -18,31 +19,29 @@
 
 namespace andyx::server {
 
-class Session;
-
 // When every loop here has applied the metadata up to `version`.
-void await_metadata(Session& session, Position version, StatusDone done);
+void await_metadata(FromNode admitted, Position version, StatusDone done);
 
 // A change that was proposed on a node which does not lead: as Controller::propose_for().
-void propose_for_node(Session& session, const Uuid& command_id, ByteSpan wish,
+void propose_for_node(FromNode admitted, const Uuid& command_id, ByteSpan wish,
                       Done<ProposalAnswer> done);
 
 // Takes a node into the cluster that says it is of `cluster_id` (empty: of any). The image has it.
-void take_in(Session& session, NodeSpec node, const std::string& cluster_id,
+void take_in(FromNode admitted, NodeSpec node, const std::string& cluster_id,
              Done<std::shared_ptr<const Image>> done);
 
 // The node of this session lives, and says how it is.
-void take_heartbeat(Session& session, NodeReport report, Done<NodeSessions::Answer> done);
+void take_heartbeat(FromNode admitted, NodeReport report, Done<NodeSessions::Answer> done);
 
 // A coordinator takes partitions back from the streams up to these epochs: when they are drained.
 struct RevokedPartition {
   std::uint32_t partition = 0;
   std::uint64_t epoch = 0;
 };
-void revoke_partitions(Session& session, TopicId topic, SubscriptionId subscription,
+void revoke_partitions(FromNode admitted, TopicId topic, SubscriptionId subscription,
                        const std::vector<RevokedPartition>& partitions, StatusDone done);
 // When the start of the subscription is fixed on these partitions; `version` has it.
-void await_start(Session& session, TopicId topic, SubscriptionId subscription,
+void await_start(FromNode admitted, TopicId topic, SubscriptionId subscription,
                  std::vector<std::uint32_t> partitions, Position version, StatusDone done);
 
 // A pull of another node's replica, which is answered over `link` when there is something to tell.
@@ -51,15 +50,15 @@ struct ReplicaPull {
   bool internal = false;
   FetchEntry entry;
 };
-void pull_replicas(Session& session, const std::vector<ReplicaPull>& pulls,
+void pull_replicas(FromNode admitted, const std::vector<ReplicaPull>& pulls,
                    const std::shared_ptr<ReplicaLink>& link, std::size_t max_bytes,
                    std::uint32_t max_wait_ms);
 // What follows here on the log of a copy that becomes main, which ends at `from` with a record of
 // `last_epoch`. Nothing while this one is main itself: what it has is not final.
-void read_tail(Session& session, PartitionId partition, Offset from, MainEpoch last_epoch,
+void read_tail(FromNode admitted, PartitionId partition, Offset from, MainEpoch last_epoch,
                Done<std::vector<SharedBytes>> done);
 // What this node has on its disk of [from, to), whether the partition is open here or not.
-void read_copy(Session& session, PartitionId partition, bool internal, Offset from, Offset to,
+void read_copy(FromNode admitted, PartitionId partition, bool internal, Offset from, Offset to,
                Done<std::vector<SharedBytes>> done);
 
 }  // namespace andyx::server

@@ -80,9 +80,12 @@ void attach(CoreLoop& here, Attaching attaching, Done<ConsumerAttached> done) {
 
 }  // namespace
 
-void attach_consumer(Session& session, ConsumerRequest request, Done<ConsumerAttached> done) {
-  CoreLoop& here = session.loop();
-  const auto topic = here.image().topic_named(request.topic);
+void attach_consumer(Admitted<Action::kSubscribe> admitted, ConsumerRequest request,
+                     Done<ConsumerAttached> done) {
+  request.subscription.name = admitted.resource().name;
+  Session& session = admitted.session();
+  CoreLoop& here = admitted.loop();
+  const auto topic = here.image().topic_named(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
   if (auto good = check(**topic, request); !good) return done(std::unexpected(good.error()));
   Attaching attaching{
@@ -114,9 +117,9 @@ void attach_consumer(Session& session, ConsumerRequest request, Done<ConsumerAtt
       });
 }
 
-void detach_consumer(Session& session, SubscriptionId subscription, std::uint64_t attach_epoch,
-                     StatusDone done) {
-  const auto attachment = session.remove_attachment(subscription, attach_epoch);
+void detach_consumer(Admitted<Action::kUnsubscribe> admitted, SubscriptionId subscription,
+                     std::uint64_t attach_epoch, StatusDone done) {
+  const auto attachment = admitted.session().remove_attachment(subscription, attach_epoch);
   if (!attachment) return done({});
   attachment->coordinator->net_loop().post(
       [attachment = *attachment, done = std::move(done)]() mutable {
@@ -173,7 +176,12 @@ void prove_main(Partition& partition, StatusDone done) {
       });
 }
 
-void open_stream(Session& session, const StreamRequest& request, bool proved_main,
+struct StreamOpening : StreamRequest {
+  TopicId topic = 0;
+  SubscriptionId subscription = 0;
+};
+
+void open_stream(Session& session, const StreamOpening& request, bool proved_main,
                  Done<StreamOpened> done) {
   CoreLoop& here = session.loop();
   with_partition(
@@ -206,8 +214,12 @@ void open_stream(Session& session, const StreamRequest& request, bool proved_mai
 
 }  // namespace
 
-void open_stream(Session& session, const StreamRequest& request, Done<StreamOpened> done) {
-  CoreLoop& here = session.loop();
+void open_stream(Admitted<Action::kStreamOpen> admitted, const StreamRequest& asked,
+                 Done<StreamOpened> done) {
+  const StreamOpening request{asked, admitted.resource().topic,
+                              static_cast<SubscriptionId>(admitted.resource().id)};
+  Session& session = admitted.session();
+  CoreLoop& here = admitted.loop();
   const PartitionRecord* record = here.image().find_partition(request.topic, request.partition);
   // A number used again (the server had ended that stream, or the client starts anew) names the new
   // one.
@@ -227,29 +239,30 @@ void open_stream(Session& session, const StreamRequest& request, Done<StreamOpen
   open_stream(session, request, false, std::move(done));
 }
 
-void close_stream(Session& session, std::uint32_t number,
+void close_stream(Admitted<Action::kStreamClose> admitted, std::uint32_t number,
                   std::optional<std::vector<OffsetRange>> in_hand, StatusDone done) {
-  const auto stream = session.remove_stream(number);
+  const auto stream = admitted.session().remove_stream(number);
   if (!stream) return done({});
-  on_stream(*stream, [key = StreamKey{session.id(), number}, in_hand = std::move(in_hand),
-                      done = std::move(done)](Subscription* subscription) mutable {
-    if (subscription != nullptr) subscription->close_stream(key, in_hand);
-    done({});
-  });
-}
-
-void add_credit(Session& session, std::uint32_t number, std::uint64_t bytes,
-                std::uint64_t messages) {
-  const auto* stream = session.find_stream(number);
-  if (stream == nullptr) return;
   on_stream(*stream,
-            [key = StreamKey{session.id(), number}, bytes, messages](Subscription* subscription) {
-              if (subscription != nullptr) subscription->credit(key, bytes, messages);
+            [key = StreamKey{admitted.session().id(), number}, in_hand = std::move(in_hand),
+             done = std::move(done)](Subscription* subscription) mutable {
+              if (subscription != nullptr) subscription->close_stream(key, in_hand);
+              done({});
             });
 }
 
-void answer_messages(Session& session, ConsumerAnswer answer, StatusDone done) {
-  const auto* stream = session.find_stream(answer.stream);
+void add_credit(Admitted<Action::kCredit> admitted, std::uint32_t number, std::uint64_t bytes,
+                std::uint64_t messages) {
+  const auto* stream = admitted.session().find_stream(number);
+  if (stream == nullptr) return;
+  on_stream(*stream, [key = StreamKey{admitted.session().id(), number}, bytes,
+                      messages](Subscription* subscription) {
+    if (subscription != nullptr) subscription->credit(key, bytes, messages);
+  });
+}
+
+void answer_messages(Admitted<Action::kAnswer> admitted, ConsumerAnswer answer, StatusDone done) {
+  const auto* stream = admitted.session().find_stream(answer.stream);
   if (stream == nullptr) {
     return done(fail(ErrorCode::kUnknownStream, "stream " + std::to_string(answer.stream) +
                                                     " is not open on this connection"));
@@ -270,7 +283,8 @@ void answer_messages(Session& session, ConsumerAnswer answer, StatusDone done) {
                          std::to_string(limits::kMaxRedeliveryDelayMs) + " ms",
                      "Use a shorter delay."));
   }
-  on_stream(*stream, [key = StreamKey{session.id(), answer.stream}, answer = std::move(answer),
+  on_stream(*stream, [key = StreamKey{admitted.session().id(), answer.stream},
+                      answer = std::move(answer),
                       done = std::move(done)](Subscription* subscription) mutable {
     if (subscription == nullptr)
       return done(fail(ErrorCode::kUnknownStream,

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common_generated.h"
+#include "server/api/admission.h"
 #include "server/broker/subscription/stream_opened.h"
 #include "server/core/subscription/coordinator_core.h"
 #include "server/core/subscription/subscription_core.h"
@@ -20,14 +21,11 @@
 
 namespace andyx::server {
 
-class Session;
-
 struct ConsumerRequest {
-  std::string topic;
-  SubscriptionSpec subscription;
-  bool create = false;        // the subscription, where it is not there
-  std::string name;           // of the consumer; empty: the address of its connection
-  std::uint64_t session = 0;  // the client's: the same one takes over its former attachment
+  SubscriptionSpec subscription;  // its name is taken from the token
+  bool create = false;            // the subscription, where it is not there
+  std::string name;               // of the consumer; empty: the address of its connection
+  std::uint64_t session = 0;      // the client's: the same one takes over its former attachment
   std::int32_t priority = 0;
   bool take_over = false;
 };
@@ -42,24 +40,24 @@ struct ConsumerAttached {
 // kNotMain, with the node that coordinates the subscription, where that is another one.
 // Success is told on the session's loop, and not at all where the session has ended meanwhile; an
 // error on any loop, perhaps after the session's end.
-void attach_consumer(Session& session, ConsumerRequest request, Done<ConsumerAttached> done);
+void attach_consumer(Admitted<Action::kSubscribe> admitted, ConsumerRequest request,
+                     Done<ConsumerAttached> done);
 // Idempotent.
-void detach_consumer(Session& session, SubscriptionId subscription, std::uint64_t attach_epoch,
-                     StatusDone done);
+void detach_consumer(Admitted<Action::kUnsubscribe> admitted, SubscriptionId subscription,
+                     std::uint64_t attach_epoch, StatusDone done);
 
 struct StreamRequest {
   std::uint32_t stream = 0;  // the session's number for it; one that is open under it ends
-  TopicId topic = 0;
   std::uint32_t partition = 0;
-  SubscriptionId subscription = 0;
   SubscriptionCore::StreamOptions options;
 };
-void open_stream(Session& session, const StreamRequest& request, Done<StreamOpened> done);
+void open_stream(Admitted<Action::kStreamOpen> admitted, const StreamRequest& asked,
+                 Done<StreamOpened> done);
 // Idempotent. `in_hand`: what the application got, where that is known.
-void close_stream(Session& session, std::uint32_t stream,
+void close_stream(Admitted<Action::kStreamClose> admitted, std::uint32_t stream,
                   std::optional<std::vector<OffsetRange>> in_hand, StatusDone done);
 // The consumer takes so much more.
-void add_credit(Session& session, std::uint32_t stream, std::uint64_t bytes,
+void add_credit(Admitted<Action::kCredit> admitted, std::uint32_t stream, std::uint64_t bytes,
                 std::uint64_t messages);
 
 struct ConsumerAnswer {
@@ -69,6 +67,6 @@ struct ConsumerAnswer {
   std::uint64_t delay_ms = 0;  // of what is given back, until it comes again
 };
 // `done` when it is durable.
-void answer_messages(Session& session, ConsumerAnswer answer, StatusDone done);
+void answer_messages(Admitted<Action::kAnswer> admitted, ConsumerAnswer answer, StatusDone done);
 
 }  // namespace andyx::server

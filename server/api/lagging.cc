@@ -139,10 +139,7 @@ void look_at(CoreLoop& loop, Part& part, const Keep& keep) {
   }
 }
 
-}  // namespace
-
-void lagging_here(Session& session, LaggingDone done) {
-  CoreLoop& here = session.loop();
+void lagging_on_node(CoreLoop& here, LaggingDone done) {
   const auto parts = std::make_shared<std::vector<Part>>(here.node().loops.size());
   const Keep all = std::make_shared<OnLastRelease>(
       here, [parts, image = here.image_pointer(), done = std::move(done)]() mutable {
@@ -160,12 +157,18 @@ void lagging_here(Session& session, LaggingDone done) {
   }
 }
 
-void lagging_everywhere(Session& session, LaggingDone done) {
-  CoreLoop& here = session.loop();
+}  // namespace
+
+void lagging_here(FromNode admitted, LaggingDone done) {
+  lagging_on_node(admitted.loop(), std::move(done));
+}
+
+void lagging_everywhere(Admitted<Action::kOverview> admitted, LaggingDone done) {
+  CoreLoop& here = admitted.loop();
   const auto found = std::make_shared<Gathering>(here.image_pointer());
   const std::shared_ptr<void> all = std::make_shared<OnLastRelease>(
       here, [found, done = std::move(done)]() mutable { done(found->release()); });
-  lagging_here(session, [found, all](Lagging lagging) {
+  lagging_on_node(here, [found, all](Lagging lagging) {
     for (LaggingSubscription& one : lagging.subscriptions) found->add(std::move(one));
   });
   if (here.links() == nullptr) return;

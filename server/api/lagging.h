@@ -11,11 +11,10 @@
 #include <string>
 #include <vector>
 
+#include "server/api/admission.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
-
-class Session;
 
 struct LaggingSubscription {
   std::shared_ptr<const Topic> topic;
@@ -34,7 +33,8 @@ struct Lagging {
 inline constexpr std::size_t kMostLagging = 500;  // that a node tells
 
 using LaggingDone = std::move_only_function<void(Lagging)>;
-void lagging_here(Session& session, LaggingDone done);        // on the mains of this node
-void lagging_everywhere(Session& session, LaggingDone done);  // of all brokers that are alive
+void lagging_here(FromNode admitted, LaggingDone done);  // on the mains of this node
+void lagging_everywhere(Admitted<Action::kOverview> admitted,
+                        LaggingDone done);  // of all brokers that are alive
 
 }  // namespace andyx::server

@@ -75,36 +75,6 @@ void with_level(CoreLoop& here, const LevelPath& path, StatusDone done,
       });
 }
 
-Result<LevelDescription> describe(const CoreLoop& here, const LevelPath& path) {
-  const Image& image = here.image();
-  const Status there = check_exists(image, path);
-  if (!there && !is_pending_default(image, path)) return std::unexpected(there.error());
-  LevelDescription out = there ? outline_level(image, path) : LevelDescription{.path = path};
-  out.settings = shown_settings(image, path);
-  for (ShownSetting& shown : out.settings) shown.value = value_here(here, path, shown);
-  out.retention = find_retention(image, path);
-  return out;
-}
-
-// As the level is when all know the change.
-StatusDone then_describe(Session& session, LevelPath path, Done<LevelDescription> done) {
-  CoreLoop& here = session.loop();
-  return when_all_know(
-      here, [&here, path = std::move(path), done = std::move(done)](const Status& changed) mutable {
-        if (!changed) return done(std::unexpected(changed.error()));
-        done(describe(here, path));
-      });
-}
-
-}  // namespace
-
-Status check_quotas(Session& session) {
-  if (session.is_node()) return {};
-  Status may = session.loop().access().check(session, Right::kOperate, Place::cluster());
-  if (!may) may.error().message.insert(0, "only a cluster administrator can set quotas: ");
-  return may;
-}
-
 LevelDescription outline_level(const Image& image, const LevelPath& path) {
   LevelDescription out{.path = path, .children = count_children(image, path)};
   if (path.level == Level::kTopic) {
@@ -120,42 +90,150 @@ LevelDescription outline_level(const Image& image, const LevelPath& path) {
   return out;
 }
 
-Result<LevelDescription> describe_level(const Session& session, const LevelPath& path) {
-  return describe(session.loop(), path);
+Result<LevelDescription> describe(const CoreLoop& here, const LevelPath& path) {
+  const Image& image = here.image();
+  const Status there = check_exists(image, path);
+  if (!there && !is_pending_default(image, path)) return std::unexpected(there.error());
+  LevelDescription out = there ? outline_level(image, path) : LevelDescription{.path = path};
+  out.settings = shown_settings(image, path);
+  for (ShownSetting& shown : out.settings) shown.value = value_here(here, path, shown);
+  out.retention = find_retention(image, path);
+  return out;
 }
 
-void create_level(Session& session, const LevelPath& path, std::string description,
+// As the level is when all know the change.
+StatusDone then_describe(CoreLoop& here, LevelPath path, Done<LevelDescription> done) {
+  return when_all_know(
+      here, [&here, path = std::move(path), done = std::move(done)](const Status& changed) mutable {
+        if (!changed) return done(std::unexpected(changed.error()));
+        done(describe(here, path));
+      });
+}
+
+Result<LevelDescription> describe(const Admission& admitted) {
+  const auto path = LevelPath::parse(admitted.resource().path);
+  if (!path) return std::unexpected(path.error());
+  return describe(admitted.loop(), *path);
+}
+
+void set_retention(const Admission& admitted, std::optional<RetentionPolicy> policy,
+                   Done<LevelDescription> done) {
+  const auto path = LevelPath::parse(admitted.resource().path);
+  if (!path) return done(std::unexpected(path.error()));
+  CoreLoop& here = admitted.loop();
+  with_level(here, *path, then_describe(here, *path, std::move(done)),
+             [&here, command = SetRetentionCommand{path->path, policy}](StatusDone described) {
+               here.node().controller->propose(command, std::move(described));
+             });
+}
+
+}  // namespace
+
+Status check_quotas(Session& session) {
+  if (session.is_node()) return {};
+  Status may = session.loop().access().check(session, Right::kOperate, Place::cluster());
+  if (!may) may.error().message.insert(0, "only a cluster administrator can set quotas: ");
+  return may;
+}
+
+Result<LevelDescription> describe_level(Admitted<Action::kLevelDescribe> admitted) {
+  const auto path = LevelPath::parse(admitted.resource().path, Level::kComponent);
+  if (!path) return std::unexpected(path.error());
+  if (auto there = check_exists(admitted.image(), *path); !there)
+    return std::unexpected(there.error());
+  return describe(admitted.loop(), *path);
+}
+
+Result<LevelDescription> show_settings(Admitted<Action::kSettingsShow> admitted) {
+  return describe(admitted);
+}
+
+Result<LevelDescription> show_retention(Admitted<Action::kRetentionShow> admitted) {
+  return describe(admitted);
+}
+
+Result<std::vector<LevelDescription>> list_levels(Admitted<Action::kLevelList> admitted,
+                                                  std::string_view parent, std::string_view after,
+                                                  std::size_t most) {
+  const Session& session = admitted.session();
+  const Image& image = admitted.image();
+  LevelPath all{Level::kTenant, ""};  // of what is listed, the level and what its paths begin with
+  if (!parent.empty()) {
+    const auto path = LevelPath::parse(parent, Level::kProduct);
+    if (!path) return std::unexpected(path.error());
+    if (auto there = check_exists(image, *path); !there) return std::unexpected(there.error());
+    all = {below(path->level), path->path + '/'};
+  }
+  auto it = image.scopes.lower_bound(all);
+  if (!after.empty()) {
+    const auto last = LevelPath::parse(after, Level::kComponent);
+    if (!last) return std::unexpected(last.error());
+    if (last->level != all.level || !last->path.starts_with(all.path)) {
+      return fail(ErrorCode::kBadArgument,
+                  last->describe() + " is not a direct child of the path being listed",
+                  "Continue the listing after the last path of the previous page.");
+    }
+    it = first_behind(image.scopes, *last);
+  }
+  std::vector<LevelDescription> levels;
+  for (; it != image.scopes.end() && levels.size() < most; ++it) {
+    if (it->where.level != all.level || !it->where.path.starts_with(all.path)) break;
+    if (session.access().shows(session, it->where))
+      levels.push_back(outline_level(image, it->where));
+  }
+  return levels;
+}
+
+void create_level(Admitted<Action::kLevelCreate> admitted, std::string description,
                   Done<LevelDescription> done) {
-  session.loop().node().controller->propose(CreateScopeCommand{path.path, std::move(description)},
-                                            then_describe(session, path, std::move(done)));
+  const auto path = LevelPath::parse(admitted.resource().path, Level::kComponent);
+  if (!path) return done(std::unexpected(path.error()));
+  CoreLoop& here = admitted.loop();
+  here.node().controller->propose(CreateScopeCommand{path->path, std::move(description)},
+                                  then_describe(here, *path, std::move(done)));
 }
 
-void change_settings(Session& session, const LevelPath& path, Settings settings,
-                     Done<LevelDescription> done) {
-  Node& node = session.loop().node();
+void delete_level(Admitted<Action::kLevelDelete> admitted, StatusDone done) {
+  const auto path = LevelPath::parse(admitted.resource().path, Level::kComponent);
+  if (!path) return done(std::unexpected(path.error()));
+  propose(admitted.loop(), DeleteScopeCommand{path->path}, std::move(done));
+}
+
+void activate_tenant(Admitted<Action::kTenantActivate> admitted, bool active, StatusDone done) {
+  const auto path = LevelPath::parse(admitted.resource().path, Level::kTenant);
+  if (!path) return done(std::unexpected(path.error()));
+  propose(admitted.loop(), ActivateTenantCommand{path->path, active}, std::move(done));
+}
+
+void change_settings(Admitted<Action::kSettingsSet> admitted, Done<LevelDescription> done) {
+  const auto path = LevelPath::parse(admitted.resource().path);
+  if (!path) return done(std::unexpected(path.error()));
+  CoreLoop& here = admitted.loop();
+  const Settings& settings = admitted.resource().settings;
   for (const auto& [key, value] : settings) {
-    if (auto good = check_here(node, key, value); !good) return done(std::unexpected(good.error()));
+    if (auto good = check_here(here.node(), key, value); !good)
+      return done(std::unexpected(good.error()));
   }
   if (std::ranges::any_of(settings, is_quota, &Settings::value_type::first)) {
-    if (auto may = check_quotas(session); !may) return done(std::unexpected(may.error()));
+    if (auto may = check_quotas(admitted.session()); !may)
+      return done(std::unexpected(may.error()));
   }
   const bool later = std::ranges::any_of(settings, is_later);
-  SetSettingsCommand command{path.path, std::move(settings)};
-  CoreLoop& here = session.loop();
-  with_level(here, path, then_describe(session, path, std::move(done)),
+  SetSettingsCommand command{path->path, settings};
+  with_level(here, *path, then_describe(here, *path, std::move(done)),
              [&here, later, command = std::move(command)](StatusDone described) mutable {
                if (later) return propose_to_current(here, std::move(command), std::move(described));
                here.node().controller->propose(std::move(command), std::move(described));
              });
 }
 
-void change_retention(Session& session, const LevelPath& path,
-                      std::optional<RetentionPolicy> policy, Done<LevelDescription> done) {
-  CoreLoop& here = session.loop();
-  with_level(here, path, then_describe(session, path, std::move(done)),
-             [&here, command = SetRetentionCommand{path.path, policy}](StatusDone described) {
-               here.node().controller->propose(command, std::move(described));
-             });
+void change_retention(Admitted<Action::kRetentionSet> admitted, RetentionPolicy policy,
+                      Done<LevelDescription> done) {
+  set_retention(admitted, policy, std::move(done));
+}
+
+void delete_retention(Admitted<Action::kRetentionDelete> admitted, Done<LevelDescription> done) {
+  set_retention(admitted, std::nullopt, std::move(done));
 }
 
 }  // namespace andyx::server

@@ -1,5 +1,5 @@
 // Tenants, products, components and topics as levels: each has settings and a retention policy, and
-// passes them on to those below. What else changes them is proposed (operate.h).
+// passes them on to those below.
 //
 // Called on the session's loop. `done` there, or on the control loop where the controller refuses.
 #pragma once
@@ -10,14 +10,13 @@
 #include <utility>
 #include <vector>
 
+#include "server/api/admission.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/image.h"
 #include "server/core/metadata/level_path.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
-
-class Session;
 
 struct LevelDescription {
   LevelPath path;
@@ -29,20 +28,25 @@ struct LevelDescription {
   std::optional<FoundRetention> retention;  // the nearest that is set
 };
 
-// kUnknownScope, kUnknownTopic.
-Result<LevelDescription> describe_level(const Session& session, const LevelPath& path);
-// Without settings and retention, for lists; `path` is in the image.
-LevelDescription outline_level(const Image& image, const LevelPath& path);
+// kUnknownScope, kUnknownTopic. Settings and retention can also be shown for a topic.
+Result<LevelDescription> describe_level(Admitted<Action::kLevelDescribe> admitted);
+Result<LevelDescription> show_settings(Admitted<Action::kSettingsShow> admitted);
+Result<LevelDescription> show_retention(Admitted<Action::kRetentionShow> admitted);
+// Returns up to `most` children of `parent` (tenants if it is empty) that the session may see,
+// starting after `after`, without their settings and retention.
+Result<std::vector<LevelDescription>> list_levels(Admitted<Action::kLevelList> admitted,
+                                                  std::string_view parent, std::string_view after,
+                                                  std::size_t most);
 
-void create_level(Session& session, const LevelPath& path, std::string description,
+void create_level(Admitted<Action::kLevelCreate> admitted, std::string description,
                   Done<LevelDescription> done);
-// An empty value takes a setting back.
-using Settings = std::vector<std::pair<std::string, std::string>>;
-void change_settings(Session& session, const LevelPath& path, Settings settings,
-                     Done<LevelDescription> done);
+void delete_level(Admitted<Action::kLevelDelete> admitted, StatusDone done);
+void activate_tenant(Admitted<Action::kTenantActivate> admitted, bool active, StatusDone done);
+void change_settings(Admitted<Action::kSettingsSet> admitted, Done<LevelDescription> done);
 // Who has a quota cannot raise it: that takes an administrator of the cluster. kUnauthorized.
 Status check_quotas(Session& session);
-void change_retention(Session& session, const LevelPath& path,
-                      std::optional<RetentionPolicy> policy, Done<LevelDescription> done);
+void change_retention(Admitted<Action::kRetentionSet> admitted, RetentionPolicy policy,
+                      Done<LevelDescription> done);
+void delete_retention(Admitted<Action::kRetentionDelete> admitted, Done<LevelDescription> done);
 
 }  // namespace andyx::server

@@ -118,9 +118,9 @@ void join(TopicMeasures& to, TopicMeasures&& from) {
 
 }  // namespace
 
-void measure(Session& session, bool each_partition,
+void measure(Admitted<Action::kMetrics> admitted, bool each_partition,
              std::move_only_function<void(const NodeMeasures&)> done) {
-  CoreLoop& here = session.loop();
+  CoreLoop& here = admitted.loop();
   auto all = std::make_shared<NodeMeasures>();
   all->loops.resize(here.node().loops.size());
   const Keep keep = std::make_shared<OnLastRelease>(here, [all, done = std::move(done)]() mutable {

@@ -12,14 +12,13 @@
 #include <string>
 #include <vector>
 
+#include "server/api/admission.h"
 #include "server/broker/loop_counters.h"
 #include "server/broker/node.h"
 #include "server/broker/topic_counters.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
-
-class Session;
 
 struct SubscriptionMeasures {
   std::string name;
@@ -56,7 +55,7 @@ struct NodeMeasures {
   std::vector<LoopMeasures> loops;  // their topics are in `topics`
   std::map<TopicId, TopicMeasures> topics;
 };
-void measure(Session& session, bool each_partition,
+void measure(Admitted<Action::kMetrics> admitted, bool each_partition,
              std::move_only_function<void(const NodeMeasures&)> done);
 
 }  // namespace andyx::server

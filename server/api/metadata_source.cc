@@ -46,25 +46,25 @@ Result<MetadataPulls::Part> backup_part(Node& node, Position version, std::size_
 
 }  // namespace
 
-void pull_metadata(Session& session, Position from, std::size_t max_bytes, std::uint32_t wait_ms,
+void pull_metadata(FromNode admitted, Position from, std::size_t max_bytes, std::uint32_t wait_ms,
                    Done<MetadataPulls::Entries> done) {
-  with_pulls(session, std::move(done),
+  with_pulls(admitted.session(), std::move(done),
              [from, max_bytes, wait_ms](MetadataPulls& pulls, Done<MetadataPulls::Entries> pulled) {
                pulls.pull(from, max_bytes, wait_ms, std::move(pulled));
              });
 }
 
-void pull_snapshot(Session& session, Position version, std::size_t offset, std::size_t max_bytes,
+void pull_snapshot(FromNode admitted, Position version, std::size_t offset, std::size_t max_bytes,
                    Done<MetadataPulls::Part> done) {
-  with_pulls(session, std::move(done),
+  with_pulls(admitted.session(), std::move(done),
              [version, offset, max_bytes](MetadataPulls& pulls, Done<MetadataPulls::Part> pulled) {
                pulls.part(version, offset, max_bytes, std::move(pulled));
              });
 }
 
-void read_backup(Session& session, Position version, std::size_t offset, Position at_least,
-                 Done<MetadataPulls::Part> done) {
-  CoreLoop& here = session.loop();
+void read_backup(Admitted<Action::kMetadataBackup> admitted, Position version, std::size_t offset,
+                 Position at_least, Done<MetadataPulls::Part> done) {
+  CoreLoop& here = admitted.loop();
   const bool begins = version == 0;
   after_image(here, begins ? at_least : 0,
               [&here, version, offset = begins ? 0 : offset,

@@ -156,9 +156,9 @@ void raise_epoch(Opening opening, OpenDone done) {
       });
 }
 
-Status check_request(Session& session, const NamedProducerRequest& request) {
-  if (auto named = check_name(request.name, "the producer name"); !named) return named;
-  if (request.topic.empty())
+Status check_request(const Admission& admitted, const NamedProducerRequest& request) {
+  if (auto named = check_name(admitted.resource().name, "the producer name"); !named) return named;
+  if (admitted.resource().path.empty())
     return fail(ErrorCode::kBadArgument, "a named producer requires a topic",
                 "Specify the topic when you open a named producer.");
   if (request.instance > ProducerInstance::MAX)
@@ -167,7 +167,7 @@ Status check_request(Session& session, const NamedProducerRequest& request) {
   if (request.instance == ProducerInstance::single && request.session == 0)
     return fail(ErrorCode::kBadArgument, "a producer of instance type single requires a session id",
                 "Specify a random session id other than 0.");
-  if (session.producers().size() >= limits::kMaxNamedProducersPerConnection) {
+  if (admitted.session().producers().size() >= limits::kMaxNamedProducersPerConnection) {
     return fail(ErrorCode::kLimitReached,
                 "this connection has reached its limit of " +
                     std::to_string(limits::kMaxNamedProducersPerConnection) +
@@ -180,20 +180,22 @@ Status check_request(Session& session, const NamedProducerRequest& request) {
 
 }  // namespace
 
-void open_producer(Session& session, Done<ProducerOpened> done) {
-  session.loop().node().producer_ids.take(
+void open_producer(Admitted<Action::kProducerOpen> admitted, Done<ProducerOpened> done) {
+  admitted.loop().node().producer_ids.take(
       [done = std::move(done)](const Result<ProducerId>& id) mutable {
         if (!id) return done(std::unexpected(id.error()));
         done(ProducerOpened{.id = *id});
       });
 }
 
-void open_named_producer(Session& session, NamedProducerRequest request,
+void open_named_producer(Admitted<Action::kProducerOpen> admitted, NamedProducerRequest request,
                          Done<ProducerOpened> done) {
-  CoreLoop& here = session.loop();
-  if (auto good = check_request(session, request); !good)
+  const std::string name(admitted.resource().name);
+  Session& session = admitted.session();
+  CoreLoop& here = admitted.loop();
+  if (auto good = check_request(admitted, request); !good)
     return done(std::unexpected(good.error()));
-  const auto found = here.image().topic_named(request.topic);
+  const auto found = here.image().topic_named(admitted.resource().path);
   if (!found) return done(std::unexpected(found.error()));
   const Topic& topic = **found;
   if (auto active = check_active(topic); !active) return done(std::unexpected(active.error()));
@@ -202,8 +204,8 @@ void open_named_producer(Session& session, NamedProducerRequest request,
   Opening opening{.here = &here,
                   .home = &producer_home(here.node(), topic),
                   .topic = topic.name,
-                  .key = {topic.id, request.name},
-                  .spec = {request.name, request.instance, request.session},
+                  .key = {topic.id, name},
+                  .spec = {name, request.instance, request.session},
                   .who = {.connection = session.id(),
                           .session = request.session,
                           .peer = session.peer(),
@@ -220,14 +222,14 @@ void open_named_producer(Session& session, NamedProducerRequest request,
   });
 }
 
-void close_producer(Session& session, ProducerId id, StatusDone done) {
-  auto& producers = session.producers();
+void close_producer(Admitted<Action::kProducerClose> admitted, ProducerId id, StatusDone done) {
+  auto& producers = admitted.session().producers();
   const auto found = std::ranges::find(producers, id, &Session::Producer::producer_id);
   if (found == producers.end()) return done({});
   const Session::Producer producer = std::move(*found);
   std::erase_if(producers, [&](const auto& one) { return one.producer_id == id; });
   producer.home->net_loop().post(
-      [producer, session_id = session.id(), done = std::move(done)]() mutable {
+      [producer, session_id = admitted.session().id(), done = std::move(done)]() mutable {
         producer.home->producer_places().release({producer.topic, producer.name}, session_id,
                                                  producer.producer_id);
         done({});
@@ -307,10 +309,11 @@ NodeLinks::Done then_read(NodeId node, Done<NamedProducers> done) {
 
 }  // namespace
 
-void create_named_producer(Session& session, const std::string& topic, const std::string& name,
-                           ProducerInstance instance, Done<NamedProducers> done) {
-  CoreLoop& here = session.loop();
-  const auto home = home_of(session, topic);
+void create_named_producer(Admitted<Action::kProducerCreate> admitted, ProducerInstance instance,
+                           Done<NamedProducers> done) {
+  const std::string topic(admitted.resource().path), name(admitted.resource().name);
+  CoreLoop& here = admitted.loop();
+  const auto home = home_of(admitted.session(), topic);
   if (!home) return done(std::unexpected(home.error()));
   if (home->elsewhere != 0) {
     const auto fill = [topic, name, instance](flatbuffers::FlatBufferBuilder& builder) {
@@ -334,21 +337,21 @@ void create_named_producer(Session& session, const std::string& topic, const std
       }));
 }
 
-void delete_named_producer(Session& session, const std::string& topic, const std::string& name,
-                           StatusDone done) {
-  const auto at = home_of(session, topic);
+void delete_named_producer(Admitted<Action::kProducerDelete> admitted, StatusDone done) {
+  const std::string topic(admitted.resource().path), name(admitted.resource().name);
+  const auto at = home_of(admitted.session(), topic);
   if (!at) return done(std::unexpected(at.error()));
   if (const NodeId node = at->elsewhere; node != 0) {
     const auto fill = [topic, name](flatbuffers::FlatBufferBuilder& builder) {
       return node_body(protocol::Body::ProducerDelete,
                        protocol::CreateProducerDeleteDirect(builder, topic.c_str(), name.c_str()));
     };
-    return pass_on(session.loop(), node, fill,
+    return pass_on(admitted.loop(), node, fill,
                    [node, done = std::move(done)](const Result<NodeFrame>& answer) mutable {
                      done(answer ? Status{} : std::unexpected(said_by(node, answer.error())));
                    });
   }
-  CoreLoop& home = producer_home(session.loop().node(), *at->topic);
+  CoreLoop& home = producer_home(admitted.loop().node(), *at->topic);
   home.net_loop().post([&home, path = at->topic->name, key = ProducerKey{at->topic->id, name},
                         done = std::move(done)]() mutable {
     auto ids = home.producer_places().open_ids(key);
@@ -364,14 +367,15 @@ void delete_named_producer(Session& session, const std::string& topic, const std
 }
 
 // The records are known everywhere; who has one open, at home only.
-void list_named_producers(Session& session, const std::string& topic, const std::string& after,
+void list_named_producers(Admitted<Action::kProducerList> admitted, const std::string& after,
                           Done<NamedProducers> done) {
-  CoreLoop& here = session.loop();
+  const std::string topic(admitted.resource().path);
+  CoreLoop& here = admitted.loop();
   const auto found = here.image().topic_named(topic);
   if (!found) return done(std::unexpected(found.error()));
   const auto home = check_producer_home(here.node(), **found);
   if (home) return describe(here, **found, records_behind(**found, after), std::move(done));
-  if (session.node_id() != 0) return done(std::unexpected(home.error()));
+  if (admitted.session().node_id() != 0) return done(std::unexpected(home.error()));
   const NodeId node = home.error().node;
   auto without = [topic = *found, after, node](const Error& error) {
     NamedProducers out;

@@ -11,12 +11,11 @@
 #include <vector>
 
 #include "data_generated.h"
+#include "server/api/admission.h"
 #include "server/core/metadata/image.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
-
-class Session;
 
 struct ProducerOpened {
   ProducerId id = 0;
@@ -24,10 +23,9 @@ struct ProducerOpened {
 };
 
 // An id for an idempotent producer without a name.
-void open_producer(Session& session, Done<ProducerOpened> done);
+void open_producer(Admitted<Action::kProducerOpen> admitted, Done<ProducerOpened> done);
 
 struct NamedProducerRequest {
-  std::string topic, name;
   protocol::ProducerInstance instance{};
   std::uint64_t session = 0;  // the client's: the same one takes its place over
   ProducerId resumed_id = 0;  // of a reconnect
@@ -36,9 +34,10 @@ struct NamedProducerRequest {
 // First the place at its home loop, then the epoch in the metadata; `done` when every main of the
 // topic, on whatever node, knows the epoch. Not at all where the session has ended meanwhile.
 // kNotMain, with the node to go to, where the topic's producers have their home elsewhere.
-void open_named_producer(Session& session, NamedProducerRequest request, Done<ProducerOpened> done);
+void open_named_producer(Admitted<Action::kProducerOpen> admitted, NamedProducerRequest request,
+                         Done<ProducerOpened> done);
 // Idempotent.
-void close_producer(Session& session, ProducerId id, StatusDone done);
+void close_producer(Admitted<Action::kProducerClose> admitted, ProducerId id, StatusDone done);
 
 struct NamedProducers {
   struct Entry {
@@ -53,12 +52,11 @@ struct NamedProducers {
   bool more = false;
   std::string note;  // why it is not known who has them open; empty: it is
 };
-void create_named_producer(Session& session, const std::string& topic, const std::string& name,
+void create_named_producer(Admitted<Action::kProducerCreate> admitted,
                            protocol::ProducerInstance instance, Done<NamedProducers> done);
-void delete_named_producer(Session& session, const std::string& topic, const std::string& name,
-                           StatusDone done);
+void delete_named_producer(Admitted<Action::kProducerDelete> admitted, StatusDone done);
 // Those behind `after`, by name; as many as one answer of a node has.
-void list_named_producers(Session& session, const std::string& topic, const std::string& after,
+void list_named_producers(Admitted<Action::kProducerList> admitted, const std::string& after,
                           Done<NamedProducers> done);
 
 }  // namespace andyx::server

@@ -7,8 +7,9 @@
 
 namespace andyx::server {
 
-void look_at_node(Session& session, std::move_only_function<void(const NodeOverview&)> done) {
-  CoreLoop& here = session.loop();
+void look_at_node(Admitted<Action::kNodeStatus> admitted,
+                  std::move_only_function<void(const NodeOverview&)> done) {
+  CoreLoop& here = admitted.loop();
   auto loops = std::make_shared<std::vector<NodeOverview::Loop>>(here.node().loops.size());
   auto all =
       std::make_shared<OnLastRelease>(here, [&here, loops, done = std::move(done)]() mutable {

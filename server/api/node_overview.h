@@ -7,12 +7,11 @@
 #include <memory>
 #include <vector>
 
+#include "server/api/admission.h"
 #include "server/broker/node.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
-
-class Session;
 
 struct NodeOverview {
   struct Loop {
@@ -24,6 +23,7 @@ struct NodeOverview {
   std::vector<Loop> loops;
   storage::ShardStatus storage;
 };
-void look_at_node(Session& session, std::move_only_function<void(const NodeOverview&)> done);
+void look_at_node(Admitted<Action::kNodeStatus> admitted,
+                  std::move_only_function<void(const NodeOverview&)> done);
 
 }  // namespace andyx::server

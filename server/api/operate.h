@@ -1,16 +1,21 @@
-// What is proposed to the metadata and has no more to say than whether it was taken. Wish has all
-// that there is (server/core/metadata/command.h).
+// What an operator changes about the cluster. `done` is called on the session's loop when all nodes
+// know the change, or on the control loop if the controller rejects it.
 #pragma once
 
+#include "server/api/admission.h"
 #include "server/metadata/controller.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
 
-class Session;
-
-// `done` on the session's loop when the change is known as when_all_know() says; on the control
-// loop where the controller refuses it.
-void propose(Session& session, Wish wish, StatusDone done);
+void remove_node(Admitted<Action::kClusterRemove> admitted, NodeId node, StatusDone done);
+void drain_node(Admitted<Action::kClusterDrain> admitted, NodeId node, bool on, StatusDone done);
+void allow_replacement(Admitted<Action::kClusterReplace> admitted, NodeId node,
+                       bool accept_data_loss, StatusDone done);
+void pause_balancing(Admitted<Action::kClusterBalance> admitted, bool paused, StatusDone done);
+// The topic in `move` or `election` is taken from the token.
+void move_partition(Admitted<Action::kPartitionMove> admitted, PartitionMove move, StatusDone done);
+void elect_main(Admitted<Action::kPartitionElect> admitted, PartitionElect election,
+                StatusDone done);
 
 }  // namespace andyx::server

@@ -14,8 +14,8 @@ constexpr std::uint32_t kMaxReadWaitMs = 60'000;
 
 }  // namespace
 
-void read(Session& session, const ReadRequest& request, Done<BatchesRead> done) {
-  CoreLoop& here = session.loop();
+void read(Admitted<Action::kRead> admitted, const ReadRequest& request, Done<BatchesRead> done) {
+  CoreLoop& here = admitted.loop();
   const PartitionReader::Request wanted{
       .offset = request.offset,
       .max_bytes = std::clamp<std::size_t>(request.max_bytes, 1, limits::kMaxReadBytes),
@@ -23,7 +23,7 @@ void read(Session& session, const ReadRequest& request, Done<BatchesRead> done) 
                          ? 0
                          : here.net_loop().now_ms() + std::min(request.max_wait_ms, kMaxReadWaitMs),
       .epoch = request.epoch};
-  with_partition(here, request.topic, request.partition,
+  with_partition(here, admitted.resource().topic, request.partition,
                  [wanted, done = std::move(done)](Result<Partition*> found) mutable {
                    if (!found) return done(std::unexpected(found.error()));
                    (*found)->reader().read(wanted, std::move(done));
@@ -50,12 +50,13 @@ void look_up_here(CoreLoop& here, TopicId topic, std::uint32_t partition, const 
 
 }  // namespace
 
-void look_up_offset(Session& session, TopicId topic, std::uint32_t partition,
+void look_up_offset(Admitted<Action::kOffsetLookup> admitted, std::uint32_t partition,
                     const protocol::Start& at, Done<FoundOffset> done) {
-  CoreLoop& here = session.loop();
+  const TopicId topic = admitted.resource().topic;
+  CoreLoop& here = admitted.loop();
   const PartitionRecord* record = here.image().find_partition(topic, partition);
   const NodeId main = record == nullptr ? 0 : record->main;
-  if (main == 0 || main == here.node().config.node_id || session.node_id() != 0)
+  if (main == 0 || main == here.node().config.node_id || admitted.session().node_id() != 0)
     return look_up_here(here, topic, partition, at, std::move(done));
   const auto fill = [topic, partition, at](flatbuffers::FlatBufferBuilder& builder) {
     return node_body(protocol::Body::LookupOffset,

@@ -3,15 +3,14 @@
 
 #include <cstdint>
 
+#include "server/api/admission.h"
 #include "server/broker/partition/read_request.h"
 
 namespace andyx::server {
 
-class Session;
-
 // kNotMain, kOffsetOutOfRange, kCorrupt (with the offset to go on at). On the partition's loop as a
 // rule.
-void read(Session& session, const ReadRequest& request, Done<BatchesRead> done);
+void read(Admitted<Action::kRead> admitted, const ReadRequest& request, Done<BatchesRead> done);
 
 struct FoundOffset {
   Offset offset = 0;
@@ -19,7 +18,7 @@ struct FoundOffset {
 };
 
 // The offset that a position means now. Asks the partition's main where that is another node.
-void look_up_offset(Session& session, TopicId topic, std::uint32_t partition,
+void look_up_offset(Admitted<Action::kOffsetLookup> admitted, std::uint32_t partition,
                     const protocol::Start& at, Done<FoundOffset> done);
 
 }  // namespace andyx::server

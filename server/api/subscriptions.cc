@@ -5,7 +5,6 @@
 
 #include "frame_generated.h"
 #include "server/api/at_position.h"
-#include "server/api/operate.h"
 #include "server/broker/follow.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
@@ -129,16 +128,16 @@ void describe(CoreLoop& here, const Describing& to, SubscriptionDescribed done) 
 
 }  // namespace
 
-void describe_subscription(Session& session, std::string_view topic, std::string_view name,
+void describe_subscription(Admitted<Action::kSubscriptionDescribe> admitted,
                            SubscriptionDescribed done) {
-  auto to = find(session.loop(), topic, name);
+  auto to = find(admitted.loop(), admitted.resource().path, admitted.resource().name);
   if (!to) return done(std::unexpected(to.error()));
-  describe(session.loop(), *to, std::move(done));
+  describe(admitted.loop(), *to, std::move(done));
 }
 
-void describe_subscription_here(Session& session, LocalSubscription of,
+void describe_subscription_here(FromNode admitted, LocalSubscription of,
                                 SubscriptionDescribed done) {
-  CoreLoop& here = session.loop();
+  CoreLoop& here = admitted.loop();
   const Position version = of.version;
   after_image(here, version,
               [&here, of = std::move(of), done = std::move(done)](const Status& known) mutable {
@@ -157,14 +156,22 @@ void describe_subscription_here(Session& session, LocalSubscription of,
               });
 }
 
+Result<std::shared_ptr<const Topic>> list_subscriptions(
+    Admitted<Action::kSubscriptionList> admitted) {
+  return admitted.image().topic_named(admitted.resource().path);
+}
+
 // ---- Changing ----
 
-void create_subscription(Session& session, TopicName topic, SubscriptionSpec spec,
+void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, SubscriptionSpec spec,
                          SubscriptionDescribed done) {
-  CoreLoop& here = session.loop();
-  TopicName name = topic;
+  auto topic = TopicName::parse(admitted.resource().path);
+  if (!topic) return done(std::unexpected(topic.error()));
+  spec.name = admitted.resource().name;
+  CoreLoop& here = admitted.loop();
+  TopicName name = *topic;
   here.node().controller->create_subscription(
-      std::move(topic), std::move(spec),
+      std::move(*topic), std::move(spec),
       [&here, name = std::move(name),
        done = std::move(done)](Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
         if (!record) return done(std::unexpected(record.error()));
@@ -181,8 +188,12 @@ void create_subscription(Session& session, TopicName topic, SubscriptionSpec spe
       });
 }
 
-void delete_subscription(Session& session, TopicName topic, std::string name, StatusDone done) {
-  propose(session, SubscriptionDeletion{std::move(topic), std::move(name)}, std::move(done));
+void delete_subscription(Admitted<Action::kSubscriptionDelete> admitted, StatusDone done) {
+  auto topic = TopicName::parse(admitted.resource().path);
+  if (!topic) return done(std::unexpected(topic.error()));
+  propose(admitted.loop(),
+          SubscriptionDeletion{std::move(*topic), std::string(admitted.resource().name)},
+          std::move(done));
 }
 
 // ---- Moving ----
@@ -203,9 +214,9 @@ AtPosition reset(const SubscriptionDescription& what, const protocol::Start& to,
 
 }  // namespace
 
-void reset_subscription(Session& session, std::string_view topic, std::string_view name,
-                        const protocol::Start& to, std::int32_t partition, StatusDone done) {
-  const auto found = find(session.loop(), topic, name);
+void reset_subscription(Admitted<Action::kSubscriptionReset> admitted, const protocol::Start& to,
+                        std::int32_t partition, StatusDone done) {
+  const auto found = find(admitted.loop(), admitted.resource().path, admitted.resource().name);
   if (!found) return done(std::unexpected(found.error()));
   auto partitions = named_partitions(*(*found)->topic, partition, to);
   if (!partitions) return done(std::unexpected(partitions.error()));
@@ -216,17 +227,17 @@ void reset_subscription(Session& session, std::string_view topic, std::string_vi
                          builder, what->topic->name.path().c_str(), what->record->name.c_str(), &to,
                          -1, &share.partitions, version));
   };
-  at_position_on_mains(session.loop(), reset(**found, to, std::move(*partitions)), remote,
+  at_position_on_mains(admitted.loop(), reset(**found, to, std::move(*partitions)), remote,
                        std::move(done));
 }
 
-void reset_subscription_here(Session& session, std::string_view topic, std::string_view name,
+void reset_subscription_here(FromNode admitted, std::string_view topic, std::string_view name,
                              const protocol::Start& to, std::vector<std::uint32_t> partitions,
                              StatusDone done) {
-  const auto found = find(session.loop(), topic, name);
+  const auto found = find(admitted.loop(), topic, name);
   if (!found) return done(std::unexpected(found.error()));
   if (auto good = check_position(to); !good) return done(good);
-  at_position_here(session.loop(), reset(**found, to, std::move(partitions)), std::move(done));
+  at_position_here(admitted.loop(), reset(**found, to, std::move(partitions)), std::move(done));
 }
 
 }  // namespace andyx::server

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common_generated.h"
+#include "server/api/admission.h"
 #include "server/api/consumers_view.h"
 #include "server/core/metadata/image.h"
 #include "server/core/subscription/subscription_core.h"
@@ -17,8 +18,6 @@
 #include "server/runtime/done.h"
 
 namespace andyx::server {
-
-class Session;
 
 struct SubscriptionOnPartition {
   Offset start = 0;  // of the partition's log
@@ -40,15 +39,18 @@ struct SubscriptionDescription {
 using SubscriptionDescribed = Done<std::shared_ptr<const SubscriptionDescription>>;
 
 // `done` when its start is fixed and durable on every partition.
-void create_subscription(Session& session, TopicName topic, SubscriptionSpec spec,
+void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, SubscriptionSpec spec,
                          SubscriptionDescribed done);
-void delete_subscription(Session& session, TopicName topic, std::string name, StatusDone done);
+void delete_subscription(Admitted<Action::kSubscriptionDelete> admitted, StatusDone done);
+// Returns the topic, whose `subscriptions` are the list.
+Result<std::shared_ptr<const Topic>> list_subscriptions(
+    Admitted<Action::kSubscriptionList> admitted);
 // Within limits::kNodeGatherMs: a partition whose main does not answer is listed with the reason.
-void describe_subscription(Session& session, std::string_view topic, std::string_view name,
+void describe_subscription(Admitted<Action::kSubscriptionDescribe> admitted,
                            SubscriptionDescribed done);
 // To a position, on one partition or (-1) on all. What was answered or in flight is forgotten.
-void reset_subscription(Session& session, std::string_view topic, std::string_view name,
-                        const protocol::Start& to, std::int32_t partition, StatusDone done);
+void reset_subscription(Admitted<Action::kSubscriptionReset> admitted, const protocol::Start& to,
+                        std::int32_t partition, StatusDone done);
 
 // ---- What another node asks for these: of partitions that have their main here.
 struct LocalSubscription {
@@ -56,8 +58,9 @@ struct LocalSubscription {
   Position version = 0;         // of the metadata that this node is to know first
   bool with_consumers = false;  // this node has the coordinator
 };
-void describe_subscription_here(Session& session, LocalSubscription of, SubscriptionDescribed done);
-void reset_subscription_here(Session& session, std::string_view topic, std::string_view name,
+void describe_subscription_here(FromNode admitted, LocalSubscription of,
+                                SubscriptionDescribed done);
+void reset_subscription_here(FromNode admitted, std::string_view topic, std::string_view name,
                              const protocol::Start& to, std::vector<std::uint32_t> partitions,
                              StatusDone done);
 

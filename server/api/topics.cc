@@ -5,7 +5,6 @@
 
 #include "frame_generated.h"
 #include "server/api/at_position.h"
-#include "server/api/operate.h"
 #include "server/broker/follow.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
@@ -92,15 +91,15 @@ void describe(CoreLoop& here, std::shared_ptr<const Topic> topic, Done<TopicDesc
 
 }  // namespace
 
-void describe_topic(Session& session, std::string_view name, Done<TopicDescription> done) {
-  auto topic = session.image().topic_named(name);
+void describe_topic(Admitted<Action::kTopicDescribe> admitted, Done<TopicDescription> done) {
+  auto topic = admitted.image().topic_named(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
-  describe(session.loop(), std::move(*topic), std::move(done));
+  describe(admitted.loop(), std::move(*topic), std::move(done));
 }
 
-void describe_topic_here(Session& session, std::string name, Position version,
+void describe_topic_here(FromNode admitted, std::string name, Position version,
                          Done<TopicDescription> done) {
-  CoreLoop& here = session.loop();
+  CoreLoop& here = admitted.loop();
   after_image(here, version,
               [&here, name = std::move(name), done = std::move(done)](const Status& known) mutable {
                 if (!known) return done(std::unexpected(known.error()));
@@ -121,8 +120,12 @@ void describe_topic_here(Session& session, std::string name, Position version,
 
 // ---- Changing ----
 
-void create_topic(Session& session, TopicProposal topic, Done<TopicDescription> done) {
-  CoreLoop& here = session.loop();
+void create_topic(Admitted<Action::kTopicCreate> admitted, TopicProposal topic,
+                  Done<TopicDescription> done) {
+  auto name = TopicName::parse(admitted.resource().path);
+  if (!name) return done(std::unexpected(name.error()));
+  topic.name = std::move(*name);
+  CoreLoop& here = admitted.loop();
   here.node().controller->create_topic(
       std::move(topic),
       [&here, done = std::move(done)](Result<std::shared_ptr<const Topic>> created) mutable {
@@ -135,8 +138,12 @@ void create_topic(Session& session, TopicProposal topic, Done<TopicDescription> 
 
 // A start that failed (a full disk, a main that is away) is made up for when it is asked for again:
 // the description is true anyhow.
-void alter_topic(Session& session, TopicAlteration change, Done<TopicDescription> done) {
-  CoreLoop& here = session.loop();
+void alter_topic(Admitted<Action::kTopicAlter> admitted, TopicAlteration change,
+                 Done<TopicDescription> done) {
+  auto name = TopicName::parse(admitted.resource().path);
+  if (!name) return done(std::unexpected(name.error()));
+  change.name = std::move(*name);
+  CoreLoop& here = admitted.loop();
   here.node().controller->alter_topic(
       std::move(change),
       [&here, done = std::move(done)](Result<std::shared_ptr<const Topic>> changed) mutable {
@@ -154,8 +161,10 @@ void alter_topic(Session& session, TopicAlteration change, Done<TopicDescription
       });
 }
 
-void delete_topic(Session& session, TopicName name, StatusDone done) {
-  propose(session, TopicDeletion{std::move(name)}, std::move(done));
+void delete_topic(Admitted<Action::kTopicDelete> admitted, StatusDone done) {
+  auto name = TopicName::parse(admitted.resource().path);
+  if (!name) return done(std::unexpected(name.error()));
+  propose(admitted.loop(), TopicDeletion{std::move(*name)}, std::move(done));
 }
 
 // ---- Finding ----
@@ -191,11 +200,14 @@ void create_missing(CoreLoop& here, std::shared_ptr<WantedTopics> wanted,
 
 }  // namespace
 
-void find_topics(Session& session, const std::vector<std::string>& names, bool for_produce,
-                 Found done) {
-  CoreLoop& here = session.loop();
+void find_topics(Admitted<Action::kFindTopics> admitted, const std::vector<std::string>& names,
+                 bool for_produce, Found done) {
+  CoreLoop& here = admitted.loop();
   auto wanted = std::make_shared<WantedTopics>();
-  for (const std::string& name : names) wanted->push_back({name, here.image().topic_named(name)});
+  for (const std::string& name : names) {
+    const Status may = check_topic(admitted, name, for_produce);
+    wanted->push_back({name, may ? here.image().topic_named(name) : std::unexpected(may.error())});
+  }
   if (for_produce && here.node().config.auto_create_topics)
     return create_missing(here, wanted, wanted->begin(), std::move(done));
   for (WantedTopic& one : *wanted) {
@@ -206,6 +218,25 @@ void find_topics(Session& session, const std::vector<std::string>& names, bool f
              "Check the topic name. If it is correct, create the topic before you produce to it.");
   }
   done(*wanted);
+}
+
+Result<std::vector<const Topic*>> list_topics(Admitted<Action::kTopicList> admitted,
+                                              std::string_view prefix, std::string_view after,
+                                              std::size_t most) {
+  const Session& session = admitted.session();
+  const auto& all = admitted.image().topics;
+  auto it = all.begin();
+  if (!after.empty()) {
+    const auto name = TopicName::parse(after);
+    if (!name) return std::unexpected(name.error());
+    it = first_behind(all, *name);
+  }
+  std::vector<const Topic*> topics;
+  for (; it != all.end() && topics.size() < most; ++it) {
+    if (it->name.path().starts_with(prefix) && session.access().shows(session, *it))
+      topics.push_back(&*it);
+  }
+  return topics;
 }
 
 // ---- Emptying. The copies follow as with retention ----
@@ -229,9 +260,9 @@ AtPosition purge(std::shared_ptr<const Topic> topic, const protocol::Start& befo
 
 }  // namespace
 
-void purge_topic(Session& session, std::string_view name, const protocol::Start& before,
+void purge_topic(Admitted<Action::kTopicPurge> admitted, const protocol::Start& before,
                  std::int32_t partition, StatusDone done) {
-  const auto topic = session.image().topic_named(name);
+  const auto topic = admitted.image().topic_named(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
   auto partitions = named_partitions(**topic, partition, before);
   if (!partitions) return done(std::unexpected(partitions.error()));
@@ -241,16 +272,16 @@ void purge_topic(Session& session, std::string_view name, const protocol::Start&
                      protocol::CreateTopicPurgeDirect(builder, topic->name.path().c_str(), &before,
                                                       -1, &share.partitions, version));
   };
-  at_position_on_mains(session.loop(), purge(*topic, before, std::move(*partitions)), remote,
+  at_position_on_mains(admitted.loop(), purge(*topic, before, std::move(*partitions)), remote,
                        std::move(done));
 }
 
-void purge_topic_here(Session& session, std::string_view name, const protocol::Start& before,
+void purge_topic_here(FromNode admitted, std::string_view name, const protocol::Start& before,
                       std::vector<std::uint32_t> partitions, StatusDone done) {
-  const auto topic = session.image().topic_named(name);
+  const auto topic = admitted.image().topic_named(name);
   if (!topic) return done(std::unexpected(topic.error()));
   if (auto good = check_position(before); !good) return done(good);
-  at_position_here(session.loop(), purge(*topic, before, std::move(partitions)), std::move(done));
+  at_position_here(admitted.loop(), purge(*topic, before, std::move(partitions)), std::move(done));
 }
 
 }  // namespace andyx::server

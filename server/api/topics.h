@@ -11,14 +11,13 @@
 #include <vector>
 
 #include "common_generated.h"
+#include "server/api/admission.h"
 #include "server/core/base/range_map.h"
 #include "server/core/metadata/image.h"
 #include "server/core/metadata/proposal.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
-
-class Session;
 
 struct PartitionDescription {
   Offset start = 0, committed = 0;
@@ -37,12 +36,15 @@ struct TopicDescription {
   std::vector<PartitionDescription> partitions;  // all of them
 };
 
+// The name in `topic` or `change` is taken from the token.
 // `done` when every node that has a main of the topic knows it.
-void create_topic(Session& session, TopicProposal topic, Done<TopicDescription> done);
+void create_topic(Admitted<Action::kTopicCreate> admitted, TopicProposal topic,
+                  Done<TopicDescription> done);
 // `done` when its subscriptions have their start on every new partition.
-void alter_topic(Session& session, TopicAlteration change, Done<TopicDescription> done);
-void delete_topic(Session& session, TopicName name, StatusDone done);
-void describe_topic(Session& session, std::string_view name, Done<TopicDescription> done);
+void alter_topic(Admitted<Action::kTopicAlter> admitted, TopicAlteration change,
+                 Done<TopicDescription> done);
+void delete_topic(Admitted<Action::kTopicDelete> admitted, StatusDone done);
+void describe_topic(Admitted<Action::kTopicDescribe> admitted, Done<TopicDescription> done);
 
 // Topics by the names that a client has for them. Where it is to produce to them, missing ones are
 // created if that is allowed.
@@ -51,18 +53,24 @@ struct WantedTopic {
   Result<std::shared_ptr<const Topic>> topic;
 };
 using WantedTopics = std::vector<WantedTopic>;
-void find_topics(Session& session, const std::vector<std::string>& names, bool for_produce,
-                 std::move_only_function<void(const WantedTopics&)> done);
+void find_topics(Admitted<Action::kFindTopics> admitted, const std::vector<std::string>& names,
+                 bool for_produce, std::move_only_function<void(const WantedTopics&)> done);
+
+// Returns up to `most` topics that the session may see, in order, starting after the topic `after`
+// if that is not empty. The pointers are valid until control returns to the loop.
+Result<std::vector<const Topic*>> list_topics(Admitted<Action::kTopicList> admitted,
+                                              std::string_view prefix, std::string_view after,
+                                              std::size_t most);
 
 // Deletes the messages below a position, of one partition or (-1) of all.
-void purge_topic(Session& session, std::string_view name, const protocol::Start& before,
+void purge_topic(Admitted<Action::kTopicPurge> admitted, const protocol::Start& before,
                  std::int32_t partition, StatusDone done);
 
 // ---- What another node asks for these: of partitions that have their main here. The first waits
 // until this node knows the metadata up to `version`.
-void describe_topic_here(Session& session, std::string name, Position version,
+void describe_topic_here(FromNode admitted, std::string name, Position version,
                          Done<TopicDescription> done);
-void purge_topic_here(Session& session, std::string_view name, const protocol::Start& before,
+void purge_topic_here(FromNode admitted, std::string_view name, const protocol::Start& before,
                       std::vector<std::uint32_t> partitions, StatusDone done);
 
 }  // namespace andyx::server

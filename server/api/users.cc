@@ -57,12 +57,13 @@ void change_users(CoreLoop& here, std::string name, Wish wish, Done<UserChange> 
 
 }  // namespace
 
-void create_user(Session& session, IdentitySpec spec, const Settings& quotas,
+void create_user(Admitted<Action::kUserCreate> admitted, IdentitySpec spec, const Settings& quotas,
                  Done<UserChange> done) {
-  CoreLoop& here = session.loop();
+  spec.name = admitted.resource().path;
+  CoreLoop& here = admitted.loop();
   if (auto good = change_quotas(spec.quotas, quotas); !good)
     return done(std::unexpected(good.error()));
-  if (auto may = check(session, spec.token ? "token create" : "user create", spec.name,
+  if (auto may = check(admitted.session(), spec.token ? "token create" : "user create", spec.name,
                        {.grants = spec.grants, .quotas = !quotas.empty()},
                        text_of(spec.grants, spec.verifier, spec.expires_us, quotas));
       !may)
@@ -71,8 +72,11 @@ void create_user(Session& session, IdentitySpec spec, const Settings& quotas,
   change_users(here, std::move(name), CreateIdentityCommand{std::move(spec)}, std::move(done));
 }
 
-void alter_user(Session& session, AlterIdentityCommand change, Done<UserChange> done) {
-  CoreLoop& here = session.loop();
+void alter_user(Admitted<Action::kUserAlter> admitted, AlterIdentityCommand change,
+                Done<UserChange> done) {
+  change.name = admitted.resource().path;
+  Session& session = admitted.session();
+  CoreLoop& here = admitted.loop();
   const auto identity = here.image().identities.find(std::string_view(change.name));
   if (!identity) return done(std::unexpected(unknown(change.name)));
   // Not of who comes from an identity provider: he would get in without it.
@@ -96,13 +100,26 @@ void alter_user(Session& session, AlterIdentityCommand change, Done<UserChange> 
   change_users(here, std::move(name), std::move(change), std::move(done));
 }
 
-void delete_user(Session& session, const std::string& name, Done<UserChange> done) {
-  CoreLoop& here = session.loop();
+void delete_user(Admitted<Action::kUserDelete> admitted, Done<UserChange> done) {
+  const std::string name(admitted.resource().path);
+  CoreLoop& here = admitted.loop();
   const auto identity = here.image().identities.find(std::string_view(name));
   if (!identity) return done(std::unexpected(unknown(name)));
-  if (auto may = check(session, "user delete", name, {.grants = identity->spec.grants}); !may)
+  if (auto may = check(admitted.session(), "user delete", name, {.grants = identity->spec.grants});
+      !may)
     return done(std::unexpected(may.error()));
   change_users(here, name, DeleteIdentityCommand{name, hash_content(*identity)}, std::move(done));
+}
+
+std::vector<const Identity*> list_users(Admitted<Action::kUserList> admitted, bool tokens,
+                                        std::string_view after, std::size_t most) {
+  const Session& session = admitted.session();
+  const auto& all = admitted.image().identities;
+  std::vector<const Identity*> users;
+  for (auto it = first_behind(all, after); it != all.end() && users.size() < most; ++it) {
+    if (it->spec.token == tokens && session.access().shows(session, *it)) users.push_back(&*it);
+  }
+  return users;
 }
 
 }  // namespace andyx::server

@@ -74,4 +74,8 @@ void propose_to_current(CoreLoop& here, Wish wish, StatusDone done) {
             });
 }
 
+void propose(CoreLoop& here, Wish wish, StatusDone done) {
+  here.node().controller->propose(std::move(wish), when_all_know(here, std::move(done)));
+}
+
 }  // namespace andyx::server

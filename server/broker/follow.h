@@ -28,4 +28,8 @@ StatusDone when_all_know(CoreLoop& here, StatusDone done);
 // kUnsupportedVersion while there is such a node. `done` when this loop knows the outcome.
 void propose_to_current(CoreLoop& here, Wish wish, StatusDone done);
 
+// Proposes a change that has no result. `done` is called on `here` when all nodes know the change,
+// or on the control loop if the controller rejects it.
+void propose(CoreLoop& here, Wish wish, StatusDone done);
+
 }  // namespace andyx::server

@@ -308,7 +308,9 @@ void answer_metrics(const Asker& asker, Request request, Respond respond) {
   // Other parameters are ignored, because a scrape configuration may add its own.
   const auto partitions = Input::query(request).text("partitions");
   const bool each_partition = partitions == "yes" || partitions == "true";
-  measure(session, each_partition,
+  auto admitted = admit<Action::kMetrics>(session);
+  if (!admitted) return respond(problem(admitted.error()));
+  measure(std::move(*admitted), each_partition,
           [&loop = session.loop(), id = session.id(), open_metrics, each_partition,
            respond = std::move(respond)](const NodeMeasures& measures) mutable {
             Session* const still = loop.find_session(id);

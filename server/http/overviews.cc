@@ -141,25 +141,28 @@ void list_lagging(const Asker& asker, const Request& request, Respond respond) {
   Input query = Input::query(request);
   const std::uint64_t limit = query.number("limit", 1, kMostLagging).value_or(100);
   if (auto good = query.finish(); !good) return respond(problem(good.error()));
-  lagging_everywhere(asker.session, [&loop = asker.session.loop(), id = asker.session.id(), limit,
-                                     respond = std::move(respond)](const Lagging& lagging) mutable {
-    Session* const still = loop.find_session(id);
-    if (still == nullptr) return;
-    cli::Json list = cli::Json::array();
-    for (const LaggingSubscription& one : lagging.subscriptions) {
-      if (list.size() == limit) break;
-      if (!still->access().shows(*still, *one.topic)) continue;
-      list.push_back({{"topic", one.topic->name.url()},
-                      {"subscription", one.name},
-                      {"lag_messages", one.lag_messages},
-                      {"lag_ms", one.lag_ms},
-                      {"in_flight", one.in_flight},
-                      {"blocked", one.blocked},
-                      {"blocked_code", blocked_reason(one.blocked).code}});
-    }
-    respond(json(
-        cli::json_line({{"subscriptions", std::move(list)}, {"silent_nodes", lagging.silent}})));
-  });
+  auto admitted = admit<Action::kOverview>(asker.session);
+  if (!admitted) return respond(problem(admitted.error()));
+  lagging_everywhere(
+      std::move(*admitted), [&loop = asker.session.loop(), id = asker.session.id(), limit,
+                             respond = std::move(respond)](const Lagging& lagging) mutable {
+        Session* const still = loop.find_session(id);
+        if (still == nullptr) return;
+        cli::Json list = cli::Json::array();
+        for (const LaggingSubscription& one : lagging.subscriptions) {
+          if (list.size() == limit) break;
+          if (!still->access().shows(*still, *one.topic)) continue;
+          list.push_back({{"topic", one.topic->name.url()},
+                          {"subscription", one.name},
+                          {"lag_messages", one.lag_messages},
+                          {"lag_ms", one.lag_ms},
+                          {"in_flight", one.in_flight},
+                          {"blocked", one.blocked},
+                          {"blocked_code", blocked_reason(one.blocked).code}});
+        }
+        respond(json(cli::json_line(
+            {{"subscriptions", std::move(list)}, {"silent_nodes", lagging.silent}})));
+      });
 }
 
 // Every one of `names` of all topics that whoever asks gets to see, in the order of the topics.

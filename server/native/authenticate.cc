@@ -18,7 +18,8 @@ void send_answer(const Authentication::Answer& answer, Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::Authenticate& body, Reply reply) {
+void handle(Admitted<Action::kAuthenticate> admitted, const protocol::Authenticate& body,
+            Reply reply) {
   const std::string_view mechanism =
       body.mechanism() == nullptr ? std::string_view{} : body.mechanism()->string_view();
   const auto* data = body.data();
@@ -31,7 +32,7 @@ void handle(Session& session, const protocol::Authenticate& body, Reply reply) {
              "Check that the credentials contain only the user name and password, or "
              "the token."});
   }
-  authenticate(session, mechanism,
+  authenticate(admitted.session(), mechanism,
                data == nullptr
                    ? std::string_view{}
                    : std::string_view(reinterpret_cast<const char*>(data->data()), data->size()),

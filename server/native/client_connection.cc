@@ -215,14 +215,14 @@ void ClientConnection::try_resume() {
 
 bool ClientConnection::is_late(const protocol::Frame& root, const SharedBytes& frame) {
   const RequestKind* kind = find_request(root.body_type());
-  const bool follows_others = !late_.empty() && kind != nullptr && kind->waits;
+  const bool follows_others = !late_.empty() && kind != nullptr && rule_of(kind->action).waits;
   if (!follows_others && !has_to_wait(session_, root)) return false;
   late_.push_back({frame, &root, loop_.node().memory.charge(MemoryKind::kThrottled, frame.size())});
   return true;
 }
 
 void ClientConnection::begin_late() {
-  while (!late_.empty() && !closing_ && !session_.usage().waits()) {
+  while (!late_.empty() && !closing_ && !has_to_wait(session_, *late_.front().root)) {
     Late late = std::move(late_.front());
     late_.pop_front();
     handle(*late.root, std::move(late.frame));

@@ -115,18 +115,19 @@ ToController to_controller(NodeLinks::Fill question, const std::shared_ptr<Reply
 
 }  // namespace
 
-void handle(Session& session, const protocol::ClusterStatus&, Reply reply) {
+void handle(Admitted<Action::kClusterStatus> admitted, const protocol::ClusterStatus&,
+            Reply reply) {
   const auto question = [](flatbuffers::FlatBufferBuilder& builder) {
     return node_body(protocol::Body::ClusterStatus, protocol::CreateClusterStatus(builder));
   };
   const auto owed = std::make_shared<Reply>(std::move(reply));
-  look_at_cluster(session, to_controller(question, owed),
+  look_at_cluster(std::move(admitted), to_controller(question, owed),
                   [owed](const ClusterOverview& view) { send_status(view, std::move(*owed)); });
 }
 
-void handle(Session& session, const protocol::SafeToStop& body, Reply reply) {
+void handle(Admitted<Action::kSafeToStop> admitted, const protocol::SafeToStop& body, Reply reply) {
   const NodeId node = body.node_id();
-  if (!session.image().find_node(node)) {
+  if (!admitted.image().find_node(node)) {
     return reply.error(
         {ErrorCode::kUnknownNode, "the cluster has no node " + std::to_string(node)});
   }
@@ -134,7 +135,7 @@ void handle(Session& session, const protocol::SafeToStop& body, Reply reply) {
     return node_body(protocol::Body::SafeToStop, protocol::CreateSafeToStop(builder, node));
   };
   const auto owed = std::make_shared<Reply>(std::move(reply));
-  advise_stop(session, node, to_controller(question, owed),
+  advise_stop(std::move(admitted), node, to_controller(question, owed),
               [owed](const SafeToStop& advice) { send_advice(advice, std::move(*owed)); });
 }
 

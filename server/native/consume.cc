@@ -38,13 +38,12 @@ std::vector<OffsetRange> ranges_of(
 
 }  // namespace
 
-void handle(Session& session, const protocol::Subscribe& body, Reply reply) {
+void handle(Admitted<Action::kSubscribe> admitted, const protocol::Subscribe& body, Reply reply) {
   auto spec = subscription_spec(body.subscription()->string_view(), body.type(), body.mode(),
                                 body.start(), body.key_ordered());
   if (!spec) return reply.error(spec.error());
-  attach_consumer(session,
-                  {.topic = body.topic()->str(),
-                   .subscription = std::move(*spec),
+  attach_consumer(std::move(admitted),
+                  {.subscription = std::move(*spec),
                    .create = body.create(),
                    .name = body.consumer() == nullptr ? std::string() : body.consumer()->str(),
                    .session = body.session(),
@@ -53,17 +52,16 @@ void handle(Session& session, const protocol::Subscribe& body, Reply reply) {
                   then<ConsumerAttached>(std::move(reply), send_attached));
 }
 
-void handle(Session& session, const protocol::Unsubscribe& body, Reply reply) {
-  detach_consumer(session, body.subscription_id(), body.attach_epoch(),
+void handle(Admitted<Action::kUnsubscribe> admitted, const protocol::Unsubscribe& body,
+            Reply reply) {
+  detach_consumer(std::move(admitted), body.subscription_id(), body.attach_epoch(),
                   then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::StreamOpen& body, Reply reply) {
-  open_stream(session,
+void handle(Admitted<Action::kStreamOpen> admitted, const protocol::StreamOpen& body, Reply reply) {
+  open_stream(std::move(admitted),
               {.stream = body.stream(),
-               .topic = body.topic_id(),
                .partition = body.partition(),
-               .subscription = body.subscription_id(),
                .options = {.attach_epoch = body.attach_epoch(),
                            .credit_bytes = body.credit_bytes(),
                            .credit_messages = body.credit_messages(),
@@ -72,24 +70,25 @@ void handle(Session& session, const protocol::StreamOpen& body, Reply reply) {
               then<StreamOpened>(std::move(reply), send_opened));
 }
 
-void handle(Session& session, const protocol::StreamClose& body, Reply reply) {
+void handle(Admitted<Action::kStreamClose> admitted, const protocol::StreamClose& body,
+            Reply reply) {
   std::optional<std::vector<OffsetRange>> in_hand;
   if (body.in_hand() != nullptr && body.in_hand()->size() <= limits::kMaxRangesPerAnswer)
     in_hand = ranges_of(*body.in_hand());
-  close_stream(session, body.stream(), std::move(in_hand), then_done(std::move(reply)));
+  close_stream(std::move(admitted), body.stream(), std::move(in_hand), then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::Credit& body, Reply reply) {
+void handle(Admitted<Action::kCredit> admitted, const protocol::Credit& body, Reply reply) {
   reply.none();
-  add_credit(session, body.stream(), body.bytes(), body.messages());
+  add_credit(std::move(admitted), body.stream(), body.bytes(), body.messages());
 }
 
-void handle(Session& session, const protocol::Answer& body, Reply reply) {
+void handle(Admitted<Action::kAnswer> admitted, const protocol::Answer& body, Reply reply) {
   ConsumerAnswer answer{.stream = body.stream(),
                         .kind = body.kind(),
                         .ranges = ranges_of(*body.ranges()),
                         .delay_ms = body.delay_ms()};
-  answer_messages(session, std::move(answer), then_done(std::move(reply)));
+  answer_messages(std::move(admitted), std::move(answer), then_done(std::move(reply)));
 }
 
 }  // namespace andyx::server

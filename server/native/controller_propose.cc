@@ -4,10 +4,10 @@
 
 namespace andyx::server {
 
-void handle(Session& session, const protocol::ControllerPropose& body, Reply reply) {
+void handle(FromNode admitted, const protocol::ControllerPropose& body, Reply reply) {
   const Uuid command_id{body.command_id_hi(), body.command_id_lo()};
   propose_for_node(
-      session, command_id, {body.wish()->data(), body.wish()->size()},
+      std::move(admitted), command_id, {body.wish()->data(), body.wish()->size()},
       then<ProposalAnswer>(std::move(reply), [](const ProposalAnswer& answered, Reply owed) {
         owed.body(protocol::Body::ControllerProposeReply,
                   [&](flatbuffers::FlatBufferBuilder& builder) {

@@ -4,6 +4,7 @@
 
 #include "frame_generated.h"
 #include "protocol/base/shared_bytes.h"
+#include "server/api/admission.h"
 #include "server/native/reply.h"
 
 namespace andyx::server {
@@ -11,9 +12,10 @@ namespace andyx::server {
 class ClientConnection;
 class Session;
 
-// For fields that only nodes of the cluster send. False: a client sent them, and `reply` is
-// answered with kUnauthorized.
-bool require_node(const Session& session, Reply& reply);
+inline std::string_view field_text(const flatbuffers::String* text) {
+  return text == nullptr ? std::string_view{} : text->string_view();
+}
+Settings settings_of(const flatbuffers::Vector<flatbuffers::Offset<protocol::Setting>>* from);
 
 // As the metadata keep it; null: none.
 auth::Verifier verifier_of(const protocol::KeptSecret* secret);

@@ -145,7 +145,7 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
   });
 }
 
-void handle(Session&, const protocol::Ping&, Reply reply) {
+void handle(Admitted<Action::kPing>, const protocol::Ping&, Reply reply) {
   reply.body(protocol::Body::Pong, [](flatbuffers::FlatBufferBuilder& builder) {
     return protocol::CreatePong(builder, net::wall_time_us());
   });

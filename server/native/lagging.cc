@@ -8,8 +8,8 @@
 
 namespace andyx::server {
 
-void handle(Session& session, const protocol::LaggingList&, Reply reply) {
-  lagging_here(session, [reply = std::move(reply)](Lagging lagging) mutable {
+void handle(FromNode admitted, const protocol::LaggingList&, Reply reply) {
+  lagging_here(std::move(admitted), [reply = std::move(reply)](Lagging lagging) mutable {
     reply.body(protocol::Body::LaggingReply, [&](flatbuffers::FlatBufferBuilder& builder) {
       std::vector<flatbuffers::Offset<protocol::LaggingSubscription>> all;
       for (const LaggingSubscription& one : lagging.subscriptions) {

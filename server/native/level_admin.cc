@@ -1,6 +1,5 @@
 // Tenants, products, components, and the settings and retention of every level.
 #include "server/api/levels.h"
-#include "server/api/operate.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
 #include "server/native/handlers.h"
@@ -56,100 +55,64 @@ constexpr Shown kSettings{.retention = false}, kRetention{.settings = false};
 
 }  // namespace
 
-void handle(Session& session, const protocol::ScopeCreate& body, Reply reply) {
-  const auto path = LevelPath::parse(body.path()->string_view(), Level::kComponent);
-  if (!path) return reply.error(path.error());
-  create_level(session, *path, body.description() == nullptr ? "" : body.description()->str(),
+void handle(Admitted<Action::kLevelCreate> admitted, const protocol::ScopeCreate& body,
+            Reply reply) {
+  create_level(std::move(admitted), std::string(field_text(body.description())),
                then_show(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::ScopeDelete& body, Reply reply) {
-  auto path = LevelPath::parse(body.path()->string_view(), Level::kComponent);
-  if (!path) return reply.error(path.error());
-  propose(session, DeleteScopeCommand{std::move(path->path)}, then_done(std::move(reply)));
+void handle(Admitted<Action::kLevelDelete> admitted, const protocol::ScopeDelete&, Reply reply) {
+  delete_level(std::move(admitted), then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::ScopeList& body, Reply reply) {
-  const Image& image = session.image();
-  LevelPath all{Level::kTenant, ""};  // of what is listed, the level and what its paths begin with
-  if (body.parent() != nullptr && body.parent()->size() > 0) {
-    auto path = LevelPath::parse(body.parent()->string_view(), Level::kProduct);
-    if (!path) return reply.error(path.error());
-    if (auto there = check_exists(image, *path); !there) return reply.error(there.error());
-    all = {below(path->level), path->path + '/'};
-  }
-  auto first = image.scopes.lower_bound(all);
-  if (body.after() != nullptr && body.after()->size() > 0) {
-    const auto after = LevelPath::parse(body.after()->string_view(), Level::kComponent);
-    if (!after) return reply.error(after.error());
-    if (after->level != all.level || !after->path.starts_with(all.path)) {
-      return reply.error(
-          {.code = ErrorCode::kBadArgument,
-           .message = after->describe() + " is not a direct child of the path being listed",
-           .specific_remedy = "Continue the listing after the last path of the previous page."});
-    }
-    first = first_behind(image.scopes, *after);
-  }
+void handle(Admitted<Action::kLevelList> admitted, const protocol::ScopeList& body, Reply reply) {
+  const auto levels = list_levels(std::move(admitted), field_text(body.parent()),
+                                  field_text(body.after()), ListPage::kCandidates);
+  if (!levels) return reply.error(levels.error());
   reply.body(protocol::Body::ScopeReply, [&](flatbuffers::FlatBufferBuilder& builder) {
     ListPage page(builder);
     std::vector<Made<protocol::ScopeInfo>> infos;
-    for (auto it = first; it != image.scopes.end(); ++it) {
-      if (it->where.level != all.level || !it->where.path.starts_with(all.path)) break;
-      if (!session.access().shows(session, it->where)) continue;
+    for (const LevelDescription& level : *levels) {
       if (!page.takes(1)) break;
-      infos.push_back(make_info(builder, outline_level(image, it->where), {false, false}));
+      infos.push_back(make_info(builder, level, {false, false}));
     }
     return protocol::CreateScopeReply(builder, builder.CreateVector(infos), page.more());
   });
 }
 
-void handle(Session& session, const protocol::ScopeDescribe& body, Reply reply) {
-  const auto path = LevelPath::parse(body.path()->string_view(), Level::kComponent);
-  if (!path) return reply.error(path.error());
-  if (auto there = check_exists(session.image(), *path); !there) return reply.error(there.error());
-  then_show(std::move(reply))(describe_level(session, *path));
+void handle(Admitted<Action::kLevelDescribe> admitted, const protocol::ScopeDescribe&,
+            Reply reply) {
+  then_show(std::move(reply))(describe_level(std::move(admitted)));
 }
 
-void handle(Session& session, const protocol::TenantActivate& body, Reply reply) {
-  auto path = LevelPath::parse(body.tenant()->string_view(), Level::kTenant);
-  if (!path) return reply.error(path.error());
-  propose(session, ActivateTenantCommand{std::move(path->path), body.active()},
-          then_done(std::move(reply)));
+void handle(Admitted<Action::kTenantActivate> admitted, const protocol::TenantActivate& body,
+            Reply reply) {
+  activate_tenant(std::move(admitted), body.active(), then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::SettingsShow& body, Reply reply) {
-  const auto path = LevelPath::parse(body.path()->string_view());
-  if (!path) return reply.error(path.error());
-  then_show(std::move(reply), kSettings)(describe_level(session, *path));
+void handle(Admitted<Action::kSettingsShow> admitted, const protocol::SettingsShow&, Reply reply) {
+  then_show(std::move(reply), kSettings)(show_settings(std::move(admitted)));
 }
 
-void handle(Session& session, const protocol::SettingsSet& body, Reply reply) {
-  const auto path = LevelPath::parse(body.path()->string_view());
-  if (!path) return reply.error(path.error());
-  Settings settings;
-  for (const protocol::Setting* setting : *body.settings())
-    settings.emplace_back(setting->key()->str(), setting->value()->str());
-  change_settings(session, *path, std::move(settings), then_show(std::move(reply), kSettings));
+void handle(Admitted<Action::kSettingsSet> admitted, const protocol::SettingsSet&, Reply reply) {
+  change_settings(std::move(admitted), then_show(std::move(reply), kSettings));
 }
 
-void handle(Session& session, const protocol::RetentionShow& body, Reply reply) {
-  const auto path = LevelPath::parse(body.path()->string_view());
-  if (!path) return reply.error(path.error());
-  then_show(std::move(reply), kRetention)(describe_level(session, *path));
+void handle(Admitted<Action::kRetentionShow> admitted, const protocol::RetentionShow&,
+            Reply reply) {
+  then_show(std::move(reply), kRetention)(show_retention(std::move(admitted)));
 }
 
-void handle(Session& session, const protocol::RetentionSet& body, Reply reply) {
-  const auto path = LevelPath::parse(body.path()->string_view());
-  if (!path) return reply.error(path.error());
+void handle(Admitted<Action::kRetentionSet> admitted, const protocol::RetentionSet& body,
+            Reply reply) {
   const RetentionPolicy policy{body.retention()->soft_ms(), body.retention()->hard_ms(),
                                body.retention()->size_bytes()};
-  change_retention(session, *path, policy, then_show(std::move(reply), kRetention));
+  change_retention(std::move(admitted), policy, then_show(std::move(reply), kRetention));
 }
 
-void handle(Session& session, const protocol::RetentionDelete& body, Reply reply) {
-  const auto path = LevelPath::parse(body.path()->string_view());
-  if (!path) return reply.error(path.error());
-  change_retention(session, *path, std::nullopt, then_show(std::move(reply), kRetention));
+void handle(Admitted<Action::kRetentionDelete> admitted, const protocol::RetentionDelete&,
+            Reply reply) {
+  delete_retention(std::move(admitted), then_show(std::move(reply), kRetention));
 }
 
 }  // namespace andyx::server

@@ -10,6 +10,9 @@ namespace andyx::server {
 
 class ListPage {
  public:
+  // With this many entries to choose from, more() is true whenever the list continues.
+  static constexpr std::size_t kCandidates = limits::kMaxTablesOfList + 1;
+
   explicit ListPage(const flatbuffers::FlatBufferBuilder& builder) : builder_(builder) {}
 
   // Whether an entry of so many tables goes in, too; the first one always does. After false the

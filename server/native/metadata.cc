@@ -1,5 +1,4 @@
 // Where the mains of topics are; for producers it creates what is missing.
-#include <map>
 
 #include "server/api/append.h"
 #include "server/api/topics.h"
@@ -57,36 +56,10 @@ void send_metadata(const Image& image, std::uint64_t max_of_node, const WantedTo
   });
 }
 
-// Those that the session may not see, or not produce to, leave `names`. By their places there.
-using Refused = std::map<std::size_t, WantedTopic>;
-Refused take_refused(Session& session, std::vector<std::string>& names, bool for_produce) {
-  const Access& access = session.access();
-  Refused refused;
-  if (!access.checks() || session.is_node()) return refused;
-  std::vector<std::string> allowed;
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    const auto may = access.check(session, for_produce ? Right::kProduce : Right::kDescribe,
-                                  Place::of_topic(session.image(), names[i]));
-    if (may)
-      allowed.push_back(std::move(names[i]));
-    else {
-      tell_audit(session, for_produce ? "produce" : "metadata", names[i], may);
-      refused.emplace(i, WantedTopic{std::move(names[i]), std::unexpected(may.error())});
-    }
-  }
-  names = std::move(allowed);
-  return refused;
-}
-
-WantedTopics in_asked_order(WantedTopics found, const Refused& refused) {
-  for (const auto& [place, topic] : refused)
-    found.insert(found.begin() + static_cast<std::ptrdiff_t>(place), topic);
-  return found;
-}
-
 }  // namespace
 
-void handle(Session& session, const protocol::MetadataRequest& body, Reply reply) {
+void handle(Admitted<Action::kFindTopics> admitted, const protocol::MetadataRequest& body,
+            Reply reply) {
   std::vector<std::string> names;
   if (body.topics() != nullptr) {
     if (body.topics()->size() > kMaxTopicsPerRequest) {
@@ -97,12 +70,11 @@ void handle(Session& session, const protocol::MetadataRequest& body, Reply reply
     }
     for (const auto* name : *body.topics()) names.push_back(name->str());
   }
-  const Refused refused = take_refused(session, names, body.for_produce());
-  find_topics(session, names, body.for_produce(),
-              [&here = session.loop(), refused,
-               reply = std::move(reply)](const WantedTopics& found) mutable {
-                send_metadata(here.image(), here.node().config.max_message_bytes,
-                              in_asked_order(found, refused), std::move(reply));
+  CoreLoop& here = admitted.loop();
+  find_topics(std::move(admitted), names, body.for_produce(),
+              [&here, reply = std::move(reply)](const WantedTopics& found) mutable {
+                send_metadata(here.image(), here.node().config.max_message_bytes, found,
+                              std::move(reply));
               });
 }
 

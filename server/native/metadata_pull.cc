@@ -35,22 +35,23 @@ void send_part(const MetadataPulls::Part& part, Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::MetadataBackup& body, Reply reply) {
-  read_backup(session, body.version(), body.offset(), body.at_least(),
+void handle(Admitted<Action::kMetadataBackup> admitted, const protocol::MetadataBackup& body,
+            Reply reply) {
+  read_backup(std::move(admitted), body.version(), body.offset(), body.at_least(),
               then<MetadataPulls::Part>(std::move(reply), send_part));
 }
 
-void handle(Session& session, const protocol::MetadataPull& body, Reply reply) {
+void handle(FromNode admitted, const protocol::MetadataPull& body, Reply reply) {
   pull_metadata(
-      session, body.from(), body.max_bytes(), body.max_wait_ms(),
+      std::move(admitted), body.from(), body.max_bytes(), body.max_wait_ms(),
       then<MetadataPulls::Entries>(
           std::move(reply), [from = body.from()](const MetadataPulls::Entries& pulled, Reply owed) {
             send_entries(from, pulled, std::move(owed));
           }));
 }
 
-void handle(Session& session, const protocol::MetadataSnapshotPull& body, Reply reply) {
-  pull_snapshot(session, body.version(), body.offset(), body.max_bytes(),
+void handle(FromNode admitted, const protocol::MetadataSnapshotPull& body, Reply reply) {
+  pull_snapshot(std::move(admitted), body.version(), body.offset(), body.max_bytes(),
                 then<MetadataPulls::Part>(std::move(reply), send_part));
 }
 

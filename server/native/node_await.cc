@@ -4,8 +4,8 @@
 
 namespace andyx::server {
 
-void handle(Session& session, const protocol::NodeAwait& body, Reply reply) {
-  await_metadata(session, body.version(), then_done(std::move(reply)));
+void handle(FromNode admitted, const protocol::NodeAwait& body, Reply reply) {
+  await_metadata(std::move(admitted), body.version(), then_done(std::move(reply)));
 }
 
 }  // namespace andyx::server

@@ -71,15 +71,18 @@ void send_kept(const NodeSessions::Answer& kept, Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::NodeHeartbeat& body, Reply reply) {
-  if (body.node_id() != session.node_id() || body.incarnation() != session.node_incarnation()) {
-    return reply.error({ErrorCode::kBadArgument,
-                        "received a heartbeat of node " + std::to_string(body.node_id()) +
-                            " on a connection of node " + std::to_string(session.node_id())});
+void handle(FromNode admitted, const protocol::NodeHeartbeat& body, Reply reply) {
+  if (body.node_id() != admitted.session().node_id() ||
+      body.incarnation() != admitted.session().node_incarnation()) {
+    return reply.error({ErrorCode::kBadArgument, "received a heartbeat of node " +
+                                                     std::to_string(body.node_id()) +
+                                                     " on a connection of node " +
+                                                     std::to_string(admitted.session().node_id())});
   }
   NodeReport told = report_of(body);
   if (auto read = read_load(body, told); !read) return reply.error(read.error());
-  take_heartbeat(session, std::move(told), then<NodeSessions::Answer>(std::move(reply), send_kept));
+  take_heartbeat(std::move(admitted), std::move(told),
+                 then<NodeSessions::Answer>(std::move(reply), send_kept));
 }
 
 }  // namespace andyx::server

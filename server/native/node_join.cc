@@ -58,8 +58,8 @@ void welcome(const Image& image, NodeId id, Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::NodeProbe& body, Reply reply) {
-  Introductions* const introductions = session.loop().node().introductions;
+void handle(FromNode admitted, const protocol::NodeProbe& body, Reply reply) {
+  Introductions* const introductions = admitted.loop().node().introductions;
   if (introductions == nullptr)
     return reply.error({ErrorCode::kShuttingDown, "the node is shutting down"});
   const auto answer = introductions->answer({body.probe()->data(), body.probe()->size()});
@@ -69,11 +69,12 @@ void handle(Session& session, const protocol::NodeProbe& body, Reply reply) {
   });
 }
 
-void handle(Session& session, const protocol::NodeJoin& body, Reply reply) {
-  auto spec = spec_of(session, body);
+void handle(FromNode admitted, const protocol::NodeJoin& body, Reply reply) {
+  auto spec = spec_of(admitted.session(), body);
   if (!spec) return reply.error(spec.error());
   const NodeId id = spec->node_id;
-  take_in(session, std::move(*spec), body.cluster_id() == nullptr ? "" : body.cluster_id()->str(),
+  take_in(std::move(admitted), std::move(*spec),
+          body.cluster_id() == nullptr ? "" : body.cluster_id()->str(),
           then<std::shared_ptr<const Image>>(
               std::move(reply), [id](const std::shared_ptr<const Image>& image, Reply owed) {
                 welcome(*image, id, std::move(owed));

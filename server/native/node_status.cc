@@ -50,8 +50,8 @@ void send_status(const NodeOverview& view, Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::NodeStatus&, Reply reply) {
-  look_at_node(session, [reply = std::move(reply)](const NodeOverview& view) mutable {
+void handle(Admitted<Action::kNodeStatus> admitted, const protocol::NodeStatus&, Reply reply) {
+  look_at_node(std::move(admitted), [reply = std::move(reply)](const NodeOverview& view) mutable {
     send_status(view, std::move(reply));
   });
 }

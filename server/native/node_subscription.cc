@@ -4,7 +4,7 @@
 
 namespace andyx::server {
 
-void handle(Session& session, const protocol::SubscriptionRevoke& body, Reply reply) {
+void handle(FromNode admitted, const protocol::SubscriptionRevoke& body, Reply reply) {
   if (body.partitions() == nullptr || body.epochs() == nullptr ||
       body.partitions()->size() != body.epochs()->size())
     return reply.error(
@@ -14,15 +14,15 @@ void handle(Session& session, const protocol::SubscriptionRevoke& body, Reply re
   std::vector<RevokedPartition> revoked;
   for (std::uint32_t i = 0; i < body.partitions()->size(); ++i)
     revoked.push_back({body.partitions()->Get(i), body.epochs()->Get(i)});
-  revoke_partitions(session, body.topic_id(), body.subscription_id(), revoked,
+  revoke_partitions(std::move(admitted), body.topic_id(), body.subscription_id(), revoked,
                     then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::SubscriptionReady& body, Reply reply) {
+void handle(FromNode admitted, const protocol::SubscriptionReady& body, Reply reply) {
   std::vector<std::uint32_t> partitions;
   if (body.partitions() != nullptr)
     partitions.assign(body.partitions()->begin(), body.partitions()->end());
-  await_start(session, body.topic_id(), body.subscription_id(), std::move(partitions),
+  await_start(std::move(admitted), body.topic_id(), body.subscription_id(), std::move(partitions),
               body.version(), then_done(std::move(reply)));
 }
 

@@ -40,44 +40,45 @@ void send_opened(const ProducerOpened& opened, std::uint32_t session_ms, Reply r
 
 }  // namespace
 
-void handle(Session& session, const protocol::Produce& body, SharedBytes frame, Reply reply) {
+void handle(Admitted<Action::kProduce> admitted, const protocol::Produce& body, SharedBytes frame,
+            Reply reply) {
   const auto header = batch::verify_batch({body.batch()->data(), body.batch()->size()});
   if (!header) {
     // A client whose batches lie, or a way that changes bytes.
     if (header.error().code != ErrorCode::kMessageTooLarge) return reply.last_error(header.error());
     return reply.error(header.error());
   }
-  if (header->producer_id >= kInternalProducers && session.is_node()) {
-    return append_from_node(session, body.topic_id(), body.partition(), batch_of(body, frame),
-                            then_done(std::move(reply)));
+  if (header->producer_id >= kInternalProducers && admitted.session().is_node()) {
+    auto node = admit<Action::kNodeRequest>(admitted.session());
+    if (!node) return reply.error(node.error());
+    return append_from_node(std::move(*node), body.topic_id(), body.partition(),
+                            batch_of(body, frame), then_done(std::move(reply)));
   }
-  AppendRequest request{.topic = body.topic_id(),
-                        .partition = body.partition(),
+  AppendRequest request{.partition = body.partition(),
                         .epoch = body.main_epoch(),
                         .acks = body.acks(),
                         .header = *header,
                         .batch = batch_of(body, frame),
                         .newest_ack = {body.acked_epoch(), body.acked_end()}};
   frame = {};  // the batch is the only use of its bytes
-  append(session, std::move(request),
+  append(std::move(admitted), std::move(request),
          [reply = std::move(reply)](const AppendAnswer& given) mutable {
            answer(std::move(reply), given);
          });
 }
 
-void handle(Session& session, const protocol::ProducerOpen& body, Reply reply) {
+void handle(Admitted<Action::kProducerOpen> admitted, const protocol::ProducerOpen& body,
+            Reply reply) {
   if (body.name() == nullptr || body.name()->size() == 0) {
     return open_producer(
-        session,
+        std::move(admitted),
         then<ProducerOpened>(std::move(reply), [](const ProducerOpened& opened, Reply owed) {
           send_opened(opened, 0, std::move(owed));
         }));
   }
   open_named_producer(
-      session,
-      {.topic = body.topic() == nullptr ? std::string() : body.topic()->str(),
-       .name = body.name()->str(),
-       .instance = body.instance(),
+      std::move(admitted),
+      {.instance = body.instance(),
        .session = body.session(),
        .resumed_id = body.producer_id(),
        .resumed_epoch = body.producer_epoch()},
@@ -86,8 +87,9 @@ void handle(Session& session, const protocol::ProducerOpen& body, Reply reply) {
       }));
 }
 
-void handle(Session& session, const protocol::ProducerClose& body, Reply reply) {
-  close_producer(session, body.producer_id(), then_done(std::move(reply)));
+void handle(Admitted<Action::kProducerClose> admitted, const protocol::ProducerClose& body,
+            Reply reply) {
+  close_producer(std::move(admitted), body.producer_id(), then_done(std::move(reply)));
 }
 
 }  // namespace andyx::server

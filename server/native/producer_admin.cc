@@ -25,18 +25,20 @@ void send(const NamedProducers& producers, Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::ProducerCreate& body, Reply reply) {
-  create_named_producer(session, body.topic()->str(), body.name()->str(), body.instance(),
+void handle(Admitted<Action::kProducerCreate> admitted, const protocol::ProducerCreate& body,
+            Reply reply) {
+  create_named_producer(std::move(admitted), body.instance(),
                         then<NamedProducers>(std::move(reply), send));
 }
 
-void handle(Session& session, const protocol::ProducerDelete& body, Reply reply) {
-  delete_named_producer(session, body.topic()->str(), body.name()->str(),
-                        then_done(std::move(reply)));
+void handle(Admitted<Action::kProducerDelete> admitted, const protocol::ProducerDelete&,
+            Reply reply) {
+  delete_named_producer(std::move(admitted), then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::ProducerList& body, Reply reply) {
-  list_named_producers(session, body.topic()->str(),
+void handle(Admitted<Action::kProducerList> admitted, const protocol::ProducerList& body,
+            Reply reply) {
+  list_named_producers(std::move(admitted),
                        body.after() == nullptr ? std::string() : body.after()->str(),
                        then<NamedProducers>(std::move(reply), send));
 }

@@ -26,10 +26,9 @@ void send_offset(const FoundOffset& found, Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::Read& body, Reply reply) {
-  read(session,
-       {.topic = body.topic_id(),
-        .partition = body.partition(),
+void handle(Admitted<Action::kRead> admitted, const protocol::Read& body, Reply reply) {
+  read(std::move(admitted),
+       {.partition = body.partition(),
         .offset = body.offset(),
         .max_bytes = body.max_bytes(),
         .max_wait_ms = body.max_wait_ms(),
@@ -37,8 +36,9 @@ void handle(Session& session, const protocol::Read& body, Reply reply) {
        then<BatchesRead>(std::move(reply), send_batches));
 }
 
-void handle(Session& session, const protocol::LookupOffset& body, Reply reply) {
-  look_up_offset(session, body.topic_id(), body.partition(), *body.at(),
+void handle(Admitted<Action::kOffsetLookup> admitted, const protocol::LookupOffset& body,
+            Reply reply) {
+  look_up_offset(std::move(admitted), body.partition(), *body.at(),
                  then<FoundOffset>(std::move(reply), send_offset));
 }
 

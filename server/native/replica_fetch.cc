@@ -14,8 +14,8 @@ constexpr std::uint32_t kMaxFetchWaitMs = 30'000;
 
 }  // namespace
 
-void handle(Session& session, const protocol::ReplicaFetch& body, Reply reply) {
-  if (session.node_id() != body.node_id()) {
+void handle(FromNode admitted, const protocol::ReplicaFetch& body, Reply reply) {
+  if (admitted.session().node_id() != body.node_id()) {
     return reply.end_connection(
         {.code = ErrorCode::kUnauthorized,
          .message = "a node can fetch replicas only under its own node id",
@@ -37,7 +37,7 @@ void handle(Session& session, const protocol::ReplicaFetch& body, Reply reply) {
                                .durable = entry->durable(),
                                .progress_only = entry->progress_only()}});
   }
-  pull_replicas(session, pulls, link, body.max_bytes(),
+  pull_replicas(std::move(admitted), pulls, link, body.max_bytes(),
                 std::min(body.max_wait_ms(), kMaxFetchWaitMs));
 }
 

@@ -20,12 +20,12 @@ void send_copy(std::vector<SharedBytes> read, Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::ReplicaRead& body, Reply reply) {
+void handle(FromNode admitted, const protocol::ReplicaRead& body, Reply reply) {
   if (body.tail()) {
-    return read_tail(session, body.partition_id(), body.from(), body.last_epoch(),
+    return read_tail(std::move(admitted), body.partition_id(), body.from(), body.last_epoch(),
                      then<std::vector<SharedBytes>>(std::move(reply), send_copy));
   }
-  read_copy(session, body.partition_id(), body.internal(), body.from(), body.to(),
+  read_copy(std::move(admitted), body.partition_id(), body.internal(), body.from(), body.to(),
             then<std::vector<SharedBytes>>(std::move(reply), send_copy));
 }
 

@@ -7,7 +7,7 @@
 
 #include "frame_generated.h"
 #include "protocol/base/shared_bytes.h"
-#include "server/broker/access.h"
+#include "server/api/admission.h"
 #include "server/native/relay_route.h"
 #include "server/native/reply.h"
 
@@ -18,14 +18,13 @@ class Session;
 struct RequestKind {
   protocol::Body body{};
   std::string_view name;  // in words, as in "topic create"
-  Right right{};
+  Action action{};
   RelayRoute (*route)(const Image& image, const protocol::Frame& root) = nullptr;
-  Place (*place)(const Image& image, const protocol::Frame& root) = nullptr;  // what it is about
+  Resource (*resource)(const protocol::Frame& root) = nullptr;
   // `frame` keeps the bytes that `root` points into. Answers `reply` once, then or later, here or
   // on another loop.
   void (*handle)(Session& session, const protocol::Frame& root, SharedBytes frame,
                  Reply reply) = nullptr;
-  bool waits = true;  // while its connection is over a quota
 };
 
 std::span<const RequestKind> all_requests();
@@ -38,8 +37,8 @@ RelayRoute relay_route(const Image& image, const protocol::Frame& root);
 
 // Whether a quota wants the request to wait; it comes again after that.
 bool has_to_wait(Session& session, const protocol::Frame& root);
-// Checks who asks, and calls the handler. On the session's loop, with a verified frame that is no
-// Hello.
+// Admits the request, and calls the handler. On the session's loop, with a verified frame that is
+// no Hello.
 void handle_request(Session& session, const protocol::Frame& root, SharedBytes frame, Reply reply);
 
 }  // namespace andyx::server

@@ -134,35 +134,36 @@ SubscriptionDescribed then_describe_subscription(Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::SubscriptionCreate& body, Reply reply) {
-  auto topic = TopicName::parse(body.topic()->string_view());
-  if (!topic) return reply.error(topic.error());
+void handle(Admitted<Action::kSubscriptionCreate> admitted,
+            const protocol::SubscriptionCreate& body, Reply reply) {
   auto spec = subscription_spec(body.name()->string_view(), body.type(), body.mode(), body.start(),
                                 body.key_ordered());
   if (!spec) return reply.error(spec.error());
-  create_subscription(session, std::move(*topic), std::move(*spec),
+  create_subscription(std::move(admitted), std::move(*spec),
                       then_describe_subscription(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::SubscriptionDelete& body, Reply reply) {
-  auto topic = TopicName::parse(body.topic()->string_view());
-  if (!topic) return reply.error(topic.error());
-  delete_subscription(session, std::move(*topic), body.name()->str(), then_done(std::move(reply)));
+void handle(Admitted<Action::kSubscriptionDelete> admitted, const protocol::SubscriptionDelete&,
+            Reply reply) {
+  delete_subscription(std::move(admitted), then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::SubscriptionReset& body, Reply reply) {
-  const std::string_view topic = body.topic()->string_view(), name = body.name()->string_view();
+void handle(Admitted<Action::kSubscriptionReset> admitted, const protocol::SubscriptionReset& body,
+            Reply reply) {
   if (const auto* here = body.local_partitions()) {
-    if (!require_node(session, reply)) return;
-    return reset_subscription_here(session, topic, name, *body.to(), {here->begin(), here->end()},
-                                   then_done(std::move(reply)));
+    auto node = admit<Action::kNodeRequest>(admitted.session());
+    if (!node) return reply.error(node.error());
+    return reset_subscription_here(std::move(*node), field_text(body.topic()),
+                                   field_text(body.name()), *body.to(),
+                                   {here->begin(), here->end()}, then_done(std::move(reply)));
   }
-  reset_subscription(session, topic, name, *body.to(), body.partition(),
+  reset_subscription(std::move(admitted), *body.to(), body.partition(),
                      then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::SubscriptionList& body, Reply reply) {
-  const auto found = session.image().topic_named(body.topic()->string_view());
+void handle(Admitted<Action::kSubscriptionList> admitted, const protocol::SubscriptionList&,
+            Reply reply) {
+  const auto found = list_subscriptions(std::move(admitted));
   if (!found) return reply.error(found.error());
   const Topic* const topic = found->get();
   reply.body(protocol::Body::SubscriptionReply, [&](flatbuffers::FlatBufferBuilder& builder) {
@@ -173,16 +174,17 @@ void handle(Session& session, const protocol::SubscriptionList& body, Reply repl
   });
 }
 
-void handle(Session& session, const protocol::SubscriptionDescribe& body, Reply reply) {
+void handle(Admitted<Action::kSubscriptionDescribe> admitted,
+            const protocol::SubscriptionDescribe& body, Reply reply) {
   const auto* here = body.local_partitions();
   if (here == nullptr) {
-    return describe_subscription(session, body.topic()->string_view(), body.name()->string_view(),
-                                 then_describe_subscription(std::move(reply)));
+    return describe_subscription(std::move(admitted), then_describe_subscription(std::move(reply)));
   }
-  if (!require_node(session, reply)) return;
+  auto node = admit<Action::kNodeRequest>(admitted.session());
+  if (!node) return reply.error(node.error());
   std::vector<std::uint32_t> only(here->begin(), here->end());
   describe_subscription_here(
-      session,
+      std::move(*node),
       {.topic = body.topic()->str(),
        .name = body.name()->str(),
        .version = body.version(),

@@ -51,75 +51,61 @@ Done<TopicDescription> then_describe_topic(Reply reply) {
 
 }  // namespace
 
-void handle(Session& session, const protocol::TopicCreate& body, Reply reply) {
-  auto name = TopicName::parse(body.topic()->string_view());
-  if (!name) return reply.error(name.error());
-  create_topic(session,
-               {.name = std::move(*name),
-                .partitions = body.partitions(),
+void handle(Admitted<Action::kTopicCreate> admitted, const protocol::TopicCreate& body,
+            Reply reply) {
+  create_topic(std::move(admitted),
+               {.partitions = body.partitions(),
                 .replication_factor = body.replication_factor(),
                 .async = body.main_only()},
                then_describe_topic(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::TopicAlter& body, Reply reply) {
-  auto name = TopicName::parse(body.topic()->string_view());
-  if (!name) return reply.error(name.error());
-  alter_topic(session,
-              {.name = std::move(*name),
-               .partitions = body.partitions(),
-               .replication_factor = body.replication_factor()},
+void handle(Admitted<Action::kTopicAlter> admitted, const protocol::TopicAlter& body, Reply reply) {
+  alter_topic(std::move(admitted),
+              {.partitions = body.partitions(), .replication_factor = body.replication_factor()},
               then_describe_topic(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::TopicPurge& body, Reply reply) {
-  const std::string_view topic = body.topic()->string_view();
+void handle(Admitted<Action::kTopicPurge> admitted, const protocol::TopicPurge& body, Reply reply) {
   if (const auto* here = body.local_partitions()) {
-    if (!require_node(session, reply)) return;
-    return purge_topic_here(session, topic, *body.before(), {here->begin(), here->end()},
-                            then_done(std::move(reply)));
+    auto node = admit<Action::kNodeRequest>(admitted.session());
+    if (!node) return reply.error(node.error());
+    return purge_topic_here(std::move(*node), field_text(body.topic()), *body.before(),
+                            {here->begin(), here->end()}, then_done(std::move(reply)));
   }
-  purge_topic(session, topic, *body.before(), body.partition(), then_done(std::move(reply)));
+  purge_topic(std::move(admitted), *body.before(), body.partition(), then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::TopicDelete& body, Reply reply) {
-  auto name = TopicName::parse(body.topic()->string_view());
-  if (!name) return reply.error(name.error());
-  delete_topic(session, std::move(*name), then_done(std::move(reply)));
+void handle(Admitted<Action::kTopicDelete> admitted, const protocol::TopicDelete&, Reply reply) {
+  delete_topic(std::move(admitted), then_done(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::TopicList& body, Reply reply) {
-  std::string_view prefix =
-      body.prefix() == nullptr ? std::string_view{} : body.prefix()->string_view();
-  const Image& image = session.image();
-  auto first = image.topics.begin();
-  if (body.after() != nullptr && body.after()->size() > 0) {
-    const auto after = TopicName::parse(body.after()->string_view());
-    if (!after) return reply.error(after.error());
-    first = first_behind(image.topics, *after);
-  }
+void handle(Admitted<Action::kTopicList> admitted, const protocol::TopicList& body, Reply reply) {
+  const auto found = list_topics(std::move(admitted), field_text(body.prefix()),
+                                 field_text(body.after()), ListPage::kCandidates);
+  if (!found) return reply.error(found.error());
   reply.body(protocol::Body::TopicReply, [&](flatbuffers::FlatBufferBuilder& builder) {
     ListPage page(builder);
     std::vector<flatbuffers::Offset<protocol::TopicInfo>> topics;
-    for (auto it = first; it != image.topics.end(); ++it) {
-      if (!it->name.path().starts_with(prefix) || !session.access().shows(session, *it)) continue;
-      if (!page.takes(1 + it->partitions().size())) break;
+    for (const Topic* topic : *found) {
+      if (!page.takes(1 + topic->partitions().size())) break;
       topics.push_back(
-          make_topic_info(builder, *it, [](std::uint32_t, protocol::PartitionInfoBuilder&) {}));
+          make_topic_info(builder, *topic, [](std::uint32_t, protocol::PartitionInfoBuilder&) {}));
     }
     return protocol::CreateTopicReply(builder, builder.CreateVector(topics), page.more());
   });
 }
 
-void handle(Session& session, const protocol::TopicDescribe& body, Reply reply) {
+void handle(Admitted<Action::kTopicDescribe> admitted, const protocol::TopicDescribe& body,
+            Reply reply) {
   const auto* here = body.local_partitions();
   if (here == nullptr)
-    return describe_topic(session, body.topic()->string_view(),
-                          then_describe_topic(std::move(reply)));
-  if (!require_node(session, reply)) return;
+    return describe_topic(std::move(admitted), then_describe_topic(std::move(reply)));
+  auto node = admit<Action::kNodeRequest>(admitted.session());
+  if (!node) return reply.error(node.error());
   std::vector<std::uint32_t> only(here->begin(), here->end());
   describe_topic_here(
-      session, body.topic()->str(), body.version(),
+      std::move(*node), body.topic()->str(), body.version(),
       then<TopicDescription>(std::move(reply),
                              [only = std::move(only)](const TopicDescription& topic, Reply owed) {
                                send_description(topic, &only, std::move(owed));

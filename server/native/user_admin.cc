@@ -26,14 +26,6 @@ Grants grants_of(const flatbuffers::Vector<flatbuffers::Offset<protocol::Grant>>
   return grants;
 }
 
-Settings quotas_in(const flatbuffers::Vector<flatbuffers::Offset<protocol::Setting>>* from) {
-  Settings quotas;
-  if (from == nullptr) return quotas;
-  for (const protocol::Setting* one : *from)
-    quotas.emplace_back(one->key()->str(), one->value()->str());
-  return quotas;
-}
-
 flatbuffers::Offset<protocol::IdentityInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
                                                       const Identity& identity) {
   const IdentitySpec& spec = identity.spec;
@@ -65,6 +57,14 @@ Done<UserChange> then_show_user(Reply reply) {
 
 }  // namespace
 
+Settings settings_of(const flatbuffers::Vector<flatbuffers::Offset<protocol::Setting>>* from) {
+  Settings settings;
+  if (from == nullptr) return settings;
+  for (const protocol::Setting* one : *from)
+    settings.emplace_back(one->key()->str(), one->value()->str());
+  return settings;
+}
+
 auth::Verifier verifier_of(const protocol::KeptSecret* secret) {
   if (secret == nullptr) return {};
   return {.salt = bytes_of(secret->salt()),
@@ -73,10 +73,10 @@ auth::Verifier verifier_of(const protocol::KeptSecret* secret) {
           .server_key = bytes_of(secret->server_key())};
 }
 
-void handle(Session& session, const protocol::IdentityCreate& body, Reply reply) {
-  create_user(session,
-              {.name = body.name()->str(),
-               .token = body.token(),
+void handle(Admitted<Action::kUserCreate> admitted, const protocol::IdentityCreate& body,
+            Reply reply) {
+  create_user(std::move(admitted),
+              {.token = body.token(),
                .verifier = verifier_of(body.secret()),
                .grants = grants_of(body.grants()),
                .description = said(body.description()),
@@ -84,36 +84,33 @@ void handle(Session& session, const protocol::IdentityCreate& body, Reply reply)
                .producer = said(body.producer()),
                .subscription = said(body.subscription()),
                .verifier_sha512 = verifier_of(body.secret_sha512())},
-              quotas_in(body.quotas()), then_show_user(std::move(reply)));
+              settings_of(body.quotas()), then_show_user(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::IdentityAlter& body, Reply reply) {
-  alter_user(session,
-             {.name = body.name()->str(),
-              .verifier = verifier_of(body.secret()),
+void handle(Admitted<Action::kUserAlter> admitted, const protocol::IdentityAlter& body,
+            Reply reply) {
+  alter_user(std::move(admitted),
+             {.verifier = verifier_of(body.secret()),
               .grants = grants_of(body.grants()),
               .expires_us = body.expires_us(),
-              .quotas = quotas_in(body.quotas()),
+              .quotas = settings_of(body.quotas()),
               .verifier_sha512 = verifier_of(body.secret_sha512())},
              then_show_user(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::IdentityDelete& body, Reply reply) {
-  delete_user(session, body.name()->str(), then_show_user(std::move(reply)));
+void handle(Admitted<Action::kUserDelete> admitted, const protocol::IdentityDelete&, Reply reply) {
+  delete_user(std::move(admitted), then_show_user(std::move(reply)));
 }
 
-void handle(Session& session, const protocol::IdentityList& body, Reply reply) {
-  const auto& identities = session.image().identities;
-  auto first = identities.begin();
-  if (body.after() != nullptr && body.after()->size() > 0)
-    first = first_behind(identities, body.after()->string_view());
+void handle(Admitted<Action::kUserList> admitted, const protocol::IdentityList& body, Reply reply) {
+  const auto users = list_users(std::move(admitted), body.tokens(), field_text(body.after()),
+                                ListPage::kCandidates);
   reply.body(protocol::Body::IdentityReply, [&](flatbuffers::FlatBufferBuilder& builder) {
     ListPage page(builder);
     std::vector<flatbuffers::Offset<protocol::IdentityInfo>> infos;
-    for (auto it = first; it != identities.end(); ++it) {
-      if (it->spec.token != body.tokens() || !session.access().shows(session, *it)) continue;
-      if (!page.takes(1 + it->spec.grants.size() + std::size(kQuotaKeys))) break;
-      infos.push_back(make_info(builder, *it));
+    for (const Identity* user : users) {
+      if (!page.takes(1 + user->spec.grants.size() + std::size(kQuotaKeys))) break;
+      infos.push_back(make_info(builder, *user));
     }
     return protocol::CreateIdentityReply(builder, builder.CreateVector(infos), page.more());
   });

@@ -20,7 +20,6 @@ namespace {
 
 using client::request;
 using protocol::Body;
-using server::Place;
 using server::Right;
 
 const std::string placed = "shop/orders/eu/placed";
@@ -214,7 +213,7 @@ std::map<Body, client::Fill> make_examples() {
 enum class Who { kNobody, kOtherTenant, kReader, kAdministrator };
 
 bool may(Who who, const server::RequestKind& kind, bool in_a_place) {
-  switch (kind.right) {
+  switch (server::rule_of(kind.action).right) {
     case Right::kNone:
       return true;
     case Right::kNode:
@@ -259,11 +258,12 @@ TEST_CASE("every request: refused to those who may not send it, and to nobody el
       frame::FrameWriter writer;
       const auto frame = writer.write(1, fill);
       const auto* root = flatbuffers::GetSizePrefixedRoot<protocol::Frame>(frame.head.data());
-      const Place place = kind.place(server::Image{}, *root);
+      const bool in_a_place = !kind.resource(*root).path.empty() &&
+                              server::rule_of(kind.action).target != server::Target::kUser;
       const ErrorCode code = asker.ask(fill);
       CHECK(code != ErrorCode::kConnectionLost);
       const bool refused = code == ErrorCode::kUnauthorized && kind.body != Body::Authenticate;
-      CHECK(refused == !may(who, kind, place.kind != Place::Kind::kAnywhere));
+      CHECK(refused == !may(who, kind, in_a_place));
     }
   }
 }

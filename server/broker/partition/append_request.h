@@ -39,7 +39,6 @@ struct Acknowledged {
 };
 
 struct AppendRequest {
-  TopicId topic = 0;
   std::uint32_t partition = 0;
   MainEpoch epoch = 0;  // as the client knows it; 0: any
   protocol::Acks acks = protocol::Acks::quorum;

@@ -27,7 +27,8 @@ std::string why_refused(ErrorCode error) {
 }  // namespace
 
 void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch,
-                           protocol::Acks acks, AppendDone done, Acknowledged newest_ack) {
+                           protocol::Acks acks, AppendDone done, Acknowledged newest_ack,
+                           MemoryCharge memory) {
   acks = std::max(acks, static_cast<protocol::Acks>(partition_.topic().effective.min_acks));
   Waiter waiter{std::move(done), acks, {}};
   if (!partition_.is_main()) return waiter.fail(partition_.not_main());
@@ -53,6 +54,7 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
                         .specific_remedy = produced.error().specific_remedy});
   }
   waiter.produced = *produced;
+  waiter.memory = std::move(memory);
   const bool append_it = !produced->duplicate && produced->repeated.empty();
   const std::uint64_t token = wait_for(std::move(waiter), append_it);
   if (append_it) partition_.append(*produced, header, std::move(batch), acks, token);

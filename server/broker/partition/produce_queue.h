@@ -8,6 +8,7 @@
 #include <unordered_map>
 
 #include "protocol/batch/batch_reader.h"
+#include "server/base/memory_budget.h"
 #include "server/broker/partition/append_request.h"
 #include "server/core/partition/partition_core.h"
 
@@ -24,7 +25,7 @@ class ProduceQueue {
   // `batch` is verified and is the caller's only use of those bytes: they are patched in place.
   // `epoch`: as the client knows it; 0: any.
   void produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch, protocol::Acks acks,
-               AppendDone done, Acknowledged newest_ack = {});
+               AppendDone done, Acknowledged newest_ack = {}, MemoryCharge memory = {});
   // A batch of the server's own (producer id from kInternalProducers on); `stored` on this loop
   // when it is committed, also when it was stored before.
   void append_internal(SharedBytes batch, StatusDone stored);
@@ -43,6 +44,7 @@ class ProduceQueue {
     AppendDone done;
     protocol::Acks acks = protocol::Acks::quorum;
     PartitionCore::Produced produced;
+    MemoryCharge memory{};  // for the batch, until it is answered
 
     void fail(const Error& error) { done(std::unexpected(AppendRefusal{.error = error})); }
   };

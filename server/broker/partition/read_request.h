@@ -12,7 +12,6 @@
 namespace andyx::server {
 
 struct ReadRequest {
-  TopicId topic = 0;
   std::uint32_t partition = 0;
   Offset offset = 0;
   std::size_t max_bytes = 0;      // about; at least one batch where there is one

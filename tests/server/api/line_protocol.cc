@@ -16,7 +16,10 @@
 namespace andyx::server::test {
 namespace {
 
-std::string error_line(const Error& error) { return "ERROR " + error.message + "\n"; }
+std::string error_line(const Error& error) {
+  return "ERROR " + std::string(error.name()) + " " + error.message + "\n";
+}
+Offset number_in(const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); }
 
 // The messages of these batches from `first` to `last`.
 std::string message_lines(const std::vector<SharedBytes>& batches, Offset first, Offset last) {
@@ -105,34 +108,59 @@ class LineConnection final : public net::ConnectionHandler {
 
  private:
   void run(std::istringstream& line) {
-    std::string command, topic_name, rest;
-    line >> command;
-    if (command == "PING") return events_->say("PONG\n");
-    if (command == "ACK") return acknowledge(line);
-    line >> topic_name >> std::ws;
+    std::string command, argument, rest;
+    line >> command >> argument >> std::ws;
     std::getline(line, rest);
-    const auto topic = session_.image().topic_named(topic_name);
-    if (!topic) return events_->say(error_line(topic.error()));
-    if (command == "APPEND") return store((*topic)->id, rest);
-    if (command == "READ") return read_from((*topic)->id, std::strtoull(rest.c_str(), nullptr, 10));
-    if (command == "ATTACH") return attach(topic_name, rest);
+    if (command == "PING") return events_->say("PONG\n");
+    if (command == "AUTH") return log_in(argument, rest);
+    if (command == "ACK") return acknowledge(number_in(argument));
+    if (command == "APPEND") return store(argument, rest);
+    if (command == "READ") return read_from(argument, number_in(rest));
+    if (command == "ATTACH") return attach(argument, rest);
     events_->say("ERROR unknown command " + command + "\n");
   }
 
-  void store(TopicId topic, const std::string& text) {
+  // Returns the token that an operation requires, or tells the client why there is none. A frontend
+  // that can make its client wait would ask is_throttled() first.
+  template <Action action>
+  Result<Admitted<action>> admit_or_reject(Resource resource = {}) {
+    auto admitted = admit<action>(session_, std::move(resource));
+    if (!admitted) events_->say(error_line(admitted.error()));
+    return admitted;
+  }
+
+  // Returns 0 for an unknown topic, which the operation then reports.
+  TopicId id_of(const std::string& name) const {
+    const auto topic = session_.image().topic_named(name);
+    return topic ? (*topic)->id : 0;
+  }
+
+  void log_in(const std::string& mechanism, const std::string& data) {
+    authenticate(session_, mechanism == "-" ? "" : mechanism, data,
+                 [events = events_](const Result<Authentication::Answer>& step) {
+                   events->say(step ? "AUTH " + step->data + "\n" : error_line(step.error()));
+                 });
+  }
+
+  void store(const std::string& topic, const std::string& text) {
     batch::BatchBuilder builder;
     if (auto added = builder.add({.payload = text}); !added)
       return events_->say(error_line(added.error()));
-    SharedBytes batch = builder.build({});
-    append(session_, {.topic = topic, .header = *batch::read_header(batch.span()), .batch = batch},
+    const SharedBytes batch = builder.build({});
+    auto admitted =
+        admit_or_reject<Action::kProduce>({.topic = id_of(topic), .bytes = batch.size()});
+    if (!admitted) return;
+    append(std::move(*admitted), {.header = *batch::read_header(batch.span()), .batch = batch},
            [events = events_](const AppendAnswer& stored) {
              events->say(stored ? "STORED " + std::to_string(stored->base_offset) + "\n"
                                 : error_line(stored.error().error));
            });
   }
 
-  void read_from(TopicId topic, Offset offset) {
-    read(session_, {.topic = topic, .offset = offset, .max_bytes = limits::kMiB},
+  void read_from(const std::string& topic, Offset offset) {
+    auto admitted = admit_or_reject<Action::kRead>({.topic = id_of(topic)});
+    if (!admitted) return;
+    read(std::move(*admitted), {.offset = offset, .max_bytes = limits::kMiB},
          [events = events_, offset](const Result<BatchesRead>& found) {
            events->say(found ? message_lines(found->batches, offset, kNoOffset) + "END\n"
                              : error_line(found.error()));
@@ -140,28 +168,33 @@ class LineConnection final : public net::ConnectionHandler {
   }
 
   void attach(const std::string& topic, const std::string& subscription) {
-    attach_consumer(session_,
-                    {.topic = topic, .subscription = {.name = subscription}, .create = true},
+    auto admitted = admit_or_reject<Action::kSubscribe>({.path = topic, .name = subscription});
+    if (!admitted) return;
+    attach_consumer(std::move(*admitted), {.create = true},
                     [this, events = events_](const Result<ConsumerAttached>& consumer) {
                       if (!consumer) return events->say(error_line(consumer.error()));
-                      // From here on this loop, and while this is there.
-                      open_stream(session_,
-                                  {.stream = 1,
-                                   .topic = consumer->topic,
-                                   .subscription = consumer->subscription,
-                                   .options = {.attach_epoch = consumer->grants.front().epoch,
-                                               .credit_bytes = limits::kMiB,
-                                               .credit_messages = 100}},
-                                  [events](const Result<StreamOpened>& opened) {
-                                    events->say(opened ? "ATTACHED\n" : error_line(opened.error()));
-                                  });
+                      open(*consumer);  // from here on this loop, and while this is there
                     });
   }
 
-  void acknowledge(std::istringstream& line) {
-    Offset offset = 0;
-    line >> offset;
-    answer_messages(session_, {.stream = 1, .ranges = {{offset, offset}}},
+  void open(const ConsumerAttached& consumer) {
+    auto admitted = admit_or_reject<Action::kStreamOpen>(
+        {.topic = consumer.topic, .id = consumer.subscription});
+    if (!admitted) return;
+    open_stream(std::move(*admitted),
+                {.stream = 1,
+                 .options = {.attach_epoch = consumer.grants.front().epoch,
+                             .credit_bytes = limits::kMiB,
+                             .credit_messages = 100}},
+                [events = events_](const Result<StreamOpened>& opened) {
+                  events->say(opened ? "ATTACHED\n" : error_line(opened.error()));
+                });
+  }
+
+  void acknowledge(Offset offset) {
+    auto admitted = admit_or_reject<Action::kAnswer>();
+    if (!admitted) return;
+    answer_messages(std::move(*admitted), {.stream = 1, .ranges = {{offset, offset}}},
                     [events = events_](const Status& done) {
                       events->say(done ? "DONE\n" : error_line(done.error()));
                     });

@@ -2,11 +2,12 @@
 // over a socket, on nothing but what the broker offers to every protocol.
 //
 //   PING                          PONG
-//   APPEND TOPIC TEXT             STORED OFFSET
-//   READ TOPIC OFFSET             one MESSAGE OFFSET TEXT for each, then END
-//   ATTACH TOPIC SUBSCRIPTION     ATTACHED, then a MESSAGE for each that is delivered
-//   ACK OFFSET                    DONE
-// Anything that fails: ERROR and what the broker says. Partition 0 of each topic only.
+//   AUTH MECHANISM DATA           AUTH DATA; one step of SASL, with - for the mechanism of later
+//   ones APPEND TOPIC TEXT             STORED OFFSET READ TOPIC OFFSET             one MESSAGE
+//   OFFSET TEXT for each, then END ATTACH TOPIC SUBSCRIPTION     ATTACHED, then a MESSAGE for each
+//   that is delivered ACK OFFSET                    DONE
+// Anything that fails: ERROR, the name of the code, and the message. Partition 0 of each topic
+// only.
 #pragma once
 
 #include <memory>

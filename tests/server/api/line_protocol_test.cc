@@ -77,9 +77,8 @@ TEST_CASE("another protocol appends, reads and consumes by the broker's operatio
   CHECK(client.ask("APPEND orders two pens") == "STORED 1");
   CHECK(client.ask("READ orders 1") == "MESSAGE 1 two pens");
   CHECK(client.next() == "END");
-  CHECK(
-      client.ask("READ orders 9").starts_with("ERROR default/default/default/orders partition 0"));
-  CHECK(client.ask("APPEND lamps one").starts_with("ERROR there is no topic"));
+  CHECK(client.ask("READ orders 9").starts_with("ERROR offset_out_of_range "));
+  CHECK(client.ask("APPEND lamps one").starts_with("ERROR unknown_topic "));
 
   CHECK(client.ask("ATTACH orders billing") == "ATTACHED");
   CHECK(client.next() == "MESSAGE 0 one book");

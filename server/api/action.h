@@ -1,0 +1,149 @@
+// Everything that a client or a node can ask for, in any protocol, with the rules that admit()
+// applies to it. Constants.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string_view>
+
+#include "server/broker/access.h"
+
+namespace andyx::server {
+
+enum class Action : std::uint8_t {
+  kPing,
+  kAuthenticate,
+  kFindTopics,
+  kProducerOpen,
+  kProduce,
+  kProducerClose,
+  kProducerCreate,
+  kProducerDelete,
+  kProducerList,
+  kRead,
+  kOffsetLookup,
+  kSubscribe,
+  kUnsubscribe,
+  kStreamOpen,
+  kStreamClose,
+  kCredit,
+  kAnswer,
+  kTopicCreate,
+  kTopicAlter,
+  kTopicPurge,
+  kTopicDelete,
+  kTopicList,
+  kTopicDescribe,
+  kSubscriptionCreate,
+  kSubscriptionDelete,
+  kSubscriptionReset,
+  kSubscriptionAlter,
+  kSubscriptionList,
+  kSubscriptionDescribe,
+  kLevelCreate,
+  kLevelDelete,
+  kLevelList,
+  kLevelDescribe,
+  kTenantActivate,
+  kSettingsShow,
+  kSettingsSet,
+  kRetentionShow,
+  kRetentionSet,
+  kRetentionDelete,
+  kUserCreate,
+  kUserAlter,
+  kUserDelete,
+  kUserList,
+  kNodeStatus,
+  kClusterStatus,
+  kSafeToStop,
+  kClusterRemove,
+  kClusterDrain,
+  kClusterReplace,
+  kClusterBalance,
+  kPartitionMove,
+  kPartitionElect,
+  kMetadataBackup,
+  kOverview,
+  kMetrics,
+  kNodeRequest,
+};
+
+// What the resource of an action is, and therefore where its permission is checked.
+enum class Target : std::uint8_t { kNothing, kCluster, kLevel, kTopic, kUser };
+
+struct ActionRule {
+  Action action{};
+  std::string_view name;  // as the audit log and the metrics show it
+  Right right{};
+  Target target{};
+  // False if a throttled client may still send it. A consumer whose acknowledgements were held
+  // back would only receive its messages again.
+  bool waits = true;
+};
+
+// In the order of Action.
+inline constexpr auto kActionRules = std::to_array<ActionRule>({
+    {Action::kPing, "ping", Right::kNone, Target::kNothing, false},
+    {Action::kAuthenticate, "authenticate", Right::kNone, Target::kNothing, false},
+    {Action::kFindTopics, "metadata", Right::kDescribe, Target::kNothing},
+    {Action::kProducerOpen, "producer open", Right::kProduce, Target::kTopic},
+    {Action::kProduce, "produce", Right::kProduce, Target::kTopic},
+    {Action::kProducerClose, "producer close", Right::kOwn, Target::kNothing},
+    {Action::kProducerCreate, "producer create", Right::kAdminister, Target::kTopic},
+    {Action::kProducerDelete, "producer delete", Right::kAdminister, Target::kTopic},
+    {Action::kProducerList, "producer list", Right::kDescribe, Target::kTopic},
+    {Action::kRead, "read", Right::kConsume, Target::kTopic},
+    {Action::kOffsetLookup, "offset lookup", Right::kConsume, Target::kTopic},
+    {Action::kSubscribe, "subscribe", Right::kConsume, Target::kTopic, false},
+    {Action::kUnsubscribe, "unsubscribe", Right::kOwn, Target::kNothing, false},
+    {Action::kStreamOpen, "stream open", Right::kConsume, Target::kTopic, false},
+    {Action::kStreamClose, "stream close", Right::kOwn, Target::kNothing, false},
+    {Action::kCredit, "credit", Right::kOwn, Target::kNothing, false},
+    {Action::kAnswer, "answer", Right::kOwn, Target::kNothing, false},
+    {Action::kTopicCreate, "topic create", Right::kAdminister, Target::kTopic},
+    {Action::kTopicAlter, "topic alter", Right::kAdminister, Target::kTopic},
+    {Action::kTopicPurge, "topic purge", Right::kAdminister, Target::kTopic},
+    {Action::kTopicDelete, "topic delete", Right::kAdminister, Target::kTopic},
+    {Action::kTopicList, "topic list", Right::kDescribe, Target::kNothing},
+    {Action::kTopicDescribe, "topic describe", Right::kDescribe, Target::kTopic},
+    {Action::kSubscriptionCreate, "subscription create", Right::kAdminister, Target::kTopic},
+    {Action::kSubscriptionDelete, "subscription delete", Right::kAdminister, Target::kTopic},
+    {Action::kSubscriptionReset, "subscription reset", Right::kAdminister, Target::kTopic},
+    {Action::kSubscriptionAlter, "subscription alter", Right::kAdminister, Target::kTopic},
+    {Action::kSubscriptionList, "subscription list", Right::kDescribe, Target::kTopic},
+    {Action::kSubscriptionDescribe, "subscription describe", Right::kDescribe, Target::kTopic},
+    {Action::kLevelCreate, "level create", Right::kAdminister, Target::kLevel},
+    {Action::kLevelDelete, "level delete", Right::kAdminister, Target::kLevel},
+    {Action::kLevelList, "level list", Right::kDescribe, Target::kNothing},
+    {Action::kLevelDescribe, "level describe", Right::kDescribe, Target::kLevel},
+    {Action::kTenantActivate, "tenant activate", Right::kAdminister, Target::kLevel},
+    {Action::kSettingsShow, "settings show", Right::kDescribe, Target::kLevel},
+    {Action::kSettingsSet, "settings set", Right::kAdminister, Target::kLevel},
+    {Action::kRetentionShow, "retention show", Right::kDescribe, Target::kLevel},
+    {Action::kRetentionSet, "retention set", Right::kAdminister, Target::kLevel},
+    {Action::kRetentionDelete, "retention delete", Right::kAdminister, Target::kLevel},
+    {Action::kUserCreate, "user create", Right::kAdminister, Target::kUser},
+    {Action::kUserAlter, "user alter", Right::kAdminister, Target::kUser},
+    {Action::kUserDelete, "user delete", Right::kAdminister, Target::kUser},
+    {Action::kUserList, "user list", Right::kDescribe, Target::kNothing},
+    {Action::kNodeStatus, "node status", Right::kDescribe, Target::kNothing},
+    {Action::kClusterStatus, "cluster status", Right::kDescribe, Target::kNothing},
+    {Action::kSafeToStop, "cluster safe-to-stop", Right::kDescribe, Target::kNothing},
+    {Action::kClusterRemove, "cluster remove", Right::kOperate, Target::kCluster},
+    {Action::kClusterDrain, "cluster drain", Right::kOperate, Target::kCluster},
+    {Action::kClusterReplace, "cluster replace", Right::kOperate, Target::kCluster},
+    {Action::kClusterBalance, "cluster balance", Right::kOperate, Target::kCluster},
+    {Action::kPartitionMove, "partition move", Right::kOperate, Target::kCluster},
+    {Action::kPartitionElect, "partition elect", Right::kOperate, Target::kCluster},
+    {Action::kMetadataBackup, "metadata backup", Right::kOperate, Target::kCluster},
+    {Action::kOverview, "overview", Right::kDescribe, Target::kNothing},
+    {Action::kMetrics, "metrics", Right::kDescribe, Target::kNothing, false},
+    {Action::kNodeRequest, "node request", Right::kNode, Target::kNothing, false},
+});
+
+constexpr const ActionRule& rule_of(Action action) {
+  return kActionRules[static_cast<std::size_t>(action)];
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,186 @@
+#include "server/api/admission.h"
+
+#include <algorithm>
+
+#include "server/broker/core_loop.h"
+#include "server/broker/session.h"
+
+namespace andyx::server {
+namespace {
+
+static_assert(std::ranges::all_of(kActionRules, [](const ActionRule& rule) {
+  return &rule == &rule_of(rule.action);
+}));
+
+Place place_of(const Image& image, Target target, const Resource& resource) {
+  switch (target) {
+    case Target::kCluster:
+      return Place::cluster();
+    case Target::kLevel:
+      return Place::of_level(resource.path);
+    case Target::kTopic:
+      // An operation uses either the id or the path, so a request must not name two topics.
+      assert(resource.topic == 0 || resource.path.empty());
+      if (resource.topic != 0) return Place::of_topic(image, resource.topic);
+      return resource.path.empty() ? Place{} : Place::of_topic(image, resource.path);
+    case Target::kUser:  // the operation checks the user's grants, which it has to look up
+      return {.path = std::string(resource.path)};
+    default:
+      return {};
+  }
+}
+
+Status check_node(const Session& session) {
+  if (session.is_node()) return {};
+  return fail(ErrorCode::kUnauthorized,
+              session.node_id() == 0
+                  ? "only cluster nodes may send this request, and this connection did not "
+                    "specify a node id"
+                  : "only authenticated cluster nodes may send this request, and node " +
+                        std::to_string(session.node_id()) + " has not authenticated",
+              "Clients must not send this request. Start all nodes with the same "
+              "--cluster-secret-file.");
+}
+
+// Returns whether `id` can belong to the producer `name`. Each open instance of a multiple producer
+// has an id that only its home node knows, so any id that no single producer has is accepted.
+bool is_of_producer(const Topic& topic, std::string_view name, ProducerId id) {
+  const auto record = topic.producers.find(name);
+  if (record && record->instance == protocol::ProducerInstance::single)
+    return id == record->producer_id;
+  return id != 0 && !topic.fences.find(id);
+}
+
+// A token can be restricted to one producer name and to one subscription.
+Status check_bound_names(const Session& session, Action action, const Resource& resource,
+                         const Topic* topic) {
+  if (!session.identity()) return {};
+  const IdentitySpec& spec = session.identity()->spec;
+  const bool produces = rule_of(action).right == Right::kProduce;
+  const std::string_view only = produces ? spec.producer : spec.subscription;
+  if (only.empty()) return {};
+  bool matches = true;
+  if (action == Action::kProducerOpen || action == Action::kSubscribe) {
+    matches = resource.name == only;
+  } else if (action == Action::kProduce && topic != nullptr) {
+    matches = is_of_producer(*topic, only, resource.id);
+  } else if (action == Action::kStreamOpen && topic != nullptr) {
+    const auto subscription = topic->subscriptions.find(only);
+    matches = subscription && subscription->id == resource.id;
+  } else if (action == Action::kRead) {
+    matches = false;
+  }
+  if (matches) return {};
+  return fail(ErrorCode::kUnauthorized,
+              spec.name + " is restricted to the " + (produces ? "producer " : "subscription ") +
+                  std::string(only),
+              "Use that name, or use credentials without this restriction.");
+}
+
+// A tenant's quotas apply to messages only, so that its producers cannot lock out its
+// administrators. A rejected request does not use up the quotas of the tenant that it names.
+const Place& charged_place(const ActionRule& rule, const Place& place, bool authorized) {
+  static const Place nowhere;
+  return authorized && (rule.right == Right::kProduce || rule.right == Right::kConsume) ? place
+                                                                                        : nowhere;
+}
+
+Status charge_quotas(Usage& usage, const ActionRule& rule, const Place& place, std::size_t bytes) {
+  Status entered = usage.enter(place);
+  if (!entered || !rule.waits) return entered;
+  if (usage.waits()) {
+    return fail(ErrorCode::kOverloaded, "the request is throttled by " + usage.why(),
+                "Send it again in " + std::to_string(usage.wait_ms()) +
+                    " ms, or ask an administrator to raise the quota.");
+  }
+  usage.take_request(place, bytes);
+  return {};
+}
+
+void audit(const Session& session, const ActionRule& rule, const Resource& resource,
+           const Place& place, const Status& outcome) {
+  std::string change;
+  for (const auto& [key, value] : resource.settings)
+    change += (change.empty() ? "" : " ") + key + '=' + value;
+  tell_audit(session, rule.name, place.topic ? place.topic->name.path() : place.path, outcome,
+             change);
+}
+
+Status check_client(Session& session, const ActionRule& rule, const Resource& resource) {
+  const Node& node = session.loop().node();
+  const Access& access = session.access();
+  const bool changes = rule.right == Right::kAdminister || rule.right == Right::kOperate;
+  const bool audited = node.audit && (changes || node.config.access.audit_data);
+  const bool counted = session.usage().counts();
+  if (!access.checks() && !audited && !counted) return {};
+
+  const Place place = place_of(session.image(), rule.target, resource);
+  Status outcome;
+  if (access.checks()) {
+    outcome = access.check(session, rule.right, place,
+                           check_bound_names(session, rule.action, resource, place.topic.get()));
+  }
+  if (counted && rule.action != Action::kMetrics) {
+    Status charged = charge_quotas(session.usage(), rule,
+                                   charged_place(rule, place, outcome.has_value()), resource.bytes);
+    if (!charged && outcome) return charged;
+  }
+  // The operations on users record their own outcome, after they have checked the grants.
+  if (!outcome || (audited && rule.target != Target::kUser))
+    audit(session, rule, resource, place, outcome);
+  return outcome;
+}
+
+bool is_write(const ActionRule& rule) {
+  return rule.right == Right::kProduce || rule.right == Right::kAdminister ||
+         (rule.right == Right::kOperate && rule.action != Action::kMetadataBackup);
+}
+
+}  // namespace
+
+Admission::Admission(Session& session, Resource resource)
+    : session_(&session),
+      resource_(std::move(resource)),
+      memory_(loop().node().memory.charge(MemoryKind::kRequests, resource_.bytes)) {}
+
+CoreLoop& Admission::loop() const { return session_->loop(); }
+const Image& Admission::image() const { return session_->image(); }
+
+Status Admission::check(Session& session, Action action, const Resource& resource) {
+  const ActionRule& rule = rule_of(action);
+  // Other nodes are still served, because the requests in flight may be waiting for them.
+  if (session.loop().draining() && session.node_id() == 0 && action != Action::kMetrics)
+    return fail(ErrorCode::kShuttingDown,
+                "the node is shutting down and does not accept new requests");
+  if (rule.right == Right::kNode) return check_node(session);
+  if (rule.right != Right::kNone && !session.is_node()) {
+    if (auto checked = check_client(session, rule, resource); !checked) return checked;
+  }
+  if (is_write(rule)) {
+    if (auto held = session.loop().node().hold.reason()) return std::unexpected(std::move(*held));
+  }
+  return {};
+}
+
+bool is_throttled(Session& session, Action action, const Resource& resource) {
+  const ActionRule& rule = rule_of(action);
+  if (!rule.waits || !session.usage().counts()) return false;
+  const Place named = place_of(session.image(), rule.target, resource);
+  const bool authorized =
+      session.access().check(session, rule.right, charged_place(rule, named, true)).has_value();
+  // If this is one connection too many, admit() reports it after the wait.
+  static_cast<void>(session.usage().enter(charged_place(rule, named, authorized)));
+  return session.usage().waits();
+}
+
+Status check_topic(const Admitted<Action::kFindTopics>& admitted, std::string_view name,
+                   bool for_produce) {
+  Session& session = admitted.session();
+  if (!session.access().checks() || session.is_node()) return {};
+  Status may = session.access().check(session, for_produce ? Right::kProduce : Right::kDescribe,
+                                      Place::of_topic(session.image(), name));
+  if (!may) tell_audit(session, for_produce ? "produce" : "metadata", name, may);
+  return may;
+}
+
+}  // namespace andyx::server
