@@ -4,6 +4,8 @@
 #include <vector>
 
 #include "data_generated.h"
+#include "server/core/metadata/apply_commands.h"
+#include "server/core/metadata/subscription_rules.h"
 #include "server/metadata/controller_shell.h"
 #include "server/metadata/wish.h"
 
@@ -94,14 +96,12 @@ auto subscription_answer(TopicName topic, std::string name, Controller::Subscrip
 
 // What is asked for is there, as far as this node knows, and nobody can say otherwise now.
 std::shared_ptr<const SubscriptionRecord> known_subscription(const ControllerCompletion& c,
-                                                             const TopicName& topic,
-                                                             const SubscriptionSpec& spec) {
+                                                             const SubscriptionProposal& proposal) {
+  if (proposal.if_exists != IfExists::kAnswer) return nullptr;
   if (c.status || c.status.error().code != ErrorCode::kNoController) return nullptr;
-  const auto of = c.image->find_topic(topic);
-  auto found = of ? of->subscriptions.find(std::string_view(spec.name)) : nullptr;
-  const bool same = found && found->type == spec.type && found->mode == spec.mode &&
-                    found->key_ordered == spec.key_ordered;
-  return same ? found : nullptr;
+  const auto of = c.image->find_topic(proposal.topic);
+  auto found = of ? of->subscriptions.find(std::string_view(proposal.spec.name)) : nullptr;
+  return found && accepts(*found, proposal) ? found : nullptr;
 }
 
 // The same of a producer that needs no new epoch.
@@ -145,20 +145,36 @@ void Controller::alter_topic(TopicName name, std::uint32_t partitions, TopicDone
 
 void Controller::create_subscription(TopicName topic, SubscriptionSpec spec,
                                      SubscriptionDone done) {
-  const std::string name = spec.name;
-  shell_->propose(SubscriptionProposal{topic, std::move(spec), IfExists::kRefuse},
-                  subscription_answer(topic, name, std::move(done)));
+  propose_subscription({std::move(topic), std::move(spec), IfExists::kRefuse}, std::move(done));
 }
 
 void Controller::ensure_subscription(TopicName topic, SubscriptionSpec spec,
                                      SubscriptionDone done) {
-  shell_->propose(SubscriptionProposal{topic, spec, IfExists::kAnswer},
-                  [topic, spec, done = std::move(done)](ControllerCompletion c) mutable {
-                    if (auto known = known_subscription(c, topic, spec))
-                      return done(std::move(known));
-                    subscription_answer(std::move(topic), std::move(spec.name),
-                                        std::move(done))(std::move(c));
-                  });
+  propose_subscription({std::move(topic), std::move(spec), IfExists::kAnswer}, std::move(done));
+}
+
+void Controller::propose_subscription(SubscriptionProposal proposal, SubscriptionDone done) {
+  // An older controller would ignore the policy and create the subscription without it.
+  if (proposal.delivery != DeliveryPolicy{}) {
+    if (auto status = require_feature_level(*image(), FeatureLevel::kSafeDefaults,
+                                            "a queue or a delivery setting");
+        !status)
+      return done(std::unexpected(std::move(status.error())));
+  }
+  shell_->propose(proposal, [proposal, done = std::move(done)](ControllerCompletion c) mutable {
+    if (auto known = known_subscription(c, proposal)) return done(std::move(known));
+    subscription_answer(std::move(proposal.topic), std::move(proposal.spec.name),
+                        std::move(done))(std::move(c));
+  });
+}
+
+void Controller::alter_subscription(SubscriptionAlteration alteration, SubscriptionDone done) {
+  if (auto status =
+          require_feature_level(*image(), FeatureLevel::kSafeDefaults, "altering a subscription");
+      !status)
+    return done(std::unexpected(std::move(status.error())));
+  auto answer = subscription_answer(alteration.topic, alteration.name, std::move(done));
+  shell_->propose(std::move(alteration), std::move(answer));
 }
 
 void Controller::open_producer(TopicName topic, ProducerSpec spec, ProducerDone done) {

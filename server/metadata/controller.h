@@ -135,6 +135,10 @@ class Controller {
   // Answers the subscription that is there when type, mode and key order are those; as this node
   // knows it where nobody leads.
   void ensure_subscription(TopicName topic, SubscriptionSpec spec, SubscriptionDone done);
+  // Does one of the two above, depending on `if_exists`, with all options of the proposal.
+  void propose_subscription(SubscriptionProposal proposal, SubscriptionDone done);
+  // Returns the changed subscription, kUnknownSubscription, kBadArgument or kUnsupportedVersion.
+  void alter_subscription(SubscriptionAlteration alteration, SubscriptionDone done);
   // kUnknownTopic, kBadName, kProducerConflict (another instance type), kLimitReached,
   // kCreationNotAllowed. Where nobody leads, a single one goes on in its session, and a multiple
   // one that is known gets the id 0.

@@ -29,7 +29,8 @@ Offset<wire::SubscriptionSnapshot> write(FlatBufferBuilder& out, const Subscript
   return wire::CreateSubscriptionSnapshot(
       out, s.id, name, static_cast<std::uint8_t>(s.type), static_cast<std::uint8_t>(s.mode),
       static_cast<std::uint8_t>(s.start_kind), s.start_value, s.created_us, s.key_ordered,
-      s.coordinator, s.initial_partitions);
+      s.coordinator, s.initial_partitions, s.delivery.queue, s.delivery.ack_timeout_ms,
+      s.delivery.backoff_ms, s.delivery.max_backoff_ms, s.delivery.max_deliveries);
 }
 
 Offset<wire::ProducerSnapshot> write(FlatBufferBuilder& out, const ProducerRecord& p) {
@@ -148,6 +149,11 @@ std::shared_ptr<const SubscriptionRecord> read(const wire::SubscriptionSnapshot&
   s.key_ordered = from.key_ordered();
   s.coordinator = from.coordinator();
   s.initial_partitions = from.initial_partitions();
+  s.delivery = {.queue = from.queue(),
+                .ack_timeout_ms = from.ack_timeout_ms(),
+                .backoff_ms = from.backoff_ms(),
+                .max_backoff_ms = from.max_backoff_ms(),
+                .max_deliveries = from.max_deliveries()};
   return std::make_shared<const SubscriptionRecord>(std::move(s));
 }
 

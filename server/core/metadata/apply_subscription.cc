@@ -2,6 +2,7 @@
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/content_hash.h"
+#include "server/core/metadata/subscription_rules.h"
 
 namespace andyx::server {
 namespace {
@@ -36,23 +37,39 @@ Status check_values(const SubscriptionSpec& spec) {
   return {};
 }
 
+Status check_policy(const Image& image, const SubscriptionSpec& spec,
+                    const DeliveryPolicy& policy) {
+  if (policy == DeliveryPolicy{}) return {};
+  if (policy.queue && (spec.type != protocol::SubscriptionType::shared ||
+                       spec.mode != protocol::SubscriptionMode::nonresilient)) {
+    return fail(ErrorCode::kBadArgument, "a queue is always shared and nonresilient",
+                "Omit the mode, or specify another type than queue.");
+  }
+  return require_feature_level(
+      image, FeatureLevel::kSafeDefaults,
+      policy.queue ? "the subscription type queue" : "a delivery setting on a subscription");
+}
+
 // hash(subscription) mod N.
 std::uint32_t coordinating_partition(SubscriptionId id, std::size_t partitions) {
   return static_cast<std::uint32_t>(ContentHash().number(id).finish() % partitions);
 }
 
-Status check_create(const Image& image, const Topic& topic, const SubscriptionSpec& spec) {
+Status check_create(const Image& image, const Topic& topic, const SubscriptionSpec& spec,
+                    const DeliveryPolicy& policy) {
   if (auto status = check_name(spec.name, "the subscription name"); !status) return status;
   if (auto status = check_values(spec); !status) return status;
+  if (auto status = check_policy(image, spec, policy); !status) return status;
   if (const auto existing = topic.subscriptions.find(std::string_view(spec.name))) {
     const std::string which = "subscription " + existing->name + " on topic " + topic.name.path();
     if (existing->type != spec.type || existing->mode != spec.mode ||
-        existing->key_ordered != spec.key_ordered) {
-      return fail(ErrorCode::kSubscriptionConflict,
-                  which + " already exists with type " +
-                      protocol::EnumNameSubscriptionType(existing->type) + " and mode " +
-                      protocol::EnumNameSubscriptionMode(existing->mode) +
-                      (existing->key_ordered ? ", key-ordered" : ""));
+        existing->key_ordered != spec.key_ordered || (policy.queue && !existing->delivery.queue)) {
+      return fail(
+          ErrorCode::kSubscriptionConflict,
+          which + " already exists with type " + std::string(type_name(*existing)) + " and mode " +
+              protocol::EnumNameSubscriptionMode(existing->mode) +
+              (existing->key_ordered ? ", key-ordered" : ""),
+          "Specify the same type, mode and key ordering, use another subscription name, or alter the subscription.");
     }
     return fail(ErrorCode::kSubscriptionExists, which + " already exists");
   }
@@ -76,7 +93,7 @@ Status check_create(const Image& image, const Topic& topic, const SubscriptionSp
 Outcome CreateSubscriptionCommand::apply(Image& image, TimeUs time_us) const {
   const auto topic = image.find_topic(topic_id);
   if (!topic) return unknown_topic(topic_id);
-  if (auto status = check_create(image, *topic, spec); !status) return {.status = status};
+  if (auto status = check_create(image, *topic, spec, delivery); !status) return {.status = status};
 
   SubscriptionRecord record;
   record.id = image.next_subscription_id++;
@@ -87,6 +104,7 @@ Outcome CreateSubscriptionCommand::apply(Image& image, TimeUs time_us) const {
   record.start_value = spec.start_value;
   record.created_us = time_us;
   record.key_ordered = spec.key_ordered;
+  record.delivery = delivery;
   record.coordinator = coordinating_partition(record.id, topic->partitions().size());
   record.initial_partitions = static_cast<std::uint32_t>(topic->partitions().size());
   const SubscriptionId id = record.id;
@@ -95,6 +113,33 @@ Outcome CreateSubscriptionCommand::apply(Image& image, TimeUs time_us) const {
   put_topic(image, std::move(changed));
   ++image.subscription_count;
   return {.status = {}, .result = id};
+}
+
+Outcome AlterSubscriptionCommand::apply(Image& image, TimeUs) const {
+  if (auto status =
+          require_feature_level(image, FeatureLevel::kSafeDefaults, "altering a subscription");
+      !status)
+    return {.status = status};
+  const auto topic = image.find_topic(topic_id);
+  if (!topic) return unknown_topic(topic_id);
+  const auto existing = topic->subscriptions.find(std::string_view(name));
+  if (!existing) {
+    return refused(ErrorCode::kUnknownSubscription,
+                   "topic " + topic->name.path() + " has no subscription named " + name);
+  }
+  const SubscriptionSpec spec{.name = name, .type = type, .mode = mode, .key_ordered = key_ordered};
+  if (auto status = check_values(spec); !status) return {.status = status};
+  if (auto status = check_policy(image, spec, delivery); !status) return {.status = status};
+
+  SubscriptionRecord record = *existing;
+  record.type = type;
+  record.mode = mode;
+  record.key_ordered = key_ordered;
+  record.delivery = delivery;
+  Topic changed = *topic;
+  changed.subscriptions.put(std::make_shared<const SubscriptionRecord>(std::move(record)));
+  put_topic(image, std::move(changed));
+  return {.status = {}, .result = existing->id};
 }
 
 Outcome DeleteSubscriptionCommand::apply(Image& image, TimeUs) const {

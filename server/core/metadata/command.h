@@ -177,11 +177,39 @@ struct SubscriptionProposal {
   TopicName topic;
   SubscriptionSpec spec;
   IfExists if_exists = IfExists::kRefuse;
+  // With IfExists::kAnswer, these accept the type or mode of an existing subscription.
+  bool adopt_type = false;
+  bool adopt_mode = false;
+  DeliveryPolicy delivery{};
 };
 struct CreateSubscriptionCommand {
   TopicId topic_id = 0;
   SubscriptionSpec spec;
+  DeliveryPolicy delivery{};  // rejected below FeatureLevel::kSafeDefaults, unless all is off
   static constexpr bool kAdds = true;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+// Changes what is specified and keeps the rest.
+struct SubscriptionAlteration {
+  TopicName topic;
+  std::string name;
+  bool set_type = false;  // apply `type` and `queue`
+  protocol::SubscriptionType type{};
+  bool queue = false;
+  bool set_mode = false;
+  protocol::SubscriptionMode mode{};
+  bool set_key_ordered = false;
+  bool key_ordered = false;
+  DeliveryChange delivery{};
+};
+// Replaces all of these properties. The subscription keeps its id and its position.
+struct AlterSubscriptionCommand {
+  TopicId topic_id = 0;
+  std::string name;
+  protocol::SubscriptionType type{};
+  protocol::SubscriptionMode mode{};
+  bool key_ordered = false;
+  DeliveryPolicy delivery{};
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 struct SubscriptionDeletion {
@@ -371,7 +399,7 @@ struct Command
                    ElectMainCommand, ElectMainsCommand, ChangeReplicasCommand,
                    CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand,
                    RaiseFeatureLevelCommand, ReportDiscardedCommand, SetNodeZoneCommand,
-                   AllowReplacementCommand, RelocateCommand> {
+                   AllowReplacementCommand, RelocateCommand, AlterSubscriptionCommand> {
   using variant::variant;
   static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
   Command();
@@ -394,7 +422,7 @@ struct Wish
                    ElectMainsCommand, ChangeReplicasCommand, PartitionMove, PartitionElect,
                    CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand,
                    RaiseFeatureLevelCommand, ReportDiscardedCommand, SetNodeZoneCommand,
-                   AllowReplacementCommand, RelocateCommand> {
+                   AllowReplacementCommand, RelocateCommand, SubscriptionAlteration> {
   using variant::variant;
   static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
   Wish();

@@ -84,6 +84,11 @@ std::uint64_t hash_content(const SubscriptionRecord& subscription) {
   hash.number(static_cast<std::uint64_t>(subscription.created_us));
   hash.number(subscription.key_ordered).number(subscription.coordinator);
   hash.number(subscription.initial_partitions);
+  // Without a policy, the hash is the one that older versions compute.
+  if (const DeliveryPolicy& policy = subscription.delivery; policy != DeliveryPolicy{}) {
+    hash.number(policy.queue).number(policy.ack_timeout_ms).number(policy.backoff_ms);
+    hash.number(policy.max_backoff_ms).number(policy.max_deliveries);
+  }
   return hash.finish();
 }
 

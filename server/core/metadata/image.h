@@ -13,6 +13,7 @@
 
 #include "protocol/base/ids.h"
 #include "protocol/base/names.h"
+#include "server/core/base/delivery_policy.h"
 #include "server/core/base/settings.h"
 #include "server/core/metadata/feature_level.h"
 #include "server/core/metadata/identity.h"
@@ -49,6 +50,7 @@ struct SubscriptionRecord {
   std::uint32_t coordinator = 0;
   // How many partitions its topic had then. Those that came later it takes from their beginning.
   std::uint32_t initial_partitions = 0;
+  DeliveryPolicy delivery{};  // all off below FeatureLevel::kSafeDefaults
 };
 
 // A producer with a name, of one topic.

@@ -29,6 +29,7 @@ metadata_core_sources = files(
   'quotas.cc',
   'replacement.cc',
   'setting_keys.cc',
+  'subscription_rules.cc',
   'unknown_node.cc',
   'uuid.cc',
   'zone_map.cc',

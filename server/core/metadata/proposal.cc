@@ -6,6 +6,7 @@
 #include "protocol/base/limits.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/placement.h"
+#include "server/core/metadata/subscription_rules.h"
 #include "server/core/metadata/unknown_node.h"
 
 namespace andyx::server {
@@ -128,12 +129,22 @@ class Resolver {
     if (!topic) return unknown_topic(wish.topic);
     if (wish.if_exists == IfExists::kAnswer) {
       const auto there = topic->subscriptions.find(std::string_view(wish.spec.name));
-      if (there && there->type == wish.spec.type && there->mode == wish.spec.mode &&
-          there->key_ordered == wish.spec.key_ordered) {
-        return answer(there->id);
-      }
+      if (there && accepts(*there, wish)) return answer(there->id);
     }
-    return write(CreateSubscriptionCommand{topic->id, wish.spec});
+    return write(CreateSubscriptionCommand{topic->id, wish.spec, wish.delivery});
+  }
+
+  Result<Resolved> operator()(const SubscriptionAlteration& wish) const {
+    const auto topic = image_.find_topic(wish.topic);
+    if (!topic) return unknown_topic(wish.topic);
+    const auto subscription = topic->subscriptions.find(std::string_view(wish.name));
+    if (!subscription) {
+      return fail(ErrorCode::kUnknownSubscription,
+                  "topic " + wish.topic.path() + " has no subscription named " + wish.name);
+    }
+    auto command = alter_command(topic->id, *subscription, wish);
+    if (!command) return std::unexpected(std::move(command.error()));
+    return write(std::move(*command));
   }
 
   Result<Resolved> operator()(const SubscriptionDeletion& wish) const {

@@ -88,8 +88,16 @@ func (rcv *Answer) MutateDelayMs(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(10, n)
 }
 
+func (rcv *Answer) Reason() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func AnswerStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func AnswerAddStream(builder *flatbuffers.Builder, stream uint32) {
 	builder.PrependUint32Slot(0, stream, 0)
@@ -105,6 +113,9 @@ func AnswerStartRangesVector(builder *flatbuffers.Builder, numElems int) flatbuf
 }
 func AnswerAddDelayMs(builder *flatbuffers.Builder, delayMs uint32) {
 	builder.PrependUint32Slot(3, delayMs, 0)
+}
+func AnswerAddReason(builder *flatbuffers.Builder, reason flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(4, flatbuffers.UOffsetT(reason), 0)
 }
 func AnswerEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

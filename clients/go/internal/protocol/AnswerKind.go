@@ -12,6 +12,7 @@ const (
 	AnswerKindunacknowledge AnswerKind = 2
 	AnswerKindextend        AnswerKind = 3
 	AnswerKindgive_back     AnswerKind = 4
+	AnswerKinddead_letter   AnswerKind = 5
 )
 
 var EnumNamesAnswerKind = map[AnswerKind]string{
@@ -20,6 +21,7 @@ var EnumNamesAnswerKind = map[AnswerKind]string{
 	AnswerKindunacknowledge: "unacknowledge",
 	AnswerKindextend:        "extend",
 	AnswerKindgive_back:     "give_back",
+	AnswerKinddead_letter:   "dead_letter",
 }
 
 var EnumValuesAnswerKind = map[string]AnswerKind{
@@ -28,6 +30,7 @@ var EnumValuesAnswerKind = map[string]AnswerKind{
 	"unacknowledge": AnswerKindunacknowledge,
 	"extend":        AnswerKindextend,
 	"give_back":     AnswerKindgive_back,
+	"dead_letter":   AnswerKinddead_letter,
 }
 
 func (v AnswerKind) String() string {

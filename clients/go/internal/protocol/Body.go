@@ -114,6 +114,9 @@ const (
 	BodyNodeProbe              Body = 104
 	BodyNodeProbeReply         Body = 105
 	BodyNodeReplace            Body = 106
+	BodySubscriptionAlter      Body = 107
+	BodyDeadLetterResolve      Body = 108
+	BodyDeadLetterReply        Body = 109
 )
 
 var EnumNamesBody = map[Body]string{
@@ -224,6 +227,9 @@ var EnumNamesBody = map[Body]string{
 	BodyNodeProbe:              "NodeProbe",
 	BodyNodeProbeReply:         "NodeProbeReply",
 	BodyNodeReplace:            "NodeReplace",
+	BodySubscriptionAlter:      "SubscriptionAlter",
+	BodyDeadLetterResolve:      "DeadLetterResolve",
+	BodyDeadLetterReply:        "DeadLetterReply",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -334,6 +340,9 @@ var EnumValuesBody = map[string]Body{
 	"NodeProbe":              BodyNodeProbe,
 	"NodeProbeReply":         BodyNodeProbeReply,
 	"NodeReplace":            BodyNodeReplace,
+	"SubscriptionAlter":      BodySubscriptionAlter,
+	"DeadLetterResolve":      BodyDeadLetterResolve,
+	"DeadLetterReply":        BodyDeadLetterReply,
 }
 
 func (v Body) String() string {

@@ -141,8 +141,44 @@ func (rcv *StreamOpen) MutateMaxDeliveries(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(20, n)
 }
 
+func (rcv *StreamOpen) Inherit() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StreamOpen) MutateInherit(n bool) bool {
+	return rcv._tab.MutateBoolSlot(22, n)
+}
+
+func (rcv *StreamOpen) Pipelined() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StreamOpen) MutatePipelined(n bool) bool {
+	return rcv._tab.MutateBoolSlot(24, n)
+}
+
+func (rcv *StreamOpen) Adaptive() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(26))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StreamOpen) MutateAdaptive(n bool) bool {
+	return rcv._tab.MutateBoolSlot(26, n)
+}
+
 func StreamOpenStart(builder *flatbuffers.Builder) {
-	builder.StartObject(9)
+	builder.StartObject(12)
 }
 func StreamOpenAddTopicId(builder *flatbuffers.Builder, topicId uint32) {
 	builder.PrependUint32Slot(0, topicId, 0)
@@ -170,6 +206,15 @@ func StreamOpenAddAckTimeoutMs(builder *flatbuffers.Builder, ackTimeoutMs uint32
 }
 func StreamOpenAddMaxDeliveries(builder *flatbuffers.Builder, maxDeliveries uint32) {
 	builder.PrependUint32Slot(8, maxDeliveries, 0)
+}
+func StreamOpenAddInherit(builder *flatbuffers.Builder, inherit bool) {
+	builder.PrependBoolSlot(9, inherit, false)
+}
+func StreamOpenAddPipelined(builder *flatbuffers.Builder, pipelined bool) {
+	builder.PrependBoolSlot(10, pipelined, false)
+}
+func StreamOpenAddAdaptive(builder *flatbuffers.Builder, adaptive bool) {
+	builder.PrependBoolSlot(11, adaptive, false)
 }
 func StreamOpenEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -69,8 +69,44 @@ func (rcv *StreamOpenReply) MutateGivesBack(n bool) bool {
 	return rcv._tab.MutateBoolSlot(8, n)
 }
 
+func (rcv *StreamOpenReply) Pipelined() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StreamOpenReply) MutatePipelined(n bool) bool {
+	return rcv._tab.MutateBoolSlot(10, n)
+}
+
+func (rcv *StreamOpenReply) AckTimeoutMs() uint32 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.GetUint32(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StreamOpenReply) MutateAckTimeoutMs(n uint32) bool {
+	return rcv._tab.MutateUint32Slot(12, n)
+}
+
+func (rcv *StreamOpenReply) DeadLetters() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StreamOpenReply) MutateDeadLetters(n bool) bool {
+	return rcv._tab.MutateBoolSlot(14, n)
+}
+
 func StreamOpenReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(3)
+	builder.StartObject(6)
 }
 func StreamOpenReplyAddFloor(builder *flatbuffers.Builder, floor uint64) {
 	builder.PrependUint64Slot(0, floor, 0)
@@ -80,6 +116,15 @@ func StreamOpenReplyAddCommittedOffset(builder *flatbuffers.Builder, committedOf
 }
 func StreamOpenReplyAddGivesBack(builder *flatbuffers.Builder, givesBack bool) {
 	builder.PrependBoolSlot(2, givesBack, false)
+}
+func StreamOpenReplyAddPipelined(builder *flatbuffers.Builder, pipelined bool) {
+	builder.PrependBoolSlot(3, pipelined, false)
+}
+func StreamOpenReplyAddAckTimeoutMs(builder *flatbuffers.Builder, ackTimeoutMs uint32) {
+	builder.PrependUint32Slot(4, ackTimeoutMs, 0)
+}
+func StreamOpenReplyAddDeadLetters(builder *flatbuffers.Builder, deadLetters bool) {
+	builder.PrependBoolSlot(5, deadLetters, false)
 }
 func StreamOpenReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -154,8 +154,44 @@ func (rcv *Subscribe) MutateTakeOver(n bool) bool {
 	return rcv._tab.MutateBoolSlot(24, n)
 }
 
+func (rcv *Subscribe) Queue() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(26))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *Subscribe) MutateQueue(n bool) bool {
+	return rcv._tab.MutateBoolSlot(26, n)
+}
+
+func (rcv *Subscribe) AdoptType() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(28))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *Subscribe) MutateAdoptType(n bool) bool {
+	return rcv._tab.MutateBoolSlot(28, n)
+}
+
+func (rcv *Subscribe) AdoptMode() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(30))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *Subscribe) MutateAdoptMode(n bool) bool {
+	return rcv._tab.MutateBoolSlot(30, n)
+}
+
 func SubscribeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(11)
+	builder.StartObject(14)
 }
 func SubscribeAddTopic(builder *flatbuffers.Builder, topic flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(topic), 0)
@@ -189,6 +225,15 @@ func SubscribeAddKeyOrdered(builder *flatbuffers.Builder, keyOrdered bool) {
 }
 func SubscribeAddTakeOver(builder *flatbuffers.Builder, takeOver bool) {
 	builder.PrependBoolSlot(10, takeOver, false)
+}
+func SubscribeAddQueue(builder *flatbuffers.Builder, queue bool) {
+	builder.PrependBoolSlot(11, queue, false)
+}
+func SubscribeAddAdoptType(builder *flatbuffers.Builder, adoptType bool) {
+	builder.PrependBoolSlot(12, adoptType, false)
+}
+func SubscribeAddAdoptMode(builder *flatbuffers.Builder, adoptMode bool) {
+	builder.PrependBoolSlot(13, adoptMode, false)
 }
 func SubscribeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

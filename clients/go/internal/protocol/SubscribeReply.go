@@ -133,8 +133,68 @@ func (rcv *SubscribeReply) MutateSessionTimeoutMs(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(14, n)
 }
 
+func (rcv *SubscribeReply) Described() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *SubscribeReply) MutateDescribed(n bool) bool {
+	return rcv._tab.MutateBoolSlot(16, n)
+}
+
+func (rcv *SubscribeReply) Type() SubscriptionType {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		return SubscriptionType(rcv._tab.GetByte(o + rcv._tab.Pos))
+	}
+	return 0
+}
+
+func (rcv *SubscribeReply) MutateType(n SubscriptionType) bool {
+	return rcv._tab.MutateByteSlot(18, byte(n))
+}
+
+func (rcv *SubscribeReply) Mode() SubscriptionMode {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		return SubscriptionMode(rcv._tab.GetByte(o + rcv._tab.Pos))
+	}
+	return 0
+}
+
+func (rcv *SubscribeReply) MutateMode(n SubscriptionMode) bool {
+	return rcv._tab.MutateByteSlot(20, byte(n))
+}
+
+func (rcv *SubscribeReply) KeyOrdered() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(22))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *SubscribeReply) MutateKeyOrdered(n bool) bool {
+	return rcv._tab.MutateBoolSlot(22, n)
+}
+
+func (rcv *SubscribeReply) Queue() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *SubscribeReply) MutateQueue(n bool) bool {
+	return rcv._tab.MutateBoolSlot(24, n)
+}
+
 func SubscribeReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(6)
+	builder.StartObject(11)
 }
 func SubscribeReplyAddTopicId(builder *flatbuffers.Builder, topicId uint32) {
 	builder.PrependUint32Slot(0, topicId, 0)
@@ -159,6 +219,21 @@ func SubscribeReplyStartPartitionEpochsVector(builder *flatbuffers.Builder, numE
 }
 func SubscribeReplyAddSessionTimeoutMs(builder *flatbuffers.Builder, sessionTimeoutMs uint32) {
 	builder.PrependUint32Slot(5, sessionTimeoutMs, 0)
+}
+func SubscribeReplyAddDescribed(builder *flatbuffers.Builder, described bool) {
+	builder.PrependBoolSlot(6, described, false)
+}
+func SubscribeReplyAddType(builder *flatbuffers.Builder, type_ SubscriptionType) {
+	builder.PrependByteSlot(7, byte(type_), 0)
+}
+func SubscribeReplyAddMode(builder *flatbuffers.Builder, mode SubscriptionMode) {
+	builder.PrependByteSlot(8, byte(mode), 0)
+}
+func SubscribeReplyAddKeyOrdered(builder *flatbuffers.Builder, keyOrdered bool) {
+	builder.PrependBoolSlot(9, keyOrdered, false)
+}
+func SubscribeReplyAddQueue(builder *flatbuffers.Builder, queue bool) {
+	builder.PrependBoolSlot(10, queue, false)
 }
 func SubscribeReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -98,8 +98,33 @@ func (rcv *SubscriptionCreate) MutateKeyOrdered(n bool) bool {
 	return rcv._tab.MutateBoolSlot(14, n)
 }
 
+func (rcv *SubscriptionCreate) Queue() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *SubscriptionCreate) MutateQueue(n bool) bool {
+	return rcv._tab.MutateBoolSlot(16, n)
+}
+
+func (rcv *SubscriptionCreate) Delivery(obj *DeliverySettings) *DeliverySettings {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		x := rcv._tab.Indirect(o + rcv._tab.Pos)
+		if obj == nil {
+			obj = new(DeliverySettings)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return obj
+	}
+	return nil
+}
+
 func SubscriptionCreateStart(builder *flatbuffers.Builder) {
-	builder.StartObject(6)
+	builder.StartObject(8)
 }
 func SubscriptionCreateAddTopic(builder *flatbuffers.Builder, topic flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(topic), 0)
@@ -118,6 +143,12 @@ func SubscriptionCreateAddStart(builder *flatbuffers.Builder, start flatbuffers.
 }
 func SubscriptionCreateAddKeyOrdered(builder *flatbuffers.Builder, keyOrdered bool) {
 	builder.PrependBoolSlot(5, keyOrdered, false)
+}
+func SubscriptionCreateAddQueue(builder *flatbuffers.Builder, queue bool) {
+	builder.PrependBoolSlot(6, queue, false)
+}
+func SubscriptionCreateAddDelivery(builder *flatbuffers.Builder, delivery flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(7, flatbuffers.UOffsetT(delivery), 0)
 }
 func SubscriptionCreateEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

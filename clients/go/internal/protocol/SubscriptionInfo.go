@@ -157,8 +157,33 @@ func (rcv *SubscriptionInfo) Note() []byte {
 	return nil
 }
 
+func (rcv *SubscriptionInfo) Queue() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *SubscriptionInfo) MutateQueue(n bool) bool {
+	return rcv._tab.MutateBoolSlot(24, n)
+}
+
+func (rcv *SubscriptionInfo) Delivery(obj *DeliverySettings) *DeliverySettings {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(26))
+	if o != 0 {
+		x := rcv._tab.Indirect(o + rcv._tab.Pos)
+		if obj == nil {
+			obj = new(DeliverySettings)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return obj
+	}
+	return nil
+}
+
 func SubscriptionInfoStart(builder *flatbuffers.Builder) {
-	builder.StartObject(10)
+	builder.StartObject(12)
 }
 func SubscriptionInfoAddTopic(builder *flatbuffers.Builder, topic flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(topic), 0)
@@ -195,6 +220,12 @@ func SubscriptionInfoStartConsumersVector(builder *flatbuffers.Builder, numElems
 }
 func SubscriptionInfoAddNote(builder *flatbuffers.Builder, note flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(9, flatbuffers.UOffsetT(note), 0)
+}
+func SubscriptionInfoAddQueue(builder *flatbuffers.Builder, queue bool) {
+	builder.PrependBoolSlot(10, queue, false)
+}
+func SubscriptionInfoAddDelivery(builder *flatbuffers.Builder, delivery flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(11, flatbuffers.UOffsetT(delivery), 0)
 }
 func SubscriptionInfoEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

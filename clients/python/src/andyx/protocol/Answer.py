@@ -69,7 +69,14 @@ class Answer(object):
             return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
         return 0
 
-def AnswerStart(builder): builder.StartObject(4)
+    # Answer
+    def Reason(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+def AnswerStart(builder): builder.StartObject(5)
 def Start(builder):
     return AnswerStart(builder)
 def AnswerAddStream(builder, stream): builder.PrependUint32Slot(0, stream, 0)
@@ -87,6 +94,9 @@ def StartRangesVector(builder, numElems):
 def AnswerAddDelayMs(builder, delayMs): builder.PrependUint32Slot(3, delayMs, 0)
 def AddDelayMs(builder, delayMs):
     return AnswerAddDelayMs(builder, delayMs)
+def AnswerAddReason(builder, reason): builder.PrependUOffsetTRelativeSlot(4, flatbuffers.number_types.UOffsetTFlags.py_type(reason), 0)
+def AddReason(builder, reason):
+    return AnswerAddReason(builder, reason)
 def AnswerEnd(builder): return builder.EndObject()
 def End(builder):
     return AnswerEnd(builder)

@@ -8,3 +8,4 @@ class AnswerKind(object):
     unacknowledge = 2
     extend = 3
     give_back = 4
+    dead_letter = 5

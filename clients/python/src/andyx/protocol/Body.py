@@ -110,3 +110,6 @@ class Body(object):
     NodeProbe = 104
     NodeProbeReply = 105
     NodeReplace = 106
+    SubscriptionAlter = 107
+    DeadLetterResolve = 108
+    DeadLetterReply = 109

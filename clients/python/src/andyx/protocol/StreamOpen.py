@@ -87,7 +87,28 @@ class StreamOpen(object):
             return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
         return 0
 
-def StreamOpenStart(builder): builder.StartObject(9)
+    # StreamOpen
+    def Inherit(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(22))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # StreamOpen
+    def Pipelined(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # StreamOpen
+    def Adaptive(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(26))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def StreamOpenStart(builder): builder.StartObject(12)
 def Start(builder):
     return StreamOpenStart(builder)
 def StreamOpenAddTopicId(builder, topicId): builder.PrependUint32Slot(0, topicId, 0)
@@ -117,6 +138,15 @@ def AddAckTimeoutMs(builder, ackTimeoutMs):
 def StreamOpenAddMaxDeliveries(builder, maxDeliveries): builder.PrependUint32Slot(8, maxDeliveries, 0)
 def AddMaxDeliveries(builder, maxDeliveries):
     return StreamOpenAddMaxDeliveries(builder, maxDeliveries)
+def StreamOpenAddInherit(builder, inherit): builder.PrependBoolSlot(9, inherit, 0)
+def AddInherit(builder, inherit):
+    return StreamOpenAddInherit(builder, inherit)
+def StreamOpenAddPipelined(builder, pipelined): builder.PrependBoolSlot(10, pipelined, 0)
+def AddPipelined(builder, pipelined):
+    return StreamOpenAddPipelined(builder, pipelined)
+def StreamOpenAddAdaptive(builder, adaptive): builder.PrependBoolSlot(11, adaptive, 0)
+def AddAdaptive(builder, adaptive):
+    return StreamOpenAddAdaptive(builder, adaptive)
 def StreamOpenEnd(builder): return builder.EndObject()
 def End(builder):
     return StreamOpenEnd(builder)

@@ -45,7 +45,28 @@ class StreamOpenReply(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-def StreamOpenReplyStart(builder): builder.StartObject(3)
+    # StreamOpenReply
+    def Pipelined(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(10))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # StreamOpenReply
+    def AckTimeoutMs(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
+        return 0
+
+    # StreamOpenReply
+    def DeadLetters(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(14))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def StreamOpenReplyStart(builder): builder.StartObject(6)
 def Start(builder):
     return StreamOpenReplyStart(builder)
 def StreamOpenReplyAddFloor(builder, floor): builder.PrependUint64Slot(0, floor, 0)
@@ -57,6 +78,15 @@ def AddCommittedOffset(builder, committedOffset):
 def StreamOpenReplyAddGivesBack(builder, givesBack): builder.PrependBoolSlot(2, givesBack, 0)
 def AddGivesBack(builder, givesBack):
     return StreamOpenReplyAddGivesBack(builder, givesBack)
+def StreamOpenReplyAddPipelined(builder, pipelined): builder.PrependBoolSlot(3, pipelined, 0)
+def AddPipelined(builder, pipelined):
+    return StreamOpenReplyAddPipelined(builder, pipelined)
+def StreamOpenReplyAddAckTimeoutMs(builder, ackTimeoutMs): builder.PrependUint32Slot(4, ackTimeoutMs, 0)
+def AddAckTimeoutMs(builder, ackTimeoutMs):
+    return StreamOpenReplyAddAckTimeoutMs(builder, ackTimeoutMs)
+def StreamOpenReplyAddDeadLetters(builder, deadLetters): builder.PrependBoolSlot(5, deadLetters, 0)
+def AddDeadLetters(builder, deadLetters):
+    return StreamOpenReplyAddDeadLetters(builder, deadLetters)
 def StreamOpenReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return StreamOpenReplyEnd(builder)

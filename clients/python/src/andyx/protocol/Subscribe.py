@@ -105,7 +105,28 @@ class Subscribe(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-def SubscribeStart(builder): builder.StartObject(11)
+    # Subscribe
+    def Queue(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(26))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # Subscribe
+    def AdoptType(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(28))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # Subscribe
+    def AdoptMode(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(30))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def SubscribeStart(builder): builder.StartObject(14)
 def Start(builder):
     return SubscribeStart(builder)
 def SubscribeAddTopic(builder, topic): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(topic), 0)
@@ -141,6 +162,15 @@ def AddKeyOrdered(builder, keyOrdered):
 def SubscribeAddTakeOver(builder, takeOver): builder.PrependBoolSlot(10, takeOver, 0)
 def AddTakeOver(builder, takeOver):
     return SubscribeAddTakeOver(builder, takeOver)
+def SubscribeAddQueue(builder, queue): builder.PrependBoolSlot(11, queue, 0)
+def AddQueue(builder, queue):
+    return SubscribeAddQueue(builder, queue)
+def SubscribeAddAdoptType(builder, adoptType): builder.PrependBoolSlot(12, adoptType, 0)
+def AddAdoptType(builder, adoptType):
+    return SubscribeAddAdoptType(builder, adoptType)
+def SubscribeAddAdoptMode(builder, adoptMode): builder.PrependBoolSlot(13, adoptMode, 0)
+def AddAdoptMode(builder, adoptMode):
+    return SubscribeAddAdoptMode(builder, adoptMode)
 def SubscribeEnd(builder): return builder.EndObject()
 def End(builder):
     return SubscribeEnd(builder)

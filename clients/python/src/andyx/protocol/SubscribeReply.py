@@ -106,7 +106,42 @@ class SubscribeReply(object):
             return self._tab.Get(flatbuffers.number_types.Uint32Flags, o + self._tab.Pos)
         return 0
 
-def SubscribeReplyStart(builder): builder.StartObject(6)
+    # SubscribeReply
+    def Described(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(16))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # SubscribeReply
+    def Type(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(18))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint8Flags, o + self._tab.Pos)
+        return 0
+
+    # SubscribeReply
+    def Mode(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(20))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint8Flags, o + self._tab.Pos)
+        return 0
+
+    # SubscribeReply
+    def KeyOrdered(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(22))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # SubscribeReply
+    def Queue(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def SubscribeReplyStart(builder): builder.StartObject(11)
 def Start(builder):
     return SubscribeReplyStart(builder)
 def SubscribeReplyAddTopicId(builder, topicId): builder.PrependUint32Slot(0, topicId, 0)
@@ -133,6 +168,21 @@ def StartPartitionEpochsVector(builder, numElems):
 def SubscribeReplyAddSessionTimeoutMs(builder, sessionTimeoutMs): builder.PrependUint32Slot(5, sessionTimeoutMs, 0)
 def AddSessionTimeoutMs(builder, sessionTimeoutMs):
     return SubscribeReplyAddSessionTimeoutMs(builder, sessionTimeoutMs)
+def SubscribeReplyAddDescribed(builder, described): builder.PrependBoolSlot(6, described, 0)
+def AddDescribed(builder, described):
+    return SubscribeReplyAddDescribed(builder, described)
+def SubscribeReplyAddType(builder, type): builder.PrependUint8Slot(7, type, 0)
+def AddType(builder, type):
+    return SubscribeReplyAddType(builder, type)
+def SubscribeReplyAddMode(builder, mode): builder.PrependUint8Slot(8, mode, 0)
+def AddMode(builder, mode):
+    return SubscribeReplyAddMode(builder, mode)
+def SubscribeReplyAddKeyOrdered(builder, keyOrdered): builder.PrependBoolSlot(9, keyOrdered, 0)
+def AddKeyOrdered(builder, keyOrdered):
+    return SubscribeReplyAddKeyOrdered(builder, keyOrdered)
+def SubscribeReplyAddQueue(builder, queue): builder.PrependBoolSlot(10, queue, 0)
+def AddQueue(builder, queue):
+    return SubscribeReplyAddQueue(builder, queue)
 def SubscribeReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return SubscribeReplyEnd(builder)

@@ -70,7 +70,25 @@ class SubscriptionCreate(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-def SubscriptionCreateStart(builder): builder.StartObject(6)
+    # SubscriptionCreate
+    def Queue(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(16))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # SubscriptionCreate
+    def Delivery(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(18))
+        if o != 0:
+            x = self._tab.Indirect(o + self._tab.Pos)
+            from andyx.protocol.DeliverySettings import DeliverySettings
+            obj = DeliverySettings()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+def SubscriptionCreateStart(builder): builder.StartObject(8)
 def Start(builder):
     return SubscriptionCreateStart(builder)
 def SubscriptionCreateAddTopic(builder, topic): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(topic), 0)
@@ -91,6 +109,12 @@ def AddStart(builder, start):
 def SubscriptionCreateAddKeyOrdered(builder, keyOrdered): builder.PrependBoolSlot(5, keyOrdered, 0)
 def AddKeyOrdered(builder, keyOrdered):
     return SubscriptionCreateAddKeyOrdered(builder, keyOrdered)
+def SubscriptionCreateAddQueue(builder, queue): builder.PrependBoolSlot(6, queue, 0)
+def AddQueue(builder, queue):
+    return SubscriptionCreateAddQueue(builder, queue)
+def SubscriptionCreateAddDelivery(builder, delivery): builder.PrependUOffsetTRelativeSlot(7, flatbuffers.number_types.UOffsetTFlags.py_type(delivery), 0)
+def AddDelivery(builder, delivery):
+    return SubscriptionCreateAddDelivery(builder, delivery)
 def SubscriptionCreateEnd(builder): return builder.EndObject()
 def End(builder):
     return SubscriptionCreateEnd(builder)

@@ -130,7 +130,25 @@ class SubscriptionInfo(object):
             return self._tab.String(o + self._tab.Pos)
         return None
 
-def SubscriptionInfoStart(builder): builder.StartObject(10)
+    # SubscriptionInfo
+    def Queue(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+    # SubscriptionInfo
+    def Delivery(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(26))
+        if o != 0:
+            x = self._tab.Indirect(o + self._tab.Pos)
+            from andyx.protocol.DeliverySettings import DeliverySettings
+            obj = DeliverySettings()
+            obj.Init(self._tab.Bytes, x)
+            return obj
+        return None
+
+def SubscriptionInfoStart(builder): builder.StartObject(12)
 def Start(builder):
     return SubscriptionInfoStart(builder)
 def SubscriptionInfoAddTopic(builder, topic): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(topic), 0)
@@ -169,6 +187,12 @@ def StartConsumersVector(builder, numElems):
 def SubscriptionInfoAddNote(builder, note): builder.PrependUOffsetTRelativeSlot(9, flatbuffers.number_types.UOffsetTFlags.py_type(note), 0)
 def AddNote(builder, note):
     return SubscriptionInfoAddNote(builder, note)
+def SubscriptionInfoAddQueue(builder, queue): builder.PrependBoolSlot(10, queue, 0)
+def AddQueue(builder, queue):
+    return SubscriptionInfoAddQueue(builder, queue)
+def SubscriptionInfoAddDelivery(builder, delivery): builder.PrependUOffsetTRelativeSlot(11, flatbuffers.number_types.UOffsetTFlags.py_type(delivery), 0)
+def AddDelivery(builder, delivery):
+    return SubscriptionInfoAddDelivery(builder, delivery)
 def SubscriptionInfoEnd(builder): return builder.EndObject()
 def End(builder):
     return SubscriptionInfoEnd(builder)

@@ -1,0 +1,87 @@
+#include "server/core/metadata/subscription_rules.h"
+
+#include <array>
+#include <limits>
+
+#include "common_generated.h"
+#include "protocol/base/limits.h"
+
+namespace andyx::server {
+namespace {
+
+struct Setting {
+  std::string_view name;
+  std::uint32_t DeliveryPolicy::* value;
+  std::int64_t DeliveryChange::* specified;
+  std::int64_t max;
+};
+
+constexpr std::array<Setting, 4> kSettings{{
+    {"the ack timeout in ms", &DeliveryPolicy::ack_timeout_ms, &DeliveryChange::ack_timeout_ms,
+     limits::kMaxAckTimeoutMs},
+    {"the back-off in ms", &DeliveryPolicy::backoff_ms, &DeliveryChange::backoff_ms,
+     limits::kMaxRedeliveryDelayMs},
+    {"the maximum back-off in ms", &DeliveryPolicy::max_backoff_ms, &DeliveryChange::max_backoff_ms,
+     limits::kMaxRedeliveryDelayMs},
+    {"the delivery limit", &DeliveryPolicy::max_deliveries, &DeliveryChange::max_deliveries,
+     std::numeric_limits<std::uint32_t>::max()},
+}};
+
+}  // namespace
+
+Result<DeliveryPolicy> changed_policy(DeliveryPolicy policy, const DeliveryChange& change) {
+  for (const Setting& setting : kSettings) {
+    const std::int64_t value = change.*setting.specified;
+    if (value == -1) continue;
+    if (value < 0 || value > setting.max) {
+      return fail(ErrorCode::kBadArgument,
+                  std::string(setting.name) + " must be from 0 to " + std::to_string(setting.max) +
+                      ", but is " + std::to_string(value),
+                  "Specify a value in that range.");
+    }
+    policy.*setting.value = static_cast<std::uint32_t>(value);
+  }
+  return policy;
+}
+
+bool accepts(const SubscriptionRecord& existing, const SubscriptionProposal& proposal) {
+  const SubscriptionSpec& spec = proposal.spec;
+  if (proposal.delivery.queue && !existing.delivery.queue) return false;
+  if (!proposal.adopt_mode && existing.mode != spec.mode) return false;
+  if (proposal.adopt_type) return existing.key_ordered || !spec.key_ordered;
+  return existing.type == spec.type && existing.key_ordered == spec.key_ordered;
+}
+
+Result<AlterSubscriptionCommand> alter_command(TopicId topic, const SubscriptionRecord& existing,
+                                               const SubscriptionAlteration& alteration) {
+  AlterSubscriptionCommand command{.topic_id = topic,
+                                   .name = existing.name,
+                                   .type = existing.type,
+                                   .mode = existing.mode,
+                                   .key_ordered = existing.key_ordered,
+                                   .delivery = existing.delivery};
+  if (alteration.set_type) {
+    command.type = alteration.type;
+    command.delivery.queue = alteration.queue;
+  }
+  if (command.delivery.queue && !existing.delivery.queue) {
+    command.mode = protocol::SubscriptionMode::nonresilient;
+    for (const Setting& setting : kSettings) {
+      std::uint32_t& value = command.delivery.*setting.value;
+      if (value == 0) value = kQueuePreset.*setting.value;
+    }
+  }
+  if (alteration.set_mode) command.mode = alteration.mode;
+  if (alteration.set_key_ordered) command.key_ordered = alteration.key_ordered;
+  const auto delivery = changed_policy(command.delivery, alteration.delivery);
+  if (!delivery) return std::unexpected(delivery.error());
+  command.delivery = *delivery;
+  return command;
+}
+
+std::string_view type_name(const SubscriptionRecord& subscription) {
+  if (subscription.delivery.queue) return "queue";
+  return protocol::EnumNameSubscriptionType(subscription.type);
+}
+
+}  // namespace andyx::server

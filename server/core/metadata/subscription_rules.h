@@ -1,0 +1,32 @@
+// Which properties a subscription gets from a request, and which consumers it accepts. Pure; usable
+// from any thread.
+#pragma once
+
+#include <string>
+
+#include "server/core/metadata/command.h"
+
+namespace andyx::server {
+
+// The settings of the type `queue`, unless a request specifies others.
+inline constexpr DeliveryPolicy kQueuePreset{.queue = true,
+                                             .ack_timeout_ms = 60'000,
+                                             .backoff_ms = 1'000,
+                                             .max_backoff_ms = 60'000,
+                                             .max_deliveries = 10};
+
+// Returns `policy` with the specified settings replaced, or kBadArgument if one is out of range.
+Result<DeliveryPolicy> changed_policy(DeliveryPolicy policy, const DeliveryChange& change);
+
+// Returns true if a consumer that sends `proposal` can attach to the existing subscription.
+bool accepts(const SubscriptionRecord& existing, const SubscriptionProposal& proposal);
+
+// Returns the command that applies `alteration`. A subscription that becomes a queue gets the
+// preset's value for each setting that is off and is not specified.
+Result<AlterSubscriptionCommand> alter_command(TopicId topic, const SubscriptionRecord& existing,
+                                               const SubscriptionAlteration& alteration);
+
+// Returns the name of the type as users know it, which is `queue` for a queue.
+std::string_view type_name(const SubscriptionRecord& subscription);
+
+}  // namespace andyx::server
