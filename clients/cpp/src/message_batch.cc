@@ -79,6 +79,13 @@ void MessageBatch::rewind() {
   status_ = {};
 }
 
+std::size_t MessageBatch::decompressed_bytes() const {
+  const batch::BatchReader* reader = shared_reader_.get();
+  if (unpacked_ < readers_.size()) reader = &readers_[unpacked_];
+  if (reader == nullptr || reader->header().compression == Compression::kNone) return 0;
+  return reader->body().size();
+}
+
 // Without what next() will not hand out any more. While the consumer's mutex is held.
 std::vector<OffsetRange> MessageBatch::answerable() const {
   return progress_ == nullptr ? ranges_ : progress_->not_gone(ranges_);

@@ -50,6 +50,8 @@ class MessageBatch {
   std::uint64_t count() const { return count_; }  // of messages
   bool empty() const { return count_ == 0; }
   std::size_t size_bytes() const { return size_bytes_; }
+  // Returns the memory that decompressed messages currently occupy, in addition to size_bytes().
+  std::size_t decompressed_bytes() const;
   std::span<const OffsetRange> ranges() const { return ranges_; }
 
   // The next message, without allocation or copy. False at the end, where a record is damaged (then
