@@ -1,6 +1,7 @@
 """The program by which a client takes part."""
 
 import json
+import signal
 import subprocess
 import tempfile
 import threading
@@ -22,9 +23,23 @@ class Driver:
 
     def __init__(self, command: list[str], directory: Path) -> None:
         self._log = tempfile.TemporaryFile()
-        self._process = subprocess.Popen(
-            command, cwd=directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log
+        self._command = command
+        self._directory = directory
+        self._process = self._start()
+
+    def _start(self) -> subprocess.Popen[bytes]:
+        return subprocess.Popen(
+            self._command, cwd=self._directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log
         )
+
+    def crash(self) -> None:
+        """Kills the process, and starts a new one that has no clients."""
+        self._process.kill()
+        self._process.communicate()
+        self._process = self._start()
+
+    def send_signal(self, number: signal.Signals) -> None:
+        self._process.send_signal(number)
 
     def ask(self, request: dict[str, Any]) -> Answer:
         """What it answers: {"ok": …} or {"error": …}."""

@@ -172,6 +172,12 @@ class Run:
         for node in self._frozen:
             self._servers.send_signal(node, signal.SIGCONT)
 
+    def _do_crash_client(self, step: Step) -> None:
+        self._driver.crash()
+
+    def _do_suspend_client(self, step: Step) -> None:
+        self._driver.send_signal(signal.SIGSTOP if step["on"] else signal.SIGCONT)
+
     def _do_pause(self, step: Step) -> None:
         """For what is to last: a server that hangs."""
         time.sleep(step["ms"] / 1000)
@@ -206,6 +212,26 @@ class Run:
             self._ok({"do": "answer", "on": step["on"], "kind": "acknowledge", "messages": ranges})
         self._ok({"do": "flush_answers", "on": step["on"]})
 
+    def _do_work(self, step: Step) -> None:
+        """Receives and acknowledges one message at a time, without waiting for confirmations."""
+        got = self._saved[step["save"]]
+        missing = {message["payload"] for name in step.get("sent", []) for message in self._saved[name]}
+        missing -= {message["payload"] for message in got}
+        wanted = len(got) + step.get("count", 0)
+        consumers = itertools.cycle(step["on"] if isinstance(step["on"], list) else [step["on"]])
+        patience_s = step.get("within_ms", PATIENCE_MS) / 1000
+        until = time.monotonic() + patience_s
+        while missing or len(got) < wanted:
+            if time.monotonic() > until:
+                raise Mismatch(f"no further message arrived after {len(got)}")
+            consumer = next(consumers)
+            for one in self._ok({"do": "receive", "on": consumer, "count": 1, "within_ms": 50})["messages"]:
+                got.append(one)
+                missing.discard(one["payload"])
+                ranges = [[one["partition"], one["offset"], one["offset"]]]
+                self._ok({"do": "answer", "on": consumer, "kind": "acknowledge", "messages": ranges})
+                until = time.monotonic() + patience_s
+
     def _ok(self, request: dict[str, Any]) -> dict[str, Any]:
         answer = self._driver.ask(request)
         if "error" in answer:
@@ -228,6 +254,8 @@ class Run:
         payloads = [message["payload"] for message in received]
         if step.get("each", "once") == "once" and len(payloads) != len(set(payloads)):
             raise Mismatch(f"{len(payloads) - len(set(payloads))} messages came twice")
+        if len(payloads) - len(set(payloads)) > step.get("max_repeats", len(payloads)):
+            raise Mismatch(f"{len(payloads) - len(set(payloads))} deliveries were repeats")
         if lost := {message["payload"] for message in sent} - set(payloads):
             raise Mismatch(f"{len(lost)} messages are missing")
         if alien := set(payloads) - {message["payload"] for message in sent}:
