@@ -40,15 +40,12 @@ std::size_t FrameReader::frame_bytes() const {
   return kPrefixBytes + std::min(length_at(slab_.data() + begin_), max_frame_bytes_);
 }
 
-std::span<std::uint8_t> FrameReader::receive_buffer() {
+std::span<std::uint8_t> FrameReader::receive_buffer(std::size_t allowance_bytes) {
   const std::size_t buffered = buffered_bytes();
   const std::size_t frame = frame_bytes();
-  if (!read_ahead_) {
-    // The spare bytes take the start of the next frame, which tells its size.
-    const std::size_t wanted = std::max(frame, buffered) + kSmallSlabBytes;
-    next_slab_bytes_ = std::min(slab_bytes_, kSmallSlabBytes);
-    if (begin_ + std::max(frame, buffered + 1) > slab_.size()) make_room(wanted);
-    return {slab_.mutable_data() + end_, std::min(slab_.size(), begin_ + wanted) - end_};
+  if (allowance_bytes != 0) {
+    next_slab_bytes_ = allowance_bytes;
+    large_frame_bytes_ = 0;
   }
   // What the frame may take now: all of it where it fits an ordinary slab, else what has arrived,
   // doubled.
@@ -61,6 +58,7 @@ std::span<std::uint8_t> FrameReader::receive_buffer() {
   // Of a frame that may not fit any more only the begin is taken: all of it would have to move.
   const std::size_t fitting = slab_.size() - std::min(slab_.size(), large_frame_bytes_);
   const std::size_t needed = begin_ + std::max(frame, buffered) + kSmallSlabBytes;
+  next_slab_bytes_ = std::min(next_slab_bytes_, kLargeSlabs * slab_bytes_);
   return {slab_.mutable_data() + end_, std::min(slab_.size(), std::max(fitting, needed)) - end_};
 }
 
@@ -125,10 +123,9 @@ Result<std::optional<SharedBytes>> FrameReader::next() {
   return frame;
 }
 
-void FrameReader::set_read_ahead(bool on) {
-  read_ahead_ = on;
+void FrameReader::shrink() {
   const std::size_t buffered = buffered_bytes();
-  if (on || slab_.size() <= 2 * (buffered + kSmallSlabBytes)) return;
+  if (slab_.size() <= 2 * (buffered + kSmallSlabBytes)) return;
   slab_ = SharedBytes::copy_of(slab_.span().subspan(begin_, buffered));
   begin_ = 0;
   end_ = buffered;

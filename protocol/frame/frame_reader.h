@@ -20,7 +20,8 @@ class FrameReader {
                        std::size_t slab_bytes = limits::kReceiveSlabBytes);
 
   // Where the next bytes should be received; never empty. Valid until the next call.
-  std::span<std::uint8_t> receive_buffer();
+  // If `allowance_bytes` is not 0, new slabs have that size, unless a larger frame outgrows them.
+  std::span<std::uint8_t> receive_buffer(std::size_t allowance_bytes = 0);
   // `n` bytes were received into it.
   void received(std::size_t n);
 
@@ -38,10 +39,8 @@ class FrameReader {
   // Returns the size of the next frame, or that of a length prefix if the size is not known yet.
   std::size_t frame_bytes() const;
 
-  // Turns reading ahead on (the default) or off. Without it, the reader holds little more than the
-  // frame that is arriving, and it allocates that frame at once. The caller must therefore check
-  // frame_bytes() before it receives more.
-  void set_read_ahead(bool on);
+  // Frees the capacity that the buffered bytes do not need.
+  void shrink();
 
  private:
   void make_room(std::size_t wanted_bytes);
@@ -52,7 +51,6 @@ class FrameReader {
   std::size_t large_frame_bytes_ = 0;  // of a late one; fades by the smaller ones since
   SharedBytes slab_;
   std::size_t begin_ = 0, end_ = 0;
-  bool read_ahead_ = true;
 };
 
 }  // namespace andyx::frame

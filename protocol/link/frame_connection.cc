@@ -22,7 +22,7 @@ FrameConnection::~FrameConnection() {
 // ---- Receiving ----
 
 std::span<std::uint8_t> FrameConnection::receive_buffer(net::Connection&) {
-  return reader_.receive_buffer();
+  return reader_.receive_buffer(handler_.receive_allowance());
 }
 
 void FrameConnection::on_received(net::Connection&, std::size_t n) {

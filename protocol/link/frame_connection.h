@@ -25,6 +25,8 @@ class FrameHandler {
   virtual ~FrameHandler() = default;
   // A whole frame, size prefix included; not yet verified.
   virtual void on_frame(FrameConnection& connection, SharedBytes frame) = 0;
+  // Returns the size of the next receive buffer, or 0 to let the reader choose it.
+  virtual std::size_t receive_allowance() const { return 0; }
   // After the frames of one read: a place to coalesce work.
   virtual void on_read_end(FrameConnection& connection) = 0;
   // The send queue has fallen under half of its bound, after it was over it.
@@ -51,7 +53,7 @@ class FrameConnection final : private net::ConnectionHandler {
   FrameConnection& operator=(const FrameConnection&) = delete;
 
   void set_max_frame_bytes(std::size_t bytes) { reader_.set_max_frame_bytes(bytes); }
-  void set_read_ahead(bool on) { reader_.set_read_ahead(on); }
+  void shrink_buffer() { reader_.shrink(); }
   const frame::FrameReader& reader() const { return reader_; }
 
   // Never blocks or reorders. False when the queue is over its bound: the frame is queued all the
