@@ -2,44 +2,12 @@
 #include "server/api/levels.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
+#include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"
 
 namespace andyx::server {
 namespace {
-
-template <typename Table>
-using Made = flatbuffers::Offset<Table>;
-
-// Settings and retention as far as the level has them and `shown` says.
-struct Shown {
-  bool settings = true, retention = true;
-};
-
-Made<protocol::ScopeInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
-                                    const LevelDescription& level, Shown shown) {
-  const auto path = builder.CreateString(level.path.path);
-  const auto description = builder.CreateString(level.description);
-  Made<flatbuffers::Vector<Made<protocol::Setting>>> settings;
-  if (shown.settings) {
-    std::vector<Made<protocol::Setting>> all;
-    for (const ShownSetting& one : level.settings) {
-      const auto key = builder.CreateString(one.key);
-      const auto value = builder.CreateString(one.value);
-      const auto origin = builder.CreateString(one.origin);
-      all.push_back(protocol::CreateSetting(builder, key, value, origin));
-    }
-    settings = builder.CreateVector(all);
-  }
-  const bool retained = shown.retention && level.retention;
-  const RetentionPolicy policy = retained ? level.retention->policy : RetentionPolicy{};
-  const protocol::Retention retention(policy.soft_ms, policy.hard_ms, policy.size_bytes);
-  Made<flatbuffers::String> origin;
-  if (retained) origin = builder.CreateString(level.retention->origin);
-  return protocol::CreateScopeInfo(builder, path, description, level.active, level.created_us,
-                                   level.children, settings, retained ? &retention : nullptr,
-                                   origin);
-}
 
 Done<LevelDescription> then_show(Reply reply, Shown shown = {}) {
   return then<LevelDescription>(

@@ -34,9 +34,9 @@ native_lib = static_library('andyx_native',
   ),
   server_schema_headers,
   include_directories: server_inc,
-  dependencies: [api_dep])
+  dependencies: [encoding_dep])
 native_dep = declare_dependency(
   link_with: native_lib,
   sources: server_schema_headers,
   include_directories: server_inc,
-  dependencies: [api_dep])
+  dependencies: [encoding_dep])

@@ -4,9 +4,9 @@
 #include "server/api/topics.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
+#include "server/encoding/topic_info.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"
-#include "server/native/topic_info.h"
 
 namespace andyx::server {
 namespace {

@@ -2,9 +2,9 @@
 #include "server/api/topics.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
+#include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"
-#include "server/native/topic_info.h"
 
 namespace andyx::server {
 namespace {
@@ -13,33 +13,8 @@ namespace {
 void send_description(const TopicDescription& topic, const std::vector<std::uint32_t>* only,
                       Reply reply) {
   reply.body(protocol::Body::TopicReply, [&](flatbuffers::FlatBufferBuilder& builder) {
-    std::vector<flatbuffers::Offset<flatbuffers::String>> notes;
-    std::vector<std::vector<Offset>> offsets;
-    std::vector<flatbuffers::Offset<flatbuffers::Vector<const protocol::OffsetRange*>>> lost;
-    std::vector<flatbuffers::Offset<flatbuffers::Vector<NodeId>>> damaged;
-    for (const PartitionDescription& one : topic.partitions) {
-      notes.push_back(one.note.empty() ? 0 : builder.CreateSharedString(one.note));
-      offsets.push_back(one.replica_offsets);
-      std::vector<protocol::OffsetRange> ranges;
-      for (const OffsetRange& range : one.lost_ranges) ranges.emplace_back(range.first, range.last);
-      lost.push_back(ranges.empty() ? 0 : builder.CreateVectorOfStructs(ranges));
-      damaged.push_back(one.damaged.empty() ? 0 : builder.CreateVector(one.damaged));
-    }
-    auto info = make_topic_info(
-        builder, *topic.topic,
-        [&](std::uint32_t index, protocol::PartitionInfoBuilder& partition) {
-          const PartitionDescription& one = topic.partitions[index];
-          partition.add_start_offset(one.start);
-          partition.add_committed_offset(one.committed);
-          partition.add_bytes(one.bytes);
-          if (!notes[index].IsNull()) partition.add_note(notes[index]);
-          partition.add_lost(one.lost);
-          partition.add_expired_dead_letters(one.expired_dead_letters);
-          if (!lost[index].IsNull()) partition.add_lost_ranges(lost[index]);
-          if (!damaged[index].IsNull()) partition.add_damaged(damaged[index]);
-        },
-        only, offsets);
-    return protocol::CreateTopicReply(builder, builder.CreateVector({info}));
+    return protocol::CreateTopicReply(builder,
+                                      builder.CreateVector({make_info(builder, topic, only)}));
   });
 }
 
@@ -89,8 +64,7 @@ void handle(Admitted<Action::kTopicList> admitted, const protocol::TopicList& bo
     std::vector<flatbuffers::Offset<protocol::TopicInfo>> topics;
     for (const Topic* topic : *found) {
       if (!page.takes(1 + topic->partitions().size())) break;
-      topics.push_back(
-          make_topic_info(builder, *topic, [](std::uint32_t, protocol::PartitionInfoBuilder&) {}));
+      topics.push_back(make_info(builder, *topic));
     }
     return protocol::CreateTopicReply(builder, builder.CreateVector(topics), page.more());
   });

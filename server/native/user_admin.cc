@@ -2,6 +2,7 @@
 #include "server/api/users.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
+#include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"
 
@@ -24,25 +25,6 @@ Grants grants_of(const flatbuffers::Vector<flatbuffers::Offset<protocol::Grant>>
     grants.push_back({std::string(place), grant->removed() ? role::kRemoved : grant->roles()});
   }
   return grants;
-}
-
-flatbuffers::Offset<protocol::IdentityInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
-                                                      const Identity& identity) {
-  const IdentitySpec& spec = identity.spec;
-  std::vector<flatbuffers::Offset<protocol::Grant>> grants;
-  for (const Grant& grant : spec.grants)
-    grants.push_back(protocol::CreateGrantDirect(builder, grant.place.c_str(), grant.roles));
-  std::vector<flatbuffers::Offset<protocol::Setting>> quotas;
-  for (const QuotaKey& quota : kQuotaKeys) {
-    const std::uint64_t most = spec.quotas.*quota.member;
-    if (most == 0) continue;
-    quotas.push_back(protocol::CreateSettingDirect(builder, std::string(quota.key).c_str(),
-                                                   std::to_string(most).c_str()));
-  }
-  return protocol::CreateIdentityInfoDirect(
-      builder, spec.name.c_str(), spec.token, spec.verifier.iterations != 0, &grants,
-      spec.description.c_str(), identity.created_us, spec.expires_us, spec.producer.c_str(),
-      spec.subscription.c_str(), &quotas, spec.verifier_sha512.iterations != 0);
 }
 
 Done<UserChange> then_show_user(Reply reply) {

@@ -19,6 +19,7 @@ SERVER = [
     "server/native",
     "server/http",
     *ANSWERS,
+    "server/encoding",
     "server/api",
     "server/broker",
     "server/cluster",

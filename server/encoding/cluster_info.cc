@@ -1,0 +1,98 @@
+#include <algorithm>
+
+#include "server/api/cluster_overview.h"
+#include "server/encoding/descriptions.h"
+
+namespace andyx::server {
+namespace {
+
+flatbuffers::Offset<protocol::ClusterNode> make_node(flatbuffers::FlatBufferBuilder& builder,
+                                                     const ClusterOverview& view,
+                                                     const NodeRecord& record) {
+  const Image& image = *view.image;
+  const ClusterFacts& facts = view.facts;
+  const auto found = facts.reports.find(record.id);
+  const NodeReport* known = found == facts.reports.end() ? nullptr : &found->second;
+  const NodeReport report = known == nullptr ? NodeReport{} : *known;
+  const NodeLoad load = image.loads.of(record.id);
+  const auto is_in = [&](const std::vector<NodeId>& nodes) {
+    return std::ranges::find(nodes, record.id) != nodes.end();
+  };
+  const auto host = builder.CreateString(record.host);
+  const auto status = builder.CreateString(std::string(status_word(record, facts)));
+  const auto note = builder.CreateString(node_note(image, record, facts));
+  const auto zone = builder.CreateString(record.zone);
+  // Left out if the node has not reported, which tells clients that its feature level is unknown.
+  flatbuffers::Offset<flatbuffers::String> server_version;
+  if (known != nullptr) server_version = builder.CreateString(known->server_version);
+  protocol::ClusterNodeBuilder node(builder);
+  node.add_node_id(record.id);
+  node.add_host(host);
+  node.add_port(record.port);
+  node.add_peer_port(record.peer_port);
+  node.add_roles(record.roles);
+  node.add_status(status);
+  node.add_alive(record.alive);
+  node.add_draining(record.draining);
+  node.add_controller(record.id == facts.controller);
+  node.add_voter(is_in(view.members.voters));
+  node.add_learner(is_in(view.members.learners));
+  node.add_incarnation(record.incarnation);
+  node.add_version(report.version);
+  node.add_mains(load.mains);
+  node.add_copies(load.copies);
+  node.add_bytes_in(report.bytes_in);
+  node.add_bytes_out(report.bytes_out);
+  node.add_disk_bytes(report.disk_bytes);
+  node.add_disk_free_bytes(report.disk_free_bytes);
+  node.add_note(note);
+  node.add_zone(zone);
+  node.add_server_version(server_version);
+  if (known != nullptr) node.add_feature_level(static_cast<std::uint32_t>(known->feature_level));
+  if (report.load) {
+    node.add_in_rate(report.load->in_rate);
+    node.add_out_rate(report.load->out_rate);
+    node.add_stored_bytes(report.load->stored_bytes);
+  }
+  return node.Finish();
+}
+
+using OffsetOfUneven = flatbuffers::Offset<protocol::NodeUnevenness>;
+std::vector<OffsetOfUneven> make_uneven(flatbuffers::FlatBufferBuilder& builder,
+                                        const ClusterCore::Evenness& evenness) {
+  const auto percent = [](double part) { return static_cast<std::uint32_t>(part * 100 + 0.5); };
+  std::vector<OffsetOfUneven> out;
+  for (const Scores::Off& off : evenness.off) {
+    out.push_back(protocol::CreateNodeUnevenness(
+        builder, off.node, off.kind == Scores::Kind::kCopies, percent(off.score),
+        percent(off.number), percent(off.measured)));
+  }
+  return out;
+}
+
+}  // namespace
+
+Made<protocol::ClusterStatusReply> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                             const ClusterOverview& view) {
+  const Image& image = *view.image;
+  const ClusterSummary& summary = view.summary;
+  std::vector<flatbuffers::Offset<protocol::ClusterNode>> nodes;
+  for (const NodeRecord& record : image.nodes) nodes.push_back(make_node(builder, view, record));
+  const auto cluster_id = builder.CreateString(image.cluster_id.text());
+  const auto status = builder.CreateString(std::string(summary.status));
+  const auto voters = builder.CreateVector(view.members.voters);
+  const auto node_vector = builder.CreateVector(nodes);
+  const auto note = builder.CreateString(summary.note);
+  const auto uneven = builder.CreateVector(make_uneven(builder, view.evenness));
+  const auto store = builder.CreateString(view.metadata_store);
+  const auto notes = builder.CreateVectorOfStrings(summary.notes);
+  return protocol::CreateClusterStatusReply(
+      builder, cluster_id, status, view.facts.controller, view.epoch, image.position, voters,
+      node_vector, summary.partitions, summary.under_replicated, summary.without_main,
+      image.balancing_paused, view.moving, note, image.group, view.evenness.by_traffic,
+      view.evenness.by_disk, uneven, store, static_cast<std::uint32_t>(image.feature_level),
+      summary.discarded, notes, summary.zone_violations, summary.voters_violate_zones,
+      summary.healthy);
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,48 @@
+// Encodes what the operations in server/api describe as tables of the wire protocol. The native
+// frontend sends these tables. The HTTP frontend converts them to JSON in the same way as
+// andyx-cli, so that each field is mapped only once. Any thread.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "frame_generated.h"
+#include "server/api/levels.h"
+
+namespace andyx::server {
+
+struct ClusterOverview;
+struct NodeOverview;
+struct SubscriptionDescription;
+struct TopicDescription;
+
+template <typename Table>
+using Made = flatbuffers::Offset<Table>;
+
+// Settings and retention as far as the level has them and `shown` says.
+struct Shown {
+  bool settings = true, retention = true;
+};
+Made<protocol::ScopeInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                    const LevelDescription& level, Shown shown = {});
+Made<protocol::IdentityInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                       const Identity& identity);
+Made<protocol::ClusterStatusReply> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                             const ClusterOverview& view);
+Made<protocol::NodeStatusReply> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                          const NodeOverview& view);
+
+// These encode all partitions, or `only` some.
+Made<protocol::TopicInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                    const TopicDescription& topic,
+                                    const std::vector<std::uint32_t>* only = nullptr);
+Made<protocol::SubscriptionInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                           const SubscriptionDescription& from,
+                                           const std::vector<std::uint32_t>* only = nullptr);
+
+// These encode only what the metadata contains, for lists.
+Made<protocol::TopicInfo> make_info(flatbuffers::FlatBufferBuilder& builder, const Topic& topic);
+Made<protocol::SubscriptionInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                           const Topic& topic, const SubscriptionRecord& record);
+
+}  // namespace andyx::server
