@@ -370,15 +370,19 @@ Result<std::optional<std::string>> Database::get(Table table, std::string_view k
 }
 
 Status Database::visit_rows(Family which, std::string_view prefix, const RowVisit& visit) const {
-  return visit_rows_from(which, prefix, [&](std::string_view key, std::string_view row) {
-    return key.starts_with(prefix) && visit(key, row);
-  });
+  return visit_rows_from(which, prefix, visit, prefix);
 }
 
-Status Database::visit_rows_from(Family which, std::string_view first,
-                                 const RowVisit& visit) const {
+Status Database::visit_rows_from(Family which, std::string_view first, const RowVisit& visit,
+                                 std::string_view prefix) const {
+  // Without an upper bound, RocksDB steps over all deleted keys that follow the prefix.
+  std::string end(prefix.substr(0, prefix.find_last_not_of('\xff') + 1));
+  if (!end.empty()) ++end.back();
+  const rocksdb::Slice end_slice(end);
+  rocksdb::ReadOptions options = read_options(0);
+  if (!end.empty()) options.iterate_upper_bound = &end_slice;
   const auto status =
-      files::visit_rows(*db_, family(which), *files_, read_options(0), first, visit);
+      files::visit_rows(*db_, family(which), *files_, options, std::max(prefix, first), visit);
   if (!status.ok()) return rocksdb_error(status, "read rows");
   return {};
 }

@@ -92,8 +92,9 @@ class Database {
   // answers false.
   using RowVisit = std::function<bool(std::string_view key, std::string_view row)>;
   Status visit_rows(Family family, std::string_view prefix, const RowVisit& visit) const;
-  // The same from `first` on.
-  Status visit_rows_from(Family family, std::string_view first, const RowVisit& visit) const;
+  // The same from `first` on. An empty `prefix` matches every key.
+  Status visit_rows_from(Family family, std::string_view first, const RowVisit& visit,
+                         std::string_view prefix = {}) const;
 
   // Log files as [lowest, highest] generation with their bytes.
   struct LogFile {

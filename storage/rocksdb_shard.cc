@@ -158,10 +158,7 @@ Status RocksdbShard::scan_from(
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
   const Family family = table == Table::kMeta ? Family::kMeta : Family::kCursor;
-  return core_->database().visit_rows_from(family, std::max(prefix, first),
-                                           [&](std::string_view key, std::string_view row) {
-                                             return key.starts_with(prefix) && visit(key, row);
-                                           });
+  return core_->database().visit_rows_from(family, first, visit, prefix);
 }
 
 ShardStatus RocksdbShard::status() const {

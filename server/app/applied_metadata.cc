@@ -71,12 +71,11 @@ bool gives_more(const Image& before, const Image& after, NodeId self) {
   // Who may vote with this node: whether it is alone decides what a lost store comes to.
   if (mark_of(before, self).other_peers != mark_of(after, self).other_peers) return true;
   // Without new partitions there is no new topic, so each one here has its like before.
-  auto was = before.topics_by_id.begin();
-  for (auto is = after.topics_by_id.begin(); is != after.topics_by_id.end(); ++is) {
-    while (was->id != is->id) ++was;
-    if (was.item() != is.item() && gives_more(*was, *is, self)) return true;
-  }
-  return false;
+  bool more = false;
+  decltype(Image::topics_by_id)::each_difference(
+      before.topics_by_id, after.topics_by_id,
+      [&](const auto& was, const auto& is) { more = more || (is && gives_more(*was, *is, self)); });
+  return more;
 }
 
 AppliedMetadata::AppliedMetadata(net::Loop& loop, storage::StorageShard& shard, NodeId self)

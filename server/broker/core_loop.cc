@@ -311,22 +311,15 @@ void CoreLoop::apply_image(std::shared_ptr<const Image> image) {
   if (auto* links = pulls_.links()) links->image_moved(*image_);
   nodes_changed(*old);
   check_access();
-  // Both are in the order of ids, and what did not change is the same object.
-  auto before = old->topics_by_id.begin(), before_end = old->topics_by_id.end();
-  auto after = image_->topics_by_id.begin(), after_end = image_->topics_by_id.end();
-  while (before != before_end || after != after_end) {
-    if (after == after_end || (before != before_end && before->id < after->id)) {
-      close_topic(*before);
-      ++before;
-    } else if (before == before_end || after->id < before->id) {
-      open_topic(after.item());
-      ++after;
-    } else {
-      if (before.item() != after.item()) change_topic(*before, after.item());
-      ++before;
-      ++after;
-    }
-  }
+  decltype(Image::topics_by_id)::each_difference(old->topics_by_id, image_->topics_by_id,
+                                                 [this](const auto& before, const auto& after) {
+                                                   if (!after)
+                                                     close_topic(*before);
+                                                   else if (!before)
+                                                     open_topic(after);
+                                                   else
+                                                     change_topic(*before, after);
+                                                 });
   image_waiters_.moved(image_->position);
 }
 

@@ -96,6 +96,33 @@ class SharedIndex {
     return found.item();
   }
 
+  // Calls `visit(was, is)`, in key order, for each key whose item is not the same object in both
+  // indexes. One of the two is null if the key is missing there. Chunks that the indexes share are
+  // skipped, so the cost depends on the number of changes rather than on the size.
+  template <typename Visit>
+  static void each_difference(const SharedIndex& before, const SharedIndex& after, Visit visit) {
+    if (before.is_same_as(after)) return;
+    const Item none;
+    Iterator was = before.begin(), is = after.begin();
+    while (was != before.end() && is != after.end()) {
+      if (was.slot_ == 0 && is.slot_ == 0 && (*was.spine_)[was.chunk_] == (*is.spine_)[is.chunk_]) {
+        ++was.chunk_;
+        ++is.chunk_;
+      } else if (was.item() == is.item()) {
+        ++was;
+        ++is;
+      } else {
+        const bool removed = KeyOf::key(*was) < KeyOf::key(*is);
+        const bool added = KeyOf::key(*is) < KeyOf::key(*was);
+        visit(added ? none : was.item(), removed ? none : is.item());
+        if (!added) ++was;
+        if (!removed) ++is;
+      }
+    }
+    for (; was != before.end(); ++was) visit(was.item(), none);
+    for (; is != after.end(); ++is) visit(none, is.item());
+  }
+
   // Inserts, or replaces the item with the same key.
   void put(Item item) {
     assert(item);
