@@ -164,6 +164,11 @@ void add_general_options(CLI::App& app, RawOptions& raw) {
 
 void add_node_options(CLI::App& app, Config& config, RawOptions& raw) {
   OptionGroup group(app, "Node");
+  group.flag("--dev", config.dev,
+             "Run a temporary single node for development and tests. Unless --data-dir is set, "
+             "the data is stored in a temporary directory that is deleted when the server stops. "
+             "The node keeps a small disk reserve, and other defaults change to use few "
+             "resources; --print-config shows them.");
   group
       .text("--data-dir", "DIR", config.data_dir,
             "Directory in which this node stores all its data.")
@@ -408,6 +413,7 @@ void add_server_options(CLI::App& app, Config& config, RawOptions& raw) {
   app.footer(
       "Other commands (each has its own --help):\n"
       "  andyx-server metadata    Restore, recover or migrate the metadata of a stopped node.\n"
+      "  andyx-server health      Check whether a running node is ready.\n"
       "  andyx-server certs       Create TLS certificates for testing.");
   app.formatter(std::make_shared<HelpFormatter>());
   app.failure_message(usage_error);
