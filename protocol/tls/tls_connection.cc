@@ -20,7 +20,8 @@ constexpr std::uint64_t kRecordsOfKey = 1 << 23;  // under what AES-GCM allows (
 
 // Of the loops' threads: nothing stays in them between two calls.
 std::span<std::uint8_t> buffer_of_thread() {
-  static thread_local std::array<std::uint8_t, 256 * limits::kKiB> buffer;
+  // An array would be part of every thread's resident memory, even if it never uses TLS.
+  static thread_local std::vector<std::uint8_t> buffer(256 * limits::kKiB);
   return buffer;
 }
 
