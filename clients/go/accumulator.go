@@ -16,6 +16,8 @@ const (
 	// While a batch would only wait behind those in flight, it is filled further than it has to be, up to
 	// so many times: so there is more in each, the slower the disks are that it has to wait for.
 	mostOverfilled = 8
+
+	maxAutomaticLinger = 2 * time.Millisecond
 )
 
 // Of a message, by its index in the batch.
@@ -41,8 +43,9 @@ type sealedBatch struct {
 type accumulator struct {
 	options    *ProducerOptions
 	topic      string               // the full path
+	automatic  bool                 // batches linger only while others are in flight
 	ready      func()               // the first batch since takeReady(); called with the mutex held
-	lingerOn   func()               // lingerIsOver() is to follow after Linger; likewise
+	lingerOn   func()               // lingerIsOver() is to follow after linger(); likewise
 	inCallback func() bool          // whether the caller is in one of the producer
 	now        func() time.Duration // of a steady clock
 
@@ -52,6 +55,7 @@ type accumulator struct {
 	turns    partitionTurns    // of messages without a key
 	unsealed []uint32          // partitions that may have an open batch
 	window   sendWindow
+	inFlight int // batches of all partitions that are sealed and not answered
 	lingers  bool
 	closed   *Error
 	failed   *Error // for good: fenced, or its place can't be had again
@@ -155,11 +159,29 @@ func (a *accumulator) add(ctx context.Context, m *OutMessage, done func(Delivere
 	}
 	if now >= a.options.BatchBytes && (!a.wouldWait(slot) || now >= mostOverfilled*a.options.BatchBytes) {
 		a.seal(partition)
-	} else if !a.lingers && !slot.due {
+	} else if !own && !slot.due {
+		a.beginLinger()
+	}
+	return nil
+}
+
+func (a *accumulator) beginLinger() {
+	if !a.lingers {
 		a.lingers = true
 		a.lingerOn()
 	}
-	return nil
+}
+
+// lingerForWaiter keeps the open batches open while others are in flight, so that concurrent callers of SendAndWait
+// share them. If it returns false, the caller must have them sealed.
+func (a *accumulator) lingerForWaiter() bool {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	if !a.automatic || a.inFlight == 0 {
+		return false
+	}
+	a.beginLinger()
+	return true
 }
 
 // Behind others of its partition, whose next answer seals it. Larger batches cost the server less.
@@ -292,6 +314,7 @@ func (a *accumulator) seal(partition uint32) {
 	})
 	slot.charged, slot.promises = 0, nil
 	slot.outstanding++
+	a.inFlight++
 	slot.due = false
 	if a.options.idempotent() {
 		slot.stamp.Sequence++
@@ -318,6 +341,7 @@ func (a *accumulator) sealUnsealed() {
 func (a *accumulator) sealAll() {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
+	a.clock.stale()
 	a.sealUnsealed()
 }
 
@@ -377,9 +401,23 @@ func (a *accumulator) setMaxBatchBytes(bytes int) {
 	}
 }
 
+// linger returns how long a linger that begins now lasts.
+func (a *accumulator) linger() time.Duration {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	if a.automatic && a.inFlight == 0 {
+		return 0
+	}
+	return a.options.Linger
+}
+
 func (a *accumulator) lingerIsOver() {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
+	a.endLinger()
+}
+
+func (a *accumulator) endLinger() {
 	a.lingers = false
 	a.clock.stale()
 	waiting := a.unsealed[:0]
@@ -450,7 +488,11 @@ func (a *accumulator) answered(batch *sealedBatch, stored, untold bool) {
 	slot := &a.slots[batch.partition]
 	slot.buffered -= batch.charged
 	slot.outstanding--
+	a.inFlight--
 	a.window.answered(batch.flight, stored, a.now())
+	if a.automatic && a.inFlight == 0 && a.lingers {
+		a.endLinger()
+	}
 	if slot.due || slot.builder.SizeBytes() >= a.options.BatchBytes {
 		a.seal(batch.partition)
 	}

@@ -188,7 +188,12 @@ func (l *link) connect() {
 				l.core.loop.post(func() { l.lost(attempt, l.errorOfRead(err)) })
 				return
 			}
-			l.core.loop.post(func() { l.receive(attempt, frame) })
+			receive := func() { l.receive(attempt, frame) }
+			if _, acknowledges := frame.Body.(*wire.ProduceReply); acknowledges {
+				l.core.loop.do(receive)
+			} else {
+				l.core.loop.post(receive)
+			}
 		}
 	}()
 }

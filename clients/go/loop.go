@@ -5,13 +5,17 @@ import (
 	"time"
 )
 
-// loop is the goroutine of a client that decides everything: what comes in and what callers want is
-// posted to it, one thing after the other. It never waits for anything else. Callers fill batches and
-// take messages on their own goroutines, and readers and writers of connections do the I/O.
+// loop decides everything for a client: what comes in and what callers want is posted to it, and runs
+// one task after the other. It never waits for anything else. Callers fill batches and take messages on
+// their own goroutines, and readers and writers of connections do the I/O.
+//
+// Tasks normally run on the loop's goroutine. While the loop is idle, another goroutine can run them; see do.
 type loop struct {
 	mutex sync.Mutex
 	queue []func()
+	busy  bool // a goroutine is running tasks, or the loop's goroutine has been woken
 	ended bool
+	spare []func() // belongs to the goroutine that runs tasks
 	wake  chan struct{}
 	done  chan struct{}
 	began time.Time
@@ -25,57 +29,78 @@ func newLoop() *loop {
 
 // False: the loop has ended, and the function is not called.
 func (l *loop) post(f func()) bool {
-	l.mutex.Lock()
-	if l.ended {
-		l.mutex.Unlock()
-		return false
+	accepted, wasIdle := l.enqueue(f)
+	if wasIdle {
+		l.wake <- struct{}{}
 	}
-	l.queue = append(l.queue, f)
-	first := len(l.queue) == 1
-	l.mutex.Unlock()
-	if first {
-		select {
-		case l.wake <- struct{}{}:
-		default:
+	return accepted
+}
+
+// do is like post, but if the loop is idle, f runs on the calling goroutine, as do the tasks that f posts.
+// This saves a goroutine switch, which costs more than a small request. The caller must hold no lock.
+func (l *loop) do(f func()) {
+	if _, wasIdle := l.enqueue(f); !wasIdle {
+		return
+	}
+	const rounds = 2 // the loop's goroutine takes over after these, so that the caller is not held up
+	for range rounds {
+		if l.runQueued(); l.rest() {
+			return
 		}
 	}
-	return true
+	l.wake <- struct{}{}
+}
+
+// enqueue adds a task. If the loop was idle, the caller must run the queue or wake the loop's goroutine.
+func (l *loop) enqueue(f func()) (accepted, wasIdle bool) {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	if l.ended {
+		return false, false
+	}
+	l.queue = append(l.queue, f)
+	wasIdle, l.busy = !l.busy, true
+	return true, wasIdle
 }
 
 func (l *loop) run() {
 	defer close(l.done)
-	var spare []func()
 	for range l.wake {
-		for {
-			l.mutex.Lock()
-			work := l.queue
-			l.queue = spare[:0]
-			ended := l.ended
-			l.mutex.Unlock()
-			for i, f := range work {
-				f()
-				work[i] = nil
-			}
-			spare = work
-			if len(work) == 0 {
-				if ended {
-					return
-				}
-				break
+		for !l.rest() {
+			if !l.runQueued() {
+				return // only a loop that has ended stays busy without tasks
 			}
 		}
 	}
 }
 
-// What was posted before is still done. From the loop, or elsewhere.
+// runQueued runs the tasks that are queued now, and reports whether there were any.
+func (l *loop) runQueued() bool {
+	l.mutex.Lock()
+	work := l.queue
+	l.queue = l.spare[:0]
+	l.mutex.Unlock()
+	for i, f := range work {
+		f()
+		work[i] = nil
+	}
+	l.spare = work
+	return len(work) > 0
+}
+
+// rest makes the loop idle unless it has tasks or has ended, and reports whether it did.
+func (l *loop) rest() bool {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	l.busy = len(l.queue) > 0 || l.ended
+	return !l.busy
+}
+
+// What was posted before is still done. Only a task of the loop may call it.
 func (l *loop) end() {
 	l.mutex.Lock()
+	defer l.mutex.Unlock()
 	l.ended = true
-	l.mutex.Unlock()
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
 }
 
 // Milliseconds since the loop began: everything on it counts in these.

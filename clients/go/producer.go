@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,7 +65,8 @@ type ProducerOptions struct {
 	// Acks specifies when the server acknowledges a message. Default: AcksQuorum.
 	Acks        Acks
 	Compression Compression
-	// Linger is how long a batch waits for more messages. A negative value disables the wait. Default: 2 ms.
+	// Linger is how long a batch waits for more messages. A negative value disables the wait. By default, a message
+	// is sent immediately if no batch is in flight, and otherwise when those batches are acknowledged or after 2 ms.
 	Linger time.Duration
 	// BatchBytes is the size at which a batch is sent immediately, unless it would only queue behind other
 	// batches. Default: 64 KiB.
@@ -87,7 +89,7 @@ func (o *ProducerOptions) idempotent() bool { return !o.NotIdempotent }
 func (o *ProducerOptions) complete() *Error {
 	switch {
 	case o.Linger == 0:
-		o.Linger = 2 * time.Millisecond
+		o.Linger = maxAutomaticLinger
 	case o.Linger < 0:
 		o.Linger = 0
 	}
@@ -185,6 +187,7 @@ type Producer struct{ impl *producerImpl }
 
 // Producer opens a producer. The server creates the topic if it does not exist and its settings allow that.
 func (c *Client) Producer(ctx context.Context, options ProducerOptions) (*Producer, error) {
+	automatic := options.Linger == 0
 	if err := options.complete(); err != nil {
 		return nil, err
 	}
@@ -195,7 +198,8 @@ func (c *Client) Producer(ctx context.Context, options ProducerOptions) (*Produc
 	p := &producerImpl{core: c.core, options: options, topic: topic}
 	opened := time.Now()
 	p.accumulator = accumulator{
-		options: &p.options, topic: topic, ready: p.batchesReady, lingerOn: p.lingerBegins, inCallback: p.inCallback,
+		options: &p.options, topic: topic, automatic: automatic,
+		ready: p.batchesReady, lingerOn: p.lingerBegins, inCallback: p.inCallback,
 		now:    func() time.Duration { return time.Since(opened) },
 		window: newSendWindow(options.BatchBytes, time.Duration(opened.UnixNano())),
 	}
@@ -243,32 +247,48 @@ func (p *Producer) TrySend(message OutMessage, done func(Delivered, error)) erro
 	return p.impl.add(context.Background(), &message, done, false, false).orNil()
 }
 
-// SendAndWait sends a message immediately, together with any buffered ones, and waits for its acknowledgement. If
-// the context ends first, the message may still be stored.
+// SendAndWait sends a message, together with any buffered ones, and waits for its acknowledgement. If the context
+// ends first, the message may still be stored.
+//
+// With the default Linger, concurrent calls share batches. With any other value, each call sends immediately.
 func (p *Producer) SendAndWait(ctx context.Context, message OutMessage) (Delivered, error) {
-	type result struct {
-		delivered Delivered
-		err       error
-	}
 	if err := p.impl.mayWait("SendAndWait"); err != nil {
 		return Delivered{}, err
 	}
 	if ctx.Err() != nil {
 		return Delivered{}, errorOfContext(ctx)
 	}
-	results := make(chan result, 1)
-	done := func(delivered Delivered, err error) { results <- result{delivered, err} }
-	if err := p.impl.add(ctx, &message, done, true, true); err != nil {
+	w := waiters.Get().(*waiter)
+	if err := p.impl.add(ctx, &message, w.done, true, true); err != nil {
 		return Delivered{}, err
 	}
-	p.impl.accumulator.sealAll()
+	if !p.impl.accumulator.lingerForWaiter() {
+		p.impl.core.loop.do(p.impl.accumulator.sealAll)
+	}
 	select {
-	case r := <-results:
+	case r := <-w.results:
+		waiters.Put(w)
 		return r.delivered, r.err
 	case <-ctx.Done():
 		return Delivered{}, errorOfContext(ctx).unsure()
 	}
 }
+
+// waiter passes the outcome of a message to SendAndWait. It can be reused only after the outcome was received.
+type waiter struct {
+	results chan sendResult
+	done    func(Delivered, error)
+}
+
+type sendResult struct {
+	delivered Delivered
+	err       error
+}
+
+var waiters = sync.Pool{New: func() any {
+	results := make(chan sendResult, 1)
+	return &waiter{results, func(delivered Delivered, err error) { results <- sendResult{delivered, err} }}
+}}
 
 // Flush sends all buffered messages and waits until each is acknowledged or has failed and its callback has
 // returned. It returns the first error since the previous Flush.
@@ -488,11 +508,12 @@ func (p *producerImpl) lingerBegins() {
 		if p.ended {
 			return
 		}
-		if p.options.Linger == 0 {
+		linger := p.accumulator.linger()
+		if linger == 0 {
 			p.accumulator.lingerIsOver()
 			return
 		}
-		p.lingerTimer.start(p.options.Linger.Milliseconds(), p.accumulator.lingerIsOver)
+		p.lingerTimer.start(linger.Milliseconds(), p.accumulator.lingerIsOver)
 	})
 }
 
@@ -545,10 +566,11 @@ func (p *producerImpl) renewIdentity(sender *partitionSender, sequenceKnown bool
 
 // Callbacks have a goroutine while there are some, so that they can't hold up the loop.
 func (p *producerImpl) complete(c completion) {
-	quiet := len(c.promises) == 0 && p.options.OnBatch == nil
+	quiet := p.options.OnBatch == nil && !slices.ContainsFunc(c.promises, func(one promise) bool { return !one.own })
 	p.tellingMutex.Lock()
 	if quiet && !p.telling {
 		p.tellingMutex.Unlock()
+		p.tell(&c)
 		p.accumulator.told(&c)
 		return
 	}

@@ -408,7 +408,7 @@ func (c *producerCore) backOff(now, atLeastMs int64) {
 
 func (c *producerCore) dropResolved() {
 	for len(c.entries) > 0 && c.entries[0].state == entryDone {
-		c.entries = c.entries[1:]
+		c.entries = dropFirst(c.entries)
 		c.firstID++
 	}
 }

@@ -111,7 +111,7 @@ func (w *sendWindow) answered(f *flight, stored bool, now time.Duration) {
 func (w *sendWindow) pass(now time.Duration) {
 	for len(w.flights) > 0 && (!w.flights[0].counts || w.isStuck(w.flights[0].sealedAt, now)) {
 		w.forget(w.flights[0])
-		w.flights = w.flights[1:]
+		w.flights = dropFirst(w.flights)
 	}
 }
 

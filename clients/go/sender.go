@@ -303,7 +303,7 @@ func (s *partitionSender) answered(id uint64, delivered Delivered, err *Error) {
 	unanswered.answered = true
 	inOrder := uint64(0)
 	for len(s.batches) > 0 && s.batches[0].answered {
-		s.batches = s.batches[1:]
+		s.batches = dropFirst(s.batches)
 		s.firstID++
 		inOrder++
 	}
@@ -402,4 +402,13 @@ func (s *partitionSender) hasUnanswered() bool { return len(s.core.entries) > 0 
 
 func usesLink(senders []*partitionSender, l *link) bool {
 	return slices.ContainsFunc(senders, func(s *partitionSender) bool { return s.link == l })
+}
+
+// dropFirst removes the first element of a queue. A queue that becomes empty keeps its capacity, so that sending
+// one message at a time does not allocate a new one for each.
+func dropFirst[T any](queue []T) []T {
+	if len(queue) == 1 {
+		return queue[:0]
+	}
+	return queue[1:]
 }
