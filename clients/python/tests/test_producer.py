@@ -108,6 +108,21 @@ async def test_errors_of_sending_say_what_to_do(server, topic):
 
 
 @coroutine
+async def test_by_default_messages_wait_only_while_batches_are_in_flight(
+    server, topic, monkeypatch
+):
+    monkeypatch.setattr("andyx.producer._MAX_AUTOMATIC_LINGER_MS", 3_600_000)
+    async with connect(server) as client, client.producer(topic) as producer:
+        first = producer.send_nowait(b"first")
+        while not first.batch.is_sealed:  # noqa: ASYNC110  # before its response is read
+            await asyncio.sleep(0)
+        for _ in range(3):
+            producer.send_nowait(b"later")
+        await condition(lambda: producer.stats.messages_acked == 4)
+        assert producer.stats.batches_acked == 2
+
+
+@coroutine
 async def test_a_full_buffer_makes_wait(server, topic):
     async with connect(server) as client:
         async with client.producer(topic, buffer_bytes=10_000, linger_ms=10_000) as producer:

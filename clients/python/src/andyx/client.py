@@ -170,7 +170,7 @@ class Client:
         session: int = 0,
         acks: AcksLike = Acks.QUORUM,
         compression: CompressionLike = Compression.NONE,
-        linger_ms: float = 2,
+        linger_ms: float | None = None,
         batch_bytes: int = 64 * 1024,
         max_in_flight_batches: int = 10,
         buffer_bytes: int = 32 * 1024 * 1024,
@@ -192,7 +192,9 @@ class Client:
             acks: When the server acknowledges a message: ``"quorum"``, ``"main"`` or ``"none"``.
                 See `Acks`.
             compression: ``"none"``, ``"lz4"`` or ``"zstd"``.
-            linger_ms: How long a batch from `Producer.send_nowait` waits for more messages.
+            linger_ms: How long a batch from `Producer.send_nowait` waits for more messages. By
+                default, it is sent immediately if no batch is in flight, and otherwise when those
+                batches are acknowledged or after 2 ms.
             batch_bytes: A batch is sent immediately when it reaches this size.
             max_in_flight_batches: The maximum number of batches in flight per partition, from 1 to
                 10.

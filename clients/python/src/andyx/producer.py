@@ -35,6 +35,7 @@ from .values import (
     Time,
 )
 
+_MAX_AUTOMATIC_LINGER_MS = 2
 _REFRESH_SECONDS = 1.0
 _MESSAGE_BYTES = 16  # what a message costs beside its own bytes, of the buffer and of a batch
 _EXTRAS_BYTES = 32  # and one with more than a payload
@@ -57,7 +58,7 @@ class ProducerOptions:
     session: int
     acks: Acks
     compression: Compression
-    linger_ms: float
+    linger_ms: float | None
     batch_bytes: int
     max_in_flight_batches: int
     buffer_bytes: int
@@ -78,6 +79,8 @@ class ProducerOptions:
             "session": (0, 2**64 - 1),
         }
         checks.options(self, limits)
+        if self.linger_ms is not None:
+            checks.whole("linger_ms", self.linger_ms, 0, checks.MOST_MS)
         if self.name and not self.idempotent:
             raise Error(
                 "bad_argument",
@@ -438,9 +441,14 @@ class Producer:
         batch = self._open[number] = OutBatch(number)
         self._begun.append(number)
         if self._linger_timer is None:
-            seconds = self._options.linger_ms / 1000
-            self._linger_timer = self._loop.call_later(seconds, self._linger_is_over)
+            self._start_linger()
         return batch
+
+    def _start_linger(self) -> None:
+        linger_ms = self._options.linger_ms
+        if linger_ms is None:
+            linger_ms = _MAX_AUTOMATIC_LINGER_MS if self._unanswered else 0
+        self._linger_timer = self._loop.call_later(linger_ms / 1000, self._linger_is_over)
 
     def _append_bare(
         self, payloads: Sequence[Any], at: int, runs: list[tuple[OutBatch, int, slice]]
@@ -558,6 +566,9 @@ class Producer:
         if following is not None and following.urgent:
             self._urgent.add(batch.partition)
             self._loop.call_soon(self._seal_urgent)
+        if self._options.linger_ms is None and self._linger_timer and not self._unanswered:
+            self._linger_timer.cancel()
+            self._start_linger()
         if self._room_waiters:
             self._wake_waiters()
 
