@@ -77,6 +77,9 @@ curl = dependency('libcurl', include_type: 'system')
 hiredis = dependency('hiredis', required: get_option('redis'), include_type: 'system')
 odbc = dependency('odbc', required: get_option('odbc'), include_type: 'system')
 uring = dependency('liburing', required: get_option('io_uring'), include_type: 'system')
+if not uring.found()
+  uring = declare_dependency(compile_args: '-DANDYX_WITHOUT_IO_URING')
+endif
 yaml = dependency('yaml-cpp', include_type: 'system')
 
 # Where no speed is at stake, that of the compiler counts.

@@ -1,20 +1,19 @@
 # Databases that keep the metadata, in place of Raft.
-stores_lib = static_library('andyx_stores',
-  files(
-    'bounded_store.cc',
-    'metadata_store.cc',
-    'odbc_connection.cc',
-    'odbc_store.cc',
-    'open_store.cc',
-    'redis_connection.cc',
-    'redis_sentinel.cc',
-    'redis_server_check.cc',
-    'redis_store.cc',
-    'sql_dialect.cc',
-    'sql_session.cc',
-    'store_metadata_log.cc',
-  ),
+stores_sources = files('bounded_store.cc', 'metadata_store.cc', 'open_store.cc', 'store_metadata_log.cc')
+stores_args = []
+if hiredis.found()
+  stores_sources += files('redis_connection.cc', 'redis_sentinel.cc', 'redis_server_check.cc', 'redis_store.cc')
+else
+  stores_args += '-DANDYX_WITHOUT_REDIS'
+endif
+if odbc.found()
+  stores_sources += files('odbc_connection.cc', 'odbc_store.cc', 'sql_dialect.cc', 'sql_session.cc')
+else
+  stores_args += '-DANDYX_WITHOUT_ODBC'
+endif
+stores_lib = static_library('andyx_stores', stores_sources,
   server_schema_headers,
+  cpp_args: stores_args,
   include_directories: server_inc,
   override_options: quickly_built,
   dependencies: [metadata_dep, base_dep, curl, hiredis, odbc])

@@ -14,19 +14,29 @@ namespace {
 
 constexpr std::string_view kOdbc = "odbc:";
 
-StorePassword password_in(const std::string& file) {
+// `option` is the meson feature that was disabled.
+[[maybe_unused]] std::unexpected<Error> not_built(const std::string& store,
+                                                  const std::string& option) {
+  return fail(ErrorCode::kBadArgument, "this andyx-server was built without support for " + store,
+              "Use another metadata store, or build the server with -D" + option + "=enabled.");
+}
+
+[[maybe_unused]] StorePassword password_in(const std::string& file) {
   return [file]() -> Result<std::string> {
     if (file.empty()) return std::string();
     return auth::read_secret_file(file);
   };
 }
 
+#ifndef ANDYX_WITHOUT_ODBC
 SqlTarget sql_target(const MetadataStoreConfig& config) {
   return {.connection = config.url.substr(kOdbc.size()),
           .password = password_in(config.password_file),
           .assume_durable = config.assume_durable};
 }
+#endif
 
+#ifndef ANDYX_WITHOUT_REDIS
 Result<RedisStoreOptions> redis_options(const MetadataStoreConfig& config) {
   RedisStoreOptions options;
   if (is_sentinel_url(config.url)) {
@@ -51,18 +61,27 @@ Result<RedisStoreOptions> redis_options(const MetadataStoreConfig& config) {
   options.assume_durable = config.assume_durable;
   return options;
 }
+#endif
 
 }  // namespace
 
-Result<std::unique_ptr<MetadataStore>> await_metadata_store(const MetadataStoreConfig& config,
-                                                            const std::string& cluster) {
+Result<std::unique_ptr<MetadataStore>> await_metadata_store(
+    const MetadataStoreConfig& config, [[maybe_unused]] const std::string& cluster) {
   if (config.url.starts_with(kOdbc)) {
+#ifdef ANDYX_WITHOUT_ODBC
+    return not_built("ODBC", "odbc");
+#else
     return make_bounded_store(
         [target = sql_target(config), cluster] { return make_odbc_store(target, cluster); });
+#endif
   }
+#ifdef ANDYX_WITHOUT_REDIS
+  return not_built("Redis", "redis");
+#else
   auto options = redis_options(config);
   if (!options) return std::unexpected(options.error());
   return make_redis_store(std::move(*options), cluster);
+#endif
 }
 
 // The codes are those of an operator's mistakes, not of a client's.
@@ -81,7 +100,11 @@ Result<std::unique_ptr<MetadataStore>> open_metadata_store(const MetadataStoreCo
 }
 
 Result<std::string> metadata_schema(const MetadataStoreConfig& config) {
+#ifdef ANDYX_WITHOUT_ODBC
+  if (config.url.starts_with(kOdbc)) return not_built("ODBC", "odbc");
+#else
   if (config.url.starts_with(kOdbc)) return odbc_store_schema(sql_target(config));
+#endif
   return fail(ErrorCode::kBadArgument, "only ODBC metadata stores have a schema",
               "Specify a store that starts with odbc:. Raft and Redis need no tables.");
 }

@@ -1,4 +1,16 @@
-# The metadata on real databases, which tools/setup --dev installs.
+test('stores-without-features',
+  executable('without_features_tests', files('without_features_test.cc', '../../server/stores/open_store.cc'),
+    cpp_args: ['-DANDYX_WITHOUT_REDIS', '-DANDYX_WITHOUT_ODBC'],
+    override_options: test_options,
+    dependencies: [base_dep, doctest]),
+  suite: 'unit')
+if not (hiredis.found() and odbc.found())
+  test('metadata-stores', find_program('sh'), suite: 'unit',
+    args: ['-c', 'echo "skipped: the features redis and odbc are required"; exit 77'])
+  subdir_done()
+endif
+
+# The metadata on real databases, which tools/setup --test installs.
 metadata_stores_tests = executable('metadata_stores_tests',
   files(
     '../server/metadata/metadata_log_conformance.cc',

@@ -1,8 +1,10 @@
 #include "tools/bench/disk_ways.h"
 
 #include <fcntl.h>
-#include <liburing.h>
 #include <unistd.h>
+#ifndef ANDYX_WITHOUT_IO_URING
+#include <liburing.h>
+#endif
 
 #include <algorithm>
 #include <atomic>
@@ -21,7 +23,6 @@ namespace andyx::bench {
 namespace {
 
 constexpr std::size_t kWriteBytes = 4 << 20;  // the most that a server writes for a sync
-constexpr unsigned kQueuedWrites = 4;         // that they are made of, by io_uring
 constexpr std::size_t kMostFileBytes = 512 << 20;
 constexpr std::size_t kOverwrittenBytes = 64 << 20;
 constexpr std::size_t kAheadBytes = 2 * kWriteBytes;  // written, and not synced
@@ -38,6 +39,14 @@ SharedBytes noise() {
   }
   return buffer;
 }
+
+#ifdef ANDYX_WITHOUT_IO_URING
+// Writes nothing, like the real one on a kernel without io_uring, so that the method is left out.
+struct WriteRing {
+  static ssize_t write(int /*fd*/, const SharedBytes& /*bytes*/, std::size_t /*at*/) { return 0; }
+};
+#else
+constexpr unsigned kQueuedWrites = 4;  // in each write of kWriteBytes
 
 // Writes in several parts that are under way together.
 class WriteRing {
@@ -70,6 +79,7 @@ class WriteRing {
   io_uring ring_{};
   const int made_;
 };
+#endif
 
 // One file, removed from its directory as soon as it is open. Any number of threads; one where it
 // queues.

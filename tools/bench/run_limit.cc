@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <iostream>
 
 #include "clients/text/progress.h"
 #include "tools/bench/disk_ways.h"
@@ -14,6 +15,9 @@ constexpr double kSecondsBesideARun = 3;
 
 // Two looks at each way, which take a little longer together than the run.
 void add_disk_ways(const LimitOptions& limit, Report& report) {
+#ifdef ANDYX_WITHOUT_IO_URING
+  std::cerr << "io_uring is not measured, because andyx-bench was built with -Dio_uring=disabled\n";
+#endif
   const auto ways = compare_disk_ways(limit.directory, std::clamp(limit.seconds / 10, 0.05, 0.5));
   if (!ways || ways->empty()) return;  // the run has its result all the same
   report.disk_way = ways->front().text;
