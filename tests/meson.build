@@ -9,6 +9,7 @@ with_injected_faults = get_option('injected_faults')
 # Compiled once, for all of them.
 doctest = declare_dependency(link_with: static_library('doctest',
   files('doctest_implementation.cc', 'doctest_main.cc'),
+  include_directories: root_inc,
   override_options: test_options + ['unity=off']))  # a suite may have its own main
 
 subdir('protocol')

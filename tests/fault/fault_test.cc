@@ -93,7 +93,8 @@ class Run {
              .small_disk = cluster_.small_disk(cluster_.size()) != nullptr,
              .store = cluster_.store() != nullptr && cluster_.store()->port() != 0})};
     if (!cluster_.why_no_small_disk().empty()) {
-      std::cout << "no full disks here, mount says: " << cluster_.why_no_small_disk() << std::endl;
+      std::cout << "skipped case: the full-disk faults (cannot mount a small file system: "
+                << cluster_.why_no_small_disk() << ")" << std::endl;
     }
     REQUIRE_FALSE(nemesis_options.kinds.empty());
     Nemesis nemesis(cluster_, trials_, std::move(nemesis_options), seed_);

@@ -16,6 +16,7 @@
 #include "tests/integration/support/server_process.h"
 #include "tests/integration/support/small_disk.h"
 #include "tests/integration/support/topic_reader.h"
+#include "tests/skip.h"
 
 namespace andyx::test::disk_full_test {
 namespace {
@@ -43,7 +44,7 @@ void wait_for_reserve(const SmallDisk& disk) {
 TEST_CASE("a full disk refuses produce, serves the rest, and recovers by itself") {
   SmallDisk disk("size=400m");
   if (!disk.mounted()) {
-    MESSAGE("not shown here, mount says: ", disk.reason());
+    skip_case("cannot mount a small file system: " + disk.reason());
     return;
   }
   ServerProcess server({.flags = {"--min-free-bytes", "67108864", "--generation-bytes", "4194304"},
@@ -104,7 +105,7 @@ TEST_CASE("a full disk refuses produce, serves the rest, and recovers by itself"
 TEST_CASE("a node with a full disk leads nothing and is waited for no more, until there is room") {
   SmallDisk disk("size=400m");
   if (!disk.mounted()) {
-    MESSAGE("not shown here, mount says: ", disk.reason());
+    skip_case("cannot mount a small file system: " + disk.reason());
     return;
   }
   std::vector<std::unique_ptr<ServerProcess>> nodes;
@@ -188,7 +189,7 @@ struct FullServer {
 TEST_CASE("with 0 bytes free all goes on but producing, and a deleted topic makes room") {
   FullServer full;
   if (!full.disk.mounted()) {
-    MESSAGE("not shown here, mount says: ", full.disk.reason());
+    skip_case("cannot mount a small file system: " + full.disk.reason());
     return;
   }
   const Cli cli(*full.server);
@@ -220,7 +221,7 @@ TEST_CASE("with 0 bytes free all goes on but producing, and a deleted topic make
 TEST_CASE("with 0 bytes free a shorter retention makes room, also in the middle of segments") {
   FullServer full;
   if (!full.disk.mounted()) {
-    MESSAGE("not shown here, mount says: ", full.disk.reason());
+    skip_case("cannot mount a small file system: " + full.disk.reason());
     return;
   }
   const Cli cli(*full.server);
@@ -233,7 +234,7 @@ TEST_CASE("a producer with many batches in flight hears that the disk is full, a
   for (int i = 0; i < 3; ++i) {
     SmallDisk disk("size=96m");
     if (!disk.mounted()) {
-      MESSAGE("not shown here, mount says: ", disk.reason());
+      skip_case("cannot mount a small file system: " + disk.reason());
       return;
     }
     ServerProcess server(

@@ -11,6 +11,7 @@
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/small_disk.h"
 #include "tests/integration/support/wait_until.h"
+#include "tests/skip.h"
 
 namespace andyx::test::failed_disk_test {
 namespace {
@@ -126,7 +127,7 @@ TEST_CASE("of three nodes one cannot sync: others lead, and it is back by itself
 TEST_CASE("a directory that cannot be written is not taken for one that is in use") {
   SmallDisk disk("size=64m");
   if (!disk.mounted()) {
-    MESSAGE("not shown here, mount says: ", disk.reason());
+    skip_case("cannot mount a small file system: " + disk.reason());
     return;
   }
   ServerProcess server({.flags = {}, .environment = {}, .data_dir = disk.data_dir()});

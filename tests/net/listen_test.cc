@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "tests/net/net_fixture.h"
+#include "tests/skip.h"
 
 namespace andyx::net {
 
@@ -105,7 +106,10 @@ TEST_CASE("of many that claim one address at the same instant exactly one gets i
 
 TEST_CASE("IPv6 works where the machine has it") {
   const auto address = claim_address({"::1", 0});
-  if (!address.has_value()) return;
+  if (!address.has_value()) {
+    andyx::test::skip_case(address.error().message);
+    return;
+  }
   LoopThread thread;
   std::unique_ptr<Listener> listener;
   std::unique_ptr<Connecting> connecting;

@@ -10,6 +10,7 @@
 #include "tests/integration/support/small_disk.h"
 #include "tests/integration/support/temp_dir.h"
 #include "tests/integration/support/wait_until.h"
+#include "tests/skip.h"
 #include "tests/storage/support/open.h"
 
 using namespace andyx;
@@ -55,7 +56,7 @@ struct FullDisk {
 TEST_CASE("with 0 bytes free a write takes from the reserve, which comes back with the room") {
   FullDisk full;
   if (!full.disk.mounted()) {
-    MESSAGE("not shown here, mount says: ", full.disk.reason());
+    andyx::test::skip_case("cannot mount a small file system: " + full.disk.reason());
     return;
   }
   CHECK(full.reserve->bytes() == kWanted);
@@ -82,7 +83,7 @@ TEST_CASE("with 0 bytes free a write takes from the reserve, which comes back wi
 TEST_CASE("a write that finds no room is given all that it needs at once") {
   FullDisk full;
   if (!full.disk.mounted()) {
-    MESSAGE("not shown here, mount says: ", full.disk.reason());
+    andyx::test::skip_case("cannot mount a small file system: " + full.disk.reason());
     return;
   }
   full.disk.leave_free(5 * kMiB);
@@ -93,7 +94,7 @@ TEST_CASE("a write that finds no room is given all that it needs at once") {
 TEST_CASE("what can wait does without the reserve, and the end of the reserve is a full disk") {
   FullDisk full;
   if (!full.disk.mounted()) {
-    MESSAGE("not shown here, mount says: ", full.disk.reason());
+    andyx::test::skip_case("cannot mount a small file system: " + full.disk.reason());
     return;
   }
   full.disk.leave_free(0);
@@ -108,7 +109,7 @@ TEST_CASE("what can wait does without the reserve, and the end of the reserve is
 TEST_CASE("a compaction that finds no room does not stop the shard, nor take the reserve") {
   FullDisk full;
   if (!full.disk.mounted()) {
-    MESSAGE("not shown here, mount says: ", full.disk.reason());
+    andyx::test::skip_case("cannot mount a small file system: " + full.disk.reason());
     return;
   }
   const ShardOptions options{

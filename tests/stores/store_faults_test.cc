@@ -16,6 +16,7 @@
 #include "tests/integration/support/small_disk.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/server/metadata/metadata_log_conformance.h"
+#include "tests/skip.h"
 
 namespace andyx::server::test {
 namespace {
@@ -147,7 +148,7 @@ TEST_CASE("a database without room refuses, and goes on when it has some") {
     CAPTURE(name);
     SmallDisk disk("size=500m");
     if (!disk.mounted()) {
-      MESSAGE("no file system to fill can be mounted here: ", disk.reason());
+      andyx::test::skip_case("cannot mount a small file system: " + disk.reason());
       return;
     }
     const auto database = start_database(name, disk.data_dir());

@@ -72,6 +72,8 @@ def test_bytes_that_are_no_frame_are_refused():
 
 
 def test_the_generated_code_is_that_of_the_schemas(tmp_path):
+    if subprocess.check_output(["flatc", "--version"], text=True).split()[-1] != "2.0.8":
+        pytest.skip("the committed code is the output of flatc 2.0.8")
     subprocess.run([HERE / "generate", tmp_path], check=True)
     committed = HERE / "src/andyx/protocol"
     names = {path.name for path in committed.glob("*.py")}

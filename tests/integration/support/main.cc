@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tests/integration/support/failure_watch.h"
+#include "tests/skip.h"
 
 namespace {
 
@@ -60,6 +61,8 @@ int main(int argc, char** argv) {
   doctest::Context context(argc, argv);
   const int result = context.run();
   if (context.shouldExit() || chosen > 0) return result;
+  constexpr int kAllSkipped = 77;  // the exit status that meson reports as a skip
+  if (andyx::test::any_case_skipped()) return kAllSkipped;
   std::fputs("no test case was chosen: look at the filters\n", stderr);
   return 1;
 }

@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 
+#include "tests/skip.h"
 #include "tests/storage/files/support/folder.h"
 
 using namespace andyx;
@@ -124,7 +125,7 @@ std::string write_what_is_lost(FailingDisk& disk, const std::string& path) {
 TEST_CASE("what a failed write-back left in the cache is not taken for durable") {
   const auto disk = FailingDisk::make();
   if (!disk) {
-    MESSAGE("skipped: this machine does not let us mount a disk that fails");
+    andyx::test::skip_case("cannot mount a file system that fails");
     return;
   }
   const std::string path = disk->path() + "/log";
