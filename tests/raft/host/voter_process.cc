@@ -13,6 +13,7 @@
 #include <sstream>
 
 #include "tests/raft/host/group.h"
+#include "tests/spawn_self.h"
 
 extern char** environ;
 
@@ -119,8 +120,7 @@ VoterProcess::VoterProcess(PeerId id, const std::string& directory,
   posix_spawn_file_actions_init(&actions);
   posix_spawn_file_actions_adddup2(&actions, in[0], STDIN_FILENO);
   posix_spawn_file_actions_adddup2(&actions, out[1], STDOUT_FILENO);
-  const int spawned =
-      ::posix_spawn(&pid_, "/proc/self/exe", &actions, nullptr, arguments.data(), environ);
+  const int spawned = andyx::test::spawn_self(&pid_, &actions, arguments.data());
   posix_spawn_file_actions_destroy(&actions);
   ::close(in[0]);
   ::close(out[1]);

@@ -12,6 +12,7 @@
 #include <deque>
 
 #include "storage/rocksdb_shard.h"
+#include "tests/spawn_self.h"
 #include "tests/storage/support/test_batches.h"
 
 extern char** environ;
@@ -81,7 +82,7 @@ ChildWriter::ChildWriter(const std::string& directory, std::size_t generation_by
   std::string self = "/proc/self/exe", mode = "--child-writer", path = directory,
               bytes = std::to_string(generation_bytes);
   std::array<char*, 5> argv{self.data(), mode.data(), path.data(), bytes.data(), nullptr};
-  if (posix_spawn(&pid_, self.c_str(), &actions, nullptr, argv.data(), environ) != 0) std::abort();
+  if (andyx::test::spawn_self(&pid_, &actions, argv.data()) != 0) std::abort();
   posix_spawn_file_actions_destroy(&actions);
   ::close(ends[1]);
   pipe_ = ends[0];

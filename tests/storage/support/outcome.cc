@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "storage/rocksdb_shard.h"
+#include "tests/spawn_self.h"
 #include "tests/storage/support/test_batches.h"
 
 extern char** environ;
@@ -69,7 +70,7 @@ Outcome outcome_in_child(const std::string& directory, const Expected& expected)
   std::array<char*, 7> argv{self.data(),    mode.data(),       path.data(), end.data(),
                             payload.data(), generation.data(), nullptr};
   pid_t pid = -1;
-  if (posix_spawn(&pid, self.c_str(), nullptr, nullptr, argv.data(), environ) != 0) std::abort();
+  if (andyx::test::spawn_self(&pid, nullptr, argv.data()) != 0) std::abort();
   int status = 0;
   if (waitpid(pid, &status, 0) != pid) std::abort();
   if (WIFEXITED(status)) return static_cast<Outcome>(WEXITSTATUS(status));

@@ -10,6 +10,7 @@
 #include <cstdlib>
 
 #include "tests/raft/store/support/store_fixture.h"
+#include "tests/spawn_self.h"
 
 extern char** environ;
 
@@ -41,7 +42,7 @@ ChildStore::ChildStore(const std::string& directory) {
   posix_spawn_file_actions_addclose(&actions, ends[0]);
   std::string self = "/proc/self/exe", mode = "--child-store", path = directory;
   std::array<char*, 4> argv{self.data(), mode.data(), path.data(), nullptr};
-  if (posix_spawn(&pid_, self.c_str(), &actions, nullptr, argv.data(), environ) != 0) std::abort();
+  if (andyx::test::spawn_self(&pid_, &actions, argv.data()) != 0) std::abort();
   posix_spawn_file_actions_destroy(&actions);
   ::close(ends[1]);
   pipe_ = ends[0];
