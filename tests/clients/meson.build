@@ -40,11 +40,11 @@ if not sanitized  # who uses the installed library would need the sanitizer's fl
   test('installed', find_program('run_installed'),
     args: [meson.project_source_root(), meson.project_build_root(), get_option('prefix')],
     depends: [andyx_server, andyx_cli, andyx_bench, completions, andyx_installed],
-    suite: 'integration', timeout: 900, priority: 900)
+    suite: 'install', timeout: 900)  # .ci/run runs it; it compiles the client again
 endif
 
 # The C++ client in the suite that every client passes: clients/conformance/run.
 executable('conformance_driver',
   files('conformance/driver.cc', 'conformance/formats.cc', 'conformance/values.cc'),
-  override_options: quickly_built,
+  override_options: test_options,
   dependencies: [clients_dep, json])

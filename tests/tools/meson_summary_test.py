@@ -10,14 +10,24 @@ from pathlib import Path
 SUMMARY = Path(__file__).resolve().parents[2] / "tools" / "support" / "meson_summary.py"
 
 
+def summarize(result: str, stdout: str) -> list[str]:
+    log = json.dumps({"name": "http", "result": result, "stdout": stdout})
+    output = subprocess.check_output([sys.executable, SUMMARY, "/dev/stdin"], input=log, text=True)
+    return output.splitlines()
+
+
 class SummaryTest(unittest.TestCase):
-    def test_a_skipped_case_is_listed_and_not_counted(self) -> None:
+    def test_a_skipped_case_is_listed_and_not_counted_as_passed(self) -> None:
         stdout = "skipped case: needs IPv6\n[doctest] test cases: 2 | 2 passed | 0 failed | 9 skipped\n"
-        log = json.dumps({"name": "http", "result": "OK", "stdout": stdout})
-        output = subprocess.check_output(
-            [sys.executable, SUMMARY, "/dev/stdin"], input=log, text=True
-        )
-        self.assertEqual(output.splitlines()[1:], ["  skip   http: needs IPv6", "2 0"])
+        self.assertEqual(summarize("OK", stdout)[1:], ["  skip   http: needs IPv6", "2 0 1"])
+
+    def test_a_program_that_ran_no_case_fails_unless_it_skipped_one(self) -> None:
+        stdout = "[doctest] test cases: 0 | 0 passed | 0 failed | 1 skipped\n"
+        self.assertEqual(summarize("OK", stdout)[-1], "0 1 0")
+        self.assertEqual(summarize("OK", "skipped case: needs IPv6\n" + stdout)[-1], "0 0 1")
+
+    def test_a_skipped_program_counts_as_one_skip(self) -> None:
+        self.assertEqual(summarize("SKIP", "")[-1], "0 0 1")
 
 
 if __name__ == "__main__":

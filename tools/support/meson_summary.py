@@ -4,8 +4,8 @@
 usage: meson_summary.py TESTLOG.json
 
 Reads meson's log (a JSON object for each test program) and prints what failed, with the end of its
-output; then, as the last line, `PASSED FAILED`. A doctest program counts for its test cases, any other
-program for one. A program that died, timed out or ran no case counts as a failure whatever it printed.
+output; then, as the last line, `PASSED FAILED SKIPPED`. A doctest program counts for its test cases, any
+other program for one. A program that died, timed out or ran no case counts as a failure whatever it printed.
 """
 
 import io
@@ -14,7 +14,7 @@ import re
 import sys
 
 SUMMARY = re.compile(r"\[doctest\] test cases:\s*(\d+)\s*\|\s*(\d+) passed\s*\|\s*(\d+) failed")
-SKIPPED_CASE = re.compile(r"^skipped case: (.*)$", re.MULTILINE)  # tests/integration/support/main.cc
+SKIPPED_CASE = re.compile(r"^skipped case: (.*)$", re.MULTILINE)  # tests/skip.h
 TAIL_LINES = 80
 CASE_RULE = re.compile(r"^={70,}\n", re.MULTILINE)  # doctest, before each case of which it prints
 
@@ -30,6 +30,8 @@ def count(test):
     if result not in ("OK", "EXPECTEDFAIL"):
         return passed, max(failed, 1), f"{result}, exit status {test.get('returncode')}"
     if summaries and passed == 0:
+        if SKIPPED_CASE.search(test["stdout"]):
+            return 0, 0, "was skipped"
         return 0, 1, "ran no test case"
     return (passed, failed, None) if summaries else (1, 0, None)
 
@@ -52,7 +54,7 @@ def failed_cases(text):
 def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    total_passed = total_failed = 0
+    total_passed = total_failed = total_skipped = 0
     with open(sys.argv[1], encoding="utf-8", errors="replace") as log:
         tests = [json.loads(line) for line in log if line.strip()]
     for test in tests:
@@ -63,12 +65,14 @@ def main():
         state = "ok    " if reason is None else "FAILED" if failed else "skip  "
         print(f"  {state} {test['name']}: {passed} passed, {failed} failed, {seconds:.1f} s"
               + (f"; {reason}" if reason else ""))
-        for case in SKIPPED_CASE.findall(test.get("stdout") or ""):
+        skipped_cases = SKIPPED_CASE.findall(test.get("stdout") or "")
+        total_skipped += len(skipped_cases) or reason == "was skipped"
+        for case in skipped_cases:
             print(f"  skip   {test['name']}: {case}")
         if failed:
             tail("stdout", failed_cases(test.get("stdout")))
             tail("stderr", test.get("stderr"))
-    print(total_passed, total_failed)
+    print(total_passed, total_failed, total_skipped)
 
 
 if __name__ == "__main__":

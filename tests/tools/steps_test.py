@@ -1,0 +1,56 @@
+#!/usr/bin/env python3
+"""Tests how tools/support/steps.sh counts the steps of tools/test and .ci/run."""
+
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def run_steps(steps: str) -> subprocess.CompletedProcess[str]:
+    script = f"set -euo pipefail; . tools/support/steps.sh; begin tools/test all\n{steps}"
+    with tempfile.TemporaryDirectory() as build:
+        return subprocess.run(
+            ["bash", "-c", script],
+            cwd=ROOT,
+            env=os.environ | {"ANDYX_BUILD_DIR": build},
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
+        )
+
+
+class StepsTest(unittest.TestCase):
+    def check(self, steps: str, last_line: str, status: int) -> str:
+        result = run_steps(steps)
+        self.assertEqual((result.stdout.splitlines()[-1], result.returncode), (last_line, status))
+        return result.stdout
+
+    def test_a_failure_in_the_background_fails_the_run(self) -> None:
+        self.check("in_background step a false; step b true; wait $!", "1 passed, 1 failed", 1)
+
+    def test_a_failure_of_the_script_itself_fails_the_run(self) -> None:
+        self.check("step a true; false; step b true", "1 passed, 1 failed", 1)
+
+    def test_skips_are_listed_and_do_not_count_as_passed(self) -> None:
+        steps = "step a sh -c 'echo no root; exit 77'; step b echo '--- SKIP: TestGolden'"
+        output = self.check(steps, "1 passed, 0 failed", 0)
+        self.assertIn("skip   a: no root", output)
+        self.assertIn("skip   b: --- SKIP: TestGolden", output)
+        self.assertIn("2 skipped", output)
+
+    def test_a_step_in_the_background_receives_sigint(self) -> None:
+        steps = "in_background step a sh -c 'trap \"exit 0\" INT; kill -INT $$; exit 1'; wait $!"
+        self.check(steps, "1 passed, 0 failed", 0)
+
+    def test_a_failed_build_stops_the_steps_in_the_background(self) -> None:
+        # The step keeps the output open, so the run would time out if the step survived.
+        self.check("in_background step a sleep 600; must build false", "0 passed, 1 failed", 1)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,164 @@
+# shellcheck shell=bash
+# Runs, logs and counts the steps of tools/test and .ci/run, which source this file from the top of the
+# checkout.
+
+build=${ANDYX_BUILD_DIR:-build}
+logs=$build/test-logs
+nightly=false
+parts=()
+skip_status=77 # as in meson
+
+# The compiler cache serves every checkout, wherever it is (meson.build maps the paths).
+export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_IGNOREOPTIONS='-fmacro-prefix-map=*'
+
+# begin SCRIPT 'PART...' ARGUMENT...: sets `parts` and `nightly` from the arguments, and starts counting.
+begin() {
+  local script=$1 known=$2
+  shift 2
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --only)
+        if [[ ! ${2:-} =~ ^(${known// /|})$ ]]; then
+          echo "--only takes one of: $known" >&2
+          exit 2
+        fi
+        parts+=("$2")
+        shift
+        ;;
+      --nightly) nightly=true ;;
+      -h | --help)
+        sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$script"
+        exit 0
+        ;;
+      *)
+        echo "unknown argument '$1'; see --help" >&2
+        exit 2
+        ;;
+    esac
+    shift
+  done
+  [ ${#parts[@]} -gt 0 ] || read -ra parts <<<"$known"
+  mkdir -p "$logs"
+  # The counts are in a file, so that steps in the background can add to them.
+  counts=$logs/${script##*/}.counts
+  : >"$counts"
+  trap finish EXIT
+  trap 'exit 130' INT TERM
+}
+
+wanted() { [[ " ${parts[*]} " == *" $1 "* ]]; }
+
+# count PASSED FAILED SKIPPED
+count() { echo "$*" >>"$counts"; }
+
+finish() {
+  local status=$? job passed failed skipped
+  trap - EXIT
+  for job in $(jobs -p); do stop_process_tree "$job"; done
+  read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$counts")
+  [ $status -eq 0 ] || [ "$failed" -gt 0 ] || failed=1 # the script itself failed
+  printf '\ntook %d min %d s; %d skipped; logs are in %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$skipped" "$logs"
+  echo "$passed passed, $failed failed"
+  [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ] || exit 1
+  exit 0
+}
+
+stop_process_tree() {
+  local children child
+  children=$(cat /proc/"$1"/task/*/children 2>/dev/null) || true
+  kill "$1" 2>/dev/null || true
+  for child in $children; do stop_process_tree "$child"; done
+}
+
+heading() { printf '\n== %s (%d min %02d s)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
+
+# skip NAME REASON
+skip() {
+  echo "  skip   $1: $2"
+  count 0 0 1
+}
+
+# run NAME COMMAND...: writes the command's output to a log. Counts a failure and shows the end of the
+# log if the command fails. Returns the command's status.
+run() {
+  local name=$1 log=$logs/$1.log started=$SECONDS status=0
+  shift
+  "$@" >"$log" 2>&1 || status=$?
+  case $status in
+    0) echo "  ok     $name ($((SECONDS - started)) s)" ;;
+    "$skip_status") skip "$name" "$(tail -n 1 "$log")" ;;
+    *)
+      echo "  FAILED $name: exit status $status after $((SECONDS - started)) s; the end of $log:"
+      tail -n 60 "$log" | sed 's/^/    /'
+      count 0 1 0
+      ;;
+  esac
+  return $status
+}
+
+# step NAME COMMAND...: a run that counts as one test. Lists the cases that `go test -v`, `pytest -rs`,
+# the conformance suite or one of our own tools skipped.
+step() {
+  local line
+  if run "$@"; then count 1 0 0; fi
+  while IFS= read -r line; do
+    skip "$1" "$line"
+  done < <(grep -aE '^ *--- SKIP: |^SKIPPED[ :]|^skipped case: |\): left out$' "$logs/$1.log")
+}
+
+# must NAME COMMAND...: a run that the following steps depend on.
+must() { run "$@" || exit 1; }
+
+# in_background COMMAND...: sets $!. Without job control, the command would ignore SIGINT, which tests send.
+in_background() {
+  set -m
+  "$@" &
+  set +m
+}
+
+# configure DIRECTORY OPTION...: creates a build directory, or updates the options of an existing one.
+configure() {
+  local directory=$1
+  shift
+  if [ -f "$directory/build.ninja" ]; then
+    meson configure "$directory" "$@" && ninja -C "$directory" build.ninja
+  else
+    meson setup "$directory" "$@"
+  fi
+}
+
+configure_release() {
+  must configure-release configure "$build" -Dbuildtype=release -Doptimization="${ANDYX_OPTIMIZATION:-2}" \
+    -Dinjected_faults=$nightly
+}
+
+# suites NAME DIRECTORY MESON_TEST_ARGUMENT...: runs meson tests and counts their cases.
+suites() {
+  local name=$1 directory=$2 summary
+  shift 2
+  rm -f "$directory/meson-logs/$name.json"
+  meson test -C "$directory" --logbase "$name" --print-errorlogs "$@" >"$logs/$name.log" 2>&1 || true
+  if [ ! -s "$directory/meson-logs/$name.json" ]; then
+    echo "  FAILED $name: no test ran; the end of $logs/$name.log:"
+    tail -n 60 "$logs/$name.log" | sed 's/^/    /'
+    count 0 1 0
+    return
+  fi
+  summary=$(python3 tools/support/meson_summary.py "$directory/meson-logs/$name.json")
+  sed '$d' <<<"$summary"
+  count "${summary##*$'\n'}"
+}
+
+# in_clients FOLDER COMMAND...: runs the command in clients/FOLDER, with the programs and packages that
+# the clients need.
+in_clients() (
+  ANDYX_BUILD_DIR=$(realpath "$build")
+  ANDYX_SERVER_BIN=$ANDYX_BUILD_DIR/server/andyx-server
+  PYTHONPATH=$(tools/setup --python-packages)
+  PATH=$(dirname "$(tools/setup --go)"):/usr/bin:$PATH # The packages are for the system's Python.
+  HOME=${HOME:-/root}                                  # Go keeps its downloads there.
+  export ANDYX_BUILD_DIR ANDYX_SERVER_BIN PYTHONPATH PATH HOME
+  cd "clients/$1" || exit
+  shift
+  "$@"
+)
