@@ -22,7 +22,130 @@ struct Receiving final : ReceiveBuffer::Owner {
   ReceiveBuffer buffer{options, *this};
 };
 
+constexpr std::uint64_t kForever = ~std::uint64_t{0};
+
+// A buffer whose streams are open, with these terms.
+struct Prefetching final : ReceiveBuffer::Owner {
+  Prefetching(ConsumerOptions given, StreamTerms terms, std::uint32_t partitions = 1)
+      : options(std::move(given)) {
+    buffer.grow(partitions);
+    buffer.set_attachment_lease(kForever);
+    for (std::uint32_t i = 0; i < partitions; ++i) {
+      buffer.stream_opened(i, terms);
+      buffer.extend_stream_lease(i, kForever);
+    }
+  }
+  void work_due() override {}
+  bool may_wait() const override { return false; }
+
+  void receive(OffsetRange range, std::uint32_t partition = 0) {
+    buffer.add({.partition = partition, .ranges = {range}, .credit_messages = range.count()});
+  }
+  Ranges take() { return buffer.take(0).value().ranges; }
+  void answer(AnswerKind kind, Offset offset) { buffer.answer(kind, 0, {offset, offset}, 0); }
+  AnswerQueue::Group confirm_next(std::uint32_t partition = 0) {
+    const AnswerQueue::Group group = buffer.take_answers(partition).value();
+    buffer.answers_sent(partition, group, ReceiveBuffer::AnswerOutcome::kConfirmed);
+    return group;
+  }
+
+  const ConsumerOptions options;
+  ReceiveBuffer buffer{options, *this};
+};
+
 }  // namespace
+
+TEST_CASE("a pipelined stream hands out nothing unless both of its leases are valid") {
+  Prefetching consumer({}, {.pipelined = true});
+  consumer.receive({0, 9});
+  consumer.buffer.set_attachment_lease(ReceiveBuffer::clock_ms());
+  CHECK(consumer.take().empty());
+  consumer.buffer.set_attachment_lease(kForever);
+  consumer.buffer.stream_ended(0, {}, true);
+  consumer.buffer.stream_opened(0, {.pipelined = true});
+  consumer.receive({0, 9});
+  CHECK(consumer.take().empty());
+  consumer.buffer.extend_stream_lease(0, kForever);
+  CHECK(consumer.take() == Ranges{{0, 0}});
+}
+
+TEST_CASE("a prefetched message that is acknowledged in advance is not handed out") {
+  Prefetching consumer({}, {.pipelined = true});
+  consumer.receive({0, 9});
+  REQUIRE(consumer.take() == Ranges{{0, 0}});
+  consumer.answer(AnswerKind::kSkip, 3);
+  CHECK(consumer.take().empty());
+  consumer.buffer.answer(AnswerKind::kAcknowledge, 0, {0, 2}, 0);
+  CHECK(consumer.take() == Ranges{{4, 4}});
+}
+
+TEST_CASE("the client times out a pipelined message once, and a late acknowledgement counts") {
+  Prefetching consumer({}, {.pipelined = true, .ack_timeout_ms = 60'000});
+  consumer.receive({0, 9});
+  REQUIRE(consumer.take() == Ranges{{0, 0}});
+  consumer.answer(AnswerKind::kExtend, 0);
+  const std::uint64_t now_ms = ReceiveBuffer::clock_ms();
+  consumer.buffer.check_deadlines(now_ms);
+  CHECK(consumer.buffer.to_extend(now_ms).at(0).empty());
+  CHECK_FALSE(consumer.buffer.take_answers(0).has_value());
+
+  for (const std::uint64_t later_ms : {60'000, 120'000})
+    consumer.buffer.check_deadlines(now_ms + later_ms);
+  CHECK(consumer.take().empty());
+  consumer.buffer.taken_back(0, {{1, 9}});
+  const auto failed = consumer.confirm_next();
+  CHECK(failed.kind == AnswerKind::kUnacknowledge);
+  CHECK(failed.given == 1);
+
+  consumer.receive({0, 0});
+  consumer.answer(AnswerKind::kAcknowledge, 0);
+  CHECK(consumer.take().empty());
+  CHECK(consumer.confirm_next().kind == AnswerKind::kAcknowledge);
+  CHECK(consumer.buffer.flush_answers().has_value());
+}
+
+TEST_CASE("a slow worker of a queue prefetches from one partition after the other") {
+  Prefetching consumer({.type = SubscriptionType::kQueue}, {}, 3);
+  const auto credit = [&] {
+    std::vector<std::uint64_t> messages;
+    for (const std::uint32_t i : {0, 1, 2})
+      messages.push_back(consumer.buffer.take_credit(i).messages);
+    return messages;
+  };
+  for (const std::uint32_t i : {1, 2}) consumer.receive({0, 0}, i);
+  consumer.buffer.check_deadlines(ReceiveBuffer::clock_ms() + 200);
+  for (const std::uint32_t i : {1, 2})
+    CHECK(consumer.confirm_next(i).kind == AnswerKind::kGiveBack);
+  CHECK(credit() == std::vector<std::uint64_t>{0, 0, 0});
+
+  for (const std::uint32_t i : {0, 1, 2}) {
+    consumer.receive({1, 1}, i);
+    REQUIRE(consumer.take() == Ranges{{1, 1}});
+    std::vector<std::uint64_t> expected(3);
+    expected[(i + 1) % 3] = 1;
+    CHECK(credit() == expected);
+  }
+  CHECK(consumer.take().empty());  // It has run out, so every partition may send again.
+  CHECK(credit() == std::vector<std::uint64_t>{0, 1, 1});
+}
+
+TEST_CASE("an idle worker of a queue gets its job, however long it sleeps between polls") {
+  Prefetching consumer({.type = SubscriptionType::kQueue}, {});
+  REQUIRE(consumer.take().empty());
+  consumer.receive({0, 0});
+  consumer.buffer.check_deadlines(ReceiveBuffer::clock_ms() + 1'000);
+  CHECK(consumer.take() == Ranges{{0, 0}});
+}
+
+TEST_CASE("a server without dead-letter answers gets an unacknowledge, and the flush reports it") {
+  Prefetching consumer({}, {.dead_letters = false});
+  consumer.receive({0, 0});
+  REQUIRE(consumer.take() == Ranges{{0, 0}});
+  consumer.answer(AnswerKind::kDeadLetter, 0);
+  CHECK(consumer.confirm_next().kind == AnswerKind::kUnacknowledge);
+  CHECK(consumer.buffer.flush_answers().error().code == ErrorCode::kUnsupportedVersion);
+  CHECK(consumer.buffer.flush_answers().has_value());
+}
 
 TEST_CASE("a message that comes once more before its answer is not handed out again after it") {
   Receiving consumer;

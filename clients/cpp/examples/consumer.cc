@@ -25,10 +25,9 @@ int main(int argc, char** argv) {
   using namespace andyx::client;
   auto client = Client::connect({.servers = {argv[1]}});
   if (!client) return complain(client.error());
-  auto consumer = client->subscribe({.topic = argv[2],
-                                     .subscription = argv[3],
-                                     .mode = SubscriptionMode::kNonresilient,
-                                     .start = Start::earliest()});
+  // To share the messages among several workers, add .type = SubscriptionType::kQueue.
+  auto consumer =
+      client->subscribe({.topic = argv[2], .subscription = argv[3], .start = Start::earliest()});
   if (!consumer) return complain(consumer.error());
 
   const std::uint64_t wanted = std::strtoull(argv[4], nullptr, 10);

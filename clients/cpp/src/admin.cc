@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/ask.h"
+#include "clients/cpp/src/wire_type.h"
 #include "protocol/base/names.h"
 
 namespace andyx::client {
@@ -30,6 +32,22 @@ Result<Page<ProducerInfo>> producers_of(const ReplyFrame& reply) {
   if (page && body->note() != nullptr)
     for (auto& producer : page->entries) producer.note = body->note()->str();
   return page;
+}
+
+bool is_specified(const DeliverySettings& settings) {
+  return settings.ack_timeout_ms || settings.max_deliveries || settings.backoff_ms ||
+         settings.max_backoff_ms;
+}
+
+flatbuffers::Offset<protocol::DeliverySettings> settings_in(flatbuffers::FlatBufferBuilder& builder,
+                                                            const DeliverySettings& settings) {
+  if (!is_specified(settings)) return {};
+  protocol::DeliverySettingsBuilder out(builder);
+  if (settings.ack_timeout_ms) out.add_ack_timeout_ms(*settings.ack_timeout_ms);
+  if (settings.max_deliveries) out.add_max_deliveries(*settings.max_deliveries);
+  if (settings.backoff_ms) out.add_backoff_ms(*settings.backoff_ms);
+  if (settings.max_backoff_ms) out.add_max_backoff_ms(*settings.max_backoff_ms);
+  return out.Finish();
 }
 
 constexpr MainEpoch kAnyEpoch = 0;  // the request goes on to the main wherever that is
@@ -193,11 +211,48 @@ Result<SubscriptionInfo> Admin::create_subscription(const std::string& topic,
                                                     const SubscriptionSpec& spec) {
   const auto path = path_of(topic);
   if (!path) return std::unexpected(path.error());
-  const auto fill = request(protocol::CreateSubscriptionCreate, *path, name,
-                            static_cast<protocol::SubscriptionType>(spec.type),
-                            static_cast<protocol::SubscriptionMode>(spec.mode),
-                            start_of(spec.start), spec.key_ordered);
+  const bool queue = spec.type == SubscriptionType::kQueue;
+  if (queue || is_specified(spec.delivery)) {
+    if (auto able = require_queue_support(*impl_, "queues or delivery settings"); !able)
+      return std::unexpected(able.error());
+  }
+  const auto fill = [path = *path, name, spec, queue](flatbuffers::FlatBufferBuilder& builder) {
+    const auto start = start_of(spec.start);
+    const auto delivery = settings_in(builder, spec.delivery);
+    const auto topic_text = builder.CreateString(path);
+    return body_of(protocol::Body::SubscriptionCreate,
+                   protocol::CreateSubscriptionCreate(
+                       builder, topic_text, builder.CreateString(name), wire_type(spec.type),
+                       wire_mode(spec.type, spec.mode), &start, spec.key_ordered, queue, delivery));
+  };
   return ask_one<SubscriptionInfo>(*impl_, fill, Repeat::kNo, subscriptions_of);
+}
+
+Result<SubscriptionInfo> Admin::alter_subscription(const std::string& topic,
+                                                   const std::string& name,
+                                                   const SubscriptionChange& change) {
+  const auto path = path_of(topic);
+  if (!path) return std::unexpected(path.error());
+  if (auto able = require_queue_support(*impl_, "altering a subscription"); !able)
+    return std::unexpected(able.error());
+  const auto fill = [path = *path, name, change](flatbuffers::FlatBufferBuilder& builder) {
+    const auto delivery = settings_in(builder, change.delivery);
+    const auto topic_text = builder.CreateString(path);
+    const auto name_text = builder.CreateString(name);
+    protocol::SubscriptionAlterBuilder out(builder);
+    out.add_topic(topic_text);
+    out.add_name(name_text);
+    out.add_set_type(change.type.has_value());
+    if (change.type) out.add_type(wire_type(*change.type));
+    out.add_queue(change.type == SubscriptionType::kQueue);
+    out.add_set_mode(change.mode.has_value());
+    if (change.mode) out.add_mode(static_cast<protocol::SubscriptionMode>(*change.mode));
+    out.add_set_key_ordered(change.key_ordered.has_value());
+    out.add_key_ordered(change.key_ordered.value_or(false));
+    out.add_delivery(delivery);
+    return body_of(protocol::Body::SubscriptionAlter, out.Finish());
+  };
+  return ask_one<SubscriptionInfo>(*impl_, fill, Repeat::kYes, subscriptions_of);
 }
 
 Status Admin::delete_subscription(const std::string& topic, const std::string& name) {

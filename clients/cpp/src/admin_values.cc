@@ -1,5 +1,9 @@
 #include "clients/cpp/src/admin_values.h"
 
+#include <algorithm>
+
+#include "clients/cpp/src/wire_type.h"
+
 namespace andyx::client {
 namespace {
 
@@ -138,17 +142,30 @@ TopicInfo topic_info(const protocol::TopicInfo& in) {
           .partitions = values(in.partitions(), topic_partition)};
 }
 
+DeliverySettings delivery_settings(const protocol::DeliverySettings* in) {
+  // Servers before 0.3.0 report none, and have all of them off.
+  const auto value = [in](std::int64_t (protocol::DeliverySettings::*field)() const) {
+    return in == nullptr ? 0U
+                         : static_cast<std::uint32_t>(std::max<std::int64_t>((in->*field)(), 0));
+  };
+  return {.ack_timeout_ms = value(&protocol::DeliverySettings::ack_timeout_ms),
+          .max_deliveries = value(&protocol::DeliverySettings::max_deliveries),
+          .backoff_ms = value(&protocol::DeliverySettings::backoff_ms),
+          .max_backoff_ms = value(&protocol::DeliverySettings::max_backoff_ms)};
+}
+
 SubscriptionInfo subscription_info(const protocol::SubscriptionInfo& in) {
   return {.topic = text(in.topic()),
           .name = text(in.name()),
           .subscription_id = in.subscription_id(),
-          .type = static_cast<SubscriptionType>(in.type()),
+          .type = type_in(in),
           .mode = static_cast<SubscriptionMode>(in.mode()),
           .created_us = in.created_us(),
           .partitions = values(in.partitions(), partition_info),
           .key_ordered = in.key_ordered(),
           .consumers = values(in.consumers(), attached_consumer),
-          .note = text(in.note())};
+          .note = text(in.note()),
+          .delivery = delivery_settings(in.delivery())};
 }
 
 ProducerInfo producer_info(const protocol::ProducerInfo& in) {

@@ -5,10 +5,13 @@
 #include <utility>
 
 namespace andyx::client {
-void AnswerQueue::add(AnswerKind kind, OffsetRange range, std::uint32_t delay_ms) {
+void AnswerQueue::add(AnswerKind kind, OffsetRange range, std::uint32_t delay_ms,
+                      std::string_view reason) {
   if (range.last < range.first) return;
-  if (groups_.empty() || groups_.back().kind != kind || groups_.back().delay_ms != delay_ms)
-    groups_.push_back({.kind = kind, .delay_ms = delay_ms, .ranges = {}});
+  if (groups_.empty() || groups_.back().kind != kind || groups_.back().delay_ms != delay_ms ||
+      groups_.back().reason != reason)
+    groups_.push_back(
+        {.kind = kind, .delay_ms = delay_ms, .ranges = {}, .reason = std::string(reason)});
   auto& group = groups_.back();
   group.given += range.count();
   if (!group.ranges.empty() && group.ranges.back().last + 1 == range.first) {
@@ -27,7 +30,7 @@ AnswerQueue::Group AnswerQueue::take(std::size_t max_ranges) {
     groups_.pop_front();
     return group;
   }
-  Group group{.kind = front.kind, .delay_ms = front.delay_ms, .ranges = {}};
+  Group group{.kind = front.kind, .delay_ms = front.delay_ms, .ranges = {}, .reason = front.reason};
   const auto end = front.ranges.begin() + static_cast<std::ptrdiff_t>(max_ranges);
   group.ranges.assign(front.ranges.begin(), end);
   front.ranges.erase(front.ranges.begin(), end);
@@ -43,11 +46,16 @@ bool AnswerQueue::put_back_halves(Group& group) {
   std::uint64_t messages = 0;
   for (const auto& range : group.ranges) messages += range.count();
   if (messages < 2) return false;
-  Group first{.kind = group.kind, .delay_ms = group.delay_ms, .ranges = {}, .given = messages / 2};
+  Group first{.kind = group.kind,
+              .delay_ms = group.delay_ms,
+              .ranges = {},
+              .given = messages / 2,
+              .reason = group.reason};
   Group second{.kind = group.kind,
                .delay_ms = group.delay_ms,
                .ranges = {},
-               .given = group.given - std::min(group.given, messages / 2)};
+               .given = group.given - std::min(group.given, messages / 2),
+               .reason = group.reason};
   std::uint64_t left = messages / 2;
   for (const auto& range : group.ranges) {
     const std::uint64_t before = std::min(left, range.count());

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <deque>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "andyx/consumer.h"
@@ -13,12 +15,20 @@ namespace andyx::client {
 
 // Whether the message is done with after this answer.
 inline bool settles(AnswerKind kind) {
-  return kind == AnswerKind::kAcknowledge || kind == AnswerKind::kSkip;
+  return kind == AnswerKind::kAcknowledge || kind == AnswerKind::kSkip ||
+         kind == AnswerKind::kDeadLetter;
 }
 // Whether this answer makes the server deliver the message again.
 inline bool redelivers(AnswerKind kind) {
   return kind == AnswerKind::kUnacknowledge || kind == AnswerKind::kGiveBack;
 }
+
+// What an answer says about its messages.
+struct Verdict {
+  AnswerKind kind = AnswerKind::kAcknowledge;
+  std::uint32_t delay_ms = 0;  // of kUnacknowledge
+  std::string_view reason{};   // of kDeadLetter
+};
 
 class AnswerQueue {
  public:
@@ -27,10 +37,12 @@ class AnswerQueue {
     std::uint32_t delay_ms = 0;
     std::vector<OffsetRange> ranges;  // ascending and apart
     std::uint64_t given = 0;          // messages answered, counted as often as they were
+    std::string reason{};
   };
 
-  void add(AnswerKind kind, OffsetRange range, std::uint32_t delay_ms = 0);
-  // The next request: one kind and delay, at most `max_ranges`. Not when empty().
+  void add(AnswerKind kind, OffsetRange range, std::uint32_t delay_ms = 0,
+           std::string_view reason = {});
+  // The next request: one kind, delay and reason, at most `max_ranges`. Not when empty().
   Group take(std::size_t max_ranges);
   void put_back(Group group);  // in front of everything
   // In two, in front of everything: the server refuses all of a request for one message in it that

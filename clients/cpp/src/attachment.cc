@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "clients/cpp/src/abilities.h"
 #include "clients/cpp/src/admin_values.h"
 #include "clients/cpp/src/request.h"
+#include "clients/cpp/src/wire_type.h"
 #include "protocol/base/backoff.h"
 #include "protocol/base/limits.h"
 
@@ -28,6 +30,13 @@ Attachment::Assignment assignment_of(const Body& body) {
   for (std::uint32_t i = 0; i < count; ++i)
     assignment[body.partitions()->Get(i)] = body.partition_epochs()->Get(i);
   return assignment;
+}
+
+// Servers before 0.3.0 do not describe the subscription, but accept only a consumer that matches
+// it.
+SubscriptionKind kind_of(const protocol::SubscribeReply& reply, const ConsumerOptions& options) {
+  if (!reply.described()) return {options.type, options.mode, options.key_ordered};
+  return {type_in(reply), static_cast<SubscriptionMode>(reply.mode()), reply.key_ordered()};
 }
 
 }  // namespace
@@ -54,29 +63,42 @@ void Attachment::attach() {
         if (attempt_ != attempt) return;
         if (!topic) return failed(topic.error(), topic.error().retriable());
         owner_.learned(*topic);
-        subscribe();
+        options_.type == SubscriptionType::kQueue ? subscribe_if_supported() : subscribe();
       });
+}
+
+// An older server would create a plain shared subscription instead of a queue.
+void Attachment::subscribe_if_supported() {
+  ask_supports_queues(client_, [this, keep = owner_.keep_alive(),
+                                attempt = attempt_](const Result<bool>& supported) {
+    if (attempt_ != attempt) return;
+    if (!supported) return failed(supported.error(), supported.error().retriable());
+    *supported ? subscribe() : failed(server_too_old("queues").error(), false);
+  });
 }
 
 void Attachment::subscribe() {
+  const bool queue = options_.type == SubscriptionType::kQueue;
   auto fill = request(protocol::CreateSubscribe, topic_, options_.subscription,
-                      static_cast<protocol::SubscriptionType>(options_.type),
-                      static_cast<protocol::SubscriptionMode>(options_.mode),
+                      wire_type(options_.type), wire_mode(options_.type, options_.mode),
                       start_of(options_.start), options_.create, name_, session_, options_.priority,
-                      options_.key_ordered, options_.take_over && !completed_);
-  client_.cluster().call(
-      coordinator_node_, std::move(fill), Cluster::Repeat::kYes,
-      [this, keep = owner_.keep_alive(), attempt = attempt_](const Reply& reply) {
-        if (attempt_ != attempt) return;
-        if (!reply) return failed(reply.error(), reply.error().retriable);
-        const auto* body = reply->frame->body_as_SubscribeReply();
-        if (body == nullptr)
-          return failed(unexpected_response("a subscribe request").error(), false);
-        subscribed(*answered_by(*reply), *body);
-      });
+                      options_.key_ordered, options_.take_over && !completed_, queue,
+                      !options_.type.is_set(), !options_.mode.is_set() && !queue);
+  client_.cluster().call(coordinator_node_, std::move(fill), Cluster::Repeat::kYes,
+                         [this, keep = owner_.keep_alive(), attempt = attempt_,
+                          sent_ms = ReceiveBuffer::clock_ms()](const Reply& reply) {
+                           if (attempt_ != attempt) return;
+                           if (!reply) return failed(reply.error(), reply.error().retriable);
+                           const auto* body = reply->frame->body_as_SubscribeReply();
+                           if (body == nullptr)
+                             return failed(unexpected_response("a subscribe request").error(),
+                                           false);
+                           subscribed(*answered_by(*reply), *body, sent_ms);
+                         });
 }
 
-void Attachment::subscribed(NodeLink& coordinator, const protocol::SubscribeReply& reply) {
+void Attachment::subscribed(NodeLink& coordinator, const protocol::SubscribeReply& reply,
+                            std::uint64_t sent_ms) {
   topic_id_ = reply.topic_id();
   subscription_id_ = reply.subscription_id();
   epoch_ = reply.attach_epoch();
@@ -85,12 +107,31 @@ void Attachment::subscribed(NodeLink& coordinator, const protocol::SubscribeRepl
   coordinator_->add_attachment(subscription_id_, epoch_, this);
   links_.add(*coordinator_);
   failures_ = 0;
-  const auto timeout_ms =
+  if (options_.type == SubscriptionType::kQueue && !reply.queue()) {  // behind a newer proxy
+    detach([] {});
+    return owner_.stop(server_too_old("queues").error());
+  }
+  session_timeout_ms_ =
       reply.session_timeout_ms() > 0 ? reply.session_timeout_ms() : limits::kConsumerSessionMs;
-  const auto every_ms = std::max<std::uint64_t>(timeout_ms / kSignsOfLifePerSession, 1);
-  ping_timer_->start(every_ms, every_ms, [this] { links_.ping(); });
-  owner_.attached(topic_id_);
+  const auto every_ms = std::max<std::uint64_t>(session_timeout_ms_ / kSignsOfLifePerSession, 1);
+  ping_timer_->start(every_ms, every_ms, [this] { ping(); });
+  owner_.attached(topic_id_, kind_of(reply, options_));
+  owner_.lease_renewed(coordinator, sent_ms + lease_ms());
+  // After a slow response, the lease would expire before the first regular ping.
+  if (ReceiveBuffer::clock_ms() + every_ms >= sent_ms + lease_ms()) ping();
   owner_.assigned(assignment_of(reply));
+}
+
+// A lease counts from the time of sending: a response can wait in a socket for any length of time.
+void Attachment::ping() {
+  const std::uint64_t until_ms = ReceiveBuffer::clock_ms() + lease_ms();
+  for (NodeLink* link : std::vector(links_.all())) {
+    if (!link->up()) continue;
+    link->call(request(protocol::CreatePing), [this, keep = owner_.keep_alive(), link, until_ms,
+                                               attempt = attempt_](const Reply& reply) {
+      if (reply && attempt_ == attempt) owner_.lease_renewed(*link, until_ms);
+    });
+  }
 }
 
 void Attachment::failed(const Error& error, bool retriable) {

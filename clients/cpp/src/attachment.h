@@ -11,6 +11,7 @@
 
 #include "andyx/consumer.h"
 #include "clients/cpp/src/client_impl.h"
+#include "clients/cpp/src/receive_buffer.h"
 #include "clients/cpp/src/watched_links.h"
 
 namespace andyx::client {
@@ -24,7 +25,10 @@ class Attachment final : public AttachmentSink {
    public:
     virtual std::shared_ptr<void> keep_alive() = 0;
     virtual void learned(const TopicMetadata& topic) = 0;  // before attaching
-    virtual void attached(TopicId topic_id) = 0;           // assigned() follows
+    // assigned() follows.
+    virtual void attached(TopicId topic_id, const SubscriptionKind& kind) = 0;
+    // The node has responded, so it keeps the consumer's session at least until this time.
+    virtual void lease_renewed(const NodeLink& link, std::uint64_t until_ms) = 0;
     virtual void assigned(Assignment partitions) = 0;
     virtual void detached() = 0;                 // it is attaching again, or stopped
     virtual void stop(const Error& reason) = 0;  // it cannot attach (any more)
@@ -49,13 +53,17 @@ class Attachment final : public AttachmentSink {
 
   NodeLink* coordinator() const { return coordinator_; }  // null: not attached
   std::uint32_t subscription_id() const { return subscription_id_; }
+  std::uint32_t lease_ms() const { return session_timeout_ms_ / 2; }
   std::uint64_t attempt() const { return attempt_; }  // changes with each one
   bool is_overdue() const;                            // not complete within the time of a request
 
  private:
   void attach();
+  void subscribe_if_supported();
   void subscribe();
-  void subscribed(NodeLink& coordinator, const protocol::SubscribeReply& reply);
+  void subscribed(NodeLink& coordinator, const protocol::SubscribeReply& reply,
+                  std::uint64_t sent_ms);
+  void ping();
   void failed(const Error& error, bool retriable);
   void forget();
   void assigned(const protocol::Assigned& body) override;
@@ -79,6 +87,7 @@ class Attachment final : public AttachmentSink {
   TopicId topic_id_ = 0;
   std::uint32_t subscription_id_ = 0;
   std::uint64_t epoch_ = 0;
+  std::uint32_t session_timeout_ms_ = 0;
   std::unique_ptr<net::Loop::Timer> retry_timer_, ping_timer_;
 };
 

@@ -44,6 +44,18 @@ inline std::unexpected<Error> no_such_partition(const std::string& topic, std::u
               "Use a partition that exists, or add partitions to the topic.");
 }
 
+inline std::unexpected<Error> missing_from_delivery(std::uint32_t partition, std::uint64_t offset) {
+  return fail(ErrorCode::kBadBatch, "partition " + std::to_string(partition) + ": offset " +
+                                        std::to_string(offset) +
+                                        " is missing from the batches that the server delivered");
+}
+
+// `feature` completes "the server does not support".
+inline std::unexpected<Error> server_too_old(const std::string& feature) {
+  return fail(ErrorCode::kUnsupportedVersion, "the server does not support " + feature,
+              "Upgrade all nodes of the cluster to version 0.3.0 or later.");
+}
+
 // Reports a response that violates the protocol. `fault` completes "the server's response".
 inline std::unexpected<Error> invalid_response(const std::string& fault) {
   return fail(ErrorCode::kInternal, "the server's response " + fault,

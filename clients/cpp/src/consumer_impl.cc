@@ -1,6 +1,7 @@
 #include "clients/cpp/src/consumer_impl.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "protocol/base/backoff.h"
@@ -14,6 +15,7 @@ constexpr std::uint32_t kHandlerPollMs = 60'000;
 constexpr std::uint32_t kLooksPerAckTimeout = 4;
 constexpr std::uint32_t kReopenMs = 20;
 constexpr std::uint32_t kRefusalsBeforeAttach = 3;  // of one partition, in a row
+constexpr std::size_t kMaxReasonBytes = 512;
 
 Status check(const ConsumerOptions& options) {
   if (auto good = check_name(options.subscription, "subscription"); !good) return good;
@@ -29,10 +31,23 @@ Status check(const ConsumerOptions& options) {
     return option_out_of_range("ack_timeout_ms", options.ack_timeout_ms,
                                "at most " + std::to_string(limits::kMaxAckTimeoutMs));
   }
-  if (options.key_ordered && options.type != SubscriptionType::kShared)
-    return fail(ErrorCode::kBadArgument, "only a shared subscription can be key-ordered",
-                "Use the subscription type shared, or turn key order off.");
+  const bool queue = options.type == SubscriptionType::kQueue;
+  if (options.key_ordered && options.type.is_set() && options.type != SubscriptionType::kShared &&
+      !queue)
+    return fail(ErrorCode::kBadArgument, "only a shared subscription or a queue can be key-ordered",
+                "Use the subscription type shared or queue, or turn key order off.");
+  if (queue && options.mode.is_set() && options.mode == SubscriptionMode::kResilient)
+    return fail(ErrorCode::kBadArgument, "a queue cannot have the mode resilient",
+                "Omit the mode. For one message at a time, use the type unique or failover.");
   return {};
+}
+
+// Does not split a UTF-8 character.
+std::string_view truncated_reason(std::string_view reason) {
+  if (reason.size() <= kMaxReasonBytes) return reason;
+  std::size_t size = kMaxReasonBytes;
+  while (size > 0 && (static_cast<unsigned char>(reason[size]) & 0xC0U) == 0x80U) --size;
+  return reason.substr(0, size);
 }
 
 }  // namespace
@@ -88,10 +103,7 @@ void ConsumerImpl::begin(std::move_only_function<void(Result<bool>)> done) {
   reopen_timer_ = client_->loop().timer();
   gather_timer_ = client_->loop().timer();
   unseen_timer_ = client_->loop().timer();
-  if (options_.ack_timeout_ms > 0) {
-    const auto every_ms = std::max(options_.ack_timeout_ms / kLooksPerAckTimeout, 1u);
-    unseen_timer_->start(every_ms, every_ms, [this] { extend_unseen(); });
-  }
+  deadline_timer_ = client_->loop().timer();
   client_->remember(shared_from_this());
   attachment_.begin();
 }
@@ -133,6 +145,8 @@ void ConsumerImpl::drop_streams() {
 void ConsumerImpl::leave_streams() {
   buffer_.all_answers_due();
   do_work();
+  for (const auto& [partition, stream] : auto(streams_))  // which can change
+    stream->send_answers(std::numeric_limits<std::size_t>::max());
   drop_streams();
 }
 
@@ -144,6 +158,7 @@ void ConsumerImpl::stop(const Error& reason) {
   reopen_timer_.reset();
   unseen_timer_.reset();
   gather_timer_.reset();
+  deadline_timer_.reset();
   buffer_.fail(reason);
   if (on_attached_) std::exchange(on_attached_, nullptr)(std::unexpected(reason));
   client_->forget(shared_from_this());
@@ -186,10 +201,19 @@ Result<MessageBatch> ConsumerImpl::poll(std::uint32_t timeout_ms) {
   auto received = buffer_.take(timeout_ms);
   if (!received) return std::unexpected(received.error());
   if (received->ranges.empty()) return MessageBatch{};
-  auto batch = MessageBatch::open(received->partition, std::move(received->batches),
-                                  std::move(received->ranges), std::move(received->redeliveries));
+  auto batch =
+      received->split
+          ? received->split->message_at(received->ranges.front().first)
+          : MessageBatch::open(received->partition, std::move(received->batches),
+                               std::move(received->ranges), std::move(received->redeliveries));
   if (batch) batch->progress_ = std::move(received->progress);
   return batch;
+}
+
+void ConsumerImpl::dead_letter(std::uint32_t partition, OffsetRange range,
+                               std::string_view reason) {
+  if (client_->inherited()) return;
+  buffer_.answer(AnswerKind::kDeadLetter, partition, range, 0, truncated_reason(reason));
 }
 
 void ConsumerImpl::handle_messages() {
@@ -240,6 +264,20 @@ void ConsumerImpl::do_work() {
   }
 }
 
+// The timeout can come from the subscription, so it is known only when a stream has opened.
+void ConsumerImpl::watch_ack_timeouts() {
+  const std::uint32_t timeout_ms = buffer_.ack_timeout_ms();
+  if (std::exchange(watched_timeout_ms_, timeout_ms) == timeout_ms) return;
+  if (timeout_ms == 0) return unseen_timer_->stop();
+  const auto every_ms = std::max(timeout_ms / kLooksPerAckTimeout, 1u);
+  unseen_timer_->start(every_ms, every_ms, [this] { extend_unseen(); });
+}
+
+void ConsumerImpl::check_deadlines() {
+  if (const auto wait_ms = buffer_.check_deadlines(ReceiveBuffer::clock_ms()))
+    deadline_timer_->start(*wait_ms, 0, [this] { check_deadlines(); });
+}
+
 // Ack timeouts run from when the application got a message.
 void ConsumerImpl::extend_unseen() {
   auto unseen = buffer_.to_extend(client_->loop().now_ms());
@@ -251,11 +289,26 @@ void ConsumerImpl::extend_unseen() {
 
 // ---- The partitions that are ours ----
 
-void ConsumerImpl::attached(TopicId topic_id) {
+void ConsumerImpl::attached(TopicId topic_id, const SubscriptionKind& kind) {
+  if (kind != buffer_.kind()) {
+    drop_streams();  // They were opened under other rules.
+    buffer_.set_kind(kind);
+  }
   if (topic_id != topic_id_) routes_.assign(routes_.size(), {});  // it was made anew
   topic_id_ = topic_id;
   retries_.clear();
   buffer_.all_answers_due();  // those of partitions that are not ours any more are dropped
+}
+
+void ConsumerImpl::lease_renewed(const NodeLink& link, std::uint64_t until_ms) {
+  if (&link == attachment_.coordinator()) buffer_.set_attachment_lease(until_ms);
+  for (const auto& [partition, stream] : streams_)
+    if (&stream->link() == &link) buffer_.extend_stream_lease(partition, until_ms);
+}
+
+void ConsumerImpl::detached() {
+  complete_ = learning_ = false;
+  buffer_.set_attachment_lease(0);
 }
 
 void ConsumerImpl::assigned(Attachment::Assignment partitions) {
@@ -337,12 +390,14 @@ void ConsumerImpl::open_stream(std::uint32_t partition, std::uint64_t epoch, Nod
   auto& stream = streams_[partition];
   stream = std::make_shared<PartitionStream>(*client_, buffer_, *this, partition, epoch, link,
                                              routes_[partition].node());
-  stream->open(topic_id_, attachment_.subscription_id(), options_);
+  stream->open(topic_id_, attachment_.subscription_id(), options_, attachment_.lease_ms());
 }
 
 void ConsumerImpl::stream_opened(std::uint32_t partition) {
   refused_.erase(partition);
   retries_.erase(partition);
+  watch_ack_timeouts();
+  check_deadlines();
   check_complete();
 }
 
@@ -502,6 +557,10 @@ void Consumer::answer(AnswerKind kind, std::uint32_t partition, OffsetRange rang
 void Consumer::answer(AnswerKind kind, const MessageBatch& batch, std::uint32_t delay_ms) {
   impl_->answer(kind, batch, delay_ms);
 }
+void Consumer::dead_letter(std::uint32_t partition, OffsetRange range, std::string_view reason) {
+  impl_->dead_letter(partition, range, reason);
+}
+std::uint32_t Consumer::ack_timeout_ms() const { return impl_->ack_timeout_ms(); }
 Status Consumer::flush_answers() { return impl_->flush_answers(); }
 Status Consumer::close() { return impl_->close(); }
 ConsumerStats Consumer::stats() const { return impl_->stats(); }

@@ -44,6 +44,10 @@ class ConsumerImpl final : public Part,
     if (client_->inherited()) return;
     buffer_.answer(kind, batch.partition(), [&] { return batch.answerable(); }, delay_ms);
   }
+  void dead_letter(std::uint32_t partition, OffsetRange range, std::string_view reason);
+  std::uint32_t ack_timeout_ms() const {
+    return client_->inherited() ? 0 : buffer_.ack_timeout_ms();
+  }
   std::optional<Error> ended() const { return buffer_.ended(); }
   void leave_to_others() { buffer_.leave_to_others(); }
   Status flush_answers();
@@ -78,7 +82,9 @@ class ConsumerImpl final : public Part,
   void leave_streams();
   void drop_streams();
   void do_work();
+  void watch_ack_timeouts();
   void extend_unseen();
+  void check_deadlines();
 
   // Where their mains are.
   void refresh();
@@ -93,9 +99,10 @@ class ConsumerImpl final : public Part,
 
   std::shared_ptr<void> keep_alive() override { return shared_from_this(); }
   void learned(const TopicMetadata& topic) override;
-  void attached(TopicId topic_id) override;
+  void attached(TopicId topic_id, const SubscriptionKind& kind) override;
+  void lease_renewed(const NodeLink& link, std::uint64_t until_ms) override;
   void assigned(Attachment::Assignment partitions) override;
-  void detached() override { complete_ = learning_ = false; }
+  void detached() override;
   void stop(const Error& reason) override;
 
   void stream_opened(std::uint32_t partition) override;
@@ -123,9 +130,10 @@ class ConsumerImpl final : public Part,
   bool learning_ = false;  // partitions that are new to us
   bool refreshing_ = false;
   bool ended_ = false;
+  std::uint32_t watched_timeout_ms_ = 0;  // the ack timeout that `unseen_timer_` runs for
   std::atomic<std::uint64_t> reconnects_{0};
   std::atomic<bool> close_called_{false};
-  std::unique_ptr<net::Loop::Timer> reopen_timer_, unseen_timer_, gather_timer_;
+  std::unique_ptr<net::Loop::Timer> reopen_timer_, unseen_timer_, gather_timer_, deadline_timer_;
   std::thread handler_thread_;
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "clients/cpp/src/batch_progress.h"
+#include "clients/cpp/src/client_errors.h"
 #include "protocol/batch/record_decode.h"
 
 namespace andyx::client {
@@ -60,11 +61,7 @@ Result<MessageBatch> MessageBatch::open(std::uint32_t partition, SharedBytes bat
     }
     out.readers_.push_back(std::move(*reader));
   }
-  if (at < out.ranges_.size()) {
-    return fail(ErrorCode::kBadBatch, "partition " + std::to_string(partition) + ": offset " +
-                                          std::to_string(from) +
-                                          " is missing from the batches that the server delivered");
-  }
+  if (at < out.ranges_.size()) return missing_from_delivery(partition, from);
   out.rewind();
   return out;
 }
@@ -128,12 +125,12 @@ bool MessageBatch::next_of_any_kind(Message& message) {
     if (!progress_->skips(next_offset_)) break;
   }
   const auto& piece = pieces_[piece_];
-  if (piece.reader != unpacked_) {
+  if (shared_reader_ == nullptr && piece.reader != unpacked_) {
     if (unpacked_ < readers_.size()) readers_[unpacked_].pack();
     unpacked_ = piece.reader;
     if (status_ = readers_[unpacked_].unpack(); !status_) return false;
   }
-  const auto& reader = readers_[piece.reader];
+  const auto& reader = shared_reader_ == nullptr ? readers_[piece.reader] : *shared_reader_;
   const batch::Header& header = reader.header();
   const auto index = static_cast<std::uint32_t>(next_offset_ - header.base_offset);
   batch::RecordParts parts;

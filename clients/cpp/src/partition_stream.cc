@@ -10,7 +10,6 @@
 namespace andyx::client {
 namespace {
 
-constexpr std::size_t kUnconfirmedRequests = 4;  // of each stream; more answers gather meanwhile
 constexpr std::uint32_t kAnswerRetryMs = 50;
 
 // A small batch must not keep a large receive slab.
@@ -39,11 +38,12 @@ auto ranges_in(flatbuffers::FlatBufferBuilder& builder, std::span<const OffsetRa
 
 frame::Body answer_body(flatbuffers::FlatBufferBuilder& builder, std::uint32_t stream,
                         AnswerKind kind, std::span<const OffsetRange> ranges,
-                        std::uint32_t delay_ms) {
+                        std::uint32_t delay_ms, const std::string& reason = {}) {
   const auto vector = ranges_in(builder, ranges);
+  const auto text = reason.empty() ? 0 : builder.CreateString(reason);
   return body_of(protocol::Body::Answer,
                  protocol::CreateAnswer(builder, stream, static_cast<protocol::AnswerKind>(kind),
-                                        vector, delay_ms));
+                                        vector, delay_ms, text));
 }
 
 }  // namespace
@@ -63,17 +63,21 @@ PartitionStream::PartitionStream(ClientImpl& client, ReceiveBuffer& buffer, Owne
 // ---- Opening and ending ----
 
 void PartitionStream::open(TopicId topic_id, std::uint32_t subscription_id,
-                           const ConsumerOptions& options) {
+                           const ConsumerOptions& options, std::uint32_t lease_ms) {
   link_.add_stream(id_, this);
   const auto credit = buffer_.credit();
+  const bool inherit = true, pipelined = options.max_unconfirmed_acks > 0;
   link_.call(request(protocol::CreateStreamOpen, topic_id, partition_, subscription_id, epoch_, id_,
-                     credit.bytes, credit.messages, options.ack_timeout_ms, options.max_deliveries),
-             [self = shared_from_this()](const Reply& reply) {
-               if (!self->ended_) self->opened(reply);
+                     credit.bytes, credit.messages, options.ack_timeout_ms, options.max_deliveries,
+                     inherit, pipelined, buffer_.is_adaptive()),
+             [self = shared_from_this(), timeout_ms = options.ack_timeout_ms,
+              lease_until_ms = ReceiveBuffer::clock_ms() + lease_ms](const Reply& reply) {
+               if (!self->ended_) self->opened(reply, timeout_ms, lease_until_ms);
              });
 }
 
-void PartitionStream::opened(const Reply& reply) {
+void PartitionStream::opened(const Reply& reply, std::uint32_t own_timeout_ms,
+                             std::uint64_t lease_until_ms) {
   const auto keep = owner_.keep_alive();
   if (!reply) {
     const auto& error = reply.error();
@@ -83,8 +87,14 @@ void PartitionStream::opened(const Reply& reply) {
   open_ = true;
   const auto* body = reply->frame->body_as_StreamOpenReply();
   gives_back_ = body != nullptr && body->gives_back();
+  pipelined_ = body != nullptr && body->pipelined();
+  const std::uint32_t timeout_ms = body == nullptr ? 0 : body->ack_timeout_ms();
+  buffer_.stream_opened(partition_,
+                        {.pipelined = pipelined_,
+                         .dead_letters = body != nullptr && body->dead_letters(),
+                         .ack_timeout_ms = timeout_ms > 0 ? timeout_ms : own_timeout_ms});
+  buffer_.extend_stream_lease(partition_, lease_until_ms);
   owner_.stream_opened(partition_);
-  buffer_.stream_opened(partition_);
   retire_if_answered();
 }
 
@@ -134,7 +144,7 @@ void PartitionStream::restart(const Error& reason) {
 
 void PartitionStream::tell_closed(std::vector<OffsetRange> unseen) {
   const auto in_hand = buffer_.in_hand(partition_, unseen);
-  if (gives_back_) answer_apart(AnswerKind::kGiveBack, std::move(unseen));
+  if (gives_back_ && !pipelined_) answer_apart(AnswerKind::kGiveBack, std::move(unseen));
   // Streams of other consumers on this connection stay: the server cannot tell whose they are.
   link_.tell([&](flatbuffers::FlatBufferBuilder& builder) {
     const auto told =
@@ -162,7 +172,7 @@ void PartitionStream::deliver(std::uint32_t, const SharedBytes& frame,
                                    .ranges = ranges_of(*body.ranges()),
                                    .redeliveries = {},
                                    .credit_bytes = body.charged_bytes()};
-  if (received.ranges.empty()) return;
+  if (received.ranges.empty() || (retiring_ && pipelined_)) return;
   if (retiring_) return buffer_.give_back(partition_, received.ranges);  // it is another's soon
   for (const OffsetRange& range : received.ranges) received.credit_messages += range.count();
   if (body.redeliveries() != nullptr) {
@@ -183,14 +193,14 @@ void PartitionStream::grant_credit() {
 
 // ---- Answers ----
 
-void PartitionStream::send_answers() {
+void PartitionStream::send_answers(std::size_t max_requests) {
   if (!open_) return;
-  while (unconfirmed_.size() < kUnconfirmedRequests) {
+  while (unconfirmed_.size() < max_requests) {
     auto group = buffer_.take_answers(partition_);
     if (!group) return;
     if (group->kind == AnswerKind::kGiveBack && !gives_back_) {
       // The messages come again when the stream ends.
-      if (buffer_.key_ordered()) {
+      if (keeps_order()) {
         unconfirmed_.emplace(next_answer_++, std::move(*group));
         return restart({ErrorCode::kUnknownStream, "the stream was closed to keep key order"});
       }
@@ -201,7 +211,7 @@ void PartitionStream::send_answers() {
     const auto& sent = unconfirmed_.emplace(id, std::move(*group)).first->second;
     link_.call(
         [&](flatbuffers::FlatBufferBuilder& builder) {
-          return answer_body(builder, id_, sent.kind, sent.ranges, sent.delay_ms);
+          return answer_body(builder, id_, sent.kind, sent.ranges, sent.delay_ms, sent.reason);
         },
         [self = shared_from_this(), id](const Reply& reply) {
           if (!self->ended_) self->answered(id, reply);
@@ -221,8 +231,7 @@ void PartitionStream::answered(std::uint64_t id, const Reply& reply) {
     const bool lost = error.code == ErrorCode::kUnknownStream ||
                       error.code == ErrorCode::kStaleAttach || error.code == ErrorCode::kNotMain;
     const bool again = lost || error.retriable;
-    if (!again && error.code != ErrorCode::kNotYours && buffer_.key_ordered() &&
-        redelivers(group.kind)) {
+    if (!again && error.code != ErrorCode::kNotYours && keeps_order() && redelivers(group.kind)) {
       // The server has not taken back the later messages of the keys, so the hold must not end.
       unconfirmed_.emplace(id, std::move(group));
       return restart(error);

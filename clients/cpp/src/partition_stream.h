@@ -34,9 +34,11 @@ class PartitionStream final : public StreamSink,
   PartitionStream(ClientImpl& client, ReceiveBuffer& buffer, Owner& owner, std::uint32_t partition,
                   std::uint64_t epoch, NodeLink& link, NodeId node);
 
-  void open(TopicId topic_id, std::uint32_t subscription_id, const ConsumerOptions& options);
+  void open(TopicId topic_id, std::uint32_t subscription_id, const ConsumerOptions& options,
+            std::uint32_t lease_ms);
   void grant_credit();
-  void send_answers();
+  // Sends queued answers until `max_requests` requests await their response.
+  void send_answers(std::size_t max_requests = ReceiveBuffer::kUnconfirmedRequests);
   // Beside the answers of the application. Refused, the messages come again.
   void answer_apart(AnswerKind kind, std::vector<OffsetRange> ranges);
   // The partition was taken away. Nothing more of it is handed out; what the application has is
@@ -55,9 +57,10 @@ class PartitionStream final : public StreamSink,
   void deliver(std::uint32_t stream, const SharedBytes& frame,
                const protocol::Deliver& body) override;
   void stream_closed(std::uint32_t stream, const Error& error) override;
-  void opened(const Reply& reply);
+  void opened(const Reply& reply, std::uint32_t own_timeout_ms, std::uint64_t lease_until_ms);
   void answered(std::uint64_t id, const Reply& reply);
   void retire_if_answered();
+  bool keeps_order() const { return pipelined_ || buffer_.kind().key_ordered; }
   void restart(const Error& reason);
   void tell_closed(std::vector<OffsetRange> unseen);
   void ended_by_server(const Error& error, bool refused, bool retriable);
@@ -72,6 +75,7 @@ class PartitionStream final : public StreamSink,
   const std::uint32_t id_;
   bool open_ = false;        // the server has confirmed it
   bool gives_back_ = false;  // the server knows AnswerKind::kGiveBack
+  bool pipelined_ = false;
   bool retiring_ = false;
   bool ended_ = false;  // replies that are under way are dropped
   std::uint64_t next_answer_ = 1;

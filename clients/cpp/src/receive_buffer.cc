@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ranges>
 #include <string>
 #include <utility>
 
@@ -24,11 +25,17 @@ void ReceiveBuffer::grow(std::size_t partitions) {
   if (slots_.size() < partitions) {
     Slot fresh;
     fresh.taken = TakenBatches(options_.ack_timeout_ms > 0);
+    fresh.terms.ack_timeout_ms = options_.ack_timeout_ms;
     slots_.resize(partitions, fresh);
   }
   const auto share = std::max<std::size_t>(partitions, 1);
   credit_.bytes = std::max<std::uint64_t>(options_.credit_bytes / share, kMinCreditBytes);
   credit_.messages = std::max<std::uint64_t>(options_.credit_messages / share, 1);
+}
+
+void ReceiveBuffer::set_kind(const SubscriptionKind& kind) {
+  std::lock_guard lock(mutex_);
+  kind_ = kind;
 }
 
 void ReceiveBuffer::add(Received received) {
@@ -38,6 +45,8 @@ void ReceiveBuffer::add(Received received) {
   stats_.buffered_bytes += received.batches.size();
   Slot& slot = slots_[received.partition];
   ++slot.waiting;
+  slot.waiting_credit += received.credit_messages;
+  if (is_adaptive()) received.received_ms = clock_ms();
   HeldRanges answered;
   for (const OffsetRange& range : received.ranges) {
     for (const OffsetRange& copy : slot.in_hand.common(range)) slot.copies.add(copy);
@@ -47,41 +56,76 @@ void ReceiveBuffer::add(Received received) {
   queue_.push_back(std::move(received));
   if (!answered.empty()) drop_unseen(partition, answered);
   changed_.notify_all();
-  if (options_.on_received && !on_hold(slot)) options_.on_received();
+  if (options_.on_received && is_available(slot)) options_.on_received();
 }
 
 bool ReceiveBuffer::on_hold(const Slot& slot) const {
-  return options_.key_ordered && (slot.redeliveries_sent > 0 || slot.answers.contains(redelivers));
+  return keeps_order(slot) && (slot.redeliveries_sent > 0 || slot.answers.contains(redelivers));
+}
+
+bool ReceiveBuffer::is_available(const Slot& slot) const {
+  return !on_hold(slot) && (!slot.terms.pipelined || may_continue_pipeline(slot));
+}
+
+// Wakes those who wait for a message, because a partition may have become available.
+void ReceiveBuffer::announce() {
+  changed_.notify_all();
+  if (options_.on_received && first_available() != queue_.end()) options_.on_received();
 }
 
 std::deque<ReceiveBuffer::Received>::iterator ReceiveBuffer::first_available() {
-  return std::ranges::find_if(
-      queue_, [this](const Received& received) { return !on_hold(slots_[received.partition]); });
+  std::optional<std::uint32_t> blocked;  // A blocked partition can have many deliveries in a row.
+  for (auto at = queue_.begin(); at != queue_.end(); ++at) {
+    if (at->partition == blocked) continue;
+    if (is_available(slots_[at->partition])) return at;
+    blocked = at->partition;
+  }
+  return queue_.end();
+}
+
+ReceiveBuffer::Received ReceiveBuffer::remove_received(const std::deque<Received>::iterator& at) {
+  Received received = std::move(*at);
+  queue_.erase(at);
+  stats_.buffered_bytes -= received.batches.size();
+  Slot& slot = slots_[received.partition];
+  --slot.waiting;
+  slot.waiting_credit -= received.credit_messages;
+  return received;
 }
 
 Result<ReceiveBuffer::Received> ReceiveBuffer::take(std::uint32_t timeout_ms) {
   std::unique_lock lock(mutex_);
-  resume();
-  changed_.wait_for(lock, std::chrono::milliseconds(timeout_ms),
-                    [this] { return failed_ || first_available() != queue_.end(); });
-  const auto first = first_available();
+  active_ = true;
+  if (!is_adaptive()) resume();
+  auto first = first_available();
   if (first == queue_.end()) {
+    changed_.wait_for(lock, std::chrono::milliseconds(timeout_ms), [&] {
+      first = first_available();
+      if (first == queue_.end() && is_adaptive()) resume();
+      return failed_ || first != queue_.end();
+    });
+  }
+  idle_ = first == queue_.end();
+  if (idle_) {
     if (failed_) return std::unexpected(*failed_);
     return Received{};
   }
-  auto received = std::move(*first);
-  queue_.erase(first);
-  stats_.buffered_bytes -= received.batches.size();
-  auto& slot = slots_[received.partition];
-  received.progress = slot.taken.add(received.ranges, batches_close());
-  --slot.waiting;
+  auto& slot = slots_[first->partition];
+  const bool singly = slot.terms.pipelined || kind_.type == SubscriptionType::kQueue;
+  auto received = singly ? split_off(first) : remove_received(first);
+  received.progress = slot.taken.add(received.ranges, batches_close(slot));
   slot.credit.bytes += received.credit_bytes;
   slot.credit.messages += received.credit_messages;
   for (const auto& range : received.ranges) {
     slot.given_back.remove(range);
     slot.in_hand.add(range);
-    if (options_.type == SubscriptionType::kFailover || options_.key_ordered) slot.held.add(range);
+    if (kind_.type == SubscriptionType::kFailover || keeps_order(slot)) slot.held.add(range);
   }
+  if (slot.terms.pipelined) {
+    slot.current = received.ranges.front().first;
+    if (slot.terms.ack_timeout_ms > 0) slot.current_since_ms = clock_ms();
+  }
+  if (withholds_ && is_adaptive() && slot.waiting == 0) pass_turn(received.partition);
   if (!can_wait_for_credit(slot)) credit_due(received.partition);
   in_bulk_ = is_bulk(received);
   return received;
@@ -90,28 +134,30 @@ Result<ReceiveBuffer::Received> ReceiveBuffer::take(std::uint32_t timeout_ms) {
 // It catches up, and nothing waits for its acknowledgements. Each that is sent costs the server a
 // sync, during which its disk reads less.
 bool ReceiveBuffer::is_bulk(const Received& received) const {
-  return received.batches.size() >= kBulkBytes &&
-         options_.mode == SubscriptionMode::kNonresilient &&
-         options_.type != SubscriptionType::kFailover && !options_.key_ordered &&
-         options_.ack_timeout_ms == 0;
+  return received.batches.size() >= kBulkBytes && kind_.mode == SubscriptionMode::kNonresilient &&
+         kind_.type != SubscriptionType::kFailover && !kind_.key_ordered &&
+         slots_[received.partition].terms.ack_timeout_ms == 0;
 }
 
 // Small grants wait for more, as long as the server cannot run out of credit meanwhile.
 bool ReceiveBuffer::can_wait_for_credit(const Slot& slot) const {
+  if (is_adaptive() && slot.credit.messages >= slot.waiting_credit) return false;
   return slot.waiting > 0 && slot.credit.bytes < credit_.bytes / 4 &&
          slot.credit.messages < credit_.messages / 4;
 }
 
 // The application takes messages.
 void ReceiveBuffer::resume() {
-  active_ = true;
   if (!std::exchange(withholds_, false)) return;
-  for (std::uint32_t i = 0; i < slots_.size(); ++i) {
-    const Credit withheld = std::exchange(slots_[i].withheld, {});
-    slots_[i].credit.bytes += withheld.bytes;
-    slots_[i].credit.messages += withheld.messages;
-    credit_due(i);
-  }
+  for (std::uint32_t i = 0; i < slots_.size(); ++i) release_credit(i);
+}
+
+void ReceiveBuffer::release_credit(std::uint32_t partition) {
+  Slot& slot = slots_[partition];
+  const Credit withheld = std::exchange(slot.withheld, {});
+  slot.credit.bytes += withheld.bytes;
+  slot.credit.messages += withheld.messages;
+  credit_due(partition);
 }
 
 // The application doesn't get these, if it hasn't yet.
@@ -128,6 +174,7 @@ void ReceiveBuffer::drop_unseen(std::uint32_t partition, const HeldRanges& gone)
     if (!received.ranges.empty()) return false;
     stats_.buffered_bytes -= received.batches.size();
     --slot.waiting;
+    slot.waiting_credit -= received.credit_messages;
     slot.credit.bytes += received.credit_bytes;
     slot.credit.messages += received.credit_messages;
     credit_due(partition);
@@ -142,6 +189,7 @@ void ReceiveBuffer::drop_received(std::uint32_t partition) {
     return true;
   });
   slots_[partition].waiting = 0;
+  slots_[partition].waiting_credit = 0;
 }
 
 void ReceiveBuffer::taken_back(std::uint32_t partition, const Ranges& ranges) {
@@ -154,6 +202,7 @@ void ReceiveBuffer::taken_back(std::uint32_t partition, const Ranges& ranges) {
     slot.in_hand.remove(range);
     slot.held.remove(range);
     slot.copies.remove(range);
+    slot.answered.remove(range);
   }
   drop_unseen(partition, gone);
 }
@@ -177,9 +226,15 @@ ReceiveBuffer::RangesByPartition ReceiveBuffer::to_extend(std::uint64_t now_ms) 
     active = active || moved;
   }
   add_received(unseen);
+  const auto server_times_out = [](const Slot& slot) {
+    return slot.terms.ack_timeout_ms > 0 && !slot.terms.pipelined;
+  };
+  for (std::uint32_t i = 0; i < slots_.size(); ++i)
+    if (!server_times_out(slots_[i])) unseen[i].clear();
   if (active || std::ranges::all_of(unseen, &Ranges::empty)) active_at_ms_ = now_ms;
-  if (now_ms - active_at_ms_ < options_.ack_timeout_ms) return unseen;
   for (std::uint32_t i = 0; i < slots_.size(); ++i) {
+    if (!server_times_out(slots_[i])) continue;
+    if (now_ms - active_at_ms_ < slots_[i].terms.ack_timeout_ms) continue;
     if (!shares() && slots_[i].in_hand.empty()) continue;
     give_back_unseen(i);
     unseen[i].clear();
@@ -191,7 +246,7 @@ ReceiveBuffer::RangesByPartition ReceiveBuffer::to_extend(std::uint64_t now_ms) 
 // An acknowledgement of a batch's original ranges must not settle those messages.
 ReceiveBuffer::Ranges ReceiveBuffer::discard_unread(Slot& slot) {
   Ranges unread = slot.taken.take_back();
-  if (!batches_close()) return unread;  // the application can still read them
+  if (!batches_close(slot)) return unread;  // the application can still read them
   for (const OffsetRange& range : unread) {
     for (const OffsetRange& only_copy : slot.copies.others(range)) {
       for (const OffsetRange& unanswered : slot.in_hand.common(only_copy))
@@ -245,8 +300,7 @@ void ReceiveBuffer::give_back(std::uint32_t partition, OffsetRange range) {
   Slot& slot = slots_[partition];
   for (const OffsetRange& unseen : slot.in_hand.others(range)) slot.given_back.add(unseen);
   slot.copies.remove(range);
-  slot.answers.add(AnswerKind::kGiveBack, range);
-  unconfirmed_ += range.count();
+  queue_answer({.kind = AnswerKind::kGiveBack}, partition, range);
   answers_due(partition);
 }
 
@@ -257,7 +311,10 @@ void ReceiveBuffer::give_back(std::uint32_t partition, const Ranges& received) {
 
 void ReceiveBuffer::give_back_received(std::uint32_t partition) {
   std::lock_guard lock(mutex_);
-  if (batches_close())
+  // On a pipelined stream, giving back would also take the current message from the application.
+  if (slots_[partition].terms.pipelined)
+    drop_received(partition);
+  else if (batches_close(slots_[partition]))
     give_back_unseen(partition);
   else
     return_received(partition);
@@ -266,12 +323,13 @@ void ReceiveBuffer::give_back_received(std::uint32_t partition) {
 // ---- Answers of the application ----
 
 void ReceiveBuffer::answer(AnswerKind kind, std::uint32_t partition, OffsetRange range,
-                           std::uint32_t delay_ms) {
+                           std::uint32_t delay_ms, std::string_view reason) {
   if (range.last < range.first) return;
   std::unique_lock lock(mutex_);
   if (partition >= slots_.size()) return;
   active_ = true;
-  answer_range(kind, partition, range, delay_ms);
+  kind = supported(kind, slots_[partition]);
+  answer_range({kind, delay_ms, reason}, partition, range);
   let_keys_settle(kind, partition, lock);
 }
 
@@ -280,46 +338,64 @@ void ReceiveBuffer::answer(AnswerKind kind, std::uint32_t partition,
   std::unique_lock lock(mutex_);
   if (partition >= slots_.size()) return;
   active_ = true;
-  for (const OffsetRange& range : ranges()) answer_range(kind, partition, range, delay_ms);
+  kind = supported(kind, slots_[partition]);
+  for (const OffsetRange& range : ranges()) answer_range({kind, delay_ms}, partition, range);
   let_keys_settle(kind, partition, lock);
+}
+
+// Returns what to send instead of `kind`, if the server does not support it.
+AnswerKind ReceiveBuffer::supported(AnswerKind kind, const Slot& slot) {
+  if (kind != AnswerKind::kDeadLetter || slot.terms.dead_letters) return kind;
+  dead_letter_refused_ = true;
+  return AnswerKind::kUnacknowledge;
 }
 
 // The rest of the application's batches may contain later messages of the key. It stays readable
 // only if the server says in time which of them it takes back.
 void ReceiveBuffer::let_keys_settle(AnswerKind kind, std::uint32_t partition,
                                     std::unique_lock<std::mutex>& lock) {
-  if (!options_.key_ordered || !redelivers(kind)) return;
+  if (!kind_.key_ordered || !redelivers(kind)) return;
   const auto settled = [&] { return failed_ || !on_hold(slots_[partition]); };
   if (owner_.may_wait()) changed_.wait_for(lock, kKeyOrderWait, settled);
   if (!settled()) end_batches(partition);
 }
 
-void ReceiveBuffer::answer_range(AnswerKind kind, std::uint32_t partition, OffsetRange range,
-                                 std::uint32_t delay_ms) {
+void ReceiveBuffer::answer_range(const Verdict& verdict, std::uint32_t partition,
+                                 OffsetRange range) {
+  const AnswerKind kind = verdict.kind;
   if (failed_) return count_late(kind, range.count());
-  if (!options_.key_ordered || !redelivers(kind))
-    return answer_ours(kind, partition, range, delay_ms);
+  Slot& slot = slots_[partition];
+  if (slot.terms.pipelined && !prepare_pipelined_answer(kind, partition, range)) return;
+  if (!keeps_order(slot) || !redelivers(kind)) return answer_ours(verdict, partition, range);
   // Messages of an earlier stream are being redelivered already, and their new copies must stay in
   // front of the later messages of their keys.
-  Slot& slot = slots_[partition];
   for (const OffsetRange& earlier : slot.held.others(range)) {
     slot.in_hand.remove(earlier);
     slot.copies.remove(earlier);
     count_late(kind, earlier.count());
   }
-  for (const OffsetRange& ours : slot.held.common(range))
-    answer_ours(kind, partition, ours, delay_ms);
+  for (const OffsetRange& ours : slot.held.common(range)) answer_ours(verdict, partition, ours);
 }
 
-void ReceiveBuffer::answer_ours(AnswerKind kind, std::uint32_t partition, OffsetRange range,
-                                std::uint32_t delay_ms) {
+void ReceiveBuffer::queue_answer(const Verdict& verdict, std::uint32_t partition,
+                                 OffsetRange range) {
+  Slot& slot = slots_[partition];
+  slot.answers.add(verdict.kind, range, verdict.delay_ms, verdict.reason);
+  slot.unconfirmed += range.count();
+  unconfirmed_ += range.count();
+}
+
+void ReceiveBuffer::answer_ours(const Verdict& verdict, std::uint32_t partition,
+                                OffsetRange range) {
+  const AnswerKind kind = verdict.kind;
   auto& slot = slots_[partition];
   const auto add = [&](OffsetRange ours) {
     if (kind != AnswerKind::kExtend) leave_hand(partition, ours);
     const bool may_wait = (in_bulk_ || gathers_) && kind == AnswerKind::kAcknowledge &&
                           (slot.gathers || slot.answers.empty());
-    slot.answers.add(kind, ours, delay_ms);
-    unconfirmed_ += ours.count();
+    queue_answer(verdict, partition, ours);
+    // The next response sends it, so the client's thread need not wake up for each message.
+    if (!may_wait && !slot.gathers && slot.requests_sent >= kUnconfirmedRequests) return;
     if (!may_wait) return answers_due(partition);
     slot.gathers = true;
     if (std::exchange(gathers_, true)) return;
@@ -367,6 +443,8 @@ Status ReceiveBuffer::flush_answers() {
           "consumer is open; if you close it, those messages may be delivered again.");
     }
   }
+  if (std::exchange(dead_letter_refused_, false))
+    return server_too_old("rejecting a message as a dead letter, so it will be redelivered");
   const std::uint64_t late = std::exchange(late_, 0);
   if (late == 0) return {};
   if (failed_) return std::unexpected(*failed_);
@@ -394,6 +472,7 @@ void ReceiveBuffer::tell_work() {
 ReceiveBuffer::Work ReceiveBuffer::take_work() {
   std::lock_guard lock(mutex_);
   work_told_ = false;
+  if (std::exchange(announces_, false)) announce();
   for (const auto partition : work_.answers) slots_[partition].answers_due = false;
   for (const auto partition : work_.credit) slots_[partition].credit_due = false;
   return std::exchange(work_, {});
@@ -411,14 +490,16 @@ std::optional<AnswerQueue::Group> ReceiveBuffer::take_answers(std::uint32_t part
     auto group = slot.answers.take(limits::kMaxRangesPerAnswer);
     if (group.kind != AnswerKind::kGiveBack) drop_late(slot, group);
     if (group.ranges.empty()) continue;
+    group.kind = supported(group.kind, slot);
     if (redelivers(group.kind)) ++slot.redeliveries_sent;
+    ++slot.requests_sent;
     return group;
   }
   return std::nullopt;
 }
 
 // Answers to what went back meanwhile: the server knows that they are too late.
-void ReceiveBuffer::drop_late(const Slot& slot, AnswerQueue::Group& group) {
+void ReceiveBuffer::drop_late(Slot& slot, AnswerQueue::Group& group) {
   if (slot.given_back.empty()) return;
   Ranges ours;
   std::uint64_t late = 0;
@@ -433,7 +514,7 @@ void ReceiveBuffer::drop_late(const Slot& slot, AnswerQueue::Group& group) {
   group.ranges = std::move(ours);
   late = group.ranges.empty() ? group.given : std::min(late, group.given);
   group.given -= late;
-  refuse(group.kind, late);
+  refuse(slot, group.kind, late);
 }
 
 void ReceiveBuffer::answers_sent(std::uint32_t partition, AnswerQueue::Group group,
@@ -442,34 +523,33 @@ void ReceiveBuffer::answers_sent(std::uint32_t partition, AnswerQueue::Group gro
   auto& slot = slots_[partition];
   for (const OffsetRange& range : group.ranges) slot.answered.remove(range);
   if (redelivers(group.kind)) --slot.redeliveries_sent;
+  --slot.requests_sent;
   if (outcome == AnswerOutcome::kSendAgain) {
     slot.answers.put_back(std::move(group));
   } else if (outcome == AnswerOutcome::kRefused) {
     // Some of the messages are not ours to answer (any more).
-    if (!slot.answers.put_back_halves(group)) refuse(group.kind, group.given);
+    if (!slot.answers.put_back_halves(group)) refuse(slot, group.kind, group.given);
   } else {
     if (group.kind != AnswerKind::kGiveBack) {
       drop_late(slot, group);
       stats_.answers_confirmed += group.given;
     }
-    settle(group.given);
+    settle(slot, group.given);
   }
 }
 
-void ReceiveBuffer::settle(std::uint64_t messages) {
+void ReceiveBuffer::settle(Slot& slot, std::uint64_t messages) {
+  slot.unconfirmed -= messages;
   unconfirmed_ -= messages;
   settled_ += messages;
-  changed_.notify_all();
-  // A partition may have come off hold.
-  if (options_.key_ordered && options_.on_received && first_available() != queue_.end())
-    options_.on_received();
+  keeps_order(slot) ? announce() : changed_.notify_all();
 }
 
 // They will not be confirmed.
-void ReceiveBuffer::refuse(AnswerKind kind, std::uint64_t messages) {
+void ReceiveBuffer::refuse(Slot& slot, AnswerKind kind, std::uint64_t messages) {
   if (messages == 0) return;
   count_late(kind, messages);
-  settle(messages);
+  settle(slot, messages);
 }
 
 void ReceiveBuffer::count_late(AnswerKind kind, std::uint64_t messages) {
@@ -478,8 +558,8 @@ void ReceiveBuffer::count_late(AnswerKind kind, std::uint64_t messages) {
 }
 
 void ReceiveBuffer::drop_queued_answers(Slot& slot) {
-  refuse(AnswerKind::kAcknowledge, slot.answers.remove(settles));
-  refuse(AnswerKind::kUnacknowledge, slot.answers.clear());
+  refuse(slot, AnswerKind::kAcknowledge, slot.answers.remove(settles));
+  refuse(slot, AnswerKind::kUnacknowledge, slot.answers.clear());
 }
 
 void ReceiveBuffer::drop_answers(std::uint32_t partition) {
@@ -501,9 +581,11 @@ void ReceiveBuffer::end_gathering() {
 
 // ---- The stream of a partition ----
 
-void ReceiveBuffer::stream_opened(std::uint32_t partition) {
+void ReceiveBuffer::stream_opened(std::uint32_t partition, const StreamTerms& terms) {
   std::lock_guard lock(mutex_);
   Slot& slot = slots_[partition];
+  slot.terms = terms;
+  slot.taken = TakenBatches(terms.ack_timeout_ms > 0);
   slot.answered = slot.answers.settled();
   if (!slot.answers.empty()) answers_due(partition);
 }
@@ -525,16 +607,17 @@ void ReceiveBuffer::stream_ended(std::uint32_t partition, Unconfirmed unconfirme
   std::lock_guard lock(mutex_);
   auto& slot = slots_[partition];
   drop_received(partition);
-  slot.redeliveries_sent = 0;
-  if (options_.key_ordered) {
+  slot.redeliveries_sent = slot.requests_sent = 0;
+  slot.lease_until_ms = 0;
+  if (keeps_order(slot)) {
     discard_unread(slot);
-    refuse(AnswerKind::kUnacknowledge, slot.answers.remove(redelivers));
+    refuse(slot, AnswerKind::kUnacknowledge, slot.answers.remove(redelivers));
   }
-  for (auto& [id, group] : unconfirmed) {
+  for (auto& [id, group] : std::views::reverse(unconfirmed)) {
     if (keep && settles(group.kind)) {
       slot.answers.put_back(std::move(group));
     } else {
-      refuse(group.kind, group.given);  // the message is delivered again by itself
+      refuse(slot, group.kind, group.given);  // the message is delivered again by itself
     }
   }
   if (!keep) {
@@ -556,6 +639,16 @@ void ReceiveBuffer::fail(const Error& reason) {
   failed_ = reason;
   changed_.notify_all();
   if (options_.on_received) options_.on_received();
+}
+
+std::uint32_t ReceiveBuffer::ack_timeout_ms() const {
+  std::lock_guard lock(mutex_);
+  std::uint32_t shortest_ms = options_.ack_timeout_ms;
+  for (const Slot& slot : slots_) {
+    const std::uint32_t ms = slot.terms.ack_timeout_ms;
+    if (ms > 0 && (shortest_ms == 0 || ms < shortest_ms)) shortest_ms = ms;
+  }
+  return shortest_ms;
 }
 
 bool ReceiveBuffer::closed() const {

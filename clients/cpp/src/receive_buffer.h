@@ -6,24 +6,43 @@
 // redelivered, and it names them before it confirms the answer. Until then the partition is on
 // hold. When a stream ends, the server redelivers everything in order, so nothing more of that
 // stream is handed out, and no request for redelivery is carried over to the next one.
+//
+// A pipelined stream is put on hold in the same way. In addition, it hands out a message only after
+// the previous one is answered, and only while the consumer holds its leases.
 #pragma once
 
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <unordered_map>
 #include <vector>
 
 #include "andyx/consumer.h"
 #include "clients/cpp/src/answer_queue.h"
 #include "clients/cpp/src/held_ranges.h"
+#include "clients/cpp/src/split_delivery.h"
 #include "clients/cpp/src/taken_batches.h"
 
 namespace andyx::client {
+
+// What the subscription is, which can differ each time that the consumer attaches.
+struct SubscriptionKind {
+  SubscriptionType type = SubscriptionType::kUnique;
+  SubscriptionMode mode = SubscriptionMode::kResilient;
+  bool key_ordered = false;
+  bool operator==(const SubscriptionKind&) const = default;
+};
+
+// What the server has granted to a stream.
+struct StreamTerms {
+  bool pipelined = false;
+  bool dead_letters = true;  // The server supports AnswerKind::kDeadLetter.
+  std::uint32_t ack_timeout_ms = 0;
+};
 
 class ReceiveBuffer {
  public:
@@ -38,11 +57,14 @@ class ReceiveBuffer {
   };
   struct Received {
     std::uint32_t partition = 0;
-    SharedBytes batches;
+    SharedBytes batches{};
     std::vector<OffsetRange> ranges;
-    std::vector<MessageBatch::Redelivery> redeliveries;
+    std::vector<MessageBatch::Redelivery> redeliveries{};
     std::uint64_t credit_bytes = 0, credit_messages = 0;
-    std::shared_ptr<BatchProgress> progress;  // once it is taken
+    std::shared_ptr<BatchProgress> progress{};  // once it is taken
+    // Replaces `batches` and `redeliveries` if the messages are taken one at a time.
+    std::shared_ptr<SplitDelivery> split{};
+    std::uint64_t received_ms = 0;
   };
   struct Credit {
     std::uint64_t bytes = 0, messages = 0;
@@ -50,16 +72,21 @@ class ReceiveBuffer {
   using Ranges = std::vector<OffsetRange>;
   using RangesByPartition = std::vector<Ranges>;
 
-  ReceiveBuffer(const ConsumerOptions& options, Owner& owner) : options_(options), owner_(owner) {}
+  ReceiveBuffer(const ConsumerOptions& options, Owner& owner)
+      : options_(options), owner_(owner), kind_{options.type, options.mode, options.key_ordered} {}
+
+  static std::uint64_t clock_ms();  // for leases and deadlines
 
   // ---- Callers ----
   Result<Received> take(std::uint32_t timeout_ms);  // without ranges: none came in time
-  void answer(AnswerKind kind, std::uint32_t partition, OffsetRange range, std::uint32_t delay_ms);
+  void answer(AnswerKind kind, std::uint32_t partition, OffsetRange range, std::uint32_t delay_ms,
+              std::string_view reason = {});
   // `ranges` is called when nothing can be taken back from the application meanwhile.
   void answer(AnswerKind kind, std::uint32_t partition, const std::function<Ranges()>& ranges,
               std::uint32_t delay_ms);
   Status flush_answers();
   ConsumerStats stats() const;
+  std::uint32_t ack_timeout_ms() const;  // the shortest one of the streams; 0: none has one
   bool closed() const;
   std::optional<Error> ended() const;  // nothing more will come
   // What nobody has looked at is for those who share the subscription, until more is taken.
@@ -67,7 +94,12 @@ class ReceiveBuffer {
 
   // ---- The client's thread ----
   void grow(std::size_t partitions);
-  bool key_ordered() const { return options_.key_ordered; }
+  void set_kind(const SubscriptionKind& kind);  // while there is no stream
+  const SubscriptionKind& kind() const { return kind_; }
+  // Returns true if the server is to adapt the prefetch, because the application has set no limit.
+  bool is_adaptive() const {
+    return kind_.type == SubscriptionType::kQueue && options_.credit_messages == kDefaultCredit;
+  }
   Credit credit() const { return credit_; }  // of each partition
   void fail(const Error& reason);            // callers are told
 
@@ -81,9 +113,9 @@ class ReceiveBuffer {
   bool all_answered(std::uint32_t partition) const;  // that was handed out of the present stream
   // What the application got and has not answered; `unseen`: of take_unseen().
   Ranges in_hand(std::uint32_t partition, const Ranges& unseen) const;
-  void stream_opened(std::uint32_t partition);
+  void stream_opened(std::uint32_t partition, const StreamTerms& terms);
   // `keep`: answers that are not confirmed are given again on the next stream.
-  using Unconfirmed = std::unordered_map<std::uint64_t, AnswerQueue::Group>;
+  using Unconfirmed = std::map<std::uint64_t, AnswerQueue::Group>;  // in the order of sending
   void stream_ended(std::uint32_t partition, Unconfirmed unconfirmed, bool keep);
 
   // Partitions that have answers to send, or credit to grant.
@@ -92,6 +124,8 @@ class ReceiveBuffer {
     bool gathers = false;  // acknowledgements: all_answers_due() is to follow after kGatherMs
   };
   static constexpr std::uint32_t kGatherMs = 10;
+  // The limit for each stream. More answers gather until one of its requests is confirmed.
+  static constexpr std::size_t kUnconfirmedRequests = 4;
   Work take_work();
   Credit take_credit(std::uint32_t partition);
   std::optional<AnswerQueue::Group> take_answers(std::uint32_t partition);
@@ -107,12 +141,21 @@ class ReceiveBuffer {
   RangesByPartition to_extend(std::uint64_t now_ms);
   RangesByPartition take_unseen();  // nothing of it is handed out any more
 
+  // A pipelined stream hands out messages only before both of these times, in clock_ms().
+  void set_attachment_lease(std::uint64_t until_ms);
+  void extend_stream_lease(std::uint32_t partition, std::uint64_t until_ms);
+  // Fails the messages of pipelined streams whose ack timeout has passed, and gives back those of a
+  // queue that have waited too long. Returns the time until the next call, if one is needed.
+  std::optional<std::uint64_t> check_deadlines(std::uint64_t now_ms);
+
  private:
+  static inline const std::uint64_t kDefaultCredit = ConsumerOptions{}.credit_messages;
+
   struct Slot {
     AnswerQueue answers;
     HeldRanges in_hand;  // taken, and neither answered nor given back
     // Of these, those of the present stream. Tracked for failover, where the stream closes after
-    // them, and for key order.
+    // them, for key order, and on a pipelined stream.
     HeldRanges held;
     HeldRanges answered;  // while there was no stream, and not confirmed: they may come once more
     HeldRanges copies;    // of in_hand: delivered once more meanwhile
@@ -124,12 +167,22 @@ class ReceiveBuffer {
     std::uint32_t redeliveries_sent = 0;  // requests for redelivery that await their response
     bool answers_due = false, credit_due = false;  // in the lists of work_
     bool gathers = false;                          // all of its answers may wait
+    StreamTerms terms;                             // of the present stream, or else of the last one
+    std::uint64_t waiting_credit = 0;  // in messages, of what is received and not yet taken
+    std::uint64_t unconfirmed = 0;     // messages answered
+    std::uint32_t requests_sent = 0;   // answers that await their response
+    // Of a pipelined stream. `current` is the message in `held`.
+    Offset current = 0;
+    std::uint64_t current_since_ms = 0, lease_until_ms = 0;
   };
 
-  bool shares() const { return options_.type == SubscriptionType::kShared; }
+  bool shares() const {
+    return kind_.type == SubscriptionType::kShared || kind_.type == SubscriptionType::kQueue;
+  }
+  bool keeps_order(const Slot& slot) const { return kind_.key_ordered || slot.terms.pipelined; }
   // The rest of one may be taken back while the application reads it.
-  bool batches_close() const {
-    return options_.ack_timeout_ms > 0 || options_.handler || options_.key_ordered;
+  bool batches_close(const Slot& slot) const {
+    return slot.terms.ack_timeout_ms > 0 || options_.handler || kind_.key_ordered;
   }
 
   // With the mutex.
@@ -144,11 +197,15 @@ class ReceiveBuffer {
   bool is_bulk(const Received& received) const;
   bool can_wait_for_credit(const Slot& slot) const;
   void resume();
-  void answer_range(AnswerKind kind, std::uint32_t partition, OffsetRange range,
-                    std::uint32_t delay_ms);
-  void answer_ours(AnswerKind kind, std::uint32_t partition, OffsetRange range,
-                   std::uint32_t delay_ms);
+  void release_credit(std::uint32_t partition);
+  Received remove_received(const std::deque<Received>::iterator& at);
+  AnswerKind supported(AnswerKind kind, const Slot& slot);
+  void answer_range(const Verdict& verdict, std::uint32_t partition, OffsetRange range);
+  void answer_ours(const Verdict& verdict, std::uint32_t partition, OffsetRange range);
+  void queue_answer(const Verdict& verdict, std::uint32_t partition, OffsetRange range);
   bool on_hold(const Slot& slot) const;
+  bool is_available(const Slot& slot) const;
+  void announce();
   std::deque<Received>::iterator first_available();
   void let_keys_settle(AnswerKind kind, std::uint32_t partition,
                        std::unique_lock<std::mutex>& lock);
@@ -161,17 +218,26 @@ class ReceiveBuffer {
   void give_back_unseen(std::uint32_t partition);
   void drop_unseen(std::uint32_t partition, const HeldRanges& gone);
   void drop_received(std::uint32_t partition);
-  void drop_late(const Slot& slot, AnswerQueue::Group& group);
-  void settle(std::uint64_t messages);
-  void refuse(AnswerKind kind, std::uint64_t messages);
+  void drop_late(Slot& slot, AnswerQueue::Group& group);
+  void settle(Slot& slot, std::uint64_t messages);
+  void refuse(Slot& slot, AnswerKind kind, std::uint64_t messages);
   void count_late(AnswerKind kind, std::uint64_t messages);
   void add_received(RangesByPartition& ranges) const;
+
+  // With the mutex, in receive_buffer_prefetch.cc.
+  Received split_off(const std::deque<Received>::iterator& from);
+  bool may_continue_pipeline(const Slot& slot) const;
+  bool prepare_pipelined_answer(AnswerKind kind, std::uint32_t partition, OffsetRange range);
+  std::uint64_t expire_current(std::uint32_t partition, std::uint64_t now_ms);
+  void pass_turn(std::uint32_t partition);
+  std::uint64_t give_back_stale(std::uint64_t now_ms);
 
   const ConsumerOptions& options_;
   Owner& owner_;
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;
+  SubscriptionKind kind_;  // written only by the client's thread, which reads it without the mutex
   std::vector<Slot> slots_;  // by partition; their number only grows
   std::deque<Received> queue_;
   Credit credit_;
@@ -184,9 +250,14 @@ class ReceiveBuffer {
   std::uint64_t late_ = 0;  // acknowledgements and skips that did not count, since the last flush
   std::uint64_t settled_ = 0;  // messages whose answers were confirmed or refused
   ConsumerStats stats_;
-  bool active_ = false;             // the application took or answered something; until looked at
-  std::uint64_t active_at_ms_ = 0;  // when that was seen, or there was nothing for it
-  bool withholds_ = false;          // some slot does
+  bool active_ = false;               // the application took or answered something; until looked at
+  std::uint64_t active_at_ms_ = 0;    // when that was seen, or there was nothing for it
+  bool withholds_ = false;            // some slot does
+  bool idle_ = false;                 // the last take() returned nothing
+  bool announces_ = false;            // take_work() has to call announce()
+  bool dead_letter_refused_ = false;  // by an older server, since the last flush
+  std::uint32_t last_turn_ = 0;       // the partition that pass_turn() chose last
+  std::uint64_t attached_until_ms_ = 0;
 };
 
 }  // namespace andyx::client

@@ -28,9 +28,7 @@ class WatchedLinks {
   void clear() {
     for (NodeLink* link : std::exchange(links_, {})) link->remove_user(&user_);
   }
-  void ping() {
-    for (NodeLink* link : links_) link->ping();
-  }
+  const std::vector<NodeLink*>& all() const { return links_; }
 
  private:
   LinkUser& user_;

@@ -29,6 +29,36 @@ std::string text(const Json& request, const char* name) {
   return request.at(name).get<std::string>();
 }
 
+template <typename T>
+void take_optional(const Json& from, const char* name, std::optional<T>& to) {
+  if (from.contains(name)) to = from.at(name).get<T>();
+}
+
+DeliverySettings delivery_of(const Json& request) {
+  DeliverySettings settings;
+  take_optional(request, "ack_timeout_ms", settings.ack_timeout_ms);
+  take_optional(request, "max_deliveries", settings.max_deliveries);
+  take_optional(request, "backoff_ms", settings.backoff_ms);
+  take_optional(request, "max_backoff_ms", settings.max_backoff_ms);
+  return settings;
+}
+
+DeadLetterFilter filter_of(const Json& request) {
+  DeadLetterFilter filter;
+  take_optional(request, "subscription", filter.subscription);
+  take_optional(request, "count", filter.count);
+  if (!request.contains("ids")) return filter;
+  filter.ids.emplace();
+  for (const Json& id : request.at("ids"))
+    filter.ids->push_back({id.at(0).get<std::uint32_t>(), id.at(1).get<Offset>()});
+  return filter;
+}
+
+Answer count_of(const DeadLetterOutcome& outcome) {
+  if (!outcome.status) return std::unexpected(outcome.status.error());
+  return Json{{"count", outcome.count}};
+}
+
 // What was sent without waiting, with the outcomes in the order of the messages.
 struct Sender {
   client::Producer producer;
@@ -85,6 +115,7 @@ class Driver {
         {"list_topics", &Driver::list_topics},
         {"describe_topic", &Driver::describe_topic},
         {"create_subscription", &Driver::create_subscription},
+        {"alter_subscription", &Driver::alter_subscription},
         {"delete_subscription", &Driver::delete_subscription},
         {"list_subscriptions", &Driver::list_subscriptions},
         {"describe_subscription", &Driver::describe_subscription},
@@ -100,6 +131,9 @@ class Driver {
         {"answer", &Driver::answer},
         {"flush_answers", &Driver::flush_answers},
         {"assigned", &Driver::assigned},
+        {"list_dead_letters", &Driver::list_dead_letters},
+        {"redrive_dead_letters", &Driver::redrive_dead_letters},
+        {"discard_dead_letters", &Driver::discard_dead_letters},
         {"partition_of", &Driver::partition_of},
         {"encode_batch", &Driver::encode},
         {"decode_batch", &Driver::decode},
@@ -215,9 +249,20 @@ class Driver {
     take(request, "mode", spec.mode, mode_of);
     take(request, "key_ordered", spec.key_ordered);
     if (request.contains("start")) spec.start = start_of(request.at("start"));
+    spec.delivery = delivery_of(request);
     const auto created =
         admin(request).create_subscription(text(request, "topic"), text(request, "name"), spec);
     if (!created) return std::unexpected(created.error());
+    return Json::object();
+  }
+  Answer alter_subscription(const Json& request) {
+    SubscriptionChange change{.delivery = delivery_of(request)};
+    take(request, "type", change.type, type_of);
+    take(request, "mode", change.mode, mode_of);
+    take_optional(request, "key_ordered", change.key_ordered);
+    const auto altered =
+        admin(request).alter_subscription(text(request, "topic"), text(request, "name"), change);
+    if (!altered) return std::unexpected(altered.error());
     return Json::object();
   }
   Answer delete_subscription(const Json& request) {
@@ -234,10 +279,14 @@ class Driver {
     const auto info =
         admin(request).describe_subscription(text(request, "topic"), text(request, "name"));
     if (!info) return std::unexpected(info.error());
-    constexpr const char* kTypes[] = {"unique", "failover", "shared"};
+    constexpr const char* kTypes[] = {"unique", "failover", "shared", "queue"};
     Json out{{"type", kTypes[static_cast<std::size_t>(info->type)]},
              {"mode", info->mode == SubscriptionMode::kResilient ? "resilient" : "nonresilient"},
              {"key_ordered", info->key_ordered},
+             {"ack_timeout_ms", info->delivery.ack_timeout_ms.value()},
+             {"max_deliveries", info->delivery.max_deliveries.value()},
+             {"backoff_ms", info->delivery.backoff_ms.value()},
+             {"max_backoff_ms", info->delivery.max_backoff_ms.value()},
              {"consumers", Json::array()},
              {"partitions", Json::array()}};
     std::uint64_t lag = 0;
@@ -324,6 +373,7 @@ class Driver {
     take(options, "max_deliveries", to.max_deliveries);
     take(options, "credit_bytes", to.credit_bytes);
     take(options, "credit_messages", to.credit_messages);
+    take(options, "max_unconfirmed_acks", to.max_unconfirmed_acks);
     if (options.contains("start")) to.start = start_of(options.at("start"));
     auto assigned = std::make_shared<std::pair<std::mutex, std::vector<std::uint32_t>>>();
     to.on_assigned = [assigned](const std::vector<std::uint32_t>& partitions) {
@@ -360,9 +410,13 @@ class Driver {
   Answer answer(const Json& request) {
     const AnswerKind kind = answer_of(text(request, "kind"));
     for (const Json& range : request.at("messages")) {
-      receiver(request).consumer.answer(kind, range.at(0).get<std::uint32_t>(),
-                                        {range.at(1).get<Offset>(), range.at(2).get<Offset>()},
-                                        request.value("delay_ms", 0u));
+      client::Consumer& consumer = receiver(request).consumer;
+      const auto partition = range.at(0).get<std::uint32_t>();
+      const OffsetRange offsets{range.at(1).get<Offset>(), range.at(2).get<Offset>()};
+      if (kind == AnswerKind::kDeadLetter)
+        consumer.dead_letter(partition, offsets, request.value("reason", ""));
+      else
+        consumer.answer(kind, partition, offsets, request.value("delay_ms", 0u));
     }
     return Json::object();
   }
@@ -373,6 +427,35 @@ class Driver {
     const auto& now = *receiver(request).assigned;
     const std::lock_guard lock(receiver(request).assigned->first);
     return Json{{"partitions", now.second}};
+  }
+
+  // ---- Dead letters ----
+
+  DeadLetters dead_letters(const Json& request) {
+    return clients_.at(text(request, "on")).dead_letters(text(request, "topic"));
+  }
+  Answer list_dead_letters(const Json& request) {
+    Json messages = Json::array();
+    const Status listed =
+        dead_letters(request).list(filter_of(request), [&](const DeadLetter& letter) {
+          messages.push_back(show(letter.message));
+          messages.back().update({{"subscription", letter.subscription},
+                                  {"reason", letter.reason},
+                                  {"source_partition", letter.source_partition},
+                                  {"source_offset", letter.source_offset},
+                                  {"deliveries", letter.deliveries}});
+          return true;
+        });
+    if (!listed) return std::unexpected(listed.error());
+    return Json{{"messages", std::move(messages)}};
+  }
+  Answer redrive_dead_letters(const Json& request) {
+    RedriveOptions options;
+    take(request, "only_failed_subscription", options.only_failed_subscription);
+    return count_of(dead_letters(request).redrive(filter_of(request), options));
+  }
+  Answer discard_dead_letters(const Json& request) {
+    return count_of(dead_letters(request).discard(filter_of(request).ids.value()));
   }
 
   // ---- Formats ----

@@ -58,7 +58,8 @@ ProducerInstance instance_of(const std::string& word) {
 SubscriptionType type_of(const std::string& word) {
   return find<SubscriptionType>(word, {{"unique", SubscriptionType::kUnique},
                                        {"failover", SubscriptionType::kFailover},
-                                       {"shared", SubscriptionType::kShared}});
+                                       {"shared", SubscriptionType::kShared},
+                                       {"queue", SubscriptionType::kQueue}});
 }
 SubscriptionMode mode_of(const std::string& word) {
   return find<SubscriptionMode>(word, {{"resilient", SubscriptionMode::kResilient},
@@ -69,7 +70,8 @@ AnswerKind answer_of(const std::string& word) {
                                  {"skip", AnswerKind::kSkip},
                                  {"unacknowledge", AnswerKind::kUnacknowledge},
                                  {"extend", AnswerKind::kExtend},
-                                 {"give_back", AnswerKind::kGiveBack}});
+                                 {"give_back", AnswerKind::kGiveBack},
+                                 {"dead_letter", AnswerKind::kDeadLetter}});
 }
 
 Start start_of(const Json& start) {

@@ -1,0 +1,147 @@
+// The part of ReceiveBuffer that hands out prefetched messages one at a time: on pipelined streams
+// and in queues. docs/protocol.md has the rules for both.
+#include <algorithm>
+#include <utility>
+
+#include "clients/cpp/src/receive_buffer.h"
+#include "protocol/net/loop.h"
+
+namespace andyx::client {
+namespace {
+
+// A queue's prefetched message goes to another worker after this long.
+constexpr std::uint64_t kMaxQueueWaitMs = 200;
+
+}  // namespace
+
+std::uint64_t ReceiveBuffer::clock_ms() { return net::monotonic_ns() / 1'000'000; }
+
+// Removes the first message from a delivery in the queue.
+ReceiveBuffer::Received ReceiveBuffer::split_off(const std::deque<Received>::iterator& from) {
+  if (from->split == nullptr) {
+    from->split = std::make_shared<SplitDelivery>(from->partition, from->batches,
+                                                  std::move(from->redeliveries));
+  }
+  OffsetRange& range = from->ranges.front();
+  Received one{.partition = from->partition,
+               .ranges = {{range.first, range.first}},
+               .credit_messages = 1,
+               .split = from->split};
+  if (range.first++ == range.last) from->ranges.erase(from->ranges.begin());
+  if (from->ranges.empty()) {
+    const Received rest = remove_received(from);
+    one.credit_bytes = rest.credit_bytes;
+    one.credit_messages = rest.credit_messages;
+  } else {
+    --from->credit_messages;
+    --slots_[one.partition].waiting_credit;
+  }
+  return one;
+}
+
+// ---- Pipelined streams ----
+
+bool ReceiveBuffer::may_continue_pipeline(const Slot& slot) const {
+  return slot.held.empty() && slot.unconfirmed < options_.max_unconfirmed_acks &&
+         clock_ms() < std::min(slot.lease_until_ms, attached_until_ms_);
+}
+
+void ReceiveBuffer::set_attachment_lease(std::uint64_t until_ms) {
+  const std::lock_guard lock(mutex_);
+  attached_until_ms_ = until_ms;
+  announce();
+}
+
+void ReceiveBuffer::extend_stream_lease(std::uint32_t partition, std::uint64_t until_ms) {
+  const std::lock_guard lock(mutex_);
+  Slot& slot = slots_[partition];
+  slot.lease_until_ms = std::max(slot.lease_until_ms, until_ms);
+  if (slot.terms.pipelined && slot.waiting > 0) announce();
+}
+
+// Handles what is special about an answer on a pipelined stream. Returns false if the server is not
+// to receive it.
+bool ReceiveBuffer::prepare_pipelined_answer(AnswerKind kind, std::uint32_t partition,
+                                             OffsetRange range) {
+  Slot& slot = slots_[partition];
+  const bool current =
+      !slot.held.empty() && range.first <= slot.current && slot.current <= range.last;
+  if (kind == AnswerKind::kExtend) {
+    if (current) slot.current_since_ms = clock_ms();
+    return false;
+  }
+  if (!settles(kind)) return true;
+  if (!current || range.count() > 1) {
+    // Without prefetching, the server would not deliver these messages after their answer.
+    HeldRanges settled;
+    for (const OffsetRange& ours : slot.given_back.others(range)) settled.add(ours);
+    if (current) settled.remove({slot.current, slot.current});
+    for (const OffsetRange& earlier : slot.in_hand.common(range)) slot.answered.add(earlier);
+    drop_unseen(partition, settled);
+  }
+  if (current && slot.waiting > 0) {
+    changed_.notify_all();
+    if (options_.on_received) {
+      announces_ = true;
+      tell_work();
+    }
+  }
+  return true;
+}
+
+// Returns the time until this partition must be checked again.
+std::uint64_t ReceiveBuffer::expire_current(std::uint32_t partition, std::uint64_t now_ms) {
+  Slot& slot = slots_[partition];
+  const std::uint64_t due_ms = slot.current_since_ms + slot.terms.ack_timeout_ms;
+  if (slot.held.empty()) return slot.terms.ack_timeout_ms;
+  if (now_ms < due_ms) return due_ms - now_ms;
+  // It stays in hand, because a late acknowledgement still counts.
+  slot.held.clear();
+  queue_answer({.kind = AnswerKind::kUnacknowledge}, partition, {slot.current, slot.current});
+  answers_due(partition);
+  return slot.terms.ack_timeout_ms;
+}
+
+// ---- Queues ----
+
+// Each partition prefetches at least one message, which is too much for a slow worker of a topic
+// with many partitions. Those whose messages had to be given back take turns with the others.
+void ReceiveBuffer::pass_turn(std::uint32_t partition) {
+  for (std::size_t tried = 0; tried < slots_.size(); ++tried) {
+    last_turn_ = (last_turn_ + 1) % static_cast<std::uint32_t>(slots_.size());
+    if (slots_[last_turn_].withheld.messages == 0) continue;
+    if (last_turn_ != partition) {
+      Slot& slot = slots_[partition];
+      slot.withheld.messages += std::exchange(slot.credit.messages, 0);
+    }
+    return release_credit(last_turn_);
+  }
+}
+
+// Returns the time until the queue must be checked again. An idle worker keeps its messages, or one
+// that sleeps between its polls would never get any.
+std::uint64_t ReceiveBuffer::give_back_stale(std::uint64_t now_ms) {
+  while (!idle_ && !queue_.empty()) {
+    const std::uint64_t due_ms = queue_.front().received_ms + kMaxQueueWaitMs;
+    if (now_ms < due_ms) return due_ms - now_ms;
+    return_received(queue_.front().partition);
+    changed_.notify_all();  // A caller of take() has to release the credit.
+  }
+  return kMaxQueueWaitMs;
+}
+
+// ---- Both ----
+
+std::optional<std::uint64_t> ReceiveBuffer::check_deadlines(std::uint64_t now_ms) {
+  const std::lock_guard lock(mutex_);
+  std::optional<std::uint64_t> next_ms;
+  if (is_adaptive()) next_ms = give_back_stale(now_ms);
+  for (std::uint32_t i = 0; i < slots_.size(); ++i) {
+    if (!slots_[i].terms.pipelined || slots_[i].terms.ack_timeout_ms == 0) continue;
+    const std::uint64_t wait_ms = expire_current(i, now_ms);
+    next_ms = std::min(next_ms.value_or(wait_ms), wait_ms);
+  }
+  return next_ms;
+}
+
+}  // namespace andyx::client
