@@ -28,7 +28,8 @@ const Choices<client::SubscriptionType>& type_choices() {
   static const Choices<client::SubscriptionType> kChoices{
       {{"unique", client::SubscriptionType::kUnique},
        {"failover", client::SubscriptionType::kFailover},
-       {"shared", client::SubscriptionType::kShared}}};
+       {"shared", client::SubscriptionType::kShared},
+       {"queue", client::SubscriptionType::kQueue}}};
   return kChoices;
 }
 
@@ -40,10 +41,10 @@ const Choices<client::SubscriptionMode>& mode_choices() {
 }
 
 const Choices<client::AnswerKind>& answer_choices() {
-  static const Choices<client::AnswerKind> kChoices{
-      {{"ack", client::AnswerKind::kAcknowledge},
-       {"skip", client::AnswerKind::kSkip},
-       {"unack", client::AnswerKind::kUnacknowledge}}};
+  static const Choices<client::AnswerKind> kChoices{{{"ack", client::AnswerKind::kAcknowledge},
+                                                     {"skip", client::AnswerKind::kSkip},
+                                                     {"unack", client::AnswerKind::kUnacknowledge},
+                                                     {"dead", client::AnswerKind::kDeadLetter}}};
   return kChoices;
 }
 

@@ -1,6 +1,7 @@
 #include "clients/text/dead_letters.h"
 
 #include <algorithm>
+#include <charconv>
 #include <iterator>
 #include <string_view>
 #include <utility>
@@ -26,6 +27,11 @@ std::vector<client::Header> without_last_origin(const client::Message& message) 
   return headers;
 }
 
+bool is_dead_of(const client::Message& message, const std::optional<std::string>& subscription) {
+  return !subscription || origin_header(message, "andyx-dead-subscription") == *subscription;
+}
+
+// Redrives through a consumer and a producer, for servers before 0.3.0.
 class Redriving {
  public:
   Redriving(client::Client& client, const Redrive& what) : client_(client), what_(what) {}
@@ -36,6 +42,7 @@ class Redriving {
     client::ConsumerOptions options;
     options.topic = dead;
     options.subscription = kRedriveSubscription;
+    options.type = client::SubscriptionType::kUnique;
     options.mode = client::SubscriptionMode::kNonresilient;
     options.start = client::Start::earliest();
     options.answer_timeout_ms = what_.timeout_ms;
@@ -113,8 +120,18 @@ std::optional<std::string_view> origin_header(const client::Message& message,
   return value;
 }
 
-bool is_dead_of(const client::Message& message, const std::optional<std::string>& subscription) {
-  return !subscription || origin_header(message, "andyx-dead-subscription") == *subscription;
+Result<client::DeadLetterId> parse_dead_letter_id(std::string_view text) {
+  client::DeadLetterId id;
+  const auto parse = [](std::string_view digits, auto& number) {
+    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+    return error == std::errc{} && end == digits.data() + digits.size();
+  };
+  const std::size_t colon = text.find(':');
+  if (colon != std::string_view::npos && parse(text.substr(0, colon), id.partition) &&
+      parse(text.substr(colon + 1), id.offset))
+    return id;
+  return fail(ErrorCode::kBadArgument,
+              "'" + std::string(text) + "' is not the position of a dead letter, such as 0:17");
 }
 
 Result<DeadLetters> find_dead(client::Admin& admin, const std::string& topic) {
@@ -131,7 +148,6 @@ Result<DeadLetters> find_dead(client::Admin& admin, const std::string& topic) {
   found.waiting = 0;
   for (const auto& partition : redriven->partitions) {
     found.waiting += partition.lag_messages;
-    found.redriven_after_first += partition.answered_above_floor;
     if (partition.partition < found.first.size())
       found.first[partition.partition] =
           std::max(found.first[partition.partition], partition.floor);
@@ -140,6 +156,14 @@ Result<DeadLetters> find_dead(client::Admin& admin, const std::string& topic) {
 }
 
 Redriven redrive(client::Client& client, const Redrive& what) {
+  const client::DeadLetterOutcome outcome =
+      client.dead_letters(what.topic)
+          .redrive({.subscription = what.subscription, .ids = what.ids, .count = what.count},
+                   {.only_failed_subscription = what.only_failed_subscription});
+  const bool old_server =
+      !outcome.status && outcome.status.error().code == ErrorCode::kUnsupportedVersion;
+  if (!old_server || outcome.count > 0 || what.ids || what.only_failed_subscription)
+    return {.sent = outcome.count, .status = outcome.status};
   const auto dead = client.admin().describe_topic(dead_topic(what.topic));
   if (!dead && dead.error().code == ErrorCode::kUnknownTopic) return {};
   if (!dead) return {.status = std::unexpected(dead.error())};

@@ -21,28 +21,31 @@ inline std::string dead_topic(const std::string& topic) { return dead_letter_top
 std::optional<std::string_view> origin_header(const client::Message& message,
                                               std::string_view name);
 
-// Whether it is of this subscription; without one, all are.
-bool is_dead_of(const client::Message& message, const std::optional<std::string>& subscription);
-
 struct DeadLetters {
-  std::vector<Offset> first;               // in each partition, that was not sent back
-  std::uint64_t waiting = 0;               // that were not
-  std::uint64_t redriven_after_first = 0;  // already redriven, but stored after one that was not
+  std::vector<Offset> first;  // in each partition, that was not sent back
+  std::uint64_t waiting = 0;  // that were not
 };
 // kUnknownTopic: there are none yet.
 Result<DeadLetters> find_dead(client::Admin& admin, const std::string& topic);
+
+// Parses PARTITION:OFFSET. Fails with kBadArgument.
+Result<client::DeadLetterId> parse_dead_letter_id(std::string_view text);
 
 struct Redrive {
   std::string topic;
   std::optional<std::string> subscription;  // only what was dead to it
   std::optional<std::uint64_t> count;       // at most
   std::uint32_t timeout_ms = 30'000;        // without any progress
+  std::optional<std::vector<client::DeadLetterId>> ids{};
+  bool only_failed_subscription = false;
 };
 struct Redriven {
   std::uint64_t sent = 0;
   Status status;  // what ended it before all were sent
 };
 // Sends the dead letters that there are to their topic; none where that has had none.
+// Unlike client::DeadLetters::redrive(), it also works with servers before 0.3.0, unless `ids` or
+// `only_failed_subscription` is set.
 Redriven redrive(client::Client& client, const Redrive& what);
 
 }  // namespace andyx::cli

@@ -19,7 +19,27 @@ Json summary(const client::SubscriptionInfo& subscription) {
               {"type", tools::type_choices().word_of(subscription.type)},
               {"mode", tools::mode_choices().word_of(subscription.mode)},
               {"created", tools::format_time(subscription.created_us)},
-              {"key_ordered", subscription.key_ordered}};
+              {"key_ordered", subscription.key_ordered},
+              {"ack_timeout_ms", subscription.delivery.ack_timeout_ms.value_or(0)},
+              {"max_deliveries", subscription.delivery.max_deliveries.value_or(0)},
+              {"backoff_ms", subscription.delivery.backoff_ms.value_or(0)},
+              {"max_backoff_ms", subscription.delivery.max_backoff_ms.value_or(0)}};
+}
+
+// Returns a line with the settings that are turned on, or an empty string.
+std::string delivery_line(const client::DeliverySettings& settings) {
+  std::string text;
+  const auto add = [&text](const std::string& part) { text += (text.empty() ? "" : ", ") + part; };
+  if (const std::uint32_t ms = settings.ack_timeout_ms.value_or(0); ms > 0)
+    add("ack timeout " + tools::format_duration_ms(ms));
+  if (const std::uint32_t ms = settings.backoff_ms.value_or(0); ms > 0) {
+    const std::uint32_t max_ms = settings.max_backoff_ms.value_or(0);
+    add("back-off " + tools::format_duration_ms(ms) +
+        (max_ms > ms ? " to " + tools::format_duration_ms(max_ms) : ""));
+  }
+  if (const std::uint32_t limit = settings.max_deliveries.value_or(0); limit > 0)
+    add("dead letter after " + counted(limit, "failure"));
+  return text.empty() ? text : "retries: " + text + '\n';
 }
 
 std::string kind_of(const client::SubscriptionInfo& subscription) {
@@ -143,6 +163,7 @@ std::string subscription_table(const client::SubscriptionInfo& subscription, boo
     out += ", " + counted(delayed, "delayed message") + " not yet due";
   const OverallState state = overall_state(subscription);
   out += (state.healthy ? "\nstate: " : "\nblocked: ") + state.description + '\n';
+  out += delivery_line(subscription.delivery);
   if (!subscription.note.empty())
     out += note_line("cannot list the consumers: " + subscription.note);
   if (const auto expired = total(subscription, &client::SubscriptionPartitionInfo::expired))

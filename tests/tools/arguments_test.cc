@@ -466,3 +466,28 @@ TEST_CASE("cluster move and elect: topic, partition, and the node it is about") 
   CHECK(wrong_usage({"cluster", "move", "t", "0", "--to", "0"}));
   CHECK(wrong_usage({"cluster", "elect", "t", "0"}));
 }
+
+TEST_CASE("subscription alter changes only what is specified, and 0 is a value") {
+  const auto alter = command<cli::SubscriptionAlter>(
+      {"subscription", "alter", "t", "s", "--max-deliveries", "0", "--no-key-ordered"});
+  CHECK(alter.change.delivery.max_deliveries == 0U);
+  CHECK(alter.change.key_ordered == false);
+  CHECK_FALSE(alter.change.type.has_value());
+  CHECK_FALSE(alter.change.delivery.ack_timeout_ms.has_value());
+  CHECK(wrong_usage({"subscription", "alter", "t", "s"}));
+  CHECK(wrong_usage({"subscription", "alter", "t", "s", "--key-ordered", "--no-key-ordered"}));
+  CHECK(
+      wrong_usage({"subscription", "create", "t", "s", "--type", "queue", "--mode", "resilient"}));
+}
+
+TEST_CASE("a malformed position never selects a dead letter") {
+  const std::vector<client::DeadLetterId> ids{{0, 17}, {3, 0}};
+  CHECK(command<cli::DeadDiscard>({"dead", "discard", "t", "0:17", "3:0"}).ids == ids);
+  CHECK(command<cli::DeadRedrive>({"dead", "redrive", "t", "0:17", "3:0"}).ids == ids);
+  for (const char* position : {"17", "0:", ":1", "0:1:2", "0:x", "4294967296:0", ""}) {
+    INFO("position: ", std::string(position));
+    CHECK(wrong_usage({"dead", "redrive", "t", position}));
+  }
+  CHECK(wrong_usage({"dead", "discard", "t"}));
+  CHECK(wrong_usage({"consume", "t", "-s", "s", "--reason", "without --answer dead"}));
+}

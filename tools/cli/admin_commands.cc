@@ -130,10 +130,18 @@ Outcome run_command(Session& session, const SubscriptionCreate& command) {
   spec.type = command.type;
   spec.mode = command.mode;
   spec.key_ordered = command.key_ordered;
+  spec.delivery = command.delivery;
   spec.start = command.from.value_or(client::Start::latest());
   const auto created =
       session.client.admin().create_subscription(command.topic, command.subscription, spec);
   if (!created) return std::unexpected(created.error());
+  return describe(session, command.topic, command.subscription);
+}
+
+Outcome run_command(Session& session, const SubscriptionAlter& command) {
+  const auto altered = session.client.admin().alter_subscription(
+      command.topic, command.subscription, command.change);
+  if (!altered) return std::unexpected(altered.error());
   return describe(session, command.topic, command.subscription);
 }
 

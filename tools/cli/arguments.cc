@@ -42,6 +42,7 @@ struct Values {
   TopicPurge topic_purge;
   MessageValues messages;
   SubscriptionCreate subscription_create;
+  SubscriptionAlter subscription_alter;
   SubscriptionList subscription_list;
   SubscriptionDescribe subscription_describe;
   SubscriptionReset subscription_reset;
@@ -154,23 +155,85 @@ void add_producer_commands(CLI::App& app, Values& values) {
   add_name(remove, values.producer_delete.producer);
 }
 
+// `defaults` is true for a new subscription. When one is altered, an omitted setting stays as it
+// is.
+void add_delivery_settings(CLI::App& app, client::DeliverySettings& settings, bool defaults) {
+  const auto with_default = [defaults](const std::string& text, const std::string& of_queue) {
+    return defaults ? text + " (default " + of_queue + " for a queue, otherwise 0)" : text;
+  };
+  add_number<std::uint32_t>(
+      app, "--ack-timeout", settings.ack_timeout_ms, "MS",
+      with_default("Redeliver a message that is not acknowledged within this many milliseconds. 0 "
+                   "means never",
+                   "60000"),
+      0, limits::kMaxAckTimeoutMs);
+  add_number<std::uint32_t>(
+      app, "--backoff", settings.backoff_ms, "MS",
+      with_default("Wait this many milliseconds before the first retry of a failed message, and "
+                   "twice as long before each further one",
+                   "1000"),
+      0, limits::kMaxRedeliveryDelayMs);
+  add_number<std::uint32_t>(app, "--max-backoff", settings.max_backoff_ms, "MS",
+                            std::string("Longest wait before a retry, in milliseconds") +
+                                (defaults ? " (default 60000)" : ""),
+                            0, limits::kMaxRedeliveryDelayMs);
+  add_number<std::uint32_t>(
+      app, "--max-deliveries", settings.max_deliveries, "N",
+      with_default(
+          "Move a message to the dead-letter topic after N failed deliveries. 0 means never",
+          "10"));
+}
+
+void add_subscription_alter(CLI::App& group, Values& values) {
+  SubscriptionAlter& alter = values.subscription_alter;
+  client::SubscriptionChange& change = alter.change;
+  CLI::App& app = add_command(
+      group, "alter", "Change a subscription's type, mode or retries, and keep its position",
+      values.chosen, alter);
+  add_topic_name(app, alter.topic);
+  add_subscription_name(app, alter.subscription);
+  CLI::App& changes =
+      *app.add_option_group("Changes", "Specify at least one. What you omit stays as it is");
+  changes.require_option(1, 0);
+  add_choice(changes, "--type", change.type, tools::type_choices(),
+             std::string(kTypeMeaning) + "Consumers that specify another type are disconnected");
+  add_choice(changes, "--mode", change.mode, tools::mode_choices(),
+             std::string(kModeMeaning) + "Consumers that specify another mode are disconnected");
+  CLI::Option* ordered = changes.add_flag_callback(
+      "--key-ordered", [&change] { change.key_ordered = true; },
+      "With the type shared or queue, deliver messages with the same key in order");
+  changes
+      .add_flag_callback(
+          "--no-key-ordered", [&change] { change.key_ordered = false; }, "Turn key ordering off")
+      ->excludes(ordered);
+  add_delivery_settings(changes, change.delivery, false);
+  app.footer("Example: andyx-cli subscription alter jobs workers --type queue --max-deliveries 5");
+}
+
 void add_subscription_commands(CLI::App& app, Values& values) {
-  CLI::App& group =
-      add_group(app, "subscription", "Create, list, describe, reset and delete subscriptions");
+  CLI::App& group = add_group(app, "subscription",
+                              "Create, list, describe, alter, reset and delete subscriptions");
   SubscriptionCreate& create = values.subscription_create;
   CLI::App& create_app =
       add_command(group, "create", "Create a subscription", values.chosen, create);
   add_topic_name(create_app, create.topic);
   add_subscription_name(create_app, create.subscription);
   add_choice(create_app, "--type", create.type, tools::type_choices(),
-             std::string(kTypeMeaning) + "Cannot be changed later (default unique)");
+             std::string(kTypeMeaning) + "The default is unique");
   add_choice(create_app, "--mode", create.mode, tools::mode_choices(),
-             std::string(kModeMeaning) + "Cannot be changed later (default resilient)");
+             std::string(kModeMeaning) + "The default is resilient");
   add_parsed(create_app, "--from", create.from, &tools::parse_start, kStartType,
              "Position of the first message to deliver (default latest, which delivers only new "
              "messages)");
   create_app.add_flag("--key-ordered", create.key_ordered,
-                      "With --type shared, deliver messages with the same key in order");
+                      "With --type shared or queue, deliver messages with the same key in order");
+  add_delivery_settings(create_app, create.delivery, true);
+  create_app.callback([&create_app, &values, &create] {
+    if (create.type == client::SubscriptionType::kQueue && create_app.count("--mode") > 0 &&
+        create.mode == client::SubscriptionMode::kResilient)
+      throw CLI::ValidationError("--mode", "a queue is always nonresilient");
+    values.chosen = create;
+  });
 
   SubscriptionList& list = values.subscription_list;
   CLI::App& list_app = add_command(group, "list", "List subscriptions with their lag and state",
@@ -187,6 +250,8 @@ void add_subscription_commands(CLI::App& app, Values& values) {
   add_topic_name(describe, values.subscription_describe.topic);
   add_subscription_name(describe, values.subscription_describe.subscription);
   add_watch(describe, values.subscription_describe);
+
+  add_subscription_alter(group, values);
 
   SubscriptionReset& reset = values.subscription_reset;
   CLI::App& reset_app =
@@ -205,8 +270,7 @@ void add_subscription_commands(CLI::App& app, Values& values) {
                                  values.chosen, values.subscription_delete);
   add_topic_name(remove, values.subscription_delete.topic);
   add_subscription_name(remove, values.subscription_delete.subscription);
-  group.footer(
-      "Example: andyx-cli subscription create orders billing --type shared --from earliest");
+  group.footer("Example: andyx-cli subscription create jobs workers --type queue --from earliest");
 }
 
 void add_global_options(CLI::App& app, GlobalOptions& global) {

@@ -71,6 +71,12 @@ struct SubscriptionCreate {
   client::SubscriptionMode mode = client::SubscriptionMode::kResilient;
   std::optional<client::Start> from;  // not given: latest
   bool key_ordered = false;
+  client::DeliverySettings delivery;
+};
+struct SubscriptionAlter {
+  std::string topic;
+  std::string subscription;
+  client::SubscriptionChange change;
 };
 struct SubscriptionList : Watching {
   std::string topic;   // empty: of every topic
@@ -100,6 +106,12 @@ struct DeadRedrive {
   std::string topic;
   std::optional<std::string> subscription;
   std::optional<std::uint64_t> count;
+  std::vector<client::DeadLetterId> ids;  // empty: all
+  bool only_failed_subscription = false;
+};
+struct DeadDiscard {
+  std::string topic;
+  std::vector<client::DeadLetterId> ids;
 };
 struct ProducerCreate {
   std::string topic;
@@ -123,13 +135,13 @@ using Call = std::function<Result<tools::ExitStatus>(Session&)>;
 
 using Command =
     std::variant<Call, TopicCreate, TopicList, TopicDescribe, TopicDelete, TopicPurge, Produce,
-                 Read, Consume, SubscriptionCreate, SubscriptionList, SubscriptionDescribe,
-                 SubscriptionReset, SubscriptionDelete, DeadList, DeadRedrive, ProducerCreate,
-                 ProducerList, ProducerDelete, NodeStatus, ScopeCreate, ScopeList, ScopeDescribe,
-                 ScopeDelete, SettingsCommand, TopicAlter, RetentionSet, RetentionShow,
-                 RetentionDelete, ClusterStatusCommand, ClusterNodes, ClusterRemove, ClusterAdd,
-                 ClusterDrain, ClusterReplace, ClusterBalance, ClusterSafeToStop, ClusterMove,
-                 ClusterElect, MetadataBackup, MetadataRestore, MetadataForceRecover>;
+                 Read, Consume, SubscriptionCreate, SubscriptionAlter, SubscriptionList,
+                 SubscriptionDescribe, SubscriptionReset, SubscriptionDelete, DeadList, DeadRedrive,
+                 DeadDiscard, ProducerCreate, ProducerList, ProducerDelete, NodeStatus, ScopeCreate,
+                 ScopeList, ScopeDescribe, ScopeDelete, SettingsCommand, TopicAlter, RetentionSet,
+                 RetentionShow, RetentionDelete, ClusterStatusCommand, ClusterNodes, ClusterRemove,
+                 ClusterAdd, ClusterDrain, ClusterReplace, ClusterBalance, ClusterSafeToStop,
+                 ClusterMove, ClusterElect, MetadataBackup, MetadataRestore, MetadataForceRecover>;
 
 struct Arguments {
   GlobalOptions global;

@@ -12,10 +12,11 @@ namespace andyx::cli {
 inline constexpr const char* kStartType = "earliest|latest|offset:N|TIME";
 inline constexpr const char* kTypeMeaning =
     "Subscription type. unique: one consumer. failover: each partition goes to one of several "
-    "consumers. shared: each message goes to one of several consumers. ";
+    "consumers. queue: several workers share the messages, with retries and dead letters. shared: "
+    "each message goes to one of several consumers, without the defaults of a queue. ";
 inline constexpr const char* kModeMeaning =
     "Delivery mode. resilient: a partition's next message is delivered after the previous one is "
-    "acknowledged. nonresilient: many messages are in flight at a time. ";
+    "acknowledged. nonresilient: many messages are in flight at a time, as always in a queue. ";
 
 // The command that was asked for, once the arguments are parsed.
 using Chosen = std::optional<Command>;

@@ -27,10 +27,15 @@ constexpr std::uint64_t kLastLookMs = 500;
 
 std::uint64_t now_ms() { return net::monotonic_ns() / 1'000'000; }
 
-// What was not given is as the subscription is, where `existing` is one; a new one is unique and
-// resilient.
+// Returns the type that the subscription has or is going to have. `existing` can be null.
+client::SubscriptionType expected_type(const Consume& command,
+                                       const client::SubscriptionInfo* existing) {
+  if (existing != nullptr) return existing->type;
+  return command.type.value_or(client::SubscriptionType::kUnique);
+}
+
 client::ConsumerOptions consumer_options(const Session& session, const Consume& command,
-                                         const client::SubscriptionInfo* existing) {
+                                         client::SubscriptionType type) {
   client::ConsumerOptions options;
   options.topic = command.topic;
   options.subscription = command.subscription;
@@ -41,21 +46,37 @@ client::ConsumerOptions consumer_options(const Session& session, const Consume& 
   options.take_over = command.take_over;
   options.ack_timeout_ms = command.ack_timeout_ms;
   options.max_deliveries = command.max_deliveries;
-  if (existing != nullptr && (!command.type || !command.mode)) {
-    options.type = existing->type;
-    options.mode = existing->mode;
-    options.key_ordered = existing->key_ordered && !command.type;
-  }
-  options.type = command.type.value_or(options.type);
-  options.mode = command.mode.value_or(options.mode);
-  options.key_ordered = options.key_ordered || command.key_ordered;
+  options.max_unconfirmed_acks =
+      command.max_unconfirmed_acks.value_or(options.max_unconfirmed_acks);
+  if (command.type) options.type = *command.type;
+  if (command.mode) options.mode = *command.mode;
+  options.key_ordered = command.key_ordered;
+  // A queue adapts its prefetch unless a limit is set.
+  if (type == client::SubscriptionType::kQueue && !command.prefetch) return options;
   // What one consumer has fetched ahead the others can't work on.
-  if (options.type == client::SubscriptionType::kShared) options.credit_messages = kSharedPrefetch;
+  if (type == client::SubscriptionType::kShared) options.credit_messages = kSharedPrefetch;
   options.credit_messages = command.prefetch.value_or(options.credit_messages);
   // What is fetched ahead and not wanted would count as delivered.
   if (command.count)
     options.credit_messages = std::clamp<std::uint64_t>(*command.count, 1, options.credit_messages);
   return options;
+}
+
+// Servers before 0.3.0 cannot fill in an omitted type or mode, so these come from `existing` then.
+Result<client::Consumer> subscribe(client::Client& client, client::ConsumerOptions options,
+                                   const client::SubscriptionInfo* existing) {
+  auto consumer = client.subscribe(options);
+  if (consumer || existing == nullptr || (options.type.is_set() && options.mode.is_set()))
+    return consumer;
+  const ErrorCode code = consumer.error().code;
+  if (code != ErrorCode::kSubscriptionConflict && code != ErrorCode::kBadArgument) return consumer;
+  if (!options.type.is_set()) {
+    options.type = existing->type;
+    options.key_ordered = options.key_ordered || existing->key_ordered;
+  }
+  if (!options.mode.is_set() && options.type != client::SubscriptionType::kQueue)
+    options.mode = existing->mode;
+  return client.subscribe(std::move(options));
 }
 
 // As --from takes it.
@@ -90,23 +111,30 @@ void tell_start(const Consume& command, bool exists) {
 }
 
 // Whoever wants a second consumer meets this first: the default type has one.
-Error tell_of_types(Error error, const client::ConsumerOptions& options) {
-  if (error.code == ErrorCode::kSubscriptionBusy &&
-      options.type == client::SubscriptionType::kUnique) {
+Error tell_of_types(Error error, const Consume& command, client::SubscriptionType type) {
+  const std::string alter =
+      "andyx-cli subscription alter " + command.topic + ' ' + command.subscription;
+  if (error.code == ErrorCode::kSubscriptionBusy && type == client::SubscriptionType::kUnique) {
     error.specific_remedy =
-        "Stop the other consumer, or pass --take-over. To run several consumers, create another "
-        "subscription with --type failover (one consumer per partition) or --type shared "
-        "(consumers share the messages).";
+        "To share the messages among several workers, run: " + alter +
+        " --type queue. With --type failover instead, each partition has one consumer and stays in "
+        "order. To replace the other consumer, stop it or pass --take-over.";
+  } else if (error.code == ErrorCode::kSubscriptionConflict) {
+    error.specific_remedy =
+        "Omit --type, --mode and --key-ordered to use the subscription as it is, or change it "
+        "with: " +
+        alter + " --type TYPE --mode MODE";
   }
   return error;
 }
 
 class Consuming {
  public:
-  Consuming(Session& session, client::Consumer& consumer, const Consume& command)
+  Consuming(Session& session, client::Consumer& consumer, const Consume& command, bool queue)
       : session_(session),
         consumer_(consumer),
         command_(command),
+        queue_(queue),
         printer_(session, command),
         label_(printer_.label(command.topic)),
         output_(STDOUT_FILENO) {}
@@ -127,12 +155,19 @@ class Consuming {
     if (!signal_.stopped()) return;
     std::fprintf(stderr, "andyx-cli: stopped; %s printed, %llu %s\n",
                  counted(consumed_, "message").c_str(),
-                 static_cast<unsigned long long>(printed_.taken()),
-                 command_.answer == client::AnswerKind::kUnacknowledge ? "returned for redelivery"
-                                                                       : "acknowledged");
+                 static_cast<unsigned long long>(printed_.taken()), answered_text());
   }
 
  private:
+  const char* answered_text() const {
+    if (command_.answer == client::AnswerKind::kUnacknowledge) return "returned for redelivery";
+    if (command_.answer == client::AnswerKind::kDeadLetter) return "moved to the dead letters";
+    return "acknowledged";
+  }
+
+  // The reader of a queue is a worker, and other workers cannot get what waits in its pipe.
+  std::size_t may_wait() const { return queue_ ? 1 : printed_.may_wait(); }
+
   Outcome consume() {
     restart_idle();
     while (!enough() && !signal_.stopped() && !output_.closed()) {
@@ -181,9 +216,9 @@ class Consuming {
   // To a pipe no more at once than PrintedMessages allows.
   Status hand_over() {
     if (!output_.is_pipe()) return output_.written();
-    if (++unflushed_ < printed_.may_wait() && !output_.is_large()) return {};
+    if (++unflushed_ < may_wait() && !output_.is_large()) return {};
     if (Status flushed = flush(); !flushed) return flushed;
-    while (printed_.waiting() >= printed_.may_wait() && wait_for_reader()) continue;
+    while (printed_.waiting() >= may_wait() && wait_for_reader()) continue;
     return {};
   }
 
@@ -201,15 +236,21 @@ class Consuming {
   }
 
   void answer_taken() {
-    while (const auto run = printed_.take(output_.taken_bytes()))
-      consumer_.answer(command_.answer, run->partition, run->range, command_.delay_ms);
+    while (const auto run = printed_.take(output_.taken_bytes())) {
+      if (command_.answer == client::AnswerKind::kDeadLetter)
+        consumer_.dead_letter(run->partition, run->range, command_.reason);
+      else
+        consumer_.answer(command_.answer, run->partition, run->range, command_.delay_ms);
+    }
   }
 
   // What waits for the reader is not late: it is going to be read here.
   void extend_waiting() {
     const std::uint64_t now = now_ms();
-    if (command_.ack_timeout_ms == 0 || now < extend_at_ms_) return;
-    extend_at_ms_ = now + command_.ack_timeout_ms / 4;
+    if (now < extend_at_ms_) return;
+    const std::uint32_t timeout_ms = consumer_.ack_timeout_ms();
+    if (timeout_ms == 0) return;
+    extend_at_ms_ = now + timeout_ms / 4;
     printed_.for_each_waiting([&](std::uint32_t partition, Offset offset) {
       consumer_.answer(client::AnswerKind::kExtend, partition, {offset, offset});
     });
@@ -275,6 +316,7 @@ class Consuming {
   Session& session_;
   client::Consumer& consumer_;
   const Consume& command_;
+  const bool queue_;
   const MessagePrinter printer_;
   const std::string label_;
   tools::Output output_;
@@ -299,12 +341,12 @@ Outcome run_command(Session& session, const Consume& command) {
     const Status reachable = check_start(session.client.admin(), command.topic, *command.from);
     if (!reachable) return std::unexpected(reachable.error());
   }
-  const client::ConsumerOptions options =
-      consumer_options(session, command, existing ? &*existing : nullptr);
-  auto consumer = session.client.subscribe(options);
-  if (!consumer) return std::unexpected(tell_of_types(consumer.error(), options));
+  const client::SubscriptionInfo* const info = existing ? &*existing : nullptr;
+  const client::SubscriptionType type = expected_type(command, info);
+  auto consumer = subscribe(session.client, consumer_options(session, command, type), info);
+  if (!consumer) return std::unexpected(tell_of_types(consumer.error(), command, type));
   if (existing || missing) tell_start(command, !missing);
-  Consuming consuming(session, *consumer, command);
+  Consuming consuming(session, *consumer, command, type == client::SubscriptionType::kQueue);
   const Outcome consumed = consuming.run();
   const Status confirmed = consumer->close();
   consuming.tell_end();

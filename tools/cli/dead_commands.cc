@@ -1,4 +1,4 @@
-// dead list, dead redrive.
+// dead list, dead redrive, dead discard.
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,23 +15,26 @@
 namespace andyx::cli {
 namespace {
 
-constexpr std::uint32_t kDeadReadBytes = 1'048'576;
-
 std::string_view header(const client::Message& message, std::string_view name) {
   return origin_header(message, name).value_or("-");
 }
 
-void append_line(std::string& out, const client::Message& message) {
+void append_line(std::string& out, const client::DeadLetter& letter, bool wide) {
+  const client::Message& message = letter.message;
   out.append(number(message.partition)).append(":").append(number(message.offset)).append("\t");
   out.append(header(message, "andyx-dead-subscription")).append("\t");
   out.append(header(message, "andyx-dead-partition")).append(":");
   out.append(header(message, "andyx-dead-offset")).append("\t");
   out.append(header(message, "andyx-dead-deliveries")).append("\t");
+  if (wide) {  // The reason is a consumer's text, so it is quoted.
+    out.append(json_line(Json(letter.reason)));
+    out.back() = '\t';
+  }
   append_message(out, Print::kKeyValue, message);
 }
 
 // Explains why a command found no dead letters.
-void note_none(client::Admin& admin, const std::string& topic,
+void note_none(client::Admin admin, const std::string& topic,
                const std::optional<std::string>& subscription) {
   std::string text = topic_url(topic) + " has no waiting dead letters";
   if (subscription) {
@@ -44,77 +47,52 @@ void note_none(client::Admin& admin, const std::string& topic,
   print_note(text);
 }
 
-void note_before_list(const Session& session, const DeadLetters& letters) {
-  if (letters.redriven_after_first > 0) {
-    print_note("this list can include up to " +
-               counted(letters.redriven_after_first, "dead letter") +
-               " that dead redrive has already sent back and will not send again");
-  }
-  if (!session.json()) {
-    print_note(
-        "the columns are partition:offset, subscription, original partition:offset, deliveries, key (if any) and payload");
-  }
+void note_columns(const Session& session) {
+  if (session.json()) return;
+  print_note(
+      std::string(
+          "the columns are partition:offset, subscription, original partition:offset, deliveries, ") +
+      (session.options.wide ? "reason, key (if any) and payload"
+                            : "key (if any) and payload; --wide adds the reason"));
 }
 
 }  // namespace
 
 Outcome run_command(Session& session, const DeadList& command) {
-  auto admin = session.client.admin();
-  const std::string dead = dead_topic(command.topic);
   tools::Output output(STDOUT_FILENO);
-  const auto letters = find_dead(admin, command.topic);  // they may have outlived it
-  if (!letters) {
-    if (letters.error().code != ErrorCode::kUnknownTopic) return std::unexpected(letters.error());
-    if (auto topic = admin.describe_topic(command.topic); !topic)
-      return std::unexpected(topic.error());
-    note_none(admin, command.topic, command.subscription);
-    return tools::kDone;
-  }
   std::uint64_t printed = 0;
-  tools::ExitStatus status = tools::kDone;
-  const auto enough = [&] {
-    return output.closed() || (command.count && printed >= *command.count);
+  Status written;
+  const auto print = [&](const client::DeadLetter& letter) {
+    if (printed++ == 0) note_columns(session);
+    if (session.json())
+      append_message(output.buffer(), Print::kJson, letter.message);
+    else
+      append_line(output.buffer(), letter, session.options.wide);
+    written = output.written();
+    return written && !output.closed();
   };
-  for (std::uint32_t partition = 0; partition < letters->first.size(); ++partition) {
-    for (Offset at = letters->first[partition]; !enough();) {
-      auto read = admin.read(dead, partition, at, kDeadReadBytes);
-      if (!read && read.error().go_on_at > at) {  // damaged on the disk: the others are listed
-        tools::print_error("andyx-cli", read.error());
-        status = tools::kRefused;
-        at = read.error().go_on_at;
-        continue;
-      }
-      if (!read) return std::unexpected(read.error());
-      if (read->next_offset == at) break;
-      at = read->next_offset;
-      client::Message message;
-      while (!enough() && read->messages.next(message)) {
-        if (!is_dead_of(message, command.subscription)) continue;
-        if (printed == 0) note_before_list(session, *letters);
-        if (session.json())
-          append_message(output.buffer(), Print::kJson, message);
-        else
-          append_line(output.buffer(), message);
-        ++printed;
-        if (Status written = output.written(); !written) return std::unexpected(written.error());
-      }
-      if (!read->messages.status()) return std::unexpected(read->messages.status().error());
-    }
-  }
-  if (Status flushed = output.flush(); !flushed) return std::unexpected(flushed.error());
-  if (printed == 0 && !enough() && status == tools::kDone)
-    note_none(admin, command.topic, command.subscription);
-  return status;
+  const Status listed =
+      session.client.dead_letters(command.topic)
+          .list({.subscription = command.subscription, .count = command.count}, print);
+  if (written) written = output.flush();
+  if (!written) return std::unexpected(written.error());
+  if (!listed) return std::unexpected(listed.error());
+  if (printed == 0 && command.count != 0U)
+    note_none(session.client.admin(), command.topic, command.subscription);
+  return tools::kDone;
 }
 
 Outcome run_command(Session& session, const DeadRedrive& command) {
   auto admin = session.client.admin();
   if (auto topic = admin.describe_topic(command.topic); !topic)
     return std::unexpected(topic.error());
-  const Redriven done = redrive(session.client, {.topic = command.topic,
-                                                 .subscription = command.subscription,
-                                                 .count = command.count,
-                                                 .timeout_ms = session.options.timeout_ms});
+  const Redriven done = redrive(
+      session.client, {.topic = command.topic,
+                       .subscription = command.subscription,
+                       .count = command.count,
+                       .timeout_ms = session.options.timeout_ms,
+                       .ids = command.ids.empty() ? std::nullopt : std::optional(command.ids),
+                       .only_failed_subscription = command.only_failed_subscription});
   if (session.json())
     std::fputs(json_line({{"topic", topic_url(command.topic)}, {"redriven", done.sent}}).c_str(),
                stdout);
@@ -123,6 +101,20 @@ Outcome run_command(Session& session, const DeadRedrive& command) {
                 done.sent == 1 ? "message" : "messages", topic_url(command.topic).c_str());
   if (!done.status) return std::unexpected(done.status.error());
   if (done.sent == 0 && command.count != 0U) note_none(admin, command.topic, command.subscription);
+  return tools::kDone;
+}
+
+Outcome run_command(Session& session, const DeadDiscard& command) {
+  const client::DeadLetterOutcome done =
+      session.client.dead_letters(command.topic).discard(command.ids);
+  if (done.status || done.count > 0) {
+    const std::string text =
+        session.json() ? json_line({{"topic", topic_url(command.topic)}, {"discarded", done.count}})
+                       : "discarded " + counted(done.count, "dead letter") + " of " +
+                             topic_url(command.topic) + '\n';
+    std::fputs(text.c_str(), stdout);
+  }
+  if (!done.status) return std::unexpected(done.status.error());
   return tools::kDone;
 }
 

@@ -9,6 +9,7 @@ namespace andyx::cli {
 struct DeadValues {
   DeadList list;
   DeadRedrive redrive;
+  DeadDiscard discard;
 };
 
 void add_dead_commands(CLI::App& app, DeadValues& values, Chosen& chosen);

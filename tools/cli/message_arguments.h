@@ -61,11 +61,13 @@ struct Consume {
   std::optional<std::uint32_t> idle_exit_ms;
   client::AnswerKind answer = client::AnswerKind::kAcknowledge;
   std::uint32_t delay_ms = 0;  // of --answer unack
+  std::string reason;          // of --answer dead
   std::string consumer;        // empty: a random name
   std::int32_t priority = 0;
   std::optional<std::uint64_t> prefetch;  // messages; not given: as the type needs
   std::uint32_t ack_timeout_ms = 0;
   std::uint32_t max_deliveries = 0;
+  std::optional<std::uint32_t> max_unconfirmed_acks;
   bool key_ordered = false;  // not given: as the subscription is
   bool take_over = false;
   std::optional<Print> print;           // as of Read

@@ -204,19 +204,25 @@ void add_consumer(CLI::App& app, Consume& consume) {
   add_number<std::uint32_t>(
       app, "--ack-timeout", consume.ack_timeout_ms, "MS",
       "Redeliver a message that is not acknowledged within this many milliseconds (default: "
-      "never). Time spent waiting for the reader of the output does not count",
+      "the subscription's timeout, if any). Time spent waiting for the reader of the output does not count",
       1, limits::kMaxAckTimeoutMs);
   add_number<std::uint64_t>(
       app, "--prefetch", consume.prefetch, "N",
       "Total number of messages to prefetch, divided among the partitions (at least one each). Other consumers cannot "
-      "receive them (default 100 with --type shared, otherwise 1000000)",
+      "receive them (default: adaptive with --type queue, 100 with --type shared, otherwise 1000000)",
       1, limits::kMaxCreditMessages);
+  add_number<std::uint32_t>(
+      app, "--max-unconfirmed-acks", consume.max_unconfirmed_acks, "N",
+      "In a resilient unique or failover subscription, pause while N acknowledgements of a partition "
+      "are not durable yet. A crash repeats at most N messages per partition. 0 turns prefetching "
+      "off (default 4096)");
   add_number<std::uint32_t>(app, "--max-deliveries", consume.max_deliveries, "N",
                             "Move a message to the dead-letter topic after N failed deliveries "
-                            "(default: never). See andyx-cli help dead",
+                            "(default: the subscription's limit, if any). See andyx-cli help dead",
                             1);
-  app.add_flag("--key-ordered", consume.key_ordered,
-               "For a new shared subscription, deliver messages with the same key in order");
+  app.add_flag(
+      "--key-ordered", consume.key_ordered,
+      "For a new shared subscription or queue, deliver messages with the same key in order");
   app.add_flag("--take-over", consume.take_over,
                "Disconnect the current consumer of a unique subscription, or the consumer with the "
                "same name");
@@ -246,22 +252,29 @@ void add_consume(CLI::App& parent, MessageValues& values, Chosen& chosen) {
   add_number<std::uint32_t>(
       app, "--idle-exit", consume.idle_exit_ms, "MS",
       "Exit if no message arrives for this many milliseconds (default: keep waiting)");
-  add_choice(app, "--answer", consume.answer, tools::answer_choices(),
-             "How to acknowledge each message. ack: processed. skip: not processed, and not to be "
-             "redelivered. unack: to be redelivered (default ack)");
+  add_choice(
+      app, "--answer", consume.answer, tools::answer_choices(),
+      "How to acknowledge each message. ack: processed. skip: not processed, and not to be "
+      "redelivered. unack: to be redelivered. dead: to be moved to the dead-letter topic (default ack)");
   add_number<std::uint32_t>(
       app, "--delay", consume.delay_ms, "MS",
-      "With --answer unack, wait this many milliseconds before redelivery (default 0)", 0,
-      limits::kMaxRedeliveryDelayMs);
+      "With --answer unack, wait this many milliseconds before redelivery (default: the subscription's back-off, if any)",
+      0, limits::kMaxRedeliveryDelayMs);
+  app.add_option("--reason", consume.reason,
+                 "With --answer dead, the reason to store with each dead letter")
+      ->type_name("TEXT");
   add_consumer(app, consume);
   add_print(app, consume);
   app.footer(
       "Examples:\n"
       "  andyx-cli consume orders -s billing --from earliest\n"
+      "  andyx-cli consume jobs -s workers --type queue    (run one for each worker)\n"
       "  andyx-cli consume orders -s billing --count 5 --print json");
   app.callback([&chosen, &consume] {
     if (consume.delay_ms > 0 && consume.answer != client::AnswerKind::kUnacknowledge)
       throw CLI::ValidationError("--delay", "requires --answer unack");
+    if (!consume.reason.empty() && consume.answer != client::AnswerKind::kDeadLetter)
+      throw CLI::ValidationError("--reason", "requires --answer dead");
     chosen = consume;
   });
 }
