@@ -109,7 +109,8 @@ type SubscriptionInfo struct {
 	KeyOrdered     bool
 	Partitions     []SubscriptionPartitionInfo
 	Consumers      []ConsumerInfo
-	Note           string // why the consumers are missing; empty if they are present
+	Note           string           // why the consumers are missing; empty if they are present
+	Delivery       DeliverySettings // a zero field means that the setting is off
 }
 
 // LagMessages returns the total lag of all partitions. The lag is known only in the result of
@@ -124,9 +125,10 @@ func (s *SubscriptionInfo) LagMessages() (lag uint64, known bool) {
 // SubscriptionSpec describes a subscription to create.
 type SubscriptionSpec struct {
 	Type       SubscriptionType
-	Mode       SubscriptionMode
-	Start      Start // default: Latest
-	KeyOrdered bool  // requires SubscriptionShared
+	Mode       SubscriptionMode // ignored for a queue
+	Start      Start            // default: Latest
+	KeyOrdered bool             // requires SubscriptionShared or SubscriptionQueue
+	Delivery   DeliverySettings
 }
 
 // ProducerInfo describes a named producer.
@@ -206,8 +208,33 @@ func (a *Admin) CreateSubscription(ctx context.Context, topic, name string, spec
 	if err != nil {
 		return nil, err
 	}
-	return askOne(ctx, a.core, once, readSubscriptions, protocol.BodySubscriptionCreate, path, name, uint8(spec.Type), spec.Mode.number(),
-		spec.Start.field(), spec.KeyOrdered)
+	delivery, err := spec.Delivery.field()
+	if err != nil {
+		return nil, err
+	}
+	kind, mode, queue := wireType(spec.Type, spec.Mode)
+	fields := []any{path, name, kind, mode, spec.Start.field(), spec.KeyOrdered, queue, delivery}
+	if !queue && delivery == nil {
+		return askOne(ctx, a.core, once, readSubscriptions, protocol.BodySubscriptionCreate, fields...)
+	}
+	return a.askForSubscription(ctx, "a queue or DeliverySettings", once, wire.Ask(protocol.BodySubscriptionCreate, fields...))
+}
+
+// AlterSubscription changes a subscription without losing its position. If the type, mode or key ordering changes,
+// its consumers reconnect, and those that specify the previous values stop with ErrSubscriptionConflict.
+func (a *Admin) AlterSubscription(ctx context.Context, topic, name string, change SubscriptionChange) (*SubscriptionInfo, error) {
+	path, err := topicPath(topic)
+	if err != nil {
+		return nil, err
+	}
+	delivery, err := change.Delivery.field()
+	if err != nil {
+		return nil, err
+	}
+	kind, _, queue := wireType(valueOf(change.Type), SubscriptionResilient)
+	return a.askForSubscription(ctx, "AlterSubscription", again, wire.Ask(protocol.BodySubscriptionAlter, path, name,
+		change.Type != nil, kind, queue, change.Mode != nil, uint8(valueOf(change.Mode)),
+		change.KeyOrdered != nil, valueOf(change.KeyOrdered), delivery))
 }
 
 // DeleteSubscription deletes a subscription and disconnects its consumers.
@@ -273,20 +300,25 @@ func (a *Admin) ListProducers(ctx context.Context, topic string) ([]ProducerInfo
 // It returns ErrOffsetOutOfRange if the offset is outside the partition. It returns ErrCorrupt if the stored
 // messages are corrupt; the error's GoOnAt is then the next readable offset.
 func (a *Admin) Read(ctx context.Context, topic string, partition uint32, offset uint64, maxBytes, maxWaitMs uint32) (*ReadResult, error) {
+	result, _, err := a.read(ctx, topic, partition, offset, maxBytes, maxWaitMs)
+	return result, err
+}
+
+func (a *Admin) read(ctx context.Context, topic string, partition uint32, offset uint64, maxBytes, maxWaitMs uint32) (*ReadResult, *wire.ReadReply, error) {
 	fields := []any{nil, partition, uint32(0), offset, orDefault(maxBytes, 1<<20), maxWaitMs}
 	body, failed := a.askMain(ctx, topic, partition, int64(maxWaitMs), protocol.BodyRead, fields)
 	if failed != nil {
-		return nil, failed
+		return nil, nil, failed
 	}
 	reply, err := expect[*wire.ReadReply](body, nil)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var ranges []wire.Range
 	for rest := reply.Batches; len(rest) > 0; {
 		size, broken := batch.SizeOf(rest)
 		if broken != nil {
-			return nil, errorOfBatch(broken)
+			return nil, nil, errorOfBatch(broken)
 		}
 		first, last := batch.OffsetsOf(rest)
 		if last >= offset {
@@ -296,13 +328,13 @@ func (a *Admin) Read(ctx context.Context, topic string, partition uint32, offset
 	}
 	messages, err := openMessages(partition, reply.Batches, ranges, nil)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	result := &ReadResult{Messages: messages, NextOffset: offset, StartOffset: reply.StartOffset, CommittedOffset: reply.CommittedOffset}
 	if len(ranges) > 0 {
 		result.NextOffset = ranges[len(ranges)-1].Last + 1
 	}
-	return result, nil
+	return result, reply, nil
 }
 
 // LookupOffset returns the offset that a position currently refers to.
@@ -378,6 +410,10 @@ func ask[T any](ctx context.Context, c *core, repeat repeat, read readBody[T], k
 	if err != nil {
 		return value, err
 	}
+	return readReply(body, read)
+}
+
+func readReply[T any](body any, read readBody[T]) (value T, err error) {
 	table, failed := expect[*wire.Other](body, nil)
 	if failed != nil {
 		return value, failed
@@ -393,7 +429,10 @@ func ask[T any](ctx context.Context, c *core, repeat repeat, read readBody[T], k
 }
 
 func askOne[T any](ctx context.Context, c *core, repeat repeat, read readBody[page[T]], kind protocol.Body, fields ...any) (*T, error) {
-	all, err := ask(ctx, c, repeat, read, kind, fields...)
+	return onlyEntry(ask(ctx, c, repeat, read, kind, fields...))
+}
+
+func onlyEntry[T any](all page[T], err error) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -482,9 +521,10 @@ func readSubscriptions(t *wire.Other) (page[SubscriptionInfo], bool) {
 func subscriptionInfo(in *protocol.SubscriptionInfo) SubscriptionInfo {
 	return SubscriptionInfo{
 		Topic: string(in.Topic()), Name: string(in.Name()), SubscriptionID: in.SubscriptionId(),
-		Type: SubscriptionType(in.Type()), Mode: SubscriptionMode(in.Mode()), CreatedUs: in.CreatedUs(), KeyOrdered: in.KeyOrdered(),
+		Type: typeOf(uint8(in.Type()), in.Queue()), Mode: SubscriptionMode(in.Mode()), CreatedUs: in.CreatedUs(), KeyOrdered: in.KeyOrdered(),
 		Partitions: entries(in.PartitionsLength(), in.Partitions, subscriptionPartitionInfo),
 		Consumers:  entries(in.ConsumersLength(), in.Consumers, consumerInfo), Note: string(in.Note()),
+		Delivery: deliverySettings(in.Delivery(nil)),
 	}
 }
 

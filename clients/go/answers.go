@@ -12,20 +12,29 @@ const (
 	AnswerUnacknowledge                   // redeliver it and count a failed delivery
 	AnswerExtend                          // it is still being processed; restart its ack timeout
 	AnswerGiveBack                        // it was not processed; redeliver it without counting a failure
+	AnswerDeadLetter                      // move it to the dead-letter topic without further retries
 )
 
-func (k AnswerKind) settles() bool { return k == AnswerAcknowledge || k == AnswerSkip }
+func (k AnswerKind) settles() bool {
+	return k == AnswerAcknowledge || k == AnswerSkip || k == AnswerDeadLetter
+}
 
 func (k AnswerKind) retries() bool { return k == AnswerUnacknowledge || k == AnswerGiveBack }
 
 const maxRangesPerAnswer = 10_000
 
+// answer is what a consumer responds to a message. Equal answers can share a request.
+type answer struct {
+	kind    AnswerKind
+	delayMs uint32 // for AnswerUnacknowledge
+	reason  string // for AnswerDeadLetter
+}
+
 // Answers that are sent in one request.
 type answerGroup struct {
-	kind    AnswerKind
-	delayMs uint32
-	ranges  []wire.Range // in the order of arrival, joined with the last one where possible
-	given   uint64       // messages answered, counted as often as they were
+	answer
+	ranges []wire.Range // in the order of arrival, joined with the last one where possible
+	given  uint64       // messages answered, counted as often as they were
 }
 
 // answerQueue has the answers of one partition on their way to the server: neighbours are joined, order
@@ -35,9 +44,9 @@ type answerQueue struct{ groups []answerGroup }
 
 func (q *answerQueue) empty() bool { return len(q.groups) == 0 }
 
-func (q *answerQueue) add(kind AnswerKind, r wire.Range, delayMs uint32) {
-	if len(q.groups) == 0 || q.groups[len(q.groups)-1].kind != kind || q.groups[len(q.groups)-1].delayMs != delayMs {
-		q.groups = append(q.groups, answerGroup{kind: kind, delayMs: delayMs})
+func (q *answerQueue) add(given answer, r wire.Range) {
+	if len(q.groups) == 0 || q.groups[len(q.groups)-1].answer != given {
+		q.groups = append(q.groups, answerGroup{answer: given})
 	}
 	group := &q.groups[len(q.groups)-1]
 	group.given += r.Count()
@@ -57,7 +66,7 @@ func (q *answerQueue) take() answerGroup {
 		q.groups = q.groups[1:]
 		return group
 	}
-	group := answerGroup{kind: front.kind, delayMs: front.delayMs, ranges: front.ranges[:maxRangesPerAnswer:maxRangesPerAnswer]}
+	group := answerGroup{answer: front.answer, ranges: front.ranges[:maxRangesPerAnswer:maxRangesPerAnswer]}
 	front.ranges = front.ranges[maxRangesPerAnswer:]
 	group.given = min(wire.CountOf(group.ranges), front.given)
 	front.given -= group.given
@@ -77,8 +86,8 @@ func (q *answerQueue) putBackHalves(group answerGroup) bool {
 		return false
 	}
 	half := messages / 2
-	first := answerGroup{kind: group.kind, delayMs: group.delayMs, given: min(half, group.given)}
-	second := answerGroup{kind: group.kind, delayMs: group.delayMs, given: group.given - first.given}
+	first := answerGroup{answer: group.answer, given: min(half, group.given)}
+	second := answerGroup{answer: group.answer, given: group.given - first.given}
 	for _, r := range group.ranges {
 		before := min(half, r.Count())
 		if before > 0 {

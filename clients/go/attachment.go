@@ -2,6 +2,7 @@ package andyx
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/andyx/andyx/clients/go/internal/protocol"
 	"github.com/andyx/andyx/clients/go/internal/wire"
@@ -29,6 +30,7 @@ type attachment struct {
 	topicID         uint32
 	subscriptionID  uint32
 	epoch           uint64
+	sessionMs       int64
 	retry, pings    *timer
 }
 
@@ -69,8 +71,13 @@ func (a *attachment) attach() {
 func (a *attachment) subscribe() {
 	options := &a.consumer.options
 	attempt := a.attempt
-	request := wire.Ask(protocol.BodySubscribe, a.consumer.topic, options.Subscription, uint8(options.Type), options.Mode.number(),
-		options.Start.field(), !options.NoCreate, a.name, a.session, options.Priority, options.KeyOrdered, a.takeOver)
+	kind, mode, queue := wireType(options.Type, options.Mode)
+	adoptType := options.Type == SubscriptionUnique && !options.ExactType
+	adoptMode := options.Mode == SubscriptionResilient && !options.ExactMode && !queue
+	request := wire.Ask(protocol.BodySubscribe, a.consumer.topic, options.Subscription, kind, mode,
+		options.Start.field(), !options.NoCreate, a.name, a.session, options.Priority, options.KeyOrdered, a.takeOver,
+		queue, adoptType, adoptMode)
+	askedAt := a.consumer.buffer.now()
 	a.consumer.core.cluster.callFrom(a.wanted, a.coordinatorNode, request, again, 0, func(from *link, body any, err *Error) {
 		reply, err := expect[*wire.SubscribeReply](body, err)
 		if a.attempt != attempt {
@@ -81,7 +88,7 @@ func (a *attachment) subscribe() {
 			a.failed(err, err.Retriable)
 			return
 		}
-		a.subscribed(from, reply)
+		a.subscribed(from, reply, askedAt)
 	}, a.cameLate)
 }
 
@@ -92,22 +99,63 @@ func (a *attachment) cameLate(from *link, body any) {
 	}
 }
 
-func (a *attachment) subscribed(coordinator *link, reply *wire.SubscribeReply) {
+func (a *attachment) subscribed(coordinator *link, reply *wire.SubscribeReply, askedAt time.Duration) {
 	a.topicID, a.subscriptionID, a.epoch = reply.TopicID, reply.SubscriptionID, reply.AttachEpoch
 	a.coordinator = coordinator
 	a.coordinatorNode = coordinator.node()
 	coordinator.attachments[attachmentID{a.subscriptionID, a.epoch}] = a
-	links := &a.consumer.links
-	links.add(coordinator)
+	a.consumer.links.add(coordinator)
 	a.failures = 0
-	every := max(int64(orDefault(reply.SessionTimeoutMs, consumerSessionMs))/signsOfLifePerSession, 1)
-	a.pings.startEvery(every, func() {
-		for _, l := range links.links {
-			l.ping()
-		}
-	})
+	if a.consumer.options.Type == SubscriptionQueue && !reply.Queue { // a proxy has forwarded to an older node
+		a.consumer.end(needsNewerServer("SubscriptionQueue"))
+		return
+	}
+	buffer, kind := &a.consumer.buffer, typeOf(reply.Type, reply.Queue)
+	if reply.Described && (kind != buffer.kind || reply.KeyOrdered != buffer.keyOrdered) {
+		a.consumer.dropStreams() // they follow the previous rules
+		buffer.describe(kind, reply.KeyOrdered)
+	}
+	a.sessionMs = int64(orDefault(reply.SessionTimeoutMs, consumerSessionMs))
+	a.pings.startEvery(max(a.sessionMs/signsOfLifePerSession, 1), a.ping)
+	buffer.setLease(askedAt + a.leaseTime())
+	if buffer.now()-askedAt > a.leaseTime()/4 { // the lease could expire before the first ping
+		a.ping()
+	}
 	a.consumer.attached(a.topicID)
 	a.consumer.assigned(reply.Partitions)
+}
+
+// leaseTime returns how long after sending a request the consumer can rely on the server's response to it.
+func (a *attachment) leaseTime() time.Duration {
+	return time.Duration(a.sessionMs) * time.Millisecond / 2
+}
+
+func (a *attachment) leaseFromNow() time.Duration { return a.consumer.buffer.now() + a.leaseTime() }
+
+// ping keeps the consumer's sessions alive, and renews its leases when the servers respond.
+func (a *attachment) ping() {
+	c, until := a.consumer, a.leaseFromNow()
+	for _, l := range c.links.links {
+		if !l.up() {
+			continue
+		}
+		// The ping bypasses the window of requests, which producers may have filled.
+		id := l.newID()
+		l.calls[id] = &pendingCall{reply: func(_ any, err *Error) {
+			if err != nil {
+				return
+			}
+			for partition, s := range c.streams {
+				if s.link == l && s.pipelined {
+					c.buffer.renewStreamLease(partition, until)
+				}
+			}
+			if l == a.coordinator {
+				c.buffer.setLease(until)
+			}
+		}}
+		l.sendCall(l.calls[id], [][]byte{wire.Ask(protocol.BodyPing).Encode(id)})
+	}
 }
 
 func (a *attachment) failed(reason *Error, retriable bool) {
@@ -147,6 +195,7 @@ func (a *attachment) forget() {
 	}
 	delete(a.coordinator.attachments, attachmentID{a.subscriptionID, a.epoch})
 	a.coordinator = nil
+	a.consumer.buffer.setLease(0)
 	a.pings.stop()
 	a.consumer.complete, a.consumer.learning = false, false
 }

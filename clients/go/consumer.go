@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -17,17 +18,20 @@ const (
 	SubscriptionUnique   SubscriptionType = iota // one consumer at a time receives all partitions
 	SubscriptionFailover                         // each partition has one active consumer, and the others stand by
 	SubscriptionShared                           // each message goes to one of the consumers
+	// SubscriptionQueue is a work queue: a shared, nonresilient subscription that by default has an ack timeout,
+	// retries with back-off and a delivery limit. Its prefetch adapts to the speed of each consumer.
+	SubscriptionQueue
 )
+
+func (t SubscriptionType) isShared() bool { return t == SubscriptionShared || t == SubscriptionQueue }
 
 // SubscriptionMode specifies how many messages a subscription keeps in flight.
 type SubscriptionMode uint8
 
 const (
-	SubscriptionResilient    SubscriptionMode = iota // one per partition, which is much slower
+	SubscriptionResilient    SubscriptionMode = iota // you get a partition's next message after you answer the previous one
 	SubscriptionNonresilient                         // as many as the prefetch limits allow
 )
-
-func (m SubscriptionMode) number() uint8 { return uint8(m) }
 
 // Start is a position in a topic. The zero value is Latest.
 type Start struct {
@@ -61,13 +65,16 @@ type ConsumerOptions struct {
 	Subscription string
 	// Name identifies the consumer and must be unique within the subscription. Default: a random name.
 	Name string
-	Type SubscriptionType // default: SubscriptionUnique
-	Mode SubscriptionMode // default: SubscriptionResilient
+	// Type and Mode must match an existing subscription, except that a zero value adopts the subscription's
+	// value; see also ExactType. A zero Type also adopts the key ordering. The default for a new subscription is
+	// SubscriptionUnique and SubscriptionResilient. A queue is always nonresilient.
+	Type SubscriptionType
+	Mode SubscriptionMode
 	// Start is where the subscription starts if this call creates it. Default: Latest.
 	Start Start
 	// NoCreate makes Subscribe fail with ErrUnknownSubscription instead of creating the subscription.
 	NoCreate bool
-	// KeyOrdered makes a shared subscription deliver the messages of each key in order.
+	// KeyOrdered makes a shared subscription or a queue deliver the messages of each key in order.
 	KeyOrdered bool
 	// Priority applies to failover subscriptions: the consumers with the highest value get the partitions.
 	Priority int32
@@ -75,13 +82,13 @@ type ConsumerOptions struct {
 	// consumer stops with ErrStaleAttach.
 	TakeOver bool
 	// AckTimeout is how long you have to acknowledge a message after you read it from its batch. After that, it is
-	// redelivered. Default: no timeout.
+	// redelivered. Default: the subscription's value.
 	AckTimeout time.Duration
 	// MaxDeliveries is the number of failed deliveries after which a message moves to the dead-letter topic.
-	// Default: no limit.
+	// Default: the subscription's value.
 	MaxDeliveries uint32
 	// CreditBytes and CreditMessages limit prefetching, across all partitions. Default: 16 MiB and 1,000,000
-	// messages.
+	// messages. In a queue, the prefetch adapts to your speed unless you set CreditMessages.
 	CreditBytes    int
 	CreditMessages int
 	// AnswerTimeout is how long FlushAnswers waits without progress. Default: 30 s.
@@ -97,12 +104,23 @@ type ConsumerOptions struct {
 	// OnReceived is called when Poll has messages or an error to return, for programs that wait on several
 	// sources. It must not block or call the consumer.
 	OnReceived func()
+	// MaxUnconfirmedAcks applies to resilient unique and failover subscriptions. The consumer prefetches, and
+	// returns a partition's next message as soon as you have acknowledged the previous one, unless this many of
+	// the partition's acknowledgements are not durable yet. A crash therefore repeats at most this many messages
+	// per partition, in order. With Off, nothing is prefetched, and each message waits until the previous
+	// acknowledgement is durable. Default: 4,096.
+	MaxUnconfirmedAcks int
+	// ExactType and ExactMode make Subscribe fail with ErrSubscriptionConflict if Type or Mode has its zero value
+	// and the existing subscription is not unique or not resilient.
+	ExactType, ExactMode bool
 }
 
+const defaultCreditMessages, defaultMaxUnconfirmedAcks = 1_000_000, 4096
+
 func (o *ConsumerOptions) complete() *Error {
-	const maxCreditBytes, maxCreditMessages, maxAckTimeout = 256 << 20, 10_000_000, 24 * time.Hour
+	const maxCreditBytes, maxCreditMessages = 256 << 20, 10_000_000
 	o.CreditBytes = orDefault(o.CreditBytes, 16<<20)
-	o.CreditMessages = orDefault(o.CreditMessages, 1_000_000)
+	o.MaxUnconfirmedAcks = orDefault(o.MaxUnconfirmedAcks, defaultMaxUnconfirmedAcks)
 	o.AnswerTimeout = orDefault(o.AnswerTimeout, 30*time.Second)
 	if err := checkName(o.Subscription, "the subscription"); err != nil {
 		return err
@@ -110,13 +128,15 @@ func (o *ConsumerOptions) complete() *Error {
 	switch {
 	case o.CreditBytes < 1 || o.CreditBytes > maxCreditBytes:
 		return fail(ErrBadArgument, "CreditBytes must be from 1 to %d", maxCreditBytes)
-	case o.CreditMessages < 1 || o.CreditMessages > maxCreditMessages:
+	case o.CreditMessages < 0 || o.CreditMessages > maxCreditMessages:
 		return fail(ErrBadArgument, "CreditMessages must be from 1 to %d", maxCreditMessages)
 	case o.AckTimeout < 0 || o.AckTimeout > maxAckTimeout || (o.AckTimeout > 0 && o.AckTimeout < time.Millisecond):
 		return fail(ErrBadArgument, "AckTimeout must be 0, or from 1 ms to %v", maxAckTimeout)
-	case o.KeyOrdered && o.Type != SubscriptionShared:
-		return fail(ErrBadArgument, "KeyOrdered requires a shared subscription").withRemedy("Set Type to SubscriptionShared, or remove KeyOrdered.")
-	case o.Type > SubscriptionShared || o.Mode > SubscriptionNonresilient:
+	case o.KeyOrdered && !o.Type.isShared():
+		return fail(ErrBadArgument, "KeyOrdered requires a shared subscription").withRemedy("Set Type to SubscriptionShared or SubscriptionQueue, or remove KeyOrdered.")
+	case o.Type == SubscriptionQueue && o.Mode == SubscriptionResilient && o.ExactMode:
+		return fail(ErrBadArgument, "a queue is always nonresilient").withRemedy("Remove ExactMode, or set Type to SubscriptionShared.")
+	case o.Type > SubscriptionQueue || o.Mode > SubscriptionNonresilient:
 		return fail(ErrBadArgument, "Type or Mode has an unknown value")
 	}
 	return nil
@@ -152,10 +172,16 @@ func (c *Client) Subscribe(ctx context.Context, options ConsumerOptions) (*Consu
 	if err != nil {
 		return nil, err
 	}
+	if options.Type == SubscriptionQueue {
+		if _, err := nodeWithQueues(ctx, c.core, "SubscriptionQueue"); err != nil {
+			return nil, err
+		}
+	}
 	impl := &consumerImpl{
 		core: c.core, options: options, topic: topic, streams: map[uint32]*stream{}, retries: map[uint32]streamRetry{}, refused: map[uint32]int{},
 	}
-	impl.buffer = receiveBuffer{options: &impl.options, workDue: func() { impl.core.loop.post(impl.doWork) }}
+	began, doWork := time.Now(), impl.doWork
+	impl.buffer.init(&impl.options, func() time.Duration { return time.Since(began) }, func() { impl.core.loop.post(doWork) })
 	impl.links.user = impl
 	impl.attachment = newAttachment(impl)
 	_, failed := await(ctx, c.core, func(done func(struct{}, *Error)) {
@@ -218,7 +244,8 @@ func (c *Consumer) handle() {
 }
 
 // Poll waits for messages and returns a batch from one partition. If the context has ended, Poll returns its error
-// even if messages are waiting. They remain for the next Poll, or return to the server on Close.
+// even if messages are waiting. They remain for the next Poll, or return to the server on Close. In a
+// resilient subscription and in a queue, each batch has one message.
 //
 // Any other error means that the consumer cannot continue: ErrSubscriptionBusy, ErrUnknownSubscription,
 // ErrUnknownTopic, ErrStaleAttach (another consumer has taken over) or ErrShuttingDown. ErrBadBatch,
@@ -240,19 +267,25 @@ func (c *Consumer) poll(ctx context.Context) (*MessageBatch, error) {
 		return nil, errorOfContext(ctx)
 	}
 	buffer := &c.impl.buffer
-	if err := buffer.unreadable.Swap(nil); err != nil {
-		return nil, c.leave(ctx, err)
+	if buffer.unreadable.Load() != nil {
+		if err := buffer.unreadable.Swap(nil); err != nil {
+			return nil, c.leave(ctx, err)
+		}
 	}
-	received, progress, life, err := buffer.take(ctx)
+	out, err := buffer.take(ctx)
 	if err != nil {
 		return nil, err
 	}
-	batch, err := openMessages(received.partition, received.batches, received.ranges, received.redeliveries)
+	var batch *MessageBatch
+	if received := out.received; out.progress == nil {
+		batch, err = received.openOne(out.offset)
+	} else {
+		batch, err = openMessages(received.partition, received.batches, received.ranges, received.redeliveries)
+	}
 	if err != nil {
 		return nil, c.leave(ctx, err)
 	}
-	batch.progress, batch.life = progress, life
-	batch.unreadable = func(err *Error) { buffer.unreadable.Store(err) }
+	batch.progress, batch.life, batch.unreadable = out.progress, out.life, &buffer.unreadable
 	return batch, nil
 }
 
@@ -264,39 +297,72 @@ func (c *Consumer) leave(ctx context.Context, unreadable *Error) error {
 
 // Acknowledge marks a message as processed. Like all answers, it is queued and sent in a batch. FlushAnswers waits
 // for the server's confirmation.
-func (c *Consumer) Acknowledge(m *Message) { c.impl.buffer.answerMessage(AnswerAcknowledge, m, 0) }
+func (c *Consumer) Acknowledge(m *Message) {
+	c.impl.buffer.answerMessage(answer{kind: AnswerAcknowledge}, m)
+}
 
 // Skip acknowledges a message and counts it as skipped.
-func (c *Consumer) Skip(m *Message) { c.impl.buffer.answerMessage(AnswerSkip, m, 0) }
+func (c *Consumer) Skip(m *Message) { c.impl.buffer.answerMessage(answer{kind: AnswerSkip}, m) }
 
-// Unacknowledge requests redelivery (a nack) after delay, which is capped at 7 days. This counts as a failed
-// delivery.
+// Unacknowledge requests redelivery (a nack) after delay, which is capped at 7 days. If delay is 0, the
+// subscription's back-off applies. This counts as a failed delivery.
 //
 // In a key-ordered subscription, later messages with the same key are not handed out before the retry, even during
 // an outage. The partition's current batches end here, and their unread messages arrive in later batches.
 // AnswerGiveBack has the same effect.
 func (c *Consumer) Unacknowledge(m *Message, delay time.Duration) {
-	c.impl.buffer.answerMessage(AnswerUnacknowledge, m, delayMs(delay))
+	c.impl.buffer.answerMessage(answerOf(AnswerUnacknowledge, delay), m)
 }
 
 // Extend restarts the ack timeout of a message that you are still processing.
-func (c *Consumer) Extend(m *Message) { c.impl.buffer.answerMessage(AnswerExtend, m, 0) }
+func (c *Consumer) Extend(m *Message) { c.impl.buffer.answerMessage(answer{kind: AnswerExtend}, m) }
 
-const longestDelay = 7 * 24 * time.Hour // that the server takes
+// DeadLetter moves a message to the dead-letter topic without further retries. The first 512 bytes of reason are
+// stored with it. If the server is older than 0.3.0, the message is unacknowledged instead, and the next
+// FlushAnswers returns ErrUnsupportedVersion.
+func (c *Consumer) DeadLetter(m *Message, reason string) {
+	c.impl.buffer.answerMessage(deadLetterAnswer(reason), m)
+}
+
+// DeadLetterRange applies DeadLetter to a range of offsets in one partition.
+func (c *Consumer) DeadLetterRange(partition uint32, offsets OffsetRange, reason string) {
+	c.answerRange(deadLetterAnswer(reason), partition, offsets)
+}
+
+const (
+	maxAckTimeout  = 24 * time.Hour
+	longestDelay   = 7 * 24 * time.Hour // that the server takes
+	maxReasonBytes = 512
+)
 
 func delayMs(delay time.Duration) uint32 {
 	return uint32(min(max(delay, 0), longestDelay).Milliseconds())
 }
 
+func answerOf(kind AnswerKind, delay time.Duration) answer {
+	if kind != AnswerUnacknowledge {
+		return answer{kind: kind}
+	}
+	return answer{kind: kind, delayMs: delayMs(delay)}
+}
+
+func deadLetterAnswer(reason string) answer {
+	return answer{kind: AnswerDeadLetter, reason: strings.ToValidUTF8(reason[:min(len(reason), maxReasonBytes)], "")}
+}
+
 // Answer applies an answer to a range of offsets in one partition. If a message was already answered, the first
 // answer stands. The delay applies only to AnswerUnacknowledge.
 func (c *Consumer) Answer(kind AnswerKind, partition uint32, offsets OffsetRange, delay time.Duration) {
-	c.impl.buffer.answerRanges(kind, partition, func() []wire.Range { return []wire.Range{wire.Range(offsets)} }, delayMs(delay), nil)
+	c.answerRange(answerOf(kind, delay), partition, offsets)
+}
+
+func (c *Consumer) answerRange(given answer, partition uint32, offsets OffsetRange) {
+	c.impl.buffer.answerRanges(given, partition, func() []wire.Range { return []wire.Range{wire.Range(offsets)} }, nil)
 }
 
 // AnswerBatch applies an answer to all messages of a batch, except unread ones that were withdrawn from it.
 func (c *Consumer) AnswerBatch(kind AnswerKind, batch *MessageBatch, delay time.Duration) {
-	c.impl.buffer.answerRanges(kind, batch.partition, batch.answerable, delayMs(delay), &batch.life)
+	c.impl.buffer.answerRanges(answerOf(kind, delay), batch.partition, batch.answerable, &batch.life)
 	if late := batch.returnedButReadable(); late > 0 {
 		c.impl.buffer.mutex.Lock()
 		defer c.impl.buffer.mutex.Unlock()
@@ -370,6 +436,12 @@ func (c *Consumer) Assigned() []uint32 {
 	return partitions
 }
 
+// AckTimeout returns the ack timeout that applies, which is the consumer's own or the subscription's. It is 0 if
+// there is none. The subscription's value is known only after the consumer has been assigned a partition.
+func (c *Consumer) AckTimeout() time.Duration {
+	return orDefault(c.impl.options.AckTimeout, time.Duration(c.impl.ackTimeoutMs.Load())*time.Millisecond)
+}
+
 // Stats returns the counters since the consumer was opened.
 func (c *Consumer) Stats() ConsumerStats {
 	c.impl.buffer.mutex.Lock()
@@ -416,21 +488,22 @@ type consumerImpl struct {
 	refreshing bool
 	ended      bool
 
-	attachTimer, reopenTimer, unseenTimer *timer
+	ackTimeoutMs atomic.Int64 // of the stream that was opened last
+	lookEveryMs  int64        // the period of unseenTimer; 0: not started
+
+	attachTimer, reopenTimer, unseenTimer, overdueTimer, staleTimer *timer
 }
 
 func (c *consumerImpl) begin(done func(*Error)) {
 	c.onAttached = done
 	c.attachTimer, c.reopenTimer, c.unseenTimer = c.core.loop.timer(), c.core.loop.timer(), c.core.loop.timer()
+	c.overdueTimer, c.staleTimer = c.core.loop.timer(), c.core.loop.timer()
 	// Whoever has a consumer is not told that servers are away: it comes back with them.
 	timeout := c.core.options.RequestTimeout.Milliseconds()
 	c.attachTimer.start(timeout, func() {
 		last := orDefault(c.lastError, c.core.cluster.trouble())
 		c.end(fail(ErrTimedOut, "could not subscribe within %d ms; last error: %s: %s", timeout, last.Code.Error(), last.Message))
 	})
-	if c.options.AckTimeout > 0 {
-		c.unseenTimer.startEvery(max(c.options.AckTimeout.Milliseconds()/looksPerAckTimeout, 1), c.extendUnseen)
-	}
 	c.core.parts[c] = struct{}{}
 	c.attachment.begin()
 }
@@ -489,6 +562,8 @@ func (c *consumerImpl) stop(reason *Error) {
 	c.links.clear()
 	c.attachTimer.stop()
 	c.unseenTimer.stop()
+	c.overdueTimer.stop()
+	c.staleTimer.stop()
 	c.buffer.fail(reason)
 	if done := c.onAttached; done != nil {
 		c.onAttached = nil
@@ -526,6 +601,37 @@ func (c *consumerImpl) doWork() {
 		if stream := c.streams[partition]; stream != nil {
 			stream.grantCredit()
 		}
+	}
+	for ; work.received > 0; work.received-- {
+		c.options.OnReceived()
+	}
+}
+
+// watchAckTimeout starts the timer that a new stream needs for its ack timeout.
+func (c *consumerImpl) watchAckTimeout(rules streamRules) {
+	changed := c.ackTimeoutMs.Swap(rules.ackTimeoutMs) != rules.ackTimeoutMs
+	every := max(rules.ackTimeoutMs/looksPerAckTimeout, 1)
+	switch {
+	case rules.ackTimeoutMs == 0:
+	case rules.pipelined:
+		if changed || !c.overdueTimer.armed() {
+			c.failOverdue()
+		}
+	case c.lookEveryMs == 0 || every < c.lookEveryMs:
+		c.lookEveryMs = every
+		c.unseenTimer.startEvery(every, c.extendUnseen)
+	}
+}
+
+func (c *consumerImpl) failOverdue() {
+	if waitMs, some := c.buffer.failOverdue(); some {
+		c.overdueTimer.start(waitMs, c.failOverdue)
+	}
+}
+
+func (c *consumerImpl) giveBackStale() {
+	if waitMs, some := c.buffer.giveBackStale(c.core.loop.now()); some {
+		c.staleTimer.start(waitMs, c.giveBackStale)
 	}
 }
 
@@ -570,13 +676,6 @@ func (c *consumerImpl) applyAssignment() {
 	if c.ended || c.attachment.coordinator == nil {
 		return
 	}
-	for partition := range c.assignment {
-		if int(partition) >= len(c.routes) {
-			c.learnPartitions()
-			return
-		}
-	}
-	c.buffer.grow(len(c.routes))
 	for _, stream := range c.streamsNow() {
 		epoch, ours := c.assignment[stream.partition]
 		if !ours {
@@ -586,6 +685,13 @@ func (c *consumerImpl) applyAssignment() {
 			stream.close(true, nil)
 		}
 	}
+	for partition := range c.assignment {
+		if int(partition) >= len(c.routes) {
+			c.learnPartitions()
+			return
+		}
+	}
+	c.buffer.grow(len(c.routes))
 	c.openMissing()
 }
 

@@ -10,21 +10,14 @@ import (
 // given back, only the server knows which prefetched messages must wait for it. The server takes those back
 // before it confirms the answer, so the partition is paused until then.
 
-// nextReady returns the index of the first queued frame whose partition is not paused, or -1.
-func (b *receiveBuffer) nextReady() int {
-	return slices.IndexFunc(b.queue, func(received receivedBatches) bool {
-		return !b.options.KeyOrdered || b.slots[received.partition].retries == 0
-	})
-}
-
 // keepKeyOrder is called after each answer. After an unacknowledgement, it ends the batches that the
 // application is reading and puts their unread messages at the front of the queue.
 func (b *receiveBuffer) keepKeyOrder(kind AnswerKind, partition uint32) {
-	if !kind.retries() || !b.options.KeyOrdered {
+	if !kind.retries() || !b.keyOrdered {
 		return
 	}
 	slot := &b.slots[partition]
-	var rests []receivedBatches
+	var rests []*receivedBatches
 	for _, taken := range slot.taken {
 		unread := slot.unanswered(taken.between(taken.close(), taken.count))
 		if len(unread) == 0 {
@@ -35,12 +28,12 @@ func (b *receiveBuffer) keepKeyOrder(kind AnswerKind, partition uint32) {
 		}
 		rest := *taken.source
 		rest.ranges, rest.credit = unread, credit{} // the credit was granted when it was first taken
-		rests = append(rests, rest)
-		slot.waiting++
+		rests = append(rests, &rest)
 		b.stats.BufferedBytes += len(rest.batches)
 	}
 	slot.taken = nil
-	b.queue = slices.Insert(b.queue, 0, rests...)
+	slot.queue = slices.Insert(slot.queue, 0, rests...)
+	b.offer(partition)
 }
 
 // unanswered returns the parts of ranges that were taken and have not been answered.
@@ -58,7 +51,7 @@ func (s *bufferSlot) isFinished(taken *batchProgress) bool {
 	return taken.source != nil && len(s.unanswered(taken.ranges)) == 0
 }
 
-// takenBack drops messages that the server will redeliver after an earlier message with their key.
+// takenBack drops messages that the server will redeliver after an earlier message.
 func (b *receiveBuffer) takenBack(partition uint32, ranges []wire.Range) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
@@ -70,11 +63,9 @@ func (b *receiveBuffer) takenBack(partition uint32, ranges []wire.Range) {
 			unread.Add(r)
 		}
 	}
-	for _, received := range b.queue {
-		if received.partition == partition {
-			for _, r := range received.ranges {
-				unread.Add(r)
-			}
+	for _, received := range slot.queue {
+		for _, r := range received.ranges {
+			unread.Add(r)
 		}
 	}
 	for _, r := range ranges {

@@ -48,7 +48,7 @@ type MessageBatch struct {
 	err          *Error
 	progress     *batchProgress // nil: nobody wants to know
 	life         uint32
-	unreadable   func(*Error) // nil: likewise
+	unreadable   *atomic.Pointer[Error] // nil: likewise
 
 	index   uint64 // of the next message
 	piece   int
@@ -77,8 +77,17 @@ func openMessages(partition uint32, bytes []byte, ranges []wire.Range, redeliver
 		if last := len(b.readers) - 1; last >= 0 {
 			offset = max(offset, b.readers[last].LastOffset()+1)
 		}
-		return nil, b.errorAt(offset, err)
+		return nil, errorAt(partition, offset, err)
 	}
+	batches := 0
+	for rest := bytes; len(rest) > 0; batches++ {
+		size, err := batch.SizeOf(rest)
+		if err != nil {
+			break
+		}
+		rest = rest[size:]
+	}
+	b.readers, b.pieces = make([]batch.Reader, 0, batches), make([]batchPiece, 0, max(batches, len(ranges)))
 	for len(bytes) > 0 {
 		size, err := batch.SizeOf(bytes)
 		if err != nil {
@@ -111,9 +120,9 @@ func openMessages(partition uint32, bytes []byte, ranges []wire.Range, redeliver
 	return b, nil
 }
 
-func (b *MessageBatch) errorAt(offset uint64, err error) *Error {
+func errorAt(partition uint32, offset uint64, err error) *Error {
 	told := errorOfBatch(err)
-	told.Message = fmt.Sprintf("partition %d, offset %d: %s", b.partition, offset, told.Message)
+	told.Message = fmt.Sprintf("partition %d, offset %d: %s", partition, offset, told.Message)
 	return told
 }
 
@@ -163,25 +172,13 @@ func (b *MessageBatch) Next(m *Message) bool {
 			return b.stopAt(err)
 		}
 	}
-	d := &b.decoded
-	if err := reader.Read(uint32(b.next-reader.BaseOffset), d); err != nil {
+	index := uint32(b.next - reader.BaseOffset)
+	if timeUs, payload, plain := reader.ReadPlain(index); plain {
+		m.TimeUs, m.DeliverAtUs, m.Key, m.Payload, m.Headers = timeUs, 0, nil, payload, nil
+	} else if err := b.decode(reader, index, m); err != nil {
 		return b.stopAt(err)
 	}
-	m.Partition, m.Offset, m.life = b.partition, b.next, b.life
-	m.TimeUs, m.AppendTimeUs, m.DeliverAtUs = d.TimeUs, reader.AppendTimeUs, d.DeliverAtUs
-	m.Key, m.Payload = d.Key, d.Payload
-	m.Headers = nil
-	if len(d.Headers) > 0 {
-		// Each message has its own part, as it may be kept; many share an allocation.
-		if cap(b.headers)-len(b.headers) < len(d.Headers) {
-			b.headers = make([]Header, 0, max(len(d.Headers), headersAtOnce))
-		}
-		from := len(b.headers)
-		for _, header := range d.Headers {
-			b.headers = append(b.headers, Header(header))
-		}
-		m.Headers = b.headers[from:len(b.headers):len(b.headers)]
-	}
+	m.Partition, m.Offset, m.life, m.AppendTimeUs = b.partition, b.next, b.life, reader.AppendTimeUs
 	m.DeliveryCount, m.FirstDeliveredUs = 1, 0
 	if len(b.redeliveries) > 0 {
 		at := sort.Search(len(b.redeliveries), func(i int) bool { return b.redeliveries[i].Offset >= b.next })
@@ -191,6 +188,26 @@ func (b *MessageBatch) Next(m *Message) bool {
 	}
 	b.step()
 	return true
+}
+
+func (b *MessageBatch) decode(reader *batch.Reader, index uint32, m *Message) error {
+	d := &b.decoded
+	if err := reader.Read(index, d); err != nil {
+		return err
+	}
+	m.TimeUs, m.DeliverAtUs, m.Key, m.Payload, m.Headers = d.TimeUs, d.DeliverAtUs, d.Key, d.Payload, nil
+	if len(d.Headers) > 0 {
+		// Each message has its own part, as it may be kept; many share an allocation.
+		if cap(b.headers)-len(b.headers) < len(d.Headers) {
+			b.headers = make([]Header, 0, len(d.Headers)*int(min(b.count, uint64(max(headersAtOnce/len(d.Headers), 1)))))
+		}
+		from := len(b.headers)
+		for _, header := range d.Headers {
+			b.headers = append(b.headers, Header(header))
+		}
+		m.Headers = b.headers[from:len(b.headers):len(b.headers)]
+	}
+	return nil
 }
 
 // One at a time is in memory, beside what the application keeps.
@@ -203,9 +220,9 @@ func (b *MessageBatch) unpack(at int) error {
 }
 
 func (b *MessageBatch) stopAt(err error) bool {
-	b.err = b.errorAt(b.next, err)
+	b.err = errorAt(b.partition, b.next, err)
 	if b.unreadable != nil {
-		b.unreadable(b.err)
+		b.unreadable.Store(b.err)
 	}
 	return false
 }

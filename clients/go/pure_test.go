@@ -205,9 +205,9 @@ func TestManyPartitionsHaveFewOpenBatches(t *testing.T) {
 func TestAnswersAreJoinedAndKeepTheirOrder(t *testing.T) {
 	var q answerQueue
 	for _, offset := range []uint64{3, 4, 7, 5} {
-		q.add(AnswerAcknowledge, wire.Range{First: offset, Last: offset}, 0)
+		q.add(answer{kind: AnswerAcknowledge}, wire.Range{First: offset, Last: offset})
 	}
-	q.add(AnswerUnacknowledge, wire.Range{First: 6, Last: 6}, 50)
+	q.add(answerOf(AnswerUnacknowledge, 50*time.Millisecond), wire.Range{First: 6, Last: 6})
 	first := q.take()
 	if !slices.Equal(first.ranges, []wire.Range{{First: 3, Last: 5}, {First: 7, Last: 7}}) || first.given != 4 {
 		t.Errorf("%+v", first)

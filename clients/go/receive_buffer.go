@@ -2,6 +2,7 @@ package andyx
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,14 +28,34 @@ type receivedBatches struct {
 	batches      []byte
 	ranges       []wire.Range
 	redeliveries []wire.Redelivery
-	credit       credit
+	credit       credit      // not yet counted as taken
+	arrivedMs    int64       // set only on adaptive streams
+	split        *splitFrame // nil until the first message is handed out singly
+}
+
+// handedOut describes the messages that one Poll returns.
+type handedOut struct {
+	received *receivedBatches
+	life     uint32
+	progress *batchProgress // for a whole frame; nil for a single message
+	offset   uint64         // of the single message
+}
+
+// streamRules holds what was negotiated for the most recent stream of a partition.
+type streamRules struct {
+	ackTimeoutMs int64 // 0: none
+	pipelined    bool  // see pipelining.go
+	deadLetters  bool  // the server supports AnswerDeadLetter
 }
 
 // Of one partition.
 type bufferSlot struct {
 	// Changes when the partition may have gone to others, or was reset: answers to what was taken before
 	// speak of the past.
-	life    uint32
+	life uint32
+	streamRules
+	pipeline
+	queue   []*receivedBatches // received, not yet taken
 	answers answerQueue
 	// The newest answers, which are most often about one message after the other. They are looked at
 	// together, when something else happens.
@@ -51,44 +72,68 @@ type bufferSlot struct {
 	sweepAt  int
 
 	revoked wire.Set // the application got these, and the server took them back: answers do not count
+	pending uint64   // unconfirmed answers
 	retries uint64   // unconfirmed answers that ask for a redelivery; see key_order.go
 
 	credit   credit // taken, not yet granted back
 	withheld credit // granted when the application takes messages again
-	waiting  int    // received, not yet taken
+	buffered uint64 // the message credit of the frames in the queue
 
 	answersDue, creditDue bool // in the lists of work
+	answersWait           bool // the stream takes the next answers when it gets a confirmation
+	isReady               bool // in receiveBuffer.ready
 }
 
 // Partitions that have answers to send, or credit to grant.
-type bufferWork struct{ answers, credit []uint32 }
+type bufferWork struct {
+	answers, credit []uint32
+	received        int // how often OnReceived must be called
+}
 
 // receiveBuffer is the callers' side of a consumer: received messages wait here until the application takes
 // them, its answers until the client's loop sends them. Knows what the application has and has not answered,
 // or has not looked at. Safe for concurrent use.
 type receiveBuffer struct {
 	options *ConsumerOptions
-	workDue func() // takeWork() is to follow, on the loop; called with the mutex held
+	now     func() time.Duration // a monotonic clock
+	workDue func()               // takeWork() is to follow, on the loop; called with the mutex held
 
 	mutex       sync.Mutex
-	slots       []bufferSlot // by partition; their number only grows
-	queue       []receivedBatches
+	slots       []bufferSlot     // by partition; their number only grows
+	ready       partitionList    // partitions that may have messages to hand out, in turn
+	kind        SubscriptionType // as the server has reported it
+	keyOrdered  bool
+	leaseUntil  time.Duration // of the attachment; see pipelining.go
 	work        bufferWork
 	workTold    bool
 	unconfirmed uint64 // answers, by message
 	confirmed   uint64 // or refused
 	late        uint64 // acknowledgements that did not count, and have not been reported yet
+	unsupported *Error // an answer that the server does not support, and that has not been reported yet
 	failed      *Error
 	stats       ConsumerStats
 	each        credit // of each partition
 	active      bool   // the application has taken something, or answered, since the last look
 	activeAt    int64
+	isStarved   bool // the latest Poll found no message
 	withholds   bool // some slot does
 
 	unreadable atomic.Pointer[Error] // what the application came upon in a batch
 
 	changed chan struct{} // closed when something has, while somebody waits
 	waiters int
+}
+
+func (b *receiveBuffer) init(options *ConsumerOptions, now func() time.Duration, workDue func()) {
+	b.options, b.now, b.workDue = options, now, workDue
+	b.kind, b.keyOrdered = options.Type, options.KeyOrdered
+}
+
+// describe records the subscription's type and key ordering, which can change each time the consumer attaches.
+func (b *receiveBuffer) describe(kind SubscriptionType, keyOrdered bool) {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	b.kind, b.keyOrdered = kind, keyOrdered
 }
 
 func (b *receiveBuffer) tellWaiters() {
@@ -132,11 +177,11 @@ func (b *receiveBuffer) grow(partitions int) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	for len(b.slots) < partitions {
-		b.slots = append(b.slots, bufferSlot{sweepAt: fewTakenBatches})
+		b.slots = append(b.slots, bufferSlot{sweepAt: fewTakenBatches, streamRules: streamRules{ackTimeoutMs: b.options.AckTimeout.Milliseconds()}})
 	}
 	share := max(partitions, 1)
 	b.each.bytes = uint64(max(b.options.CreditBytes/share, minCreditBytes))
-	b.each.messages = uint64(max(b.options.CreditMessages/share, 1))
+	b.each.messages = uint64(max(orDefault(b.options.CreditMessages, defaultCreditMessages)/share, 1))
 }
 
 func (b *receiveBuffer) add(received receivedBatches) {
@@ -145,45 +190,107 @@ func (b *receiveBuffer) add(received receivedBatches) {
 	b.stats.MessagesReceived += received.credit.messages
 	b.stats.BytesReceived += uint64(len(received.batches))
 	b.stats.BufferedBytes += len(received.batches)
-	b.slots[received.partition].waiting++
-	b.queue = append(b.queue, received)
-	b.tellWaiters()
-	if b.options.OnReceived != nil {
+	slot := &b.slots[received.partition]
+	slot.queue = append(slot.queue, &received)
+	slot.buffered += received.credit.messages
+	if b.offer(received.partition) && b.options.OnReceived != nil {
 		b.options.OnReceived()
 	}
 }
 
+// canHandOut reports whether a partition has a message for the application, without checking the lease.
+func (b *receiveBuffer) canHandOut(slot *bufferSlot) bool {
+	switch {
+	case len(slot.queue) == 0:
+		return false
+	case slot.pipelined:
+		return !slot.hasCurrent && slot.retries == 0 && slot.pending < uint64(b.options.MaxUnconfirmedAcks)
+	default:
+		return !b.keyOrdered || slot.retries == 0
+	}
+}
+
+// offer wakes waiting callers if a partition has a message for them, and reports whether it has.
+func (b *receiveBuffer) offer(partition uint32) bool {
+	slot := &b.slots[partition]
+	if !b.canHandOut(slot) {
+		return false
+	}
+	if !slot.isReady {
+		slot.isReady = true
+		b.ready.push(partition)
+	}
+	b.tellWaiters()
+	return true
+}
+
+// offerAgain offers messages that had to wait. OnReceived is called on the loop, because the caller may be the
+// application, which may hold a lock.
+func (b *receiveBuffer) offerAgain(partition uint32) {
+	if !b.slots[partition].isReady && b.offer(partition) && b.options.OnReceived != nil {
+		b.work.received++
+		b.tellWork()
+	}
+}
+
 // The next messages, with how far the application comes in them. Waits for some while the context lasts.
-func (b *receiveBuffer) take(ctx context.Context) (*receivedBatches, *batchProgress, uint32, *Error) {
+func (b *receiveBuffer) take(ctx context.Context) (handedOut, *Error) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	for {
 		b.resume()
-		for at := b.nextReady(); at >= 0; at = b.nextReady() {
-			received := b.queue[at]
-			copy(b.queue[1:at+1], b.queue[:at])
-			b.queue[0] = receivedBatches{}
-			b.queue = b.queue[1:]
-			if progress := b.handOut(&received); progress != nil {
-				return &received, progress, b.slots[received.partition].life, nil
+		for partition, some := b.ready.pop(); some; partition, some = b.ready.pop() {
+			slot := &b.slots[partition]
+			slot.isReady = false
+			if !b.canHandOut(slot) || (slot.pipelined && !b.hasLease(slot)) {
+				continue
+			}
+			out := handedOut{received: slot.queue[0], life: slot.life}
+			found := false
+			if slot.pipelined || b.kind == SubscriptionQueue {
+				out.offset, found = b.handOutOne(partition)
+			} else {
+				out.progress = b.handOut(out.received)
+				found = out.progress != nil
+			}
+			b.offerAgain(partition)
+			if found {
+				b.isStarved = false
+				return out, nil
 			}
 		}
+		b.isStarved = true
 		if b.failed != nil {
-			return nil, nil, 0, b.failed
+			return handedOut{}, b.failed
 		}
 		if _, err := b.await(ctx, 0); err != nil {
-			return nil, nil, 0, err
+			return handedOut{}, err
 		}
 	}
+}
+
+// takeFrame removes the first frame of a partition's queue, and counts the rest of its credit as taken.
+func (b *receiveBuffer) takeFrame(slot *bufferSlot) {
+	b.countTaken(slot, slot.queue[0])
+	slot.queue[0] = nil
+	if len(slot.queue) == 1 {
+		slot.queue = slot.queue[:0] // keeps the memory for the next frame
+	} else {
+		slot.queue = slot.queue[1:]
+	}
+}
+
+func (b *receiveBuffer) countTaken(slot *bufferSlot, received *receivedBatches) {
+	b.stats.BufferedBytes -= len(received.batches)
+	slot.buffered -= received.credit.messages
+	slot.credit.add(received.credit)
 }
 
 // Nil: the application has answered all of it already.
 func (b *receiveBuffer) handOut(received *receivedBatches) *batchProgress {
 	slot := &b.slots[received.partition]
 	b.settleNewest(received.partition)
-	b.stats.BufferedBytes -= len(received.batches)
-	slot.waiting--
-	slot.credit.add(received.credit)
+	b.takeFrame(slot)
 	if !b.canWaitForCredit(slot) {
 		b.creditDue(received.partition)
 	}
@@ -198,36 +305,47 @@ func (b *receiveBuffer) handOut(received *receivedBatches) *batchProgress {
 	if len(received.ranges) == 0 {
 		return nil
 	}
-	if len(slot.taken) >= slot.sweepAt || b.options.KeyOrdered { // with key order, each one keeps its bytes
+	if len(slot.taken) >= slot.sweepAt || b.keyOrdered { // with key order, each one keeps its bytes
 		slot.sweep()
 	}
 	progress := &batchProgress{
 		ranges: received.ranges, count: wire.CountOf(received.ranges),
-		closes: b.options.AckTimeout > 0 || b.options.Handler != nil || b.options.KeyOrdered,
-		timed:  b.options.AckTimeout > 0,
+		closes: slot.ackTimeoutMs > 0 || b.options.Handler != nil || b.keyOrdered,
+		timed:  slot.ackTimeoutMs > 0,
 	}
-	if b.options.KeyOrdered {
+	if b.keyOrdered {
 		progress.source = received
 	}
 	slot.taken = append(slot.taken, progress)
 	for _, r := range received.ranges {
-		slot.inHand.Add(r)
-		if !slot.revoked.Empty() {
-			slot.revoked.Remove(r)
-		}
-		if !slot.doubtful.Empty() {
-			for _, one := range slot.doubtful.Common(r) {
-				slot.copies.Add(one)
-			}
-			slot.doubtful.Remove(r)
-		}
+		slot.hold(r)
 	}
 	return progress
 }
 
+// hold records that the application has received these messages.
+func (s *bufferSlot) hold(r wire.Range) {
+	s.inHand.Add(r)
+	if !s.revoked.Empty() {
+		s.revoked.Remove(r)
+	}
+	if !s.doubtful.Empty() {
+		for _, one := range s.doubtful.Common(r) {
+			s.copies.Add(one)
+		}
+		s.doubtful.Remove(r)
+	}
+}
+
 // Small grants wait for more, as long as the server can't run out of credit meanwhile.
 func (b *receiveBuffer) canWaitForCredit(slot *bufferSlot) bool {
-	return slot.waiting > 0 && slot.credit.bytes < b.each.bytes/4 && slot.credit.messages < b.each.messages/4
+	if slot.credit.bytes >= b.each.bytes/4 || slot.credit.messages >= b.each.messages/4 {
+		return false
+	}
+	if b.kind == SubscriptionQueue { // the server derives the prefetch from the credit that is returned
+		return slot.credit.messages < slot.buffered
+	}
+	return slot.pipelined || len(slot.queue) > 0
 }
 
 // The application takes messages.
@@ -257,46 +375,33 @@ func (b *receiveBuffer) dropUnseen(partition uint32, gone []wire.Range) {
 			}
 		}
 	}
-	if slot.waiting == 0 {
+	if len(slot.queue) == 0 {
 		return
 	}
 	var set wire.Set
 	for _, r := range gone {
 		set.Add(r)
 	}
-	kept := b.queue[:0]
-	for _, received := range b.queue {
-		if received.partition == partition {
-			var left []wire.Range
-			for _, r := range received.ranges {
-				left = append(left, set.Others(r)...)
-			}
-			if received.ranges = left; len(left) == 0 {
-				b.stats.BufferedBytes -= len(received.batches)
-				slot.waiting--
-				slot.credit.add(received.credit)
-				b.creditDue(partition)
-				continue
-			}
+	slot.queue = slices.DeleteFunc(slot.queue, func(received *receivedBatches) bool {
+		var left []wire.Range
+		for _, r := range received.ranges {
+			left = append(left, set.Others(r)...)
 		}
-		kept = append(kept, received)
-	}
-	clear(b.queue[len(kept):])
-	b.queue = kept
+		if received.ranges = left; len(left) > 0 {
+			return false
+		}
+		b.countTaken(slot, received)
+		b.creditDue(partition)
+		return true
+	})
 }
 
 func (b *receiveBuffer) dropReceived(partition uint32) {
-	kept := b.queue[:0]
-	for _, received := range b.queue {
-		if received.partition == partition {
-			b.stats.BufferedBytes -= len(received.batches)
-		} else {
-			kept = append(kept, received)
-		}
+	slot := &b.slots[partition]
+	for _, received := range slot.queue {
+		b.stats.BufferedBytes -= len(received.batches)
 	}
-	clear(b.queue[len(kept):])
-	b.queue = kept
-	b.slots[partition].waiting = 0
+	slot.queue, slot.buffered = nil, 0
 }
 
 // ---- What the application has taken ----
@@ -360,23 +465,24 @@ func (b *receiveBuffer) toExtend(now int64) [][]wire.Range {
 	unseen := make([][]wire.Range, len(b.slots))
 	some := false
 	for i := range b.slots {
-		var moved bool
-		unseen[i], moved = b.slots[i].recentAndUnseen()
+		slot := &b.slots[i]
+		if slot.pipelined || slot.ackTimeoutMs == 0 { // the server runs no timeout
+			continue
+		}
+		recent, moved := slot.recentAndUnseen()
+		unseen[i] = slot.appendReceived(recent)
 		active = active || moved
-	}
-	b.addReceived(unseen)
-	for _, ranges := range unseen {
-		some = some || len(ranges) > 0
+		some = some || len(unseen[i]) > 0
 	}
 	if active || !some {
 		b.activeAt = now
 	}
-	if now-b.activeAt < b.options.AckTimeout.Milliseconds() {
-		return unseen
-	}
 	for i := range b.slots {
+		if len(unseen[i]) == 0 || now-b.activeAt < b.slots[i].ackTimeoutMs {
+			continue
+		}
 		b.settleNewest(uint32(i))
-		if b.options.Type == SubscriptionShared || !b.slots[i].inHand.Empty() {
+		if b.kind.isShared() || !b.slots[i].inHand.Empty() {
 			b.returnUnseen(uint32(i))
 			unseen[i] = nil
 		}
@@ -389,7 +495,9 @@ func (b *receiveBuffer) returnAll() {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	for i := range b.slots {
-		b.returnUnseen(uint32(i))
+		if !b.slots[i].pipelined { // dropping its messages would let later ones overtake them
+			b.returnUnseen(uint32(i))
+		}
 	}
 }
 
@@ -399,15 +507,15 @@ func (b *receiveBuffer) returnUnseen(partition uint32) {
 		slot.inHand.Remove(r)
 		b.giveBack(partition, r)
 	}
-	if slot.waiting > 0 {
-		b.returnReceived(partition)
-	}
+	b.returnReceived(partition)
 }
 
-func (b *receiveBuffer) addReceived(ranges [][]wire.Range) {
-	for _, received := range b.queue {
-		ranges[received.partition] = append(ranges[received.partition], received.ranges...)
+// appendReceived appends the offsets of the messages in the queue.
+func (s *bufferSlot) appendReceived(ranges []wire.Range) []wire.Range {
+	for _, received := range s.queue {
+		ranges = append(ranges, received.ranges...)
 	}
+	return ranges
 }
 
 // What the application got and has not answered; `unseen` is that of takeUnseen.
@@ -430,22 +538,16 @@ func (b *receiveBuffer) takeUnseen() [][]wire.Range {
 	defer b.mutex.Unlock()
 	unseen := make([][]wire.Range, len(b.slots))
 	for i := range b.slots {
-		unseen[i] = b.slots[i].takeBack()
-		b.slots[i].waiting = 0
+		unseen[i] = b.slots[i].appendReceived(b.slots[i].takeBack())
+		b.dropReceived(uint32(i))
 	}
-	b.addReceived(unseen)
-	b.queue = nil
-	b.stats.BufferedBytes = 0
 	return unseen
 }
 
 // Its credit is held back until the application takes messages again.
 func (b *receiveBuffer) returnReceived(partition uint32) {
 	slot := &b.slots[partition]
-	for _, received := range b.queue {
-		if received.partition != partition {
-			continue
-		}
+	for _, received := range slot.queue {
 		for _, r := range received.ranges {
 			b.giveBack(partition, r)
 		}
@@ -455,11 +557,13 @@ func (b *receiveBuffer) returnReceived(partition uint32) {
 	b.dropReceived(partition)
 }
 
+// giveBack returns prefetched messages. On a pipelined stream, that would also take back the current message, so
+// they are only dropped. This happens only if the stream is about to end, and the server then redelivers them.
 func (b *receiveBuffer) giveBack(partition uint32, r wire.Range) {
-	b.slots[partition].answers.add(AnswerGiveBack, r, 0)
-	b.slots[partition].retries += r.Count()
-	b.unconfirmed += r.Count()
-	b.answersDue(partition)
+	if !b.slots[partition].pipelined {
+		b.queueAnswer(partition, answer{kind: AnswerGiveBack}, r)
+		b.answersDue(partition)
+	}
 }
 
 // The partition goes to another consumer, and these came nevertheless.
@@ -479,7 +583,8 @@ func (b *receiveBuffer) giveBackReceived(partition uint32) {
 
 // ---- Answers of the application ----
 
-func (b *receiveBuffer) answerMessage(kind AnswerKind, m *Message, delayMs uint32) {
+func (b *receiveBuffer) answerMessage(given answer, m *Message) {
+	kind := given.kind
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	if b.failed != nil || int(m.Partition) >= len(b.slots) {
@@ -492,15 +597,16 @@ func (b *receiveBuffer) answerMessage(kind AnswerKind, m *Message, delayMs uint3
 		b.countRefused(kind, 1) // somebody else has it now, or gets it again
 		return
 	}
-	if slot.newestGiven && kind == slot.newestKind && delayMs == 0 && m.Offset == slot.newest.Last+1 {
+	if slot.newestGiven && kind == slot.newestKind && m.Offset == slot.newest.Last+1 {
 		slot.newest.Last++
 		return
 	}
-	b.answer(kind, m.Partition, wire.Range{First: m.Offset, Last: m.Offset}, delayMs)
+	kind = b.answer(given, m.Partition, wire.Range{First: m.Offset, Last: m.Offset})
 	b.keepKeyOrder(kind, m.Partition)
 }
 
-func (b *receiveBuffer) answerRanges(kind AnswerKind, partition uint32, ranges func() []wire.Range, delayMs uint32, life *uint32) {
+func (b *receiveBuffer) answerRanges(given answer, partition uint32, ranges func() []wire.Range, life *uint32) {
+	kind := given.kind
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	b.active = true
@@ -511,7 +617,7 @@ func (b *receiveBuffer) answerRanges(kind AnswerKind, partition uint32, ranges f
 		case !open || (life != nil && *life != b.slots[partition].life):
 			b.countRefused(kind, r.Count())
 		default:
-			b.answer(kind, partition, r, delayMs)
+			kind = b.answer(given, partition, r)
 		}
 	}
 	if open {
@@ -519,29 +625,41 @@ func (b *receiveBuffer) answerRanges(kind AnswerKind, partition uint32, ranges f
 	}
 }
 
-func (b *receiveBuffer) answer(kind AnswerKind, partition uint32, r wire.Range, delayMs uint32) {
+// answer records an answer of the application, and returns the kind that is sent for it.
+func (b *receiveBuffer) answer(given answer, partition uint32, r wire.Range) AnswerKind {
 	b.settleNewest(partition)
 	slot := &b.slots[partition]
+	if given.kind == AnswerDeadLetter && !slot.deadLetters {
+		b.unsupported = needsNewerServer("DeadLetter")
+		b.unsupported.Message += "; the message was unacknowledged instead"
+		given = answer{kind: AnswerUnacknowledge}
+	}
+	switch kind := given.kind; {
+	case slot.pipelined:
+		b.answerPipelined(partition, given, r)
+		return kind
 	// A copy of the message, if there is one, is dropped at once.
-	if delayMs == 0 && !kind.retries() && slot.copies.Empty() {
+	case kind != AnswerDeadLetter && !kind.retries() && slot.copies.Empty():
 		slot.newest, slot.newestKind, slot.newestGiven = r, kind, true
-	} else {
-		b.settle(partition, kind, r, delayMs)
+	default:
+		b.settle(partition, given, r)
 	}
 	b.answersDue(partition)
+	return given.kind
 }
 
 func (b *receiveBuffer) settleNewest(partition uint32) {
 	if slot := &b.slots[partition]; slot.newestGiven {
 		slot.newestGiven = false
-		b.settle(partition, slot.newestKind, slot.newest, 0)
+		b.settle(partition, answer{kind: slot.newestKind}, slot.newest)
 	}
 }
 
-func (b *receiveBuffer) settle(partition uint32, kind AnswerKind, r wire.Range, delayMs uint32) {
-	slot := &b.slots[partition]
+func (b *receiveBuffer) settle(partition uint32, given answer, r wire.Range) {
+	slot, kind := &b.slots[partition], given.kind
 	if kind != AnswerExtend {
 		slot.inHand.Remove(r)
+		slot.recent.Remove(r)
 	}
 	if !slot.doubtful.Empty() && kind != AnswerExtend {
 		if again := slot.doubtful.Common(r); kind.settles() && len(again) > 0 {
@@ -557,10 +675,16 @@ func (b *receiveBuffer) settle(partition uint32, kind AnswerKind, r wire.Range, 
 			b.dropUnseen(partition, again)
 		}
 	}
-	if kind.retries() {
+	b.queueAnswer(partition, given, r)
+}
+
+func (b *receiveBuffer) queueAnswer(partition uint32, given answer, r wire.Range) {
+	slot := &b.slots[partition]
+	if given.kind.retries() {
 		slot.retries += r.Count()
 	}
-	slot.answers.add(kind, r, delayMs)
+	slot.answers.add(given, r)
+	slot.pending += r.Count()
 	b.unconfirmed += r.Count()
 }
 
@@ -587,6 +711,10 @@ func (b *receiveBuffer) flushAnswers(ctx context.Context) *Error {
 			}
 		}
 	}
+	if err := b.unsupported; err != nil {
+		b.unsupported = nil
+		return err
+	}
 	if late := b.late; late > 0 {
 		b.late = 0
 		return fail(ErrNotYours, "%s came too late to count: this consumer no longer held the message", counted(late, "acknowledgement")).
@@ -598,7 +726,7 @@ func (b *receiveBuffer) flushAnswers(ctx context.Context) *Error {
 // ---- Answers to the server; the client's loop ----
 
 func (b *receiveBuffer) answersDue(partition uint32) {
-	if slot := &b.slots[partition]; !slot.answersDue {
+	if slot := &b.slots[partition]; !slot.answersDue && !slot.answersWait {
 		slot.answersDue = true
 		b.work.answers = append(b.work.answers, partition)
 		b.tellWork()
@@ -648,10 +776,18 @@ func (b *receiveBuffer) takeAnswers(partition uint32) (answerGroup, bool) {
 	defer b.mutex.Unlock()
 	b.settleNewest(partition)
 	slot := &b.slots[partition]
+	slot.answersWait = false
 	if slot.answers.empty() {
 		return answerGroup{}, false
 	}
 	return slot.answers.take(), true
+}
+
+// answersWait stops a partition's answers from waking the loop, until takeAnswers is called or the stream ends.
+func (b *receiveBuffer) answersWait(partition uint32) {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	b.slots[partition].answersWait = true
 }
 
 func (b *receiveBuffer) answersConfirmed(partition uint32, group answerGroup) {
@@ -683,12 +819,18 @@ func (b *receiveBuffer) answersAgain(partition uint32, group answerGroup) {
 func (b *receiveBuffer) done(partition uint32, group answerGroup) {
 	b.unconfirmed -= group.given
 	b.confirmed += group.given
-	if slot := &b.slots[partition]; group.kind.retries() {
+	slot := &b.slots[partition]
+	slot.pending -= group.given
+	if group.kind.retries() {
 		slot.retries -= group.given
-		if b.options.KeyOrdered && slot.retries == 0 && slot.waiting > 0 && b.options.OnReceived != nil {
-			b.options.OnReceived()
+	}
+	if slot.pipelined && !slot.settled.Empty() { // the server no longer delivers these
+		for _, r := range group.ranges {
+			b.dropUnseen(partition, slot.settled.Common(r))
+			slot.settled.Remove(r)
 		}
 	}
+	b.offerAgain(partition)
 	b.tellWaiters()
 }
 
@@ -727,10 +869,13 @@ func (b *receiveBuffer) allAnswersDue() {
 
 // ---- The stream of a partition ----
 
-func (b *receiveBuffer) streamOpened(partition uint32) {
+// streamOpened applies the rules of a new stream.
+func (b *receiveBuffer) streamOpened(partition uint32, rules streamRules, leaseUntil time.Duration) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	if b.slots[partition].newestGiven || !b.slots[partition].answers.empty() {
+	b.settleNewest(partition)
+	b.slots[partition].streamRules, b.slots[partition].pipeline = rules, pipeline{leaseUntil: leaseUntil}
+	if !b.slots[partition].answers.empty() {
 		b.answersDue(partition)
 	}
 }
@@ -749,6 +894,7 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 	defer b.mutex.Unlock()
 	b.settleNewest(partition)
 	slot := &b.slots[partition]
+	b.dropReceived(partition)
 	for i := len(unconfirmed) - 1; i >= 0; i-- {
 		if keep && unconfirmed[i].kind.settles() {
 			slot.answers.putBack(unconfirmed[i])
@@ -756,13 +902,16 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 			b.refuse(partition, unconfirmed[i]) // the message is delivered again by itself
 		}
 	}
-	if b.options.KeyOrdered {
+	slot.answersWait, slot.hasCurrent = false, false
+	if b.keyOrdered {
 		// No stream is left that could take unread messages back after an unacknowledgement.
 		for _, r := range slot.takeBack() {
 			slot.inHand.Remove(r)
 		}
 	}
-	if keep {
+	switch {
+	case keep && slot.pipelined: // the next stream gets its credit only after these answers
+	case keep:
 		for _, r := range slot.inHand.Ranges() {
 			slot.doubtful.Add(r)
 		}
@@ -773,7 +922,7 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 				}
 			}
 		}
-	} else {
+	default:
 		b.refuse(partition, slot.answers.clear()...)
 		slot.life++
 		slot.inHand.Clear()
@@ -784,7 +933,6 @@ func (b *receiveBuffer) streamEnded(partition uint32, unconfirmed []answerGroup,
 	slot.revoked.Clear()
 	slot.taken = nil
 	slot.recent.Clear()
-	b.dropReceived(partition)
 	slot.credit, slot.withheld = credit{}, credit{}
 }
 
@@ -804,4 +952,25 @@ func (b *receiveBuffer) fail(reason *Error) {
 	if b.options.OnReceived != nil {
 		b.options.OnReceived()
 	}
+}
+
+// partitionList is a first-in, first-out list that reuses its memory.
+type partitionList struct {
+	items []uint32
+	head  int
+}
+
+func (l *partitionList) push(partition uint32) {
+	if l.head > len(l.items)/2 {
+		l.items, l.head = l.items[:copy(l.items, l.items[l.head:])], 0
+	}
+	l.items = append(l.items, partition)
+}
+
+func (l *partitionList) pop() (uint32, bool) {
+	if l.head == len(l.items) {
+		return 0, false
+	}
+	l.head++
+	return l.items[l.head-1], true
 }

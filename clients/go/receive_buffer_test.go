@@ -19,7 +19,7 @@ func newTestConsumer(t *testing.T, options ConsumerOptions) *Consumer {
 		t.Fatal(err)
 	}
 	c := &Consumer{&consumerImpl{options: options}}
-	c.impl.buffer = receiveBuffer{options: &c.impl.options, workDue: func() {}}
+	c.impl.buffer.init(&c.impl.options, func() time.Duration { return 0 }, func() {})
 	c.impl.buffer.grow(1)
 	return c
 }

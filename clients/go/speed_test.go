@@ -55,7 +55,7 @@ func BenchmarkReceive(b *testing.B) {
 		b.Fatal(err)
 	}
 	c := Consumer{&consumerImpl{options: options}}
-	c.impl.buffer = receiveBuffer{options: &c.impl.options, workDue: func() {}}
+	c.impl.buffer.init(&c.impl.options, func() time.Duration { return 0 }, func() {})
 	c.impl.buffer.grow(1)
 	var message Message
 	b.ReportAllocs()

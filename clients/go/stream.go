@@ -2,6 +2,7 @@ package andyx
 
 import (
 	"sort"
+	"time"
 
 	"github.com/andyx/andyx/clients/go/internal/protocol"
 	"github.com/andyx/andyx/clients/go/internal/wire"
@@ -22,8 +23,11 @@ type stream struct {
 	node      uint32 // that the link leads to
 	id        uint32
 
-	isOpen      bool // the server has confirmed it
-	givesBack   bool // the server knows AnswerGiveBack
+	isOpen    bool // the server has confirmed it
+	givesBack bool // the server knows AnswerGiveBack
+	streamRules
+	adaptive    bool   // the server adapts the prefetch
+	heldCredit  credit // granted when the answers from the previous stream have been sent
 	retiring    bool
 	ended       bool // replies that are under way are dropped
 	nextAnswer  uint64
@@ -42,16 +46,23 @@ func (c *consumerImpl) openStream(partition uint32, epoch uint64, l *link) {
 	c.streams[partition] = s
 	l.streams[s.id] = s
 	each := c.buffer.each // written on the loop only
+	if c.buffer.mustAnswerFirst(partition) {
+		s.heldCredit, each = each, credit{}
+	}
+	const inherit = true
+	s.adaptive = c.buffer.kind == SubscriptionQueue && c.options.CreditMessages == 0
 	request := wire.Ask(protocol.BodyStreamOpen, c.topicID, partition, c.attachment.subscriptionID, epoch, s.id,
-		each.bytes, each.messages, uint32(c.options.AckTimeout.Milliseconds()), c.options.MaxDeliveries)
+		each.bytes, each.messages, uint32(c.options.AckTimeout.Milliseconds()), c.options.MaxDeliveries,
+		inherit, c.options.MaxUnconfirmedAcks > 0, s.adaptive)
+	leaseUntil := c.attachment.leaseFromNow()
 	l.call(request, func(body any, err *Error) {
 		if !s.ended {
-			s.opened(body, err)
+			s.opened(body, err, leaseUntil)
 		}
 	})
 }
 
-func (s *stream) opened(body any, err *Error) {
+func (s *stream) opened(body any, err *Error, leaseUntil time.Duration) {
 	reply, err := expect[*wire.StreamOpenReply](body, err)
 	if err != nil {
 		s.endedByServer(err, err.Code == ErrUnknownPartition, err.Retriable || err.Code == ErrConnectionLost)
@@ -59,8 +70,14 @@ func (s *stream) opened(body any, err *Error) {
 	}
 	s.isOpen = true
 	s.givesBack = reply.GivesBack
+	s.streamRules = streamRules{
+		ackTimeoutMs: orDefault(int64(reply.AckTimeoutMs), s.consumer.options.AckTimeout.Milliseconds()),
+		pipelined:    reply.Pipelined, deadLetters: reply.DeadLetters,
+	}
+	s.consumer.buffer.streamOpened(s.partition, s.streamRules, leaseUntil)
+	s.consumer.watchAckTimeout(s.streamRules)
 	s.consumer.streamOpened(s.partition)
-	s.consumer.buffer.streamOpened(s.partition)
+	s.sendAnswers()
 	s.retireIfAnswered()
 }
 
@@ -104,7 +121,7 @@ func (s *stream) close(keep bool, unseen []wire.Range) {
 	if ranges := s.consumer.buffer.inHand(s.partition, unseen); len(ranges) <= maxRangesPerAnswer {
 		inHand = wire.Ranges(ranges)
 	}
-	if s.givesBack {
+	if s.givesBack && !s.pipelined { // there it would also take back the message in hand
 		s.answerApart(AnswerGiveBack, unseen)
 	}
 	// Streams of other consumers on this connection stay: the server can't tell whose they are.
@@ -144,29 +161,50 @@ func (s *stream) deliver(body *wire.Deliver) {
 		buffer.giveBackRanges(s.partition, body.Ranges)
 		return
 	}
-	buffer.add(receivedBatches{
+	received := receivedBatches{
 		partition: s.partition, batches: body.Batches, ranges: body.Ranges, redeliveries: body.Redeliveries,
 		credit: credit{body.ChargedBytes, wire.CountOf(body.Ranges)},
-	})
+	}
+	if c := s.consumer; s.adaptive {
+		received.arrivedMs = c.core.loop.now()
+		if !c.staleTimer.armed() {
+			c.staleTimer.start(maxBufferedMs, c.giveBackStale)
+		}
+	}
+	buffer.add(received)
 }
 
 func (s *stream) grantCredit() {
-	if granted := s.consumer.buffer.takeCredit(s.partition); granted != (credit{}) {
+	s.grant(s.consumer.buffer.takeCredit(s.partition))
+}
+
+func (s *stream) grant(granted credit) {
+	if granted != (credit{}) {
 		s.link.tell(wire.Ask(protocol.BodyCredit, s.id, granted.bytes, granted.messages))
 	}
 }
 
 // ---- Answers ----
 
-func (s *stream) answerRequest(kind AnswerKind, ranges []wire.Range, delayMs uint32) wire.Request {
-	return wire.Ask(protocol.BodyAnswer, s.id, uint8(kind), wire.Ranges(ranges), delayMs)
+func (s *stream) answerRequest(given answer, ranges []wire.Range) wire.Request {
+	var reason any // nil: omitted
+	if given.reason != "" {
+		reason = given.reason
+	}
+	return wire.Ask(protocol.BodyAnswer, s.id, uint8(given.kind), wire.Ranges(ranges), given.delayMs, reason)
 }
 
 // Several requests are under way at a time, and more answers gather while they are.
 func (s *stream) sendAnswers() {
-	for s.isOpen && !s.ended && len(s.unconfirmed) < mostUnconfirmed {
+	for s.isOpen && !s.ended {
+		if len(s.unconfirmed) >= mostUnconfirmed {
+			s.consumer.buffer.answersWait(s.partition)
+			return
+		}
 		group, some := s.consumer.buffer.takeAnswers(s.partition)
 		if !some {
+			s.grant(s.heldCredit)
+			s.heldCredit = credit{}
 			return
 		}
 		if group.kind == AnswerGiveBack && !s.givesBack {
@@ -176,7 +214,7 @@ func (s *stream) sendAnswers() {
 		s.nextAnswer++
 		id := s.nextAnswer
 		s.unconfirmed[id] = group
-		s.link.call(s.answerRequest(group.kind, group.ranges, group.delayMs), func(_ any, err *Error) {
+		s.link.call(s.answerRequest(group.answer, group.ranges), func(_ any, err *Error) {
 			if !s.ended {
 				s.answered(id, err)
 			}
@@ -195,7 +233,8 @@ func (s *stream) answered(id uint64, err *Error) {
 		buffer.answersConfirmed(s.partition, group)
 	} else {
 		lost := err.Code == ErrUnknownStream || err.Code == ErrStaleAttach || err.Code == ErrNotMain
-		if !lost && !err.Retriable && err.Code != ErrNotYours && group.kind.retries() && buffer.options.KeyOrdered {
+		ordered := s.pipelined || (buffer.keyOrdered && err.Code != ErrNotYours)
+		if !lost && !err.Retriable && group.kind.retries() && ordered {
 			// The server took nothing back, so only a new stream restores the order.
 			s.unconfirmed[id] = group
 			s.close(true, nil)
@@ -226,6 +265,6 @@ func (s *stream) answerApart(kind AnswerKind, ranges []wire.Range) {
 	for ranges = wire.Join(ranges); len(ranges) > 0; {
 		part := ranges[:min(len(ranges), maxRangesPerAnswer)]
 		ranges = ranges[len(part):]
-		s.link.call(s.answerRequest(kind, part, 0), func(any, *Error) {})
+		s.link.call(s.answerRequest(answer{kind: kind}, part), func(any, *Error) {})
 	}
 }

@@ -211,6 +211,27 @@ func (r *Reader) Read(index uint32, out *Decoded) error {
 	return nil
 }
 
+// ReadPlain is a faster Read for the most common kind of record, which has no key, no headers, no delivery time, and a
+// timestamp close to that of the batch. For any other record, or a corrupt one, it returns false; use Read then.
+func (r *Reader) ReadPlain(index uint32) (timeUs int64, payload []byte, ok bool) {
+	if !r.keyless || r.deliverAt != nil || index == 0 || index+1 >= r.Count {
+		return 0, nil, false
+	}
+	positions := binary.LittleEndian.Uint64(r.table[index*keylessEntry:])
+	begin, end := uint64(uint32(positions)), positions>>32
+	if begin+4 > end || end > uint64(len(r.body)) {
+		return 0, nil, false
+	}
+	record := r.body[begin:end:end]
+	switch head := binary.LittleEndian.Uint32(record); {
+	case head&0xffff80 == 0: // a timestamp of one byte, then two zeros
+		return r.firstTimeUs + unzigzag(uint64(head&0x7f)), record[3:], true
+	case head&0xffff8080 == 0x80: // one of two bytes
+		return r.firstTimeUs + unzigzag(uint64(head&0x7f|head>>8<<7)), record[4:], true
+	}
+	return 0, nil, false
+}
+
 func (r *Reader) readColumns(index uint32, out *Decoded) {
 	out.DeliverAtUs, out.MessageIDHash = 0, 0
 	if r.deliverAt != nil {

@@ -115,8 +115,20 @@ func (d *driver) createSubscription(ctx context.Context, r *request) (any, error
 		return nil, err
 	}
 	_, err = d.admin(r).CreateSubscription(ctx, r.Topic, r.Name, andyx.SubscriptionSpec{
-		Type: kind, Mode: mode, Start: r.Start.Start, KeyOrdered: r.KeyOrdered,
+		Type: kind, Mode: mode, Start: r.Start.Start, KeyOrdered: r.KeyOrdered != nil && *r.KeyOrdered, Delivery: r.delivery(),
 	})
+	return object{}, err
+}
+
+func (d *driver) alterSubscription(ctx context.Context, r *request) (any, error) {
+	change := andyx.SubscriptionChange{KeyOrdered: r.KeyOrdered, Delivery: r.delivery()}
+	if kind, given := types[r.Type]; given {
+		change.Type = &kind
+	}
+	if mode, given := modes[r.Mode]; given {
+		change.Mode = &mode
+	}
+	_, err := d.admin(r).AlterSubscription(ctx, r.Topic, r.Name, change)
 	return object{}, err
 }
 
@@ -151,6 +163,8 @@ func (d *driver) describeSubscription(ctx context.Context, r *request) (any, err
 	return object{
 		"type": nameOf(subscription.Type, types), "mode": nameOf(subscription.Mode, modes), "key_ordered": subscription.KeyOrdered,
 		"lag_messages": lag, "consumers": consumers, "partitions": partitions,
+		"ack_timeout_ms": subscription.Delivery.AckTimeout.Milliseconds(), "max_deliveries": subscription.Delivery.MaxDeliveries,
+		"backoff_ms": subscription.Delivery.Backoff.Milliseconds(), "max_backoff_ms": subscription.Delivery.MaxBackoff.Milliseconds(),
 	}, nil
 }
 
@@ -174,4 +188,38 @@ func (d *driver) read(ctx context.Context, r *request) (any, error) {
 		messages = append(messages, messageFields(&message))
 	}
 	return object{"messages": messages, "next_offset": found.NextOffset}, found.Messages.Err()
+}
+
+func (r *request) deadLetterFilter() andyx.DeadLetterFilter {
+	filter := andyx.DeadLetterFilter{Subscription: r.Subscription, Count: r.Count}
+	if r.IDs != nil {
+		filter.IDs = []andyx.DeadLetterID{}
+	}
+	for _, id := range r.IDs {
+		filter.IDs = append(filter.IDs, andyx.DeadLetterID{Partition: uint32(id[0]), Offset: id[1]})
+	}
+	return filter
+}
+
+func (d *driver) listDeadLetters(ctx context.Context, r *request) (any, error) {
+	messages := []object{}
+	err := d.clients[r.On].DeadLetters(r.Topic).List(ctx, r.deadLetterFilter(), func(letter andyx.DeadLetter) bool {
+		fields := messageFields(&letter.Message)
+		fields["subscription"], fields["reason"], fields["deliveries"] = letter.Subscription, letter.Reason, letter.Deliveries
+		fields["source_partition"], fields["source_offset"] = letter.SourcePartition, letter.SourceOffset
+		messages = append(messages, fields)
+		return true
+	})
+	return object{"messages": messages}, err
+}
+
+func (d *driver) redriveDeadLetters(ctx context.Context, r *request) (any, error) {
+	options := andyx.RedriveOptions{OnlyFailedSubscription: r.OnlyFailedSubscription}
+	count, err := d.clients[r.On].DeadLetters(r.Topic).Redrive(ctx, r.deadLetterFilter(), options)
+	return object{"count": count}, err
+}
+
+func (d *driver) discardDeadLetters(ctx context.Context, r *request) (any, error) {
+	count, err := d.clients[r.On].DeadLetters(r.Topic).Discard(ctx, r.deadLetterFilter().IDs...)
+	return object{"count": count}, err
 }

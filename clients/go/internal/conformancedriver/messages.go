@@ -186,6 +186,7 @@ func (d *driver) subscribe(ctx context.Context, r *request) (any, error) {
 		MaxDeliveries                         uint32 `json:"max_deliveries"`
 		CreditBytes                           int    `json:"credit_bytes"`
 		CreditMessages                        int    `json:"credit_messages"`
+		MaxUnconfirmedAcks                    *int64 `json:"max_unconfirmed_acks"`
 	}
 	if err := json.Unmarshal(r.Options, &options); err != nil {
 		return nil, err
@@ -202,7 +203,8 @@ func (d *driver) subscribe(ctx context.Context, r *request) (any, error) {
 		Topic: options.Topic, Subscription: options.Subscription, Name: options.Name, Type: kind, Mode: mode, Start: options.Start.Start,
 		NoCreate: options.Create != nil && !*options.Create, KeyOrdered: options.KeyOrdered, Priority: options.Priority, TakeOver: options.TakeOver,
 		AckTimeout: milliseconds(options.AckTimeoutMs), MaxDeliveries: options.MaxDeliveries, CreditBytes: options.CreditBytes,
-		CreditMessages: options.CreditMessages,
+		CreditMessages: options.CreditMessages, MaxUnconfirmedAcks: int(setting(options.MaxUnconfirmedAcks, 1)),
+		ExactType: options.Type != "", ExactMode: options.Mode != "",
 	})
 	if err != nil {
 		return nil, err
@@ -213,7 +215,8 @@ func (d *driver) subscribe(ctx context.Context, r *request) (any, error) {
 
 func (d *driver) receive(ctx context.Context, r *request) (any, error) {
 	c := d.consumers[r.On]
-	ctx, cancel := context.WithTimeout(ctx, milliseconds(r.WithinMs))
+	// Poll returns nothing if the context has already ended, even if a message is ready.
+	ctx, cancel := context.WithTimeout(ctx, milliseconds(max(r.WithinMs, 20)))
 	defer cancel()
 	messages := []object{}
 	var message andyx.Message
@@ -247,7 +250,12 @@ func (d *driver) answerMessages(_ context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	for _, one := range ranges {
-		d.consumers[r.On].Answer(kind, uint32(one[0]), andyx.OffsetRange{First: one[1], Last: one[2]}, milliseconds(r.DelayMs))
+		partition, offsets := uint32(one[0]), andyx.OffsetRange{First: one[1], Last: one[2]}
+		if kind == andyx.AnswerDeadLetter {
+			d.consumers[r.On].DeadLetterRange(partition, offsets, r.Reason)
+		} else {
+			d.consumers[r.On].Answer(kind, partition, offsets, milliseconds(r.DelayMs))
+		}
 	}
 	return object{}, nil
 }

@@ -69,14 +69,22 @@ type request struct {
 	MaxWaitMs           uint32 `json:"max_wait_ms"`
 	At, To, Start       startPosition
 	Type, Mode          string
-	KeyOrdered          bool `json:"key_ordered"`
+	KeyOrdered          *bool  `json:"key_ordered"`
+	AckTimeoutMs        *int64 `json:"ack_timeout_ms"`
+	MaxDeliveries       *int64 `json:"max_deliveries"`
+	BackoffMs           *int64 `json:"backoff_ms"`
+	MaxBackoffMs        *int64 `json:"max_backoff_ms"`
 
-	Messages json.RawMessage
-	Wait     *bool
-	Count    int
-	WithinMs int64 `json:"within_ms"`
-	Kind     string
-	DelayMs  int64 `json:"delay_ms"`
+	Subscription           string
+	IDs                    [][2]uint64
+	OnlyFailedSubscription bool `json:"only_failed_subscription"`
+
+	Messages     json.RawMessage
+	Wait         *bool
+	Count        int
+	WithinMs     int64 `json:"within_ms"`
+	Kind, Reason string
+	DelayMs      int64 `json:"delay_ms"`
 
 	Key           hexBytes
 	Batch, Frame  hexBytes
@@ -94,6 +102,24 @@ func (r *request) partition(otherwise int32) int32 {
 	return *r.Partition
 }
 
+// setting converts a number for which the suite uses 0 as "off", and omits it for the default.
+func setting(value *int64, unit int64) int64 {
+	if value == nil {
+		return 0
+	}
+	if *value == 0 {
+		return andyx.Off
+	}
+	return *value * unit
+}
+
+func (r *request) delivery() andyx.DeliverySettings {
+	span := func(ms *int64) time.Duration { return time.Duration(setting(ms, int64(time.Millisecond))) }
+	return andyx.DeliverySettings{
+		AckTimeout: span(r.AckTimeoutMs), MaxDeliveries: int(setting(r.MaxDeliveries, 1)), Backoff: span(r.BackoffMs), MaxBackoff: span(r.MaxBackoffMs),
+	}
+}
+
 var requests = map[string]func(*driver, context.Context, *request) (any, error){
 	"hello": func(*driver, context.Context, *request) (any, error) {
 		return object{"client": "go", "version": andyx.Version, "lacks": []string{}}, nil
@@ -107,6 +133,7 @@ var requests = map[string]func(*driver, context.Context, *request) (any, error){
 	"list_topics":           (*driver).listTopics,
 	"describe_topic":        (*driver).describeTopic,
 	"create_subscription":   (*driver).createSubscription,
+	"alter_subscription":    (*driver).alterSubscription,
 	"delete_subscription":   (*driver).deleteSubscription,
 	"list_subscriptions":    (*driver).listSubscriptions,
 	"describe_subscription": (*driver).describeSubscription,
@@ -122,6 +149,9 @@ var requests = map[string]func(*driver, context.Context, *request) (any, error){
 	"answer":                (*driver).answerMessages,
 	"flush_answers":         (*driver).flushAnswers,
 	"assigned":              (*driver).assigned,
+	"list_dead_letters":     (*driver).listDeadLetters,
+	"redrive_dead_letters":  (*driver).redriveDeadLetters,
+	"discard_dead_letters":  (*driver).discardDeadLetters,
 	"partition_of":          partitionOf,
 	"encode_batch":          encodeBatch,
 	"decode_batch":          decodeBatch,
@@ -141,14 +171,16 @@ func choose[T any](word string, otherwise T, values map[string]T) (T, error) {
 }
 
 var (
-	types        = map[string]andyx.SubscriptionType{"unique": andyx.SubscriptionUnique, "failover": andyx.SubscriptionFailover, "shared": andyx.SubscriptionShared}
+	types = map[string]andyx.SubscriptionType{
+		"unique": andyx.SubscriptionUnique, "failover": andyx.SubscriptionFailover, "shared": andyx.SubscriptionShared, "queue": andyx.SubscriptionQueue,
+	}
 	modes        = map[string]andyx.SubscriptionMode{"resilient": andyx.SubscriptionResilient, "nonresilient": andyx.SubscriptionNonresilient}
 	acks         = map[string]andyx.Acks{"none": andyx.AcksNone, "main": andyx.AcksMain, "quorum": andyx.AcksQuorum}
 	instances    = map[string]andyx.ProducerInstance{"multiple": andyx.ProducerMultiple, "single": andyx.ProducerSingle}
 	compressions = map[string]andyx.Compression{"none": andyx.CompressionNone, "lz4": andyx.CompressionLZ4, "zstd": andyx.CompressionZstd}
 	answerKinds  = map[string]andyx.AnswerKind{
 		"acknowledge": andyx.AnswerAcknowledge, "skip": andyx.AnswerSkip, "unacknowledge": andyx.AnswerUnacknowledge,
-		"extend": andyx.AnswerExtend, "give_back": andyx.AnswerGiveBack,
+		"extend": andyx.AnswerExtend, "give_back": andyx.AnswerGiveBack, "dead_letter": andyx.AnswerDeadLetter,
 	}
 )
 

@@ -29,6 +29,7 @@ type (
 		MaxMessageBytes uint32
 		IdleTimeoutMs   uint32
 		FrontDoor       bool
+		Abilities       uint64
 	}
 	Pong struct {
 		SlowedMs uint32
@@ -68,6 +69,7 @@ type (
 		StartOffset     uint64
 		CommittedOffset uint64
 		Batches         []byte
+		frame           []byte // see Release
 	}
 	LookupOffsetReply struct {
 		Offset          uint64
@@ -104,9 +106,18 @@ type (
 		AttachEpoch      uint64
 		Partitions       Assignment
 		SessionTimeoutMs uint32
+		Described        bool // the following fields are set
+		Type             uint8
+		KeyOrdered       bool
+		Queue            bool
 	}
-	StreamOpenReply struct{ GivesBack bool }
-	StreamClosed    struct {
+	StreamOpenReply struct {
+		GivesBack    bool
+		Pipelined    bool
+		AckTimeoutMs uint32
+		DeadLetters  bool
+	}
+	StreamClosed struct {
 		Stream uint32
 		Error  *ErrorReply
 	}
@@ -198,7 +209,7 @@ func body(kind protocol.Body, t flatbuffers.Table) any {
 	case protocol.BodyHelloReply:
 		var in protocol.HelloReply
 		in.Init(t.Bytes, t.Pos)
-		return &HelloReply{in.Version(), string(in.ClusterId()), in.NodeId(), in.MaxFrameBytes(), in.MaxMessageBytes(), in.IdleTimeoutMs(), in.FrontDoor()}
+		return &HelloReply{in.Version(), string(in.ClusterId()), in.NodeId(), in.MaxFrameBytes(), in.MaxMessageBytes(), in.IdleTimeoutMs(), in.FrontDoor(), in.Abilities()}
 	case protocol.BodyPong:
 		var in protocol.Pong
 		in.Init(t.Bytes, t.Pos)
@@ -220,7 +231,7 @@ func body(kind protocol.Body, t flatbuffers.Table) any {
 	case protocol.BodyReadReply:
 		var in protocol.ReadReply
 		in.Init(t.Bytes, t.Pos)
-		return &ReadReply{in.StartOffset(), in.CommittedOffset(), in.BatchesBytes()}
+		return &ReadReply{in.StartOffset(), in.CommittedOffset(), in.BatchesBytes(), t.Bytes}
 	case protocol.BodyLookupOffsetReply:
 		var in protocol.LookupOffsetReply
 		in.Init(t.Bytes, t.Pos)
@@ -232,11 +243,14 @@ func body(kind protocol.Body, t flatbuffers.Table) any {
 	case protocol.BodySubscribeReply:
 		var in protocol.SubscribeReply
 		in.Init(t.Bytes, t.Pos)
-		return &SubscribeReply{in.TopicId(), in.SubscriptionId(), in.AttachEpoch(), assignment(&in), in.SessionTimeoutMs()}
+		return &SubscribeReply{
+			in.TopicId(), in.SubscriptionId(), in.AttachEpoch(), assignment(&in), in.SessionTimeoutMs(),
+			in.Described(), uint8(in.Type()), in.KeyOrdered(), in.Queue(),
+		}
 	case protocol.BodyStreamOpenReply:
 		var in protocol.StreamOpenReply
 		in.Init(t.Bytes, t.Pos)
-		return &StreamOpenReply{in.GivesBack()}
+		return &StreamOpenReply{in.GivesBack(), in.Pipelined(), in.AckTimeoutMs(), in.DeadLetters()}
 	case protocol.BodyStreamClosed:
 		var in protocol.StreamClosed
 		in.Init(t.Bytes, t.Pos)

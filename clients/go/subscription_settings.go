@@ -1,0 +1,145 @@
+package andyx
+
+import (
+	"context"
+	"math"
+	"time"
+
+	flatbuffers "github.com/google/flatbuffers/go"
+
+	"github.com/andyx/andyx/clients/go/internal/protocol"
+	"github.com/andyx/andyx/clients/go/internal/wire"
+)
+
+// Off disables a setting whose zero value means the default. Use it in DeliverySettings and for
+// ConsumerOptions.MaxUnconfirmedAcks.
+const Off = -1
+
+// DeliverySettings specifies how a subscription retries messages. A consumer's own values take precedence.
+//
+// In a SubscriptionSpec, a zero field means the default, which is Off except for a queue. In a SubscriptionChange,
+// a zero field keeps the current value.
+type DeliverySettings struct {
+	// AckTimeout is how long a consumer has to acknowledge a message. Default for a queue: 60 s.
+	AckTimeout time.Duration
+	// MaxDeliveries is the number of failed deliveries after which a message moves to the dead-letter topic.
+	// Default for a queue: 10.
+	MaxDeliveries int
+	// Backoff is the delay before the first retry. It doubles with each failure, up to MaxBackoff, or up to 60 s if
+	// that is Off. Default for a queue: 1 s and 60 s.
+	Backoff, MaxBackoff time.Duration
+}
+
+// SubscriptionChange describes a change to a subscription. A nil or zero field keeps the current value.
+type SubscriptionChange struct {
+	Type       *SubscriptionType
+	Mode       *SubscriptionMode
+	KeyOrdered *bool
+	Delivery   DeliverySettings
+}
+
+func valueOf[T any](pointer *T) (value T) {
+	if pointer != nil {
+		value = *pointer
+	}
+	return value
+}
+
+// field returns the settings as a field of a request, or nil if none is specified.
+func (d DeliverySettings) field() (any, *Error) {
+	if d == (DeliverySettings{}) {
+		return nil, nil
+	}
+	var fields []any
+	for _, setting := range []struct {
+		name             string
+		value, unit, max int64
+	}{
+		{"AckTimeout", int64(d.AckTimeout), int64(time.Millisecond), int64(maxAckTimeout)},
+		{"Backoff", int64(d.Backoff), int64(time.Millisecond), int64(longestDelay)},
+		{"MaxBackoff", int64(d.MaxBackoff), int64(time.Millisecond), int64(longestDelay)},
+		{"MaxDeliveries", int64(d.MaxDeliveries), 1, math.MaxUint32},
+	} {
+		switch {
+		case setting.value == 0:
+			fields = append(fields, nil)
+		case setting.value == Off:
+			fields = append(fields, int64(0))
+		case setting.value >= setting.unit && setting.value <= setting.max:
+			fields = append(fields, setting.value/setting.unit)
+		case setting.unit == 1:
+			return nil, fail(ErrBadArgument, "%s must be 0, Off, or from 1 to %d", setting.name, setting.max)
+		default:
+			return nil, fail(ErrBadArgument, "%s must be 0, Off, or from 1 ms to %v", setting.name, time.Duration(setting.max))
+		}
+	}
+	return wire.Part(func(b *flatbuffers.Builder) flatbuffers.UOffsetT { return wire.Table(b, fields...) }), nil
+}
+
+func deliverySettings(in *protocol.DeliverySettings) DeliverySettings {
+	if in == nil { // a server before 0.3.0
+		return DeliverySettings{}
+	}
+	span := func(ms int64) time.Duration { return time.Duration(max(ms, 0)) * time.Millisecond }
+	return DeliverySettings{
+		AckTimeout: span(in.AckTimeoutMs()), MaxDeliveries: int(max(in.MaxDeliveries(), 0)),
+		Backoff: span(in.BackoffMs()), MaxBackoff: span(in.MaxBackoffMs()),
+	}
+}
+
+// wireType returns a type and mode as the protocol has them, where a queue is a flag.
+func wireType(kind SubscriptionType, mode SubscriptionMode) (wireKind, wireMode uint8, queue bool) {
+	if kind == SubscriptionQueue {
+		return uint8(SubscriptionShared), uint8(SubscriptionNonresilient), true
+	}
+	return uint8(kind), uint8(mode), false
+}
+
+func typeOf(wireKind uint8, queue bool) SubscriptionType {
+	if queue {
+		return SubscriptionQueue
+	}
+	return SubscriptionType(wireKind)
+}
+
+// ---- Servers before 0.3.0 ----
+
+const abilityQueues = 1 << 6 // in HelloReply.Abilities
+
+func needsNewerServer(feature string) *Error {
+	return fail(ErrUnsupportedVersion, "%s requires a server of version 0.3.0 or later", feature).withRemedy("Upgrade all nodes of the cluster.")
+}
+
+// nodeWithQueues returns a node that supports queues, delivery settings and dead-letter actions. An older node would
+// ignore the new fields of a request, or close the connection.
+func nodeWithQueues(ctx context.Context, c *core, feature string) (uint32, error) {
+	return await(ctx, c, func(done func(uint32, *Error)) {
+		c.cluster.callFrom(wantedBy(ctx), 0, wire.Ask(protocol.BodyPing), again, 0, func(from *link, _ any, err *Error) {
+			switch {
+			case err != nil:
+				done(0, err)
+			case from.hello.Abilities&abilityQueues == 0:
+				done(0, needsNewerServer(feature))
+			default:
+				done(from.node(), nil)
+			}
+		}, nil)
+	})
+}
+
+func askNode[T any](ctx context.Context, c *core, node uint32, repeat repeat, request wire.Request, read readBody[T]) (value T, err error) {
+	body, err := await(ctx, c, func(done func(any, *Error)) { c.cluster.call(wantedBy(ctx), node, request, repeat, 0, done) })
+	if err != nil {
+		return value, err
+	}
+	return readReply(body, read)
+}
+
+// askForSubscription sends a request that older servers do not support, and returns the subscription.
+func (a *Admin) askForSubscription(ctx context.Context, feature string, repeat repeat, request wire.Request) (*SubscriptionInfo, error) {
+	node, err := nodeWithQueues(ctx, a.core, feature)
+	if err != nil {
+		return nil, err
+	}
+	return onlyEntry(askNode(ctx, a.core, node, repeat, request, readSubscriptions))
+}
