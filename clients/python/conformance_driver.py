@@ -163,6 +163,9 @@ class Driver:
             request["start"] = start_of(request["start"])
         await client.admin.create_subscription(**request)
 
+    async def do_alter_subscription(self, client: Any, on: str, request: Request) -> None:
+        await client.admin.alter_subscription(**request)
+
     async def do_delete_subscription(self, client: Any, on: str, request: Request) -> None:
         await client.admin.delete_subscription(**request)
 
@@ -177,6 +180,10 @@ class Driver:
             "type": info.type.word,
             "mode": info.mode.word,
             "key_ordered": info.key_ordered,
+            "ack_timeout_ms": info.ack_timeout_ms,
+            "max_deliveries": info.max_deliveries,
+            "backoff_ms": info.backoff_ms,
+            "max_backoff_ms": info.max_backoff_ms,
             "lag_messages": info.lag_messages,
             "consumers": [one.name for one in info.consumers],
             "partitions": [{name: getattr(one, name) for name in names} for one in info.partitions],
@@ -253,14 +260,31 @@ class Driver:
         return {"messages": messages}
 
     async def do_answer(self, consumer: Any, on: str, request: Request) -> None:
+        delay_ms, reason = request.get("delay_ms", 0), request.get("reason", "")
         for partition, first, last in request["messages"]:
-            consumer.answer(request["kind"], partition, first, last, request.get("delay_ms", 0))
+            consumer.answer(request["kind"], partition, first, last, delay_ms, reason)
 
     async def do_flush_answers(self, consumer: Any, on: str, request: Request) -> None:
         await consumer.flush_answers()
 
     async def do_assigned(self, consumer: Any, on: str, request: Request) -> Request:
         return {"partitions": consumer.assigned}
+
+    # ---- Dead letters ----
+
+    async def do_list_dead_letters(self, client: Any, on: str, request: Request) -> Request:
+        names = ("subscription", "reason", "source_partition", "source_offset", "deliveries")
+        messages = [
+            message_told(letter.message) | {name: getattr(letter, name) for name in names}
+            async for letter in client.dead_letters(request.pop("topic")).list(**request)
+        ]
+        return {"messages": messages}
+
+    async def do_redrive_dead_letters(self, client: Any, on: str, request: Request) -> Request:
+        return {"count": await client.dead_letters(request.pop("topic")).redrive(**request)}
+
+    async def do_discard_dead_letters(self, client: Any, on: str, request: Request) -> Request:
+        return {"count": await client.dead_letters(request.pop("topic")).discard(**request)}
 
     # ---- Bytes ----
 

@@ -81,7 +81,7 @@ async def test_delays_may_be_numbers_or_timedeltas(server, topic):
         ("max_deliveries", -1),
         ("ack_timeout_ms", "1"),
         ("credit_bytes", 0),
-        ("credit_messages", None),
+        ("credit_messages", 0),
         ("name", 5),
         ("create", "yes"),
         ("on_assigned", 1),

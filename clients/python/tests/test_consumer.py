@@ -67,7 +67,6 @@ async def test_a_partitions_only_consumer_that_pauses_keeps_what_waits(server, t
             inbox = consumer._inboxes[0]
             await condition(lambda: inbox.queue)
             consumer._active, consumer._active_at = False, float("-inf")
-            consumer._unseen_timer.cancel()
             consumer._look_after_unseen()
             assert inbox.queue
             assert not inbox.answers

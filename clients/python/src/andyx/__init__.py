@@ -17,6 +17,7 @@ from .batch import partition_of
 from .client import Client, connect
 from .connection import Slowed
 from .consumer import Consumer, ConsumerStats
+from .dead_letters import DeadLetter, DeadLetterId, DeadLetters
 from .errors import (
     AlreadyExists,
     Busy,
@@ -82,6 +83,9 @@ __all__ = [
     "Consumer",
     "ConsumerInfo",
     "ConsumerStats",
+    "DeadLetter",
+    "DeadLetterId",
+    "DeadLetters",
     "Delivered",
     "Error",
     "Grant",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import logging
 import secrets
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
@@ -28,6 +29,7 @@ from .infos import (
     UserChange,
     UserInfo,
 )
+from .subscription_settings import Span, delivery_table, node_with_queues, type_fields
 from .topics import topic_path
 from .values import (
     Message,
@@ -59,9 +61,15 @@ class _Asking:
         self._cluster = cluster
 
     async def _ask(
-        self, body: str, fields: Mapping[str, Any], answer: str, *, repeat: bool = True
+        self,
+        body: str,
+        fields: Mapping[str, Any],
+        answer: str,
+        *,
+        repeat: bool = True,
+        node: int = 0,
     ) -> Reply:
-        reply = await self._cluster.call(body, fields, repeat=repeat)
+        reply = await self._cluster.call(body, fields, repeat=repeat, node=node)
         if reply.body != answer:
             raise error("internal", f"unexpected response to {body}: {reply.body}")
         return reply
@@ -190,18 +198,84 @@ class Admin(_Asking):
         mode: SubscriptionModeLike = SubscriptionMode.RESILIENT,
         start: StartLike = "latest",
         key_ordered: bool = False,
+        ack_timeout_ms: Span | None = None,
+        max_deliveries: int | None = None,
+        backoff_ms: Span | None = None,
+        max_backoff_ms: Span | None = None,
     ) -> SubscriptionInfo:
-        """Creates a subscription. Its type, mode and key order cannot be changed later."""
+        """Creates a subscription, or raises `AlreadyExists`.
+
+        The last four arguments are the delivery settings. 0 turns a setting off, which is the
+        default except for a queue. A consumer's own values take precedence.
+
+        Args:
+            topic: A topic name, or ``andyx://tenant/product/component/topic``.
+            name: The name of the subscription.
+            type: ``"unique"``, ``"failover"``, ``"shared"`` or ``"queue"``.
+            mode: ``"resilient"`` or ``"nonresilient"``. It is ignored for a queue.
+            start: The position of the first message.
+            key_ordered: In a shared subscription or a queue, delivers each key in order.
+            ack_timeout_ms: A message is redelivered if it is not acknowledged within this time.
+                The default for a queue is 60 seconds.
+            max_deliveries: A message moves to the dead-letter topic after this many failed
+                deliveries. The default for a queue is 10.
+            backoff_ms: The delay before the first retry, which doubles with each failure. The
+                default for a queue is 1 second.
+            max_backoff_ms: The delay stops doubling here, or at 60 seconds if this is 0.
+        """
+        kind = SubscriptionType.of(type)
+        delivery = delivery_table(ack_timeout_ms, max_deliveries, backoff_ms, max_backoff_ms)
         fields = {
             "topic": topic_path(topic),
             "name": name,
-            "type": SubscriptionType.of(type),
-            "mode": SubscriptionMode.of(mode),
+            **type_fields(kind, SubscriptionMode.of(mode)),
             "start": Struct("Start", Start.of(start)),
             "key_ordered": key_ordered,
+            "delivery": delivery,
         }
-        reply = await self._ask("SubscriptionCreate", fields, "SubscriptionReply", repeat=False)
-        return _subscription_in(reply)
+        node = 0
+        if kind is SubscriptionType.QUEUE or delivery is not None:
+            node = await node_with_queues(self._cluster, "a queue or a delivery setting")
+        return _subscription_in(
+            await self._ask(
+                "SubscriptionCreate", fields, "SubscriptionReply", repeat=False, node=node
+            )
+        )
+
+    async def alter_subscription(
+        self,
+        topic: str,
+        name: str,
+        *,
+        type: SubscriptionTypeLike | None = None,
+        mode: SubscriptionModeLike | None = None,
+        key_ordered: bool | None = None,
+        ack_timeout_ms: Span | None = None,
+        max_deliveries: int | None = None,
+        backoff_ms: Span | None = None,
+        max_backoff_ms: Span | None = None,
+    ) -> SubscriptionInfo:
+        """Changes a subscription without losing its position. None keeps a value.
+
+        The arguments are those of `create_subscription`. If the type, mode or key ordering changes,
+        the consumers reconnect, and those that specify the previous values stop with
+        ``subscription_conflict``.
+        """
+        fields: dict[str, Any] = {
+            "topic": topic_path(topic),
+            "name": name,
+            "set_key_ordered": key_ordered is not None,
+            "key_ordered": key_ordered,
+            "delivery": delivery_table(ack_timeout_ms, max_deliveries, backoff_ms, max_backoff_ms),
+        }
+        if type is not None:
+            fields |= {"set_type": True, **type_fields(SubscriptionType.of(type), None)}
+        if mode is not None:
+            fields |= {"set_mode": True, "mode": SubscriptionMode.of(mode)}
+        node = await node_with_queues(self._cluster, "alter_subscription()")
+        return _subscription_in(
+            await self._ask("SubscriptionAlter", fields, "SubscriptionReply", node=node)
+        )
 
     async def delete_subscription(self, topic: str, name: str) -> None:
         """Deletes a subscription and disconnects its consumers."""
@@ -213,7 +287,7 @@ class Admin(_Asking):
         fields = {"topic": topic_path(topic)}
         table = (await self._ask("SubscriptionList", fields, "SubscriptionReply")).table
         count = table.SubscriptionsLength()
-        return [read(SubscriptionInfo, table.Subscriptions(i)) for i in range(count)]
+        return [_subscription(table.Subscriptions(i)) for i in range(count)]
 
     async def describe_subscription(self, topic: str, name: str) -> SubscriptionInfo:
         """Returns a subscription, including its consumers and each partition's state and lag."""
@@ -441,7 +515,22 @@ def _subscription_in(reply: Reply) -> SubscriptionInfo:
     table = reply.table
     if table.SubscriptionsLength() != 1:
         raise error("internal", "the response does not contain exactly one subscription")
-    return read(SubscriptionInfo, table.Subscriptions(0))
+    return _subscription(table.Subscriptions(0))
+
+
+def _subscription(table: Any) -> SubscriptionInfo:
+    info = read(SubscriptionInfo, table)
+    delivery = table.Delivery()
+    if delivery is None:  # a server before 0.3.0
+        return info
+    return dataclasses.replace(
+        info,
+        type=SubscriptionType.QUEUE if table.Queue() else info.type,
+        ack_timeout_ms=max(delivery.AckTimeoutMs(), 0),
+        max_deliveries=max(delivery.MaxDeliveries(), 0),
+        backoff_ms=max(delivery.BackoffMs(), 0),
+        max_backoff_ms=max(delivery.MaxBackoffMs(), 0),
+    )
 
 
 class Scopes(_Asking):

@@ -30,6 +30,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 from . import admin as asking
 from . import client as clients
 from . import consumer as consumers
+from . import dead_letters as letters
 from . import out_batch as batches
 from . import process
 from . import producer as producers
@@ -503,13 +504,24 @@ class Consumer(_Face[consumers.Consumer]):
         """Returns unprocessed messages for redelivery without counting a failed delivery."""
         self._retry(functools.partial(self._inner.give_back, self._checked(messages)))
 
+    def dead_letter(self, messages: Message | Iterable[Message], reason: str = "") -> None:
+        """Moves messages to the dead-letter topic; see `andyx.Consumer.dead_letter`."""
+        answer = functools.partial(self._inner.dead_letter, reason=consumers.reason_of(reason))
+        self._retry(functools.partial(self._finish, answer, self._checked(messages)))
+
     def answer(
-        self, kind: AnswerKindLike, partition: int, first: int, last: int, delay_ms: Span = 0
+        self,
+        kind: AnswerKindLike,
+        partition: int,
+        first: int,
+        last: int,
+        delay_ms: Span = 0,
+        reason: str = "",
     ) -> None:
         """Applies an `AnswerKind` to the offsets ``first`` to ``last``, inclusive."""
 
         async def answer() -> None:
-            self._inner.answer(kind, partition, first, last, delay_ms)
+            self._inner.answer(kind, partition, first, last, delay_ms, reason)
 
         self._thread.wait_for(answer())
 
@@ -539,6 +551,11 @@ class Consumer(_Face[consumers.Consumer]):
         return self._inner.assigned
 
     @property
+    def ack_timeout_ms(self) -> int:
+        """The ack timeout that applies; see `andyx.Consumer.ack_timeout_ms`."""
+        return self._inner.ack_timeout_ms
+
+    @property
     def stats(self) -> consumers.ConsumerStats:
         """A snapshot of the consumer's counters."""
         return self._inner.stats
@@ -557,6 +574,25 @@ class Consumer(_Face[consumers.Consumer]):
 
 
 # ---- Administration ----
+
+
+class DeadLetters(_Face[letters.DeadLetters]):
+    """Lists, redrives and discards the dead letters of one topic; see `andyx.DeadLetters`."""
+
+    redrive = _waits(letters.DeadLetters.redrive)
+    discard = _waits(letters.DeadLetters.discard)
+
+    def list(
+        self, ids: letters.Ids | None = None, *, subscription: str = "", count: int | None = None
+    ) -> Iterator[letters.DeadLetter]:
+        """Yields the selected dead letters, partition by partition."""
+        found = self._inner.list(ids, subscription=subscription, count=count)
+
+        async def step() -> letters.DeadLetter | None:
+            return await anext(found, None)
+
+        while (letter := self._thread.wait_for(step())) is not None:
+            yield letter
 
 
 class Scopes(_Face[asking.Scopes]):
@@ -602,6 +638,7 @@ class Admin(_Face[asking.Admin]):
     list_topics = _waits(asking.Admin.list_topics)
     describe_topic = _waits(asking.Admin.describe_topic)
     create_subscription = _waits(asking.Admin.create_subscription)
+    alter_subscription = _waits(asking.Admin.alter_subscription)
     delete_subscription = _waits(asking.Admin.delete_subscription)
     list_subscriptions = _waits(asking.Admin.list_subscriptions)
     describe_subscription = _waits(asking.Admin.describe_subscription)
@@ -667,6 +704,10 @@ class Client(_Face[clients.Client]):
 
     producer = _opens(clients.Client.producer, Producer)
     subscribe = _opens(clients.Client.subscribe, Consumer)
+
+    def dead_letters(self, topic: str) -> DeadLetters:
+        """Returns the dead letters of a topic. Pass the source topic, not its dead-letter topic."""
+        return DeadLetters(self._thread, self._inner.dead_letters(topic))
 
     def close(self) -> None:
         """Closes the client without flushing and stops its thread. Further calls have no effect."""
@@ -747,4 +788,14 @@ def _connects(function: Callable[P, Opening[clients.Client]]) -> Callable[P, Cli
 connect = _connects(clients.connect)
 """Connects to Andy X: ``with andyx.blocking.connect("HOST:6540") as client``."""
 
-__all__ = ["Admin", "Client", "Consumer", "Producer", "Scopes", "Sent", "Users", "connect"]
+__all__ = [
+    "Admin",
+    "Client",
+    "Consumer",
+    "DeadLetters",
+    "Producer",
+    "Scopes",
+    "Sent",
+    "Users",
+    "connect",
+]

@@ -12,6 +12,7 @@ from .admin import Admin
 from .cluster import Cluster, ClusterOptions
 from .connection import Address, ConnectionOptions, Slowed
 from .consumer import Consumer, ConsumerOptions
+from .dead_letters import DeadLetters
 from .errors import Error, closed, counted
 from .opening import Opening
 from .out_batch import BatchOutcome
@@ -243,8 +244,8 @@ class Client:
         subscription: str,
         *,
         name: str = "",
-        type: SubscriptionTypeLike = SubscriptionType.UNIQUE,
-        mode: SubscriptionModeLike = SubscriptionMode.RESILIENT,
+        type: SubscriptionTypeLike | None = None,
+        mode: SubscriptionModeLike | None = None,
         start: StartLike = "latest",
         create: bool = True,
         key_ordered: bool = False,
@@ -253,7 +254,8 @@ class Client:
         ack_timeout_ms: int = 0,
         max_deliveries: int = 0,
         credit_bytes: int = 16 * 1024 * 1024,
-        credit_messages: int = 1_000_000,
+        credit_messages: int | None = None,
+        max_unconfirmed_acks: int = 4_096,
         answer_timeout_ms: int = 30_000,
         on_assigned: Callable[[list[int]], object] | None = None,
     ) -> Opening[Consumer]:
@@ -264,23 +266,33 @@ class Client:
             subscription: The name of the subscription.
             name: The consumer's name, which must be unique within the subscription. If empty, a
                 random name is used.
-            type: ``"unique"``, ``"failover"`` or ``"shared"``. See `SubscriptionType`.
-            mode: ``"resilient"`` delivers one message per partition at a time. ``"nonresilient"``
-                delivers up to the prefetch limits, which is much faster.
+            type: ``"unique"``, ``"failover"``, ``"shared"`` or ``"queue"``; see `SubscriptionType`.
+                If omitted, the consumer adopts the type and key ordering of an existing
+                subscription, and a new one is unique.
+            mode: ``"resilient"`` hands out a partition's next message after you have answered the
+                previous one. ``"nonresilient"`` hands out messages without waiting. If omitted, the
+                consumer adopts the mode of an existing subscription, and a new one is resilient
+                unless it is a queue.
             start: Where the subscription starts if this call creates it: ``"earliest"``,
                 ``"latest"``, a datetime or a `Start`.
             create: Whether to create the subscription if it does not exist.
-            key_ordered: In a shared subscription, delivers the messages of each key in order.
+            key_ordered: In a shared subscription or a queue, delivers each key in order.
             priority: In a failover subscription, the consumers with the highest priority get the
                 partitions.
             take_over: Disconnects the current consumer of a unique subscription, or the consumer
                 with the same name, instead of raising `Busy`.
             ack_timeout_ms: A message is redelivered if you do not acknowledge it within this time
-                after it was handed to you. 0 disables the timeout.
+                after it was handed to you. 0 means the subscription's value.
             max_deliveries: A message moves to the dead-letter topic after this many failed
-                deliveries. 0 means no limit.
+                deliveries. 0 means the subscription's value.
             credit_bytes: The prefetch limit in bytes, across all partitions.
-            credit_messages: The prefetch limit in messages, across all partitions.
+            credit_messages: The prefetch limit in messages, across all partitions. The default is
+                1,000,000, except in a queue, where the prefetch adapts to your speed.
+            max_unconfirmed_acks: In a resilient unique or failover subscription, the consumer
+                prefetches, and hands out the next message as soon as you have acknowledged the
+                previous one, unless this many of the partition's acknowledgements are not durable
+                yet. A crash therefore repeats at most this many messages per partition, in order.
+                With 0, each message waits until the previous acknowledgement is durable.
             answer_timeout_ms: How long `Consumer.flush_answers` waits without progress.
             on_assigned: Called with this consumer's partitions, initially and after each change. It
                 must not block.
@@ -295,8 +307,8 @@ class Client:
             topic=topic,
             subscription=subscription,
             name=name,
-            type=SubscriptionType.of(type),
-            mode=SubscriptionMode.of(mode),
+            type=None if type is None else SubscriptionType.of(type),
+            mode=None if mode is None else SubscriptionMode.of(mode),
             start=Start.of(start),
             create=create,
             key_ordered=key_ordered,
@@ -306,6 +318,7 @@ class Client:
             max_deliveries=max_deliveries,
             credit_bytes=credit_bytes,
             credit_messages=credit_messages,
+            max_unconfirmed_acks=max_unconfirmed_acks,
             answer_timeout_ms=answer_timeout_ms,
             on_assigned=on_assigned,
             backoff_min_ms=timing.backoff_min_ms,
@@ -325,6 +338,10 @@ class Client:
             await consumer.abandon(closed("consumer"))
             raise
         return consumer
+
+    def dead_letters(self, topic: str) -> DeadLetters:
+        """Returns the dead letters of a topic. Pass the source topic, not its dead-letter topic."""
+        return DeadLetters(self._cluster, topic)
 
     def _check_open(self) -> None:
         self._cluster.check_loop()

@@ -77,6 +77,7 @@ class Hello:
     max_message_bytes: int
     idle_timeout_ms: int
     front_door: bool
+    abilities: int = 0
 
 
 class StreamSink(Protocol):
@@ -410,6 +411,12 @@ class Connection(asyncio.Protocol):
         self._pinged = self._loop.time()
         # Its answer is dropped; that something comes is what counts.
         self.tell(bytes(frames.write(self.new_id(), "Ping", {})))
+
+    def probe(self, on_reply: OnReply) -> None:
+        """Sends a ping that does not wait behind other requests, and reports its response."""
+        if self.up:
+            correlation_id = self.new_id()
+            self._write(correlation_id, bytes(frames.write(correlation_id, "Ping", {})), on_reply)
 
     # ---- Its beginning and its end ----
 

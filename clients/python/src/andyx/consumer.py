@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
-import datetime
+import functools
 import random
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
@@ -19,25 +19,31 @@ from .inbox import RETRY_KINDS, Inbox, MessageBatch
 from .offsets import Range, ranges_of
 from .routes import PartitionRoute
 from .stream import PartitionStream
+from .subscription_settings import (
+    MOST_ACK_TIMEOUT_MS,
+    MOST_DELAY_MS,
+    needs_newer_server,
+    node_with_queues,
+    type_fields,
+)
+from .subscription_settings import Span as Span
 from .tasks import Tasks, backoff_seconds, call_back
 from .topics import topic_path
 from .values import AnswerKind, AnswerKindLike, Message, Start, SubscriptionMode, SubscriptionType
 
 MOST_CREDIT_BYTES = 256 * 1024 * 1024
 MOST_CREDIT_MESSAGES = 10_000_000
-MOST_ACK_TIMEOUT_MS = 24 * 3_600_000
-MOST_DELAY_MS = 7 * 24 * 3_600_000
 
 _LEAST_CREDIT_BYTES = 1_024  # of a partition
 _SIGNS_OF_LIFE = 3  # in each session time-out, so that one may be late
 _LOOKS_PER_ACK_TIMEOUT = 4
+_SHARED_TYPES = SubscriptionType.SHARED, SubscriptionType.QUEUE
 _REOPEN_SECONDS = 0.02
 _TURN_SECONDS = 0.001  # of an application that never waits, until others have theirs
 _REFUSALS_BEFORE_ATTACHING = 3  # of one partition, in a row
-
-
-Span = float | datetime.timedelta
-"""A duration in milliseconds, or a timedelta."""
+_DEFAULT_CREDIT_MESSAGES = 1_000_000
+_MAX_REASON_BYTES = 512
+_MAX_BUFFERED_SECONDS = 0.2  # until a prefetched message of a queue returns for another consumer
 
 
 @dataclasses.dataclass
@@ -47,8 +53,8 @@ class ConsumerOptions:
     topic: str
     subscription: str
     name: str
-    type: SubscriptionType
-    mode: SubscriptionMode
+    type: SubscriptionType | None
+    mode: SubscriptionMode | None
     start: Start
     create: bool
     key_ordered: bool
@@ -57,7 +63,8 @@ class ConsumerOptions:
     ack_timeout_ms: int
     max_deliveries: int
     credit_bytes: int
-    credit_messages: int
+    credit_messages: int | None
+    max_unconfirmed_acks: int
     answer_timeout_ms: int
     on_assigned: Callable[[list[int]], object] | None
     backoff_min_ms: int
@@ -70,16 +77,25 @@ class ConsumerOptions:
             "ack_timeout_ms": (0, MOST_ACK_TIMEOUT_MS),
             "answer_timeout_ms": (1, checks.MOST_MS),
             "credit_bytes": (1, MOST_CREDIT_BYTES),
-            "credit_messages": (1, MOST_CREDIT_MESSAGES),
             "max_deliveries": (0, 2**32 - 1),
             "priority": (-(2**31), 2**31 - 1),
         }
         checks.options(self, limits)
-        if self.key_ordered and self.type is not SubscriptionType.SHARED:
+        if self.credit_messages is not None:
+            self.credit_messages = checks.whole(
+                "credit_messages", self.credit_messages, 1, MOST_CREDIT_MESSAGES
+            )
+        if self.key_ordered and self.type not in _SHARED_TYPES:
             raise Error(
                 "bad_argument",
                 "key_ordered requires a shared subscription",
-                remedy='Pass type="shared", or remove key_ordered.',
+                remedy='Pass type="shared" or type="queue", or remove key_ordered.',
+            )
+        if self.type is SubscriptionType.QUEUE and self.mode is SubscriptionMode.RESILIENT:
+            raise Error(
+                "bad_argument",
+                "a queue is always nonresilient",
+                remedy='Remove mode, or pass type="shared".',
             )
 
 
@@ -142,7 +158,11 @@ class Consumer:
         self._active = False
         self._withholds = False  # credit, since the application stands still
         self._active_at = self._loop.time()
-        self._unseen_timer: asyncio.TimerHandle | None = None
+        self._is_starved = False  # the latest attempt to receive found no message
+        self._look_seconds = 0.0  # the period of `_look_after_unseen`; 0 until it has started
+        self._ack_timeout_ms = options.ack_timeout_ms  # of the stream that was opened last
+        self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
+        self._unsupported: Error | None = None  # for the next `flush_answers`
 
         # The attachment.
         self._name = options.name or f"consumer-{random.getrandbits(64):016x}"
@@ -159,6 +179,10 @@ class Consumer:
         self._attach_until = self._loop.time() + options.request_timeout_ms / 1000
         self._complete = False
         self._session_ms = 10_000
+        self._lease_until = 0.0  # see "Pipelined streams" in docs/protocol.md
+        self._subscribe_sent = 0.0
+        self._type = options.type or SubscriptionType.UNIQUE  # until the server has reported them
+        self._key_ordered = options.key_ordered
 
         # The partitions that are ours.
         self._topic_id = 0
@@ -211,9 +235,10 @@ class Consumer:
     async def poll(self, timeout_ms: float | None = None) -> MessageBatch:
         """Returns a batch of messages from one partition. The batch is empty after a timeout.
 
-        This is the fastest way to consume, because `acknowledge` also accepts a whole batch. Raises
-        `Error` if the consumer cannot continue, for example because another consumer has taken over
-        or the topic was deleted.
+        This is the fastest way to consume, because `acknowledge` also accepts a whole batch. In a
+        resilient subscription and in a queue, each batch has one message. Raises `Error` if the
+        consumer cannot continue, for example because another consumer has taken over or the topic
+        was deleted.
         """
         begun, self._iterated = self._iterated, None
         if begun is not None and begun.reached() < len(begun):
@@ -246,6 +271,12 @@ class Consumer:
             self._resume()
             while self._ready:
                 inbox = self._ready.popleft()
+                inbox.is_offered = False
+                if inbox.one_at_a_time:
+                    only = self._take_one(inbox)
+                    if only is not None:
+                        return only
+                    continue
                 if inbox.is_paused:
                     self._paused.add(inbox)
                     continue
@@ -261,8 +292,34 @@ class Consumer:
                     return batch
             if self._ended is not None:
                 raise again(self._ended)
+            self._is_starved = True
             if not await self._wait_for_messages(deadline):
                 return MessageBatch(0)
+
+    def _take_one(self, inbox: Inbox) -> MessageBatch | None:
+        if not inbox.can_take_one(self._options.max_unconfirmed_acks):
+            return None
+        now = self._loop.time()
+        if inbox.pipelined and now >= min(self._lease_until, inbox.lease_until):
+            return None
+        self._is_starved = False
+        try:
+            return inbox.take_one(now)
+        finally:
+            if not self._can_wait_for_credit(inbox):
+                self.work_due(inbox)
+            self._offer(inbox)
+
+    def _offer(self, inbox: Inbox) -> None:
+        """Wakes a waiter if a partition that hands out single messages has one ready."""
+        if (
+            inbox.one_at_a_time
+            and not inbox.is_offered
+            and inbox.can_take_one(self._options.max_unconfirmed_acks)
+        ):
+            inbox.is_offered = True
+            self._ready.append(inbox)
+            self._wake_next()
 
     async def _wait_for_messages(self, deadline: float | None) -> bool:
         waiter: asyncio.Future[None] = self._loop.create_future()
@@ -294,17 +351,17 @@ class Consumer:
     def _can_wait_for_credit(self, inbox: Inbox) -> bool:
         """Small grants wait for more, as long as the server cannot run out of it meanwhile."""
         size, messages = self._credit()
-        return (
-            len(inbox.queue) > 0
-            and inbox.credit_bytes < size // 4
-            and inbox.credit_messages < messages // 4
-        )
+        if inbox.credit_bytes >= size // 4 or inbox.credit_messages >= messages // 4:
+            return False
+        if self._type is SubscriptionType.QUEUE:  # the server derives the prefetch from the grants
+            return inbox.buffers_more_than(inbox.credit_messages)
+        return inbox.pipelined or len(inbox.queue) > 0
 
     def _credit(self) -> tuple[int, int]:
         share = max(len(self._routes), 1)
         return (
             max(self._options.credit_bytes // share, _LEAST_CREDIT_BYTES),
-            max(self._options.credit_messages // share, 1),
+            max((self._options.credit_messages or _DEFAULT_CREDIT_MESSAGES) // share, 1),
         )
 
     def _resume(self) -> None:
@@ -328,7 +385,13 @@ class Consumer:
             raise again(self._ended)
         if type(messages) is Message:
             inbox = self._inboxes[messages.partition]
+            if inbox.pipelined and inbox.current != messages.offset:
+                self._answer(AnswerKind.ACKNOWLEDGE, messages, 0)
+                return
             inbox.acknowledged.append(messages.offset)
+            if inbox.pipelined:
+                inbox.current = None
+                self._offer(inbox)
             if not inbox.is_due:
                 self.work_due(inbox)
         else:
@@ -341,10 +404,11 @@ class Consumer:
     def unacknowledge(self, messages: Message | Iterable[Message], delay_ms: Span = 0) -> None:
         """Requests redelivery (a nack) after ``delay_ms``, which can be up to 7 days.
 
-        This counts as a failed delivery. In a key-ordered subscription, later messages with the
-        same key are not handed out before the retry, even during an outage. A batch of that
-        partition that you are iterating over ends here; its remaining messages arrive in later
-        batches.
+        With a delay of 0, the subscription's back-off applies. This counts as a failed delivery.
+
+        In a key-ordered subscription, later messages with the same key are not handed out before
+        the retry, even during an outage. A batch of that partition that you are iterating over ends
+        here; its remaining messages arrive in later batches.
         """
         self._answer(AnswerKind.UNACKNOWLEDGE, messages, delay_of(delay_ms))
 
@@ -359,6 +423,14 @@ class Consumer:
         """
         self._answer(AnswerKind.GIVE_BACK, messages, 0)
 
+    def dead_letter(self, messages: Message | Iterable[Message], reason: str = "") -> None:
+        """Moves messages to the dead-letter topic without further retries.
+
+        The first 512 bytes of ``reason`` are stored with them. If the server is older than 0.3.0,
+        they are unacknowledged instead, and `flush_answers` raises ``unsupported_version``.
+        """
+        self._answer(AnswerKind.DEAD_LETTER, messages, 0, reason_of(reason))
+
     def answer(
         self,
         kind: AnswerKindLike,
@@ -366,6 +438,7 @@ class Consumer:
         first: int,
         last: int,
         delay_ms: Span = 0,
+        reason: str = "",
     ) -> None:
         """Applies an `AnswerKind` to the offsets ``first`` to ``last``, inclusive."""
         self.check_open()
@@ -373,8 +446,9 @@ class Consumer:
         last = checks.whole("last", last, 0, checks.MOST_TIME_US)
         partition = checks.whole("partition", partition, 0, len(self._inboxes) - 1)
         kind, delay = AnswerKind.of(kind), delay_of(delay_ms)
+        reason = reason_of(reason) if kind is AnswerKind.DEAD_LETTER else ""
         if last >= first:
-            self._answer_ranges(kind, partition, [(first, last)], delay)
+            self._answer_ranges(kind, partition, [(first, last)], delay, reason)
 
     def check_open(self) -> None:
         """For internal use."""
@@ -382,13 +456,17 @@ class Consumer:
             raise again(self._ended)
 
     def _answer(
-        self, kind: AnswerKind, messages: Message | Iterable[Message], delay_ms: int
+        self,
+        kind: AnswerKind,
+        messages: Message | Iterable[Message],
+        delay_ms: int,
+        reason: str = "",
     ) -> None:
         self.check_open()
         if isinstance(messages, MessageBatch):
             if messages:
                 ranges = ranges_of(messages.offsets)
-                self._answer_ranges(kind, messages.partition, ranges, delay_ms)
+                self._answer_ranges(kind, messages.partition, ranges, delay_ms, reason)
             return
         if isinstance(messages, Message):
             messages = [messages]
@@ -396,14 +474,23 @@ class Consumer:
         for message in messages:
             offsets.setdefault(message.partition, []).append(message.offset)
         for partition, found in offsets.items():
-            self._answer_ranges(kind, partition, ranges_of(found), delay_ms)
+            self._answer_ranges(kind, partition, ranges_of(found), delay_ms, reason)
 
     def _answer_ranges(
-        self, kind: AnswerKind, partition: int, ranges: list[Range], delay_ms: int
+        self, kind: AnswerKind, partition: int, ranges: list[Range], delay_ms: int, reason: str = ""
     ) -> None:
         inbox = self._inboxes[partition]
-        inbox.answer(kind, ranges, delay_ms)
-        if kind in RETRY_KINDS and self._options.key_ordered:
+        if kind is AnswerKind.EXTEND and inbox.pipelined:  # the server runs no timeout
+            if inbox.covers_current(ranges):
+                inbox.deadline = self._loop.time() + inbox.ack_timeout_ms / 1000
+            return
+        if kind is AnswerKind.DEAD_LETTER and not inbox.dead_letters:
+            self._unsupported = needs_newer_server("dead_letter()")
+            self._unsupported.message += "; the message was unacknowledged instead"
+            kind, reason = AnswerKind.UNACKNOWLEDGE, ""
+        inbox.answer(kind, ranges, delay_ms, reason)
+        self._offer(inbox)
+        if kind in RETRY_KINDS and self._key_ordered:
             self._paused.add(inbox)
             self._unpause()  # if the answer came too late, there is nothing to wait for
         self.work_due(inbox)
@@ -428,8 +515,10 @@ class Consumer:
             if waiter in self._settle_waiters:
                 self._settle_waiters.remove(waiter)
 
-    def answers_settled(self) -> None:
+    def answers_settled(self, inbox: Inbox | None = None) -> None:
         """For internal use."""
+        if inbox is not None:
+            self._offer(inbox)
         if self._paused:
             self._unpause()
         if self._settle_waiters:
@@ -468,6 +557,9 @@ class Consumer:
                     remedy="These messages may be redelivered. Call flush_answers() again to "
                     "wait longer.",
                 )
+        unsupported, self._unsupported = self._unsupported, None
+        if unsupported is not None:
+            raise unsupported
         self._report_late_acknowledgements()
 
     def _report_late_acknowledgements(self) -> None:
@@ -513,30 +605,87 @@ class Consumer:
 
     # ---- Ack timeouts: they run from when the application got a message ----
 
+    def _call_later(self, seconds: float, function: Callable[[], None]) -> None:
+        """Schedules a call of ``function``, and cancels the previous one."""
+        if function in self._timers:
+            self._timers[function].cancel()
+        self._timers[function] = self._loop.call_later(seconds, function)
+
+    def _watch_ack_timeout(self, inbox: Inbox) -> None:
+        """Starts the timer that a new stream needs for its ack timeout."""
+        changed = inbox.ack_timeout_ms != self._ack_timeout_ms
+        self._ack_timeout_ms = inbox.ack_timeout_ms
+        if not inbox.ack_timeout_ms:
+            return
+        seconds = max(inbox.ack_timeout_ms / 1000 / _LOOKS_PER_ACK_TIMEOUT, 0.001)
+        if inbox.pipelined:
+            if changed or self._fail_overdue not in self._timers:
+                self._call_later(0, self._fail_overdue)
+        elif not self._look_seconds or seconds < self._look_seconds:
+            self._look_seconds = seconds
+            self._call_later(seconds, self._look_after_unseen)
+
+    def _fail_overdue(self) -> None:
+        """Unacknowledges the messages of pipelined streams whose ack timeout has expired."""
+        del self._timers[self._fail_overdue]
+        now = self._loop.time()
+        waits = []
+        for inbox in self._inboxes:
+            if not inbox.pipelined or not inbox.ack_timeout_ms:
+                continue
+            if inbox.current is not None and inbox.deadline <= now:
+                only = inbox.current, inbox.current
+                self._answer_ranges(AnswerKind.UNACKNOWLEDGE, inbox.partition, [only], 0)
+            idle = inbox.current is None
+            waits.append(inbox.ack_timeout_ms / 1000 if idle else inbox.deadline - now)
+        if waits:
+            self._call_later(min(waits), self._fail_overdue)
+
+    def _give_back_stale(self) -> None:
+        """Returns the prefetched messages of a queue that have waited too long for this worker."""
+        del self._timers[self._give_back_stale]
+        now = self._loop.time()
+        waits = []
+        for inbox in self._inboxes:
+            if not inbox.queue or not self._is_adaptive:
+                continue
+            left = inbox.queue[0].arrived + _MAX_BUFFERED_SECONDS - now
+            if left > 0:
+                waits.append(left)
+            elif self._is_starved or self._waiters:
+                # A worker that polls briefly and then sleeps would never get a message.
+                waits.append(_MAX_BUFFERED_SECONDS)
+            else:
+                self._give_back_unseen(inbox)
+        if waits:
+            self._call_later(min(waits), self._give_back_stale)
+
+    def _give_back_unseen(self, inbox: Inbox) -> None:
+        self._withholds = True
+        inbox.give_back_unseen()
+        self.work_due(inbox)
+
     def _look_after_unseen(self) -> None:
-        seconds = self._options.ack_timeout_ms / 1000
-        self._unseen_timer = self._loop.call_later(
-            max(seconds / _LOOKS_PER_ACK_TIMEOUT, 0.001), self._look_after_unseen
-        )
+        self._call_later(self._look_seconds, self._look_after_unseen)
         now = self._loop.time()
         active, self._active = self._active, False
         unseen: dict[int, list[Range]] = {}
         for inbox in self._inboxes:
+            if inbox.pipelined or not inbox.ack_timeout_ms:  # the server runs no timeout
+                continue
             ranges, moved = inbox.recent_and_unseen()
             active = active or moved
             if ranges:
                 unseen[inbox.partition] = ranges
         if active or not unseen:
             self._active_at = now
-        is_shared = self._options.type is SubscriptionType.SHARED
-        stands_still = now - self._active_at >= seconds
         for partition, ranges in unseen.items():
+            inbox = self._inboxes[partition]
+            stands_still = now - self._active_at >= inbox.ack_timeout_ms / 1000
             # A partition's only consumer keeps it unless it owes an answer: what is on its way
             # would pass it.
-            if stands_still and (is_shared or self._inboxes[partition].in_hand):
-                self._withholds = True
-                self._inboxes[partition].give_back_unseen()
-                self.work_due(self._inboxes[partition])
+            if stands_still and (self._type in _SHARED_TYPES or inbox.in_hand):
+                self._give_back_unseen(inbox)
             elif partition in self._streams:
                 self._streams[partition].answer_apart(AnswerKind.EXTEND, ranges)
 
@@ -544,8 +693,8 @@ class Consumer:
 
     async def open(self) -> None:
         """For internal use. Attaches to the subscription and opens the assigned partitions."""
-        if self._options.ack_timeout_ms:
-            self._look_after_unseen()
+        if self._options.type is SubscriptionType.QUEUE:
+            await node_with_queues(self._cluster, 'type="queue"')
         self._attach()
         assert self._attached is not None
         reason = await self._attached
@@ -629,7 +778,7 @@ class Consumer:
         self._forget_coordinator()
         for connection in self._connections():
             connection.users.discard(self)
-        for timer in (self._unseen_timer, self._reopen_timer):
+        for timer in (*self._timers.values(), self._reopen_timer):
             if timer is not None:
                 timer.cancel()
         self._tasks.cancel()
@@ -651,6 +800,8 @@ class Consumer:
         streams, self._streams = self._streams, {}
         for partition, stream in streams.items():
             stream.close(keep=True, unseen=self._inboxes[partition].take_unseen())
+        for inbox in self._ready:
+            inbox.is_offered = False
         self._ready.clear()
         self._assignment = {}
         self._missing.clear()
@@ -660,7 +811,19 @@ class Consumer:
     @property
     def is_key_ordered(self) -> bool:
         """Whether the messages of each key are delivered in order."""
-        return self._options.key_ordered
+        return self._key_ordered
+
+    @property
+    def ack_timeout_ms(self) -> int:
+        """The ack timeout that applies: the consumer's own or the subscription's, or 0 for none.
+
+        The subscription's value is known only after the consumer has been assigned a partition.
+        """
+        return self._ack_timeout_ms
+
+    @property
+    def _is_adaptive(self) -> bool:
+        return self._type is SubscriptionType.QUEUE and self._options.credit_messages is None
 
     @property
     def assigned(self) -> list[int]:
@@ -699,13 +862,16 @@ class Consumer:
                 await asyncio.sleep(pause)
                 try:
                     self._learned(await self._cluster.topic(self.topic))
+                    self._subscribe_sent = self._loop.time()
                     await self._cluster.call(
                         "Subscribe",
                         {
                             "topic": self.topic,
                             "subscription": options.subscription,
-                            "type": options.type,
-                            "mode": options.mode,
+                            **type_fields(options.type, options.mode),
+                            "adopt_type": options.type is None,
+                            "adopt_mode": options.mode is None
+                            and options.type is not SubscriptionType.QUEUE,
                             "start": Struct("Start", options.start),
                             "create": options.create,
                             "consumer": self._name,
@@ -754,6 +920,13 @@ class Consumer:
         if reply.body != "SubscribeReply":
             self._stop(error("internal", f"unexpected response to Subscribe: {reply.body}"))
             return
+        if self._options.type is SubscriptionType.QUEUE and not table.Queue():
+            self._subscribed_late(reply, connection)  # a proxy has forwarded to an older node
+            self._stop(needs_newer_server('type="queue"'))
+            return
+        if table.Described():
+            kind = SubscriptionType.QUEUE if table.Queue() else SubscriptionType(table.Type())
+            self._adopt(kind, table.KeyOrdered())
         if table.TopicId() != self._topic_id:  # it was made anew
             self._routes = [PartitionRoute() for _ in self._routes]
         self._topic_id = table.TopicId()
@@ -765,11 +938,51 @@ class Consumer:
         connection.attachments[self._subscription_id, self._attach_epoch] = self
         self._session_ms = table.SessionTimeoutMs() or 10_000
         self._watch(connection)
+        if self._options.max_unconfirmed_acks and self._type not in _SHARED_TYPES:
+            self._extend_lease(self._subscribe_sent + self._lease_seconds)
+            renew_at = self._subscribe_sent + self._session_ms / 1000 / _SIGNS_OF_LIFE
+            self._call_later(max(renew_at - self._loop.time(), 0), self._renew_leases)
         self._retries.clear()
         for inbox in self._inboxes:  # those of partitions that are not ours any more are dropped
             if inbox.answers:
                 self.work_due(inbox)
         self.assigned_now(assignment_in(table))
+
+    def _adopt(self, kind: SubscriptionType, key_ordered: bool) -> None:
+        if (kind, key_ordered) != (self._type, self._key_ordered):
+            self._drop_streams()  # they follow the previous rules
+            self._type, self._key_ordered = kind, key_ordered
+            for inbox in self._inboxes:
+                inbox.key_ordered = key_ordered
+
+    @property
+    def _lease_seconds(self) -> float:
+        """How long after sending a request the consumer can rely on the response to it."""
+        return self._session_ms / 1000 / 2
+
+    def _extend_lease(self, until: float) -> None:
+        self._lease_until = max(self._lease_until, until)
+        for inbox in self._inboxes:
+            self._offer(inbox)
+
+    def _renew_leases(self) -> None:
+        if self._coordinator is None:  # the next attachment starts this again
+            return
+        self._call_later(self._session_ms / 1000 / _SIGNS_OF_LIFE, self._renew_leases)
+        until = self._loop.time() + self._lease_seconds
+        for connection in {self._coordinator, *(one.connection for one in self._streams.values())}:
+            connection.probe(functools.partial(self._lease_renewed, connection, until))
+
+    def _lease_renewed(
+        self, connection: Connection, until: float, reply: Reply | None, reason: Error | None
+    ) -> None:
+        if reply is None:
+            return
+        for partition, stream in self._streams.items():
+            if stream.connection is connection:
+                inbox = self._inboxes[partition]
+                inbox.lease_until = max(inbox.lease_until, until)
+        self._extend_lease(until if connection is self._coordinator else 0)
 
     def _subscribed_late(self, reply: Reply, connection: Connection) -> None:
         """Nobody waits for it any more."""
@@ -791,6 +1004,7 @@ class Consumer:
             return
         self._coordinator.attachments.pop((self._subscription_id, self._attach_epoch), None)
         self._coordinator = None
+        self._lease_until = 0.0
         self._complete = False
 
     def _lost(self, reason: Error) -> None:
@@ -837,9 +1051,6 @@ class Consumer:
     def _apply_assignment(self) -> None:
         if self._ended is not None or self._coordinator is None:
             return
-        if self._assignment and max(self._assignment) >= len(self._routes):
-            self._refresh()  # the topic has grown
-            return
         for partition, stream in tuple(self._streams.items()):
             epoch = self._assignment.get(partition)
             if epoch is None:
@@ -847,6 +1058,9 @@ class Consumer:
             elif stream.epoch != epoch or stream.retiring:
                 del self._streams[partition]
                 stream.close(keep=True)
+        if self._assignment and max(self._assignment) >= len(self._routes):
+            self._refresh()  # the topic has grown
+            return
         self._open_missing()
 
     def _open_missing(self) -> None:
@@ -912,23 +1126,33 @@ class Consumer:
 
     def _open_stream(self, partition: int, epoch: int, connection: Connection, node: int) -> None:
         self._next_stream = self._next_stream % 0xFFFFFFFF + 1
-        stream = PartitionStream(
-            self, self._inboxes[partition], epoch, connection, node, self._next_stream
-        )
+        inbox = self._inboxes[partition]
+        stream = PartitionStream(self, inbox, epoch, connection, node, self._next_stream)
         self._streams[partition] = stream
+        # No message can be handed out before the response to this request has arrived.
+        inbox.lease_until = self._loop.time() + self._lease_seconds
+        inbox.note()
+        if inbox.pipelined and inbox.answers:  # with credit, their messages would be redelivered
+            stream.open(self._stream_writer(0, 0), held_credit=self._credit())
+            return
         if self._stream_opens is None:
-            credit_bytes, credit_messages = self._credit()
-            self._stream_opens = StreamOpenWriter(
-                {
-                    "topic_id": self._topic_id,
-                    "subscription_id": self._subscription_id,
-                    "credit_bytes": credit_bytes,
-                    "credit_messages": credit_messages,
-                    "ack_timeout_ms": self._options.ack_timeout_ms,
-                    "max_deliveries": self._options.max_deliveries,
-                }
-            )
+            self._stream_opens = self._stream_writer(*self._credit())
         stream.open(self._stream_opens)
+
+    def _stream_writer(self, credit_bytes: int, credit_messages: int) -> StreamOpenWriter:
+        return StreamOpenWriter(
+            {
+                "topic_id": self._topic_id,
+                "subscription_id": self._subscription_id,
+                "credit_bytes": credit_bytes,
+                "credit_messages": credit_messages,
+                "ack_timeout_ms": self._options.ack_timeout_ms,
+                "max_deliveries": self._options.max_deliveries,
+                "inherit": True,
+                "pipelined": self._options.max_unconfirmed_acks > 0,
+                "adaptive": self._is_adaptive,
+            }
+        )
 
     def _check_complete(self) -> None:
         if self._complete or self._coordinator is None or self._missing:
@@ -946,12 +1170,22 @@ class Consumer:
         newest = inbox.queue[-1]
         self._stats.messages_received += newest.credit_messages
         self._stats.bytes_received += len(newest.batches)
+        if inbox.one_at_a_time:
+            newest.arrived = self._loop.time()
+            if self._is_adaptive and self._give_back_stale not in self._timers:
+                self._call_later(_MAX_BUFFERED_SECONDS, self._give_back_stale)
+            self._offer(inbox)
+            return
         self._ready.append(inbox)
         if self._waiters:
             self._wake_next()
 
     def stream_opened(self, partition: int) -> None:
         """For internal use."""
+        inbox = self._inboxes[partition]
+        inbox.ack_timeout_ms = inbox.ack_timeout_ms or self._options.ack_timeout_ms
+        inbox.one_at_a_time = inbox.pipelined or self._type is SubscriptionType.QUEUE
+        self._watch_ack_timeout(inbox)
         self._refused.pop(partition, None)
         self._retries.pop(partition, None)
         if self._streams[partition].serves(self._assignment.get(partition)):
@@ -1055,7 +1289,7 @@ class Consumer:
         while len(self._routes) < len(topic.partitions):
             self._routes.append(PartitionRoute())
         while len(self._inboxes) < len(topic.partitions):
-            self._inboxes.append(Inbox(len(self._inboxes), self._options.key_ordered))
+            self._inboxes.append(Inbox(len(self._inboxes), self._key_ordered))
         for route, main in zip(self._routes, topic.partitions):
             route.learned(main.main, main.main_epoch, main.version)
 
@@ -1100,6 +1334,13 @@ class Consumer:
 def delay_of(delay_ms: Span) -> int:
     """Until a message is delivered again."""
     return checks.milliseconds("delay_ms", delay_ms, MOST_DELAY_MS)
+
+
+def reason_of(reason: str) -> str:
+    """Returns as much of the reason for a dead letter as the server stores."""
+    if not isinstance(reason, str):
+        raise Error("bad_argument", f"reason must be a string, not {type(reason).__name__}")
+    return reason.encode("utf-8", "replace")[:_MAX_REASON_BYTES].decode("utf-8", "ignore")
 
 
 def _wake(waiter: asyncio.Future[None]) -> None:

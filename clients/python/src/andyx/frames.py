@@ -218,9 +218,18 @@ def _answer(kind: int) -> _Template:
 
 
 def write_answer(
-    correlation_id: int, stream: int, kind: int, ranges: Sequence[tuple[int, int]], delay_ms: int
+    correlation_id: int,
+    stream: int,
+    kind: int,
+    ranges: Sequence[tuple[int, int]],
+    delay_ms: int,
+    reason: str = "",
 ) -> bytes:
     """An answer to ranges of messages."""
+    if reason:
+        offsets = [Struct("OffsetRange", one) for one in ranges]
+        fields = {"stream": stream, "kind": kind, "ranges": offsets, "reason": reason}
+        return bytes(write(correlation_id, "Answer", fields))
     count = len(ranges)
     head = _answer(kind).fill(16 * count, correlation_id, stream, delay_ms)
     _U32.pack_into(head, len(head) - 4, count)

@@ -10,16 +10,17 @@ import dataclasses
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import compress, repeat
+from itertools import accumulate, compress, repeat
 from operator import length_hint
 from typing import Any
 
 from .batch import Columns, read_run
+from .errors import Error
 from .offsets import OffsetSet, Range, count_of, join, ranges_of
 from .values import AnswerKind, Message
 
 MOST_RANGES = 10_000  # of one request
-_FINAL_KINDS = AnswerKind.ACKNOWLEDGE, AnswerKind.SKIP
+_FINAL_KINDS = AnswerKind.ACKNOWLEDGE, AnswerKind.SKIP, AnswerKind.DEAD_LETTER
 RETRY_KINDS = AnswerKind.UNACKNOWLEDGE, AnswerKind.GIVE_BACK
 _MOST_READ_BYTES = 4 * 1024 * 1024
 
@@ -125,8 +126,30 @@ class Received:
     redeliveries: list[tuple[int, ...]]
     credit_bytes: int
     credit_messages: int
+    arrived: float = 0.0
+    _decoded: Columns | None = None  # the record batch that `take_first` is working through
 
-    def read(self) -> tuple[Columns, list[Range], Received | None]:
+    def take_first(self) -> Columns:
+        """Removes the first message and returns it. The errors are those of `read`."""
+        offset, last = self.ranges[0]
+        try:
+            while self._decoded is None or offset > self._decoded.offsets[-1]:
+                if not self.batches:
+                    raise Error("bad_batch", f"the frame has no message at offset {offset}")
+                columns, _, rest = self.read(0)
+                self._decoded = columns if columns.offsets else None
+                self.batches = memoryview(b"") if rest is None else rest.batches
+        finally:
+            self.ranges[:1] = [(offset + 1, last)] if offset < last else []
+        at = bisect_left(self._decoded.offsets, offset)
+        one = Columns()
+        for column, ours in zip(one.all(), self._decoded.all()):
+            column.append(ours[at])
+        return one
+
+    def read(
+        self, max_bytes: int = _MOST_READ_BYTES
+    ) -> tuple[Columns, list[Range], Received | None]:
         """Decodes them, but no more than a few MB at a time: compressed, a frame may hold a hundred
         times its size. Returns the messages, their ranges, and the rest, if there is one.
 
@@ -145,7 +168,7 @@ class Received:
                 at += 1
             size += batch.size_bytes
             body_bytes += batch.body_bytes
-            if body_bytes >= _MOST_READ_BYTES and at < len(ranges) and size < len(self.batches):
+            if body_bytes >= max_bytes and at < len(ranges) and size < len(self.batches):
                 left = [(max(first, end + 1), last) for first, last in ranges[at:]]
                 rest = dataclasses.replace(self, batches=self.batches[size:], ranges=left)
                 begun = [(first, end) for first, _ in ranges[at : at + 1] if first <= end]
@@ -168,6 +191,7 @@ class Answers:
     ranges: list[Range]
     given: int
     """So many messages; fewer than in ``ranges`` where the rest was answered before."""
+    reason: str = ""
 
 
 class Inbox:
@@ -187,6 +211,19 @@ class Inbox:
         self.copies = OffsetSet()  # of these: delivered once more meanwhile
         self.answered = OffsetSet()  # and not confirmed when the stream began: may come once more
         self.given_back = OffsetSet()  # and not received since: answers to them are too late
+
+        # The rules of the most recent stream.
+        self.ack_timeout_ms = 0
+        self.dead_letters = False  # the server supports that answer
+        self.pipelined = False  # see "Pipelined streams" in docs/protocol.md
+        self.one_at_a_time = False  # the stream is pipelined, or belongs to a queue
+
+        # These apply if messages are handed out one at a time.
+        self.is_offered = False  # it is in the consumer's list of ready partitions
+        self.recent = OffsetSet()  # in hand, and not extended since they were handed out
+        self.current: int | None = None  # pipelined: the message that the application must answer
+        self.deadline = 0.0  # when the ack timeout of `current` expires
+        self.lease_until = 0.0  # of the stream's connection
 
         self.credit_bytes = 0  # taken, not yet granted back
         self.credit_messages = 0
@@ -238,6 +275,49 @@ class Inbox:
         self.taken = [one for one in self.taken if one.reached() < len(one)]
         self.taken.append(batch)
         return batch
+
+    def can_take_one(self, max_unconfirmed: int) -> bool:
+        """Returns whether `take_one` may be called, provided that the lease is valid."""
+        if not self.queue:
+            return False
+        if not self.pipelined:
+            return not self.is_paused
+        return (
+            self.current is None
+            and not self.unconfirmed_retries
+            and self.unconfirmed + len(self.acknowledged) < max_unconfirmed
+        )
+
+    def take_one(self, now: float) -> MessageBatch:
+        """Returns the next message as a batch. The errors are those of `Received.read`.
+
+        A message that cannot be read counts as handed out, so that no later one overtakes it.
+        """
+        received = self.queue[0]
+        offset = received.ranges[0][0]
+        if self.given_back:
+            self.given_back.remove(offset, offset)
+        self.in_hand.add(offset, offset)
+        if self.pipelined:
+            self.current = offset
+            self.deadline = now + self.ack_timeout_ms / 1000
+        elif self.ack_timeout_ms:
+            self.recent.add(offset, offset)
+        try:
+            return MessageBatch(self.partition, received.take_first())
+        finally:
+            received.credit_messages -= 1
+            self.credit_messages += 1
+            if not received.ranges:
+                self.queue.popleft()
+                self.credit_bytes += received.credit_bytes
+                self.credit_messages += received.credit_messages
+
+    def buffers_more_than(self, messages: int) -> bool:
+        """Returns whether more than this many messages are waiting."""
+        return any(
+            total > messages for total in accumulate(one.credit_messages for one in self.queue)
+        )
 
     @property
     def is_paused(self) -> bool:
@@ -309,6 +389,8 @@ class Inbox:
             offsets += batch.offsets[batch._looked :]
             batch._looked = reached
         ranges = ranges_of(offsets) + [one for received in self.queue for one in received.ranges]
+        ranges += self.recent
+        self.recent.clear()
         return join(ranges), moved
 
     def take_unseen(self) -> list[Range]:
@@ -351,7 +433,10 @@ class Inbox:
         for unseen in self.in_hand.others(first, last):
             self.given_back.add(*unseen)
         self.copies.remove(first, last)
-        self._put(AnswerKind.GIVE_BACK, 0, [(first, last)])
+        # On a pipelined stream, this answer would also take back the current message. The stream is
+        # about to end, and the server then redelivers these messages.
+        if not self.pipelined:
+            self._put(AnswerKind.GIVE_BACK, 0, [(first, last)])
 
     def resume(self) -> None:
         """The application takes messages."""
@@ -368,14 +453,35 @@ class Inbox:
             offsets, self.acknowledged = self.acknowledged, []
             self._give(AnswerKind.ACKNOWLEDGE, 0, ranges_of(offsets))
 
-    def answer(self, kind: AnswerKind, ranges: list[Range], delay_ms: int) -> None:
+    def answer(
+        self, kind: AnswerKind, ranges: list[Range], delay_ms: int, reason: str = ""
+    ) -> None:
         """All answers but those."""
         self.note()
-        self._give(kind, delay_ms, ranges)
+        if self.pipelined:
+            self._release_current(kind, ranges)
+        self._give(kind, delay_ms, ranges, reason)
         if kind in RETRY_KINDS and self.key_ordered:
             self._hold_unread()
 
-    def _give(self, kind: AnswerKind, delay_ms: int, ranges: list[Range]) -> None:
+    def covers_current(self, ranges: list[Range]) -> bool:
+        """Returns whether the ranges contain the current message of a pipelined stream."""
+        current = self.current
+        return current is not None and any(first <= current <= last for first, last in ranges)
+
+    def _release_current(self, kind: AnswerKind, ranges: list[Range]) -> None:
+        # Other messages may be waiting or in transit, such as one that is redelivered after a
+        # timeout.
+        if ranges != [(self.current, self.current)]:
+            ours = [other for one in ranges for other in self.given_back.others(*one)]
+            self._drop_unseen(ours)
+            if kind in _FINAL_KINDS:
+                for first, last in ours:
+                    self.answered.add(first, last)
+        if self.covers_current(ranges):
+            self.current = None
+
+    def _give(self, kind: AnswerKind, delay_ms: int, ranges: list[Range], reason: str = "") -> None:
         if self.given_back:
             asked = count_of(ranges)
             ranges = [ours for one in ranges for ours in self.given_back.others(*one)]
@@ -385,24 +491,26 @@ class Inbox:
         if kind is not AnswerKind.EXTEND:
             for first, last in ranges:
                 self.in_hand.remove(first, last)
+                if self.recent:
+                    self.recent.remove(first, last)
             if self.copies:
                 gone = [copy for one in ranges for copy in self.copies.common(*one)]
                 for copy in gone:
                     self.copies.remove(*copy)
                 self._drop_unseen(gone)
-        self._put(kind, delay_ms, ranges)
+        self._put(kind, delay_ms, ranges, reason)
 
-    def _put(self, kind: AnswerKind, delay_ms: int, ranges: list[Range]) -> None:
+    def _put(self, kind: AnswerKind, delay_ms: int, ranges: list[Range], reason: str = "") -> None:
         count = count_of(ranges)
         self.unconfirmed += count
         if kind in RETRY_KINDS:
             self.unconfirmed_retries += count
         last = self.answers[-1] if self.answers else None
-        if last is not None and last.kind is kind and last.delay_ms == delay_ms:
+        if last is not None and (last.kind, last.delay_ms, last.reason) == (kind, delay_ms, reason):
             last.ranges += ranges
             last.given += count
         else:
-            self.answers.append(Answers(kind, delay_ms, list(ranges), count))
+            self.answers.append(Answers(kind, delay_ms, list(ranges), count, reason))
 
     # ---- Answers to the server ----
 
@@ -415,9 +523,9 @@ class Inbox:
                 part, rest = answers.ranges[:MOST_RANGES], answers.ranges[MOST_RANGES:]
                 given = min(count_of(part), answers.given)
                 self.answers.appendleft(
-                    Answers(answers.kind, answers.delay_ms, rest, answers.given - given)
+                    dataclasses.replace(answers, ranges=rest, given=answers.given - given)
                 )
-                answers = Answers(answers.kind, answers.delay_ms, part, given)
+                answers = dataclasses.replace(answers, ranges=part, given=given)
             if answers.kind is not AnswerKind.GIVE_BACK:
                 self._drop_late(answers)
             if answers.ranges:
@@ -467,9 +575,10 @@ class Inbox:
             if before < count:
                 right.append((first + before, last))
         given = min(count_of(left), answers.given)
-        kind, delay_ms = answers.kind, answers.delay_ms
-        self.answers.appendleft(Answers(kind, delay_ms, right, answers.given - given))
-        self.answers.appendleft(Answers(kind, delay_ms, left, given))
+        self.answers.appendleft(
+            dataclasses.replace(answers, ranges=right, given=answers.given - given)
+        )
+        self.answers.appendleft(dataclasses.replace(answers, ranges=left, given=given))
 
     def answers_again(self, answers: Answers) -> None:
         """They are to be sent once more."""
@@ -521,7 +630,9 @@ class Inbox:
         ``keep``: answers that are not confirmed are given again on the next stream.
         """
         self.note()
-        for answers in unconfirmed:
+        self.current = None
+        self.recent.clear()
+        for answers in reversed(list(unconfirmed)):
             if keep and answers.kind in _FINAL_KINDS:
                 self.answers.appendleft(answers)
             else:

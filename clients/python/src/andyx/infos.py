@@ -132,6 +132,11 @@ class SubscriptionInfo:
     consumers: tuple[ConsumerInfo, ...]
     note: str
     """Why the consumers are missing, or empty if they are present."""
+    ack_timeout_ms: int = field(default=0, metadata={"wire": ""})
+    """This and the following are the delivery settings; see `Admin.create_subscription`."""
+    max_deliveries: int = field(default=0, metadata={"wire": ""})
+    backoff_ms: int = field(default=0, metadata={"wire": ""})
+    max_backoff_ms: int = field(default=0, metadata={"wire": ""})
 
     @property
     def lag_messages(self) -> int | None:

@@ -31,7 +31,7 @@ class Owner(Protocol):
     def work_due(self, inbox: Inbox) -> None:
         """There are answers to send, or credit to grant."""
 
-    def answers_settled(self) -> None:
+    def answers_settled(self, inbox: Inbox) -> None:
         """Somebody may wait for that."""
 
     def stream_opened(self, partition: int) -> None:
@@ -71,6 +71,7 @@ class PartitionStream:
         self._inbox = inbox
         self._number = number  # unique on the connection
         self._gives_back = False
+        self._held_credit: tuple[int, int] | None = None
         self._ended = False
         self._unconfirmed: dict[int, Answers] = {}
         self._timer: asyncio.TimerHandle | None = None
@@ -81,8 +82,11 @@ class PartitionStream:
 
     # ---- Opening and ending ----
 
-    def open(self, writer: frames.StreamOpenWriter) -> None:
-        """Asks for it."""
+    def open(
+        self, writer: frames.StreamOpenWriter, held_credit: tuple[int, int] | None = None
+    ) -> None:
+        """Asks for it. ``held_credit`` is granted when the waiting answers have been sent."""
+        self._held_credit = held_credit
         connection = self.connection
         connection.streams[self._number] = self
         correlation_id = connection.new_id()
@@ -100,7 +104,12 @@ class PartitionStream:
                 )
             return
         self.is_open = True
-        self._gives_back = reply.body == "StreamOpenReply" and reply.table.GivesBack()
+        if reply.body == "StreamOpenReply":
+            table = reply.table
+            self._gives_back = table.GivesBack()
+            self._inbox.pipelined = table.Pipelined()
+            self._inbox.dead_letters = table.DeadLetters()
+            self._inbox.ack_timeout_ms = table.AckTimeoutMs()
         self._inbox.stream_opened()
         self._owner.stream_opened(self._inbox.partition)
         self.send_answers()
@@ -139,7 +148,7 @@ class PartitionStream:
 
     def close(self, keep: bool, unseen: list[Range] | None = None) -> None:
         """Ends it and tells the server, also what the application never got."""
-        if unseen and self._gives_back:
+        if unseen and self._gives_back and not self._inbox.pipelined:  # see `Inbox.give_back`
             self.answer_apart(AnswerKind.GIVE_BACK, unseen)
         if not self._ended:
             fields: dict[str, Any] = {"stream": self._number}
@@ -160,7 +169,7 @@ class PartitionStream:
         self.connection.streams.pop(self._number, None)
         unconfirmed, self._unconfirmed = self._unconfirmed, {}
         self._inbox.stream_ended(unconfirmed.values(), keep)
-        self._owner.answers_settled()
+        self._owner.answers_settled(self._inbox)
 
     # ---- Messages and credit ----
 
@@ -200,6 +209,9 @@ class PartitionStream:
         if self._ended or not (size or messages):
             return
         inbox.credit_bytes = inbox.credit_messages = 0
+        self._grant(size, messages)
+
+    def _grant(self, size: int, messages: int) -> None:
         connection = self.connection
         connection.tell(frames.write_credit(connection.new_id(), self._number, size, messages))
 
@@ -211,15 +223,20 @@ class PartitionStream:
         while self.is_open and not self._ended and len(self._unconfirmed) < _MOST_UNCONFIRMED:
             answers = inbox.next_answers()
             if answers is None:
-                self._owner.answers_settled()  # late answers may have been dropped
+                if self._held_credit is not None:
+                    self._grant(*self._held_credit)
+                    self._held_credit = None
+                self._owner.answers_settled(inbox)  # late answers may have been dropped
                 return
             if answers.kind is AnswerKind.GIVE_BACK and not self._gives_back:
                 inbox.answers_confirmed(answers)  # they come again when the stream ends
                 continue
-            correlation_id = self._send(answers.kind, answers.ranges, answers.delay_ms)
+            correlation_id = self._send(
+                answers.kind, answers.ranges, answers.delay_ms, answers.reason
+            )
             self._unconfirmed[correlation_id] = answers
 
-    def _send(self, kind: AnswerKind, ranges: list[Range], delay_ms: int) -> int:
+    def _send(self, kind: AnswerKind, ranges: list[Range], delay_ms: int, text: str = "") -> int:
         connection = self.connection
         correlation_id = connection.new_id()
 
@@ -227,7 +244,7 @@ class PartitionStream:
             if not self._ended and correlation_id in self._unconfirmed:
                 self._answered(correlation_id, reason)
 
-        frame = frames.write_answer(correlation_id, self._number, kind, ranges, delay_ms)
+        frame = frames.write_answer(correlation_id, self._number, kind, ranges, delay_ms, text)
         connection.submit(correlation_id, frame, replied)
         return correlation_id
 
@@ -247,7 +264,9 @@ class PartitionStream:
             loop = asyncio.get_running_loop()
             self._timer = loop.call_later(_ANSWER_AGAIN_SECONDS, self.send_answers)
             return
-        elif inbox.key_ordered and answers.kind in RETRY_KINDS and reason.code != "not_yours":
+        elif answers.kind in RETRY_KINDS and (
+            inbox.pipelined or (inbox.key_ordered and reason.code != "not_yours")
+        ):
             # The server took nothing back, so only a new stream restores the order.
             inbox.refuse(answers.kind, answers.given)
             self.close(keep=True, unseen=inbox.take_unseen())
@@ -255,7 +274,7 @@ class PartitionStream:
             return
         else:
             inbox.answers_refused(answers)
-        self._owner.answers_settled()
+        self._owner.answers_settled(inbox)
         self.send_answers()
         self._retire_if_answered()
 

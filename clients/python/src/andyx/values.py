@@ -68,6 +68,10 @@ class SubscriptionType(Words):
     """Each partition has one active consumer, and the others stand by."""
     SHARED = 2
     """All consumers share all partitions, and each message goes to one of them."""
+    QUEUE = 3
+    """A work queue: a shared, nonresilient subscription that by default has an ack timeout, retries
+    with back-off and a delivery limit. Its prefetch adapts to the speed of each consumer.
+    """
 
 
 class SubscriptionMode(Words):
@@ -92,6 +96,8 @@ class AnswerKind(Words):
     """The message is still being processed, and its ack timeout restarts."""
     GIVE_BACK = 4
     """The message was not processed and must be redelivered. This does not count as a failure."""
+    DEAD_LETTER = 5
+    """The message moves to the dead-letter topic without further retries."""
 
 
 class StartKind(Words):
@@ -156,12 +162,15 @@ class Start(NamedTuple):
 
 # A member, or its word.
 AcksLike = Acks | Literal["none", "main", "quorum"]
-AnswerKindLike = AnswerKind | Literal["acknowledge", "skip", "unacknowledge", "extend", "give_back"]
+AnswerKindLike = (
+    AnswerKind
+    | Literal["acknowledge", "skip", "unacknowledge", "extend", "give_back", "dead_letter"]
+)
 CompressionLike = Compression | Literal["none", "lz4", "zstd"]
 ProducerInstanceLike = ProducerInstance | Literal["multiple", "single"]
 StartLike = Start | Literal["earliest", "latest"] | datetime.datetime
 SubscriptionModeLike = SubscriptionMode | Literal["resilient", "nonresilient"]
-SubscriptionTypeLike = SubscriptionType | Literal["unique", "failover", "shared"]
+SubscriptionTypeLike = SubscriptionType | Literal["unique", "failover", "shared", "queue"]
 
 
 Time = float | datetime.datetime
