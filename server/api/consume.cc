@@ -8,6 +8,7 @@
 #include "server/broker/routing.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
+#include "server/core/metadata/subscription_rules.h"
 
 namespace andyx::server {
 namespace {
@@ -66,11 +67,13 @@ void attach(CoreLoop& here, Attaching attaching, Done<ConsumerAttached> done) {
         }
         auto found = coordinator.coordinator(attaching.topic, *attaching.subscription);
         if (!found) return done(std::unexpected(found.error()));
+        if (!is_same_type((*found)->record(), *attaching.subscription))
+          return done(std::unexpected((*found)->type_changed()));
         const std::uint64_t session = attaching.place.session;
         auto now = (*found)->attach(std::move(attaching.request), std::move(attaching.place));
         if (!now) return done(std::unexpected(now.error()));
         ConsumerAttached consumer{attaching.topic, attaching.subscription->id, now->attach_epoch,
-                                  std::move(now->grants)};
+                                  std::move(now->grants), attaching.subscription};
         here.net_loop().post([&here, &coordinator, session, consumer = std::move(consumer),
                               done = std::move(done)]() mutable {
           attached(here, coordinator, session, std::move(consumer), std::move(done));
@@ -97,8 +100,13 @@ void attach_consumer(Admitted<Action::kSubscribe> admitted, ConsumerRequest requ
                   .priority = request.priority,
                   .take_over = request.take_over},
       .place = {&here, session.id(), session.peer(), net::wall_time_us()}};
-  here.node().controller->ensure_subscription(
-      (*topic)->name, std::move(request.subscription),
+  here.node().controller->propose_subscription(
+      {.topic = (*topic)->name,
+       .spec = std::move(request.subscription),
+       .if_exists = IfExists::kAnswer,
+       .adopt_type = request.adopt_type,
+       .adopt_mode = request.adopt_mode,
+       .delivery = request.queue ? kQueuePreset : DeliveryPolicy{}},
       [&here, name = (*topic)->name, attaching = std::move(attaching),
        done = std::move(done)](Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
         if (!record) return done(std::unexpected(record.error()));
@@ -143,6 +151,16 @@ void on_stream(const Session::Stream& stream, Work work) {
 }
 
 constexpr std::uint64_t kProveMainMs = 2'000;
+constexpr std::size_t kMaxReasonBytes = 512;
+
+// Does not split a UTF-8 sequence.
+void truncate_reason(std::string& reason) {
+  if (reason.size() <= kMaxReasonBytes) return;
+  std::size_t size = kMaxReasonBytes;
+  while (size > kMaxReasonBytes - 3 && (static_cast<unsigned char>(reason[size]) & 0xC0U) == 0x80U)
+    --size;
+  reason.resize(size);
+}
 
 // The subscription, where a stream may be opened on this partition now.
 Result<Subscription*> may_open(Partition& partition, SubscriptionId id) {
@@ -283,13 +301,15 @@ void answer_messages(Admitted<Action::kAnswer> admitted, ConsumerAnswer answer, 
                          std::to_string(limits::kMaxRedeliveryDelayMs) + " ms",
                      "Use a shorter delay."));
   }
+  truncate_reason(answer.reason);
   on_stream(*stream, [key = StreamKey{admitted.session().id(), answer.stream},
                       answer = std::move(answer),
                       done = std::move(done)](Subscription* subscription) mutable {
     if (subscription == nullptr)
       return done(fail(ErrorCode::kUnknownStream,
                        "the subscription was deleted, or its partition has moved to another node"));
-    subscription->answer(key, answer.kind, answer.ranges, answer.delay_ms, std::move(done));
+    subscription->answer(key, answer.kind, answer.ranges, answer.delay_ms, std::move(done),
+                         answer.reason);
   });
 }
 

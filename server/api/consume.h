@@ -28,6 +28,8 @@ struct ConsumerRequest {
   std::uint64_t session = 0;      // the client's: the same one takes over its former attachment
   std::int32_t priority = 0;
   bool take_over = false;
+  bool queue = false;
+  bool adopt_type = false, adopt_mode = false;  // accept those of an existing subscription
 };
 
 struct ConsumerAttached {
@@ -35,6 +37,7 @@ struct ConsumerAttached {
   SubscriptionId subscription = 0;
   std::uint64_t attach_epoch = 0;
   std::vector<PartitionGrant> grants;
+  std::shared_ptr<const SubscriptionRecord> record;
 };
 
 // kNotMain, with the node that coordinates the subscription, where that is another one.
@@ -65,6 +68,7 @@ struct ConsumerAnswer {
   protocol::AnswerKind kind{};
   std::vector<OffsetRange> ranges;
   std::uint64_t delay_ms = 0;  // of what is given back, until it comes again
+  std::string reason{};        // of dead letters; a long one is truncated
 };
 // `done` when it is durable.
 void answer_messages(Admitted<Action::kAnswer> admitted, ConsumerAnswer answer, StatusDone done);

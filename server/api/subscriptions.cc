@@ -8,6 +8,7 @@
 #include "server/broker/follow.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
+#include "server/core/metadata/subscription_rules.h"
 
 namespace andyx::server {
 namespace {
@@ -126,6 +127,17 @@ void describe(CoreLoop& here, const Describing& to, SubscriptionDescribed done) 
   gather(here, to->topic, std::move(gathering), [all] {});
 }
 
+// Describes a subscription that has just been created or changed.
+void describe_when_all_know(CoreLoop& here, std::string topic, std::string name,
+                            SubscriptionDescribed done) {
+  when_all_know(here, [&here, topic = std::move(topic), name = std::move(name),
+                       done = std::move(done)]() mutable {
+    auto to = find(here, topic, name);
+    if (!to) return done(std::unexpected(to.error()));
+    describe(here, *to, std::move(done));
+  });
+}
+
 }  // namespace
 
 void describe_subscription(Admitted<Action::kSubscriptionDescribe> admitted,
@@ -164,14 +176,16 @@ Result<std::shared_ptr<const Topic>> list_subscriptions(
 // ---- Changing ----
 
 void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, SubscriptionSpec spec,
-                         SubscriptionDescribed done) {
+                         bool queue, const DeliveryChange& delivery, SubscriptionDescribed done) {
   auto topic = TopicName::parse(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
+  const auto policy = changed_policy(queue ? kQueuePreset : DeliveryPolicy{}, delivery);
+  if (!policy) return done(std::unexpected(policy.error()));
   spec.name = admitted.resource().name;
   CoreLoop& here = admitted.loop();
   TopicName name = *topic;
-  here.node().controller->create_subscription(
-      std::move(*topic), std::move(spec),
+  here.node().controller->propose_subscription(
+      {.topic = std::move(*topic), .spec = std::move(spec), .delivery = *policy},
       [&here, name = std::move(name),
        done = std::move(done)](Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
         if (!record) return done(std::unexpected(record.error()));
@@ -179,12 +193,25 @@ void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, Subscri
             here, name, *record,
             [&here, name, record = *record, done = std::move(done)](const Status& started) mutable {
               if (!started) return done(std::unexpected(started.error()));
-              when_all_know(here, [&here, name, record, done = std::move(done)]() mutable {
-                auto to = find(here, name.path(), record->name);
-                if (!to) return done(std::unexpected(to.error()));
-                describe(here, *to, std::move(done));
-              });
+              describe_when_all_know(here, name.path(), record->name, std::move(done));
             });
+      });
+}
+
+void alter_subscription(Admitted<Action::kSubscriptionAlter> admitted,
+                        SubscriptionAlteration alteration, SubscriptionDescribed done) {
+  auto topic = TopicName::parse(admitted.resource().path);
+  if (!topic) return done(std::unexpected(topic.error()));
+  alteration.topic = *topic;
+  alteration.name = admitted.resource().name;
+  if (auto named = check_name(alteration.name, "subscription"); !named)
+    return done(std::unexpected(named.error()));
+  CoreLoop& here = admitted.loop();
+  here.node().controller->alter_subscription(
+      std::move(alteration), [&here, path = topic->path(), done = std::move(done)](
+                                 Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
+        if (!record) return done(std::unexpected(record.error()));
+        describe_when_all_know(here, std::move(path), (*record)->name, std::move(done));
       });
 }
 

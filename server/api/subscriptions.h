@@ -1,5 +1,5 @@
-// Subscriptions: created, described, moved to another position, deleted. Their partitions are asked
-// at their mains, their consumers at the coordinator, on whatever node these are.
+// Subscriptions: created, altered, described, moved to another position, deleted. Their partitions
+// are asked at their mains, their consumers at the coordinator, on whatever node these are.
 //
 // Called on the session's loop, which is also where `done` runs unless the controller refuses.
 #pragma once
@@ -38,9 +38,13 @@ struct SubscriptionDescription {
 };
 using SubscriptionDescribed = Done<std::shared_ptr<const SubscriptionDescription>>;
 
-// `done` when its start is fixed and durable on every partition.
+// `done` when its start is fixed and durable on every partition. A queue must be shared and
+// nonresilient in `spec`, and gets the preset's value for each setting that is not specified.
 void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, SubscriptionSpec spec,
-                         SubscriptionDescribed done);
+                         bool queue, const DeliveryChange& delivery, SubscriptionDescribed done);
+// Takes the topic and the name from the token. Calls `done` when all nodes know the change.
+void alter_subscription(Admitted<Action::kSubscriptionAlter> admitted,
+                        SubscriptionAlteration alteration, SubscriptionDescribed done);
 void delete_subscription(Admitted<Action::kSubscriptionDelete> admitted, StatusDone done);
 // Returns the topic, whose `subscriptions` are the list.
 Result<std::shared_ptr<const Topic>> list_subscriptions(

@@ -90,9 +90,13 @@ flatbuffers::Offset<protocol::SubscriptionInfo> make_subscription_info(
   auto name = builder.CreateString(record.name);
   flatbuffers::Offset<flatbuffers::String> why;
   if (!note.empty()) why = builder.CreateString(note);
+  const DeliveryPolicy& policy = record.delivery;
+  const auto delivery =
+      protocol::CreateDeliverySettings(builder, policy.ack_timeout_ms, policy.backoff_ms,
+                                       policy.max_backoff_ms, policy.max_deliveries);
   return protocol::CreateSubscriptionInfo(builder, path, name, record.id, record.type, record.mode,
                                           record.created_us, partitions, record.key_ordered,
-                                          consumers, why);
+                                          consumers, why, policy.queue, delivery);
 }
 
 }  // namespace

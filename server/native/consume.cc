@@ -16,15 +16,18 @@ void send_attached(const ConsumerAttached& now, Reply reply) {
       partitions.push_back(grant.partition);
       epochs.push_back(grant.epoch);
     }
-    return protocol::CreateSubscribeReplyDirect(builder, now.topic, now.subscription,
-                                                now.attach_epoch, &partitions, &epochs,
-                                                limits::kConsumerSessionMs);
+    const SubscriptionRecord& record = *now.record;
+    return protocol::CreateSubscribeReplyDirect(
+        builder, now.topic, now.subscription, now.attach_epoch, &partitions, &epochs,
+        limits::kConsumerSessionMs, true, record.type, record.mode, record.key_ordered,
+        record.delivery.queue);
   });
 }
 
 void send_opened(const StreamOpened& opened, Reply reply) {
   reply.body(protocol::Body::StreamOpenReply, [&](flatbuffers::FlatBufferBuilder& builder) {
-    return protocol::CreateStreamOpenReply(builder, opened.floor, opened.committed, true);
+    return protocol::CreateStreamOpenReply(builder, opened.floor, opened.committed, true,
+                                           opened.pipelined, opened.ack_timeout_ms, true);
   });
 }
 
@@ -48,7 +51,10 @@ void handle(Admitted<Action::kSubscribe> admitted, const protocol::Subscribe& bo
                    .name = body.consumer() == nullptr ? std::string() : body.consumer()->str(),
                    .session = body.session(),
                    .priority = body.priority(),
-                   .take_over = body.take_over()},
+                   .take_over = body.take_over(),
+                   .queue = body.queue(),
+                   .adopt_type = body.adopt_type(),
+                   .adopt_mode = body.adopt_mode()},
                   then<ConsumerAttached>(std::move(reply), send_attached));
 }
 
@@ -66,7 +72,10 @@ void handle(Admitted<Action::kStreamOpen> admitted, const protocol::StreamOpen& 
                            .credit_bytes = body.credit_bytes(),
                            .credit_messages = body.credit_messages(),
                            .ack_timeout_us = std::uint64_t{body.ack_timeout_ms()} * 1'000,
-                           .max_deliveries = body.max_deliveries()}},
+                           .max_deliveries = body.max_deliveries(),
+                           .inherit = body.inherit(),
+                           .pipelined = body.pipelined(),
+                           .adaptive = body.adaptive()}},
               then<StreamOpened>(std::move(reply), send_opened));
 }
 
@@ -87,7 +96,8 @@ void handle(Admitted<Action::kAnswer> admitted, const protocol::Answer& body, Re
   ConsumerAnswer answer{.stream = body.stream(),
                         .kind = body.kind(),
                         .ranges = ranges_of(*body.ranges()),
-                        .delay_ms = body.delay_ms()};
+                        .delay_ms = body.delay_ms(),
+                        .reason = std::string(field_text(body.reason()))};
   answer_messages(std::move(admitted), std::move(answer), then_done(std::move(reply)));
 }
 

@@ -10,6 +10,9 @@
 namespace andyx::server {
 namespace {
 
+// In HelloReply::abilities: the node knows queues, SubscriptionAlter and DeadLetterResolve.
+constexpr std::uint64_t kKnowsQueues = 64;
+
 std::string text_of(const flatbuffers::String* string) {
   return string == nullptr ? std::string() : string->str();
 }
@@ -141,7 +144,7 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
         static_cast<std::uint32_t>(node.config.max_message_bytes), node.config.idle_timeout_ms,
         relayed,
         kReadsCopies | kKnowsIdentities | kGivesTails | kTellsLagging | kAnswersProbes |
-            takes_secret);
+            kKnowsQueues | takes_secret);
   });
 }
 

@@ -117,6 +117,8 @@ constexpr std::array kRequests{
     request<protocol::SubscriptionReset, Action::kSubscriptionReset>(),
     request<protocol::SubscriptionList, Action::kSubscriptionList>(),
     request<protocol::SubscriptionDescribe, Action::kSubscriptionDescribe>(),
+    request<protocol::SubscriptionAlter, Action::kSubscriptionAlter>(),
+    request<protocol::DeadLetterResolve, Action::kDeadLetterResolve>(),
 
     request<protocol::ScopeCreate, Action::kLevelCreate>(),
     request<protocol::ScopeDelete, Action::kLevelDelete>(),

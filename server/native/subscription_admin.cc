@@ -1,4 +1,4 @@
-// Subscriptions: create, reset, delete, list, describe.
+// Subscriptions: create, alter, reset, delete, list, describe.
 #include "server/api/subscriptions.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
@@ -25,6 +25,14 @@ SubscriptionDescribed then_describe_subscription(Reply reply) {
   });
 }
 
+DeliveryChange delivery_change(const protocol::DeliverySettings* settings) {
+  if (settings == nullptr) return {};
+  return {.ack_timeout_ms = settings->ack_timeout_ms(),
+          .backoff_ms = settings->backoff_ms(),
+          .max_backoff_ms = settings->max_backoff_ms(),
+          .max_deliveries = settings->max_deliveries()};
+}
+
 }  // namespace
 
 void handle(Admitted<Action::kSubscriptionCreate> admitted,
@@ -32,8 +40,25 @@ void handle(Admitted<Action::kSubscriptionCreate> admitted,
   auto spec = subscription_spec(body.name()->string_view(), body.type(), body.mode(), body.start(),
                                 body.key_ordered());
   if (!spec) return reply.error(spec.error());
-  create_subscription(std::move(admitted), std::move(*spec),
+  create_subscription(std::move(admitted), std::move(*spec), body.queue(),
+                      delivery_change(body.delivery()),
                       then_describe_subscription(std::move(reply)));
+}
+
+void handle(Admitted<Action::kSubscriptionAlter> admitted, const protocol::SubscriptionAlter& body,
+            Reply reply) {
+  alter_subscription(std::move(admitted),
+                     {.topic = {},
+                      .name = {},
+                      .set_type = body.set_type(),
+                      .type = body.type(),
+                      .queue = body.queue(),
+                      .set_mode = body.set_mode(),
+                      .mode = body.mode(),
+                      .set_key_ordered = body.set_key_ordered(),
+                      .key_ordered = body.key_ordered(),
+                      .delivery = delivery_change(body.delivery())},
+                     then_describe_subscription(std::move(reply)));
 }
 
 void handle(Admitted<Action::kSubscriptionDelete> admitted, const protocol::SubscriptionDelete&,

@@ -140,6 +140,9 @@ std::map<Body, client::Fill> make_examples() {
         const auto topic = b.CreateString(placed), name = b.CreateString("none");
         return protocol::CreateSubscriptionReset(b, topic, name, &earliest);
       }));
+  add(Body::SubscriptionAlter,
+      request(protocol::CreateSubscriptionAlter, placed, std::string("none")));
+  add(Body::DeadLetterResolve, request(protocol::CreateDeadLetterResolve, placed));
   add(Body::SubscriptionList, request(protocol::CreateSubscriptionList, placed));
   add(Body::SubscriptionDescribe,
       request(protocol::CreateSubscriptionDescribe, placed, std::string("none")));

@@ -7,13 +7,14 @@
 #include "protocol/net/loop.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/subscription/subscription_start.h"
+#include "server/core/metadata/subscription_rules.h"
 
 namespace andyx::server {
 Coordinator::Coordinator(CoreLoop& loop, const Topic& topic, const SubscriptionRecord& subscription)
     : loop_(loop),
       topic_(topic.id),
       id_(subscription.id),
-      name_(subscription.name),
+      record_(subscription),
       main_epoch_(topic.partitions()[subscription.coordinator].main_epoch),
       core_(subscription.name, subscription.type,
             static_cast<std::uint32_t>(topic.partitions().size()),
@@ -43,6 +44,19 @@ void Coordinator::detach_all(const Error& reason) {
     push_detached(attach_epoch, place, reason);
     core_.detach(attach_epoch);  // those who stay for now leave in this loop, too
   }
+}
+
+Error Coordinator::type_changed() const {
+  return {ErrorCode::kNotMain, "the type or mode of subscription " + name() + " was changed",
+          loop_.node().config.node_id};
+}
+
+void Coordinator::follow_type() {
+  const auto present = loop_.image().find_subscription(topic_, name());
+  if (!present || is_same_type(*present, record_)) return;
+  record_ = *present;
+  detach_all(type_changed());
+  core_.change_type(record_.type);
 }
 
 // ---- Actions ----
@@ -167,6 +181,7 @@ void Coordinator::revoked(const Revokes& revokes, std::uint64_t until_ms, const 
 // ---- More partitions ----
 
 void Coordinator::grow(std::uint32_t partitions) {
+  follow_type();
   wanted_partitions_ = std::max(wanted_partitions_, partitions);
   grow_again();
 }

@@ -38,8 +38,9 @@ class Coordinator {
   Result<Attached> attach(AttachRequest request, Place place);
   void detach(std::uint64_t attach_epoch);
   void connection_lost(std::uint64_t connection);
-  // The topic has more partitions now: given out as soon as every loop knows them and the
-  // subscription is ready on them.
+  // Takes a change of the topic, which now has this many partitions. New ones are given out as soon
+  // as every loop knows them and the subscription is ready on them. If the subscription's type has
+  // changed, all consumers have to attach again.
   void grow(std::uint32_t partitions);
   void grow_again();  // what did not succeed
   // Everybody is detached with this reason; on kNotMain they come again, and their streams go on.
@@ -50,11 +51,15 @@ class Coordinator {
   TopicId topic() const { return topic_; }
   SubscriptionId id() const { return id_; }
   MainEpoch main_epoch() const { return main_epoch_; }  // of the coordinating partition
-  const std::string& name() const { return name_; }
+  const std::string& name() const { return record_.name; }
+  const SubscriptionRecord& record() const { return record_; }
+  // Returns the error that makes a consumer attach again after a change of the type.
+  Error type_changed() const;
 
  private:
   void run(CoordinatorCore::Actions actions);
   void flush();
+  void follow_type();
   void push_assigned(std::uint64_t attach_epoch) const;
   void push_detached(std::uint64_t attach_epoch, const Place& place, const Error& reason) const;
   using Revokes = std::vector<CoordinatorCore::Revoke>;
@@ -67,7 +72,7 @@ class Coordinator {
   CoreLoop& loop_;
   TopicId topic_;
   SubscriptionId id_;
-  std::string name_;
+  SubscriptionRecord record_;
   MainEpoch main_epoch_;
   CoordinatorCore core_;
   std::map<std::uint64_t, Place> places_;  // by attach epoch

@@ -39,13 +39,17 @@ struct DeadLetters::Round {
 
 DeadLetters::DeadLetters(Partition& partition, const SubscriptionRecord& record,
                          SubscriptionCore& core, std::function<void()> progressed)
-    : partition_(partition), record_(record), core_(core), progressed_(std::move(progressed)) {}
+    : partition_(partition),
+      id_(record.id),
+      name_(record.name),
+      core_(core),
+      progressed_(std::move(progressed)) {}
 
 void DeadLetters::work(std::weak_ptr<bool> alive) {
   if (busy_ || (!core_.dead_round() && !core_.begin_dead_round())) return;
   busy_ = true;
   partition_.cursor_log().changed(
-      record_.id, [this, alive, keep = partition_.shared_from_this()](Status durable) {
+      id_, [this, alive, keep = partition_.shared_from_this()](Status durable) {
         if (alive.expired()) return;
         auto round = std::make_shared<Round>();
         round->alive = alive;
@@ -82,8 +86,8 @@ void DeadLetters::message_read(const std::shared_ptr<Round>& round,
                                Result<std::vector<SharedBytes>> read) {
   const std::size_t index = round->batches.size();
   if (read && read->empty())
-    read = fail(ErrorCode::kInternal,
-                "cannot read a message that reached max-deliveries from its partition");
+    read =
+        fail(ErrorCode::kInternal, "cannot read the message for a dead letter from its partition");
   const bool lost = read && batch::read_header(read->front().span())->lost();
   if (lost) {
     round->batches.emplace_back();  // nothing left to send
@@ -111,12 +115,14 @@ Result<SharedBytes> DeadLetters::make_letter(const SubscriptionCore::DeadLetter&
   const std::string offset = std::to_string(letter.offset);
   const std::string index_text = std::to_string(partition_.index());
   const std::string deliveries = std::to_string(letter.deliveries);
+  const std::string_view reason =
+      letter.reason.empty() ? std::string_view("max-deliveries") : letter.reason;
   const std::array<batch::RecordHeader, 6> origin{{{"andyx-dead-topic", partition_.topic_name()},
                                                    {"andyx-dead-partition", index_text},
                                                    {"andyx-dead-offset", offset},
-                                                   {"andyx-dead-subscription", record_.name},
+                                                   {"andyx-dead-subscription", name_},
                                                    {"andyx-dead-deliveries", deliveries},
-                                                   {"andyx-dead-reason", "max-deliveries"}}};
+                                                   {"andyx-dead-reason", reason}}};
   std::vector<batch::RecordHeader> headers = record.headers;
   headers.insert(headers.end(), origin.begin(), origin.end());
   batch::BatchBuilder builder;
@@ -129,7 +135,7 @@ Result<SharedBytes> DeadLetters::make_letter(const SubscriptionCore::DeadLetter&
   }
   if (!added) return std::unexpected(added.error());
   return builder.build(
-      {.producer_id = internal_producer(record_.id, partition_.index()), .sequence = sequence});
+      {.producer_id = internal_producer(id_, partition_.index()), .sequence = sequence});
 }
 
 void DeadLetters::send(const std::shared_ptr<Round>& round) {
@@ -213,8 +219,7 @@ void DeadLetters::finished(const std::shared_ptr<Round>& round) {
   if (!round->failed) {
     busy_ = false;
     if (round->expired > 0) report_expired(round->expired);
-    SubscriptionCounts& counts =
-        partition_.loop().topic_counters().of(partition_.topic_id(), record_.id);
+    SubscriptionCounts& counts = partition_.loop().topic_counters().of(partition_.topic_id(), id_);
     counts.dead_lettered += round->letters.size() - round->expired;
     counts.expired += round->expired;
     core_.dead_round_done(round->sequence);
@@ -222,7 +227,7 @@ void DeadLetters::finished(const std::shared_ptr<Round>& round) {
   }
   log::warn("cannot move messages to the dead-letter topic; retrying every second",
             {{"partition", partition_.describe()},
-             {"subscription", record_.name},
+             {"subscription", name_},
              {"error", round->failed->message},
              {"remedy", round->failed->remedy()}});
   CoreLoop& loop = partition_.loop();
@@ -236,10 +241,9 @@ void DeadLetters::finished(const std::shared_ptr<Round>& round) {
 // The subscription does not count these as expired, because they were already part of a round.
 void DeadLetters::report_expired(std::uint64_t messages) const {
   partition_.loop().node().expired.add(messages);
-  log::warn("retention or a purge deleted messages that were waiting for the dead-letter topic",
-            {{"partition", partition_.describe()},
-             {"subscription", record_.name},
-             {"messages", messages}});
+  log::warn(
+      "retention or a purge deleted messages that were waiting for the dead-letter topic",
+      {{"partition", partition_.describe()}, {"subscription", name_}, {"messages", messages}});
 }
 
 }  // namespace andyx::server

@@ -1,4 +1,4 @@
-// Takes messages that failed too often to the dead-letter topic
+// Takes messages that failed too often, or that a consumer has rejected, to the dead-letter topic
 // (protocol/auth/dead_letter_topic.h). Each is a batch of its own with an internal idempotent
 // producer (subscription and partition) and the round's sequence, so that a round that is repeated
 // after a crash stores nothing twice. Where that partition has its main on another node, it is
@@ -52,7 +52,8 @@ class DeadLetters {
                                   std::uint64_t sequence, const SharedBytes& batch) const;
 
   Partition& partition_;
-  const SubscriptionRecord& record_;
+  SubscriptionId id_;
+  std::string name_;  // of the subscription
   SubscriptionCore& core_;
   std::function<void()> progressed_;
   bool busy_ = false;

@@ -52,7 +52,8 @@ void PartitionSubscriptions::pass_lost(Subscription& subscription) const {
 void PartitionSubscriptions::sync(bool lost_starts) {
   const auto& of_topic = partition_.topic().subscriptions;
   for (auto it = subscriptions_.begin(); it != subscriptions_.end();) {
-    if (of_topic.find(it->second->record().name) != nullptr) {
+    if (auto record = of_topic.find(it->second->record().name); record && record->id == it->first) {
+      it->second->update(std::move(record));
       ++it;
       continue;
     }

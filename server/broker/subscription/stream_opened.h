@@ -1,5 +1,8 @@
-// The position of a subscription on a partition when a stream is opened. A value.
+// The position of a subscription on a partition when a stream is opened, and the stream's terms.
+// A value.
 #pragma once
+
+#include <cstdint>
 
 #include "protocol/base/ids.h"
 
@@ -7,6 +10,8 @@ namespace andyx::server {
 
 struct StreamOpened {
   Offset floor = 0, committed = 0;
+  bool pipelined = false;
+  std::uint32_t ack_timeout_ms = 0;  // in effect; 0: none
 };
 
 }  // namespace andyx::server

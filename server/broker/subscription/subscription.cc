@@ -10,6 +10,8 @@
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/partition/partition.h"
+#include "server/core/base/redrive_producer.h"
+#include "server/core/metadata/subscription_rules.h"
 #include "server/core/subscription/credit.h"
 
 namespace andyx::server {
@@ -26,13 +28,35 @@ Subscription::Subscription(Partition& partition, std::shared_ptr<const Subscript
       dead_letters_(partition_, *record_, core_, [this] {
         note_changes();
         pump_later();
-      }) {}
+      }) {
+  core_.set_policy(record_->delivery);
+}
 
 Subscription::~Subscription() { partition_.subscriptions().set_flowing(*this, false); }
 
 SubscriptionCore& Subscription::core() {
   if (started_) core_.committed(partition_.core().committed_offset());
   return core_;
+}
+
+void Subscription::update(std::shared_ptr<const SubscriptionRecord> record) {
+  if (record == record_) return;
+  const bool same_type = is_same_type(*record, *record_);
+  if (same_type && record->delivery == record_->delivery) return;
+  record_ = std::move(record);
+  if (!started_) {
+    core_ = SubscriptionCore(record_->id, record_->type, record_->mode, record_->key_ordered);
+  } else if (!same_type) {
+    end_all_streams({ErrorCode::kStaleAttach,
+                     "the type or mode of subscription " + record_->name + " was changed"});
+    check_drains();
+    core().change_type(record_->type, record_->mode, record_->key_ordered, now());
+    read_ahead_ = {};
+    partition_.subscriptions().count_delayed();
+    note_changes();
+  }
+  core_.set_policy(record_->delivery);
+  pump_later();
 }
 
 void Subscription::streams_changed() {
@@ -98,12 +122,13 @@ void Subscription::open_stream(StreamKey key, std::shared_ptr<SessionEvents> to,
                          "another consumer has taken over subscription " + record_->name};
   for (StreamId ended : attached->ended) end_stream(ended, taken_over);
   const bool hurries =
-      options.ack_timeout_us > 0 || record_->type == protocol::SubscriptionType::failover;
+      attached->ack_timeout_us > 0 || record_->type == protocol::SubscriptionType::failover;
   streams_.emplace(id, Stream{.key = key, .to = std::move(to), .hurries = hurries});
   stream_ids_[key] = id;
   streams_changed();
   note_changes();
-  done(StreamOpened{attached->floor, attached->committed});
+  done(StreamOpened{attached->floor, attached->committed, attached->pipelined,
+                    static_cast<std::uint32_t>(attached->ack_timeout_us / 1'000)});
   pump_later();
 }
 
@@ -165,7 +190,7 @@ void Subscription::revoke(std::uint64_t attach_epoch, std::move_only_function<vo
 void Subscription::credit(StreamKey key, std::uint64_t bytes, std::uint64_t messages) {
   StreamId id = find_stream(key);
   if (id == 0) return;  // it has just been closed
-  if (auto added = core_.credit(id, bytes, messages); !added) {
+  if (auto added = core_.credit(id, bytes, messages, now()); !added) {
     core_.detach(id, now());
     end_stream(id, added.error());
     note_changes();
@@ -175,18 +200,30 @@ void Subscription::credit(StreamKey key, std::uint64_t bytes, std::uint64_t mess
 
 void Subscription::answer(StreamKey key, protocol::AnswerKind kind,
                           std::span<const OffsetRange> ranges, std::uint64_t delay_ms,
-                          StatusDone done) {
+                          StatusDone done, std::string_view reason) {
   StreamId id = find_stream(key);
   if (id == 0)
     return done(
         fail(ErrorCode::kUnknownStream, partition_.describe() + ": the stream is not open"));
-  if (auto answered = core_.answer(id, kind, ranges, delay_ms * 1'000, now()); !answered)
+  if (auto answered = core_.answer(id, kind, ranges, delay_ms * 1'000, now(), reason); !answered)
     return done(answered);
   if (kind == protocol::AnswerKind::extend) return done({});
   tell_taken_back();
   partition_.cursor_log().changed(core_.id(), std::move(done));
   check_drains();
   pump_later();
+}
+
+void Subscription::acknowledge(std::span<const OffsetRange> ranges, StatusDone done) {
+  for (const OffsetRange& range : ranges) core().acknowledge(range);
+  partition_.cursor_log().changed(core_.id(), std::move(done));
+}
+
+std::shared_ptr<void> Subscription::lock() {
+  if (!lock_.expired() || !streams_.empty()) return nullptr;
+  std::shared_ptr<void> token = std::make_shared<bool>();
+  lock_ = token;
+  return token;
 }
 
 void Subscription::reset(Offset to, StatusDone done) {
@@ -346,6 +383,7 @@ void Subscription::pump() {
       sent += std::max(kTakeBytes, deliver(*want, batch));
   }
   flush_all();
+  end_outdated();
   mature();
   dead_letters_.work(alive_);
   note_changes();
@@ -370,6 +408,11 @@ std::size_t Subscription::deliver(const SubscriptionCore::Want& want, const Shar
   if (header->lost()) {
     core_.fetch_failed(want);  // nothing is wanted of it any more
     core_.lose(header->base_offset, header->last_offset());
+    return 0;
+  }
+  if (is_for_other_subscription(header->producer_id, record_->id)) {
+    core_.fetch_failed(want);
+    core_.acknowledge({header->base_offset, header->last_offset()});
     return 0;
   }
   taken_.clear();
@@ -568,6 +611,12 @@ void Subscription::end_retired() {
         id, {ErrorCode::kStaleAttach,
              "the partition was reassigned to another consumer of subscription " + record_->name});
   if (streams_.empty()) read_ahead_ = {};
+}
+
+void Subscription::end_outdated() {
+  for (const StreamId id : core_.end_outdated())
+    end_stream(id, {ErrorCode::kStaleAttach,
+                    "the ack timeout of subscription " + record_->name + " was changed"});
 }
 
 // Delayed messages whose time has come: found in the partition's index, noted durably, then

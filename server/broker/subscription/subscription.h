@@ -35,6 +35,8 @@ class Subscription {
   ~Subscription();
 
   const SubscriptionRecord& record() const { return *record_; }
+  // Takes the present record, which differs if the subscription has been altered.
+  void update(std::shared_ptr<const SubscriptionRecord> record);
   // As of the partition's committed offset: a subscription without streams is not told of each.
   SubscriptionCore& core();
 
@@ -56,7 +58,12 @@ class Subscription {
   void credit(StreamKey key, std::uint64_t bytes, std::uint64_t messages);
   // `done` when it is durable.
   void answer(StreamKey key, protocol::AnswerKind kind, std::span<const OffsetRange> ranges,
-              std::uint64_t delay_ms, StatusDone done);
+              std::uint64_t delay_ms, StatusDone done, std::string_view reason = {});
+  // Acknowledges messages without a stream, and calls `done` when that is durable.
+  void acknowledge(std::span<const OffsetRange> ranges, StatusDone done);
+  // Returns a token that excludes other callers while it exists. Returns null if another caller
+  // holds one, or if the subscription has streams.
+  std::shared_ptr<void> lock();
   void reset(Offset to, StatusDone done);
   void end_all_streams(const Error& reason);
   // It is not served here any more: ends its streams, answers who waits for anything.
@@ -109,6 +116,7 @@ class Subscription {
   void wake();
   void check_drains();
   void end_retired();
+  void end_outdated();
   void mature();
   void matured(DueKey cursor, Result<std::vector<DueKey>> due);
   void make_matured_durable();
@@ -149,6 +157,7 @@ class Subscription {
   std::vector<SubscriptionCore::DeliveredRange> taken_;         // reused
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // reads under way look at it
   std::uint64_t wake_at_ms_ = ~std::uint64_t{0};                // the earliest entry of Deadlines
+  std::weak_ptr<void> lock_;
   DueKey durable_due_cursor_;
   bool pump_scheduled_ = false;
   bool scanning_due_ = false;

@@ -52,6 +52,11 @@ bool accepts(const SubscriptionRecord& existing, const SubscriptionProposal& pro
   return existing.type == spec.type && existing.key_ordered == spec.key_ordered;
 }
 
+bool is_same_type(const SubscriptionRecord& a, const SubscriptionRecord& b) {
+  return a.type == b.type && a.mode == b.mode && a.key_ordered == b.key_ordered &&
+         a.delivery.queue == b.delivery.queue;
+}
+
 Result<AlterSubscriptionCommand> alter_command(TopicId topic, const SubscriptionRecord& existing,
                                                const SubscriptionAlteration& alteration) {
   AlterSubscriptionCommand command{.topic_id = topic,

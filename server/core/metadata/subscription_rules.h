@@ -21,6 +21,9 @@ Result<DeliveryPolicy> changed_policy(DeliveryPolicy policy, const DeliveryChang
 // Returns true if a consumer that sends `proposal` can attach to the existing subscription.
 bool accepts(const SubscriptionRecord& existing, const SubscriptionProposal& proposal);
 
+// Returns true if the two have the same type, mode and key ordering.
+bool is_same_type(const SubscriptionRecord& a, const SubscriptionRecord& b);
+
 // Returns the command that applies `alteration`. A subscription that becomes a queue gets the
 // preset's value for each setting that is off and is not specified.
 Result<AlterSubscriptionCommand> alter_command(TopicId topic, const SubscriptionRecord& existing,

@@ -6,6 +6,7 @@
 #include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/batch/varint.h"
+#include "server/core/base/redrive_producer.h"
 
 namespace andyx::server {
 
@@ -48,7 +49,7 @@ struct Numbers {
 }  // namespace
 
 Result<ProducerTable::Verdict> ProducerTable::check(const batch::Header& header) const {
-  if (header.producer_id == 0) return Verdict{};
+  if (!is_idempotent_producer(header.producer_id)) return Verdict{};
   const auto found = producers_.find(header.producer_id);
   if (found == producers_.end()) {
     if (header.sequence == 0 || header.producer_id >= kInternalProducers) return Verdict{};
@@ -105,7 +106,7 @@ ProducerTable::Producer& ProducerTable::touch(ProducerId id) {
 }
 
 void ProducerTable::record(const batch::Header& header) {
-  if (header.producer_id == 0) return;
+  if (!is_idempotent_producer(header.producer_id)) return;
   Producer& producer = touch(header.producer_id);
   if (header.producer_epoch != producer.epoch) producer.batches.clear();
   producer.epoch = header.producer_epoch;
@@ -123,7 +124,7 @@ void ProducerTable::replay(const batch::Header& header) {
 }
 
 void ProducerTable::restored(const batch::Header& header) {
-  if (header.producer_id == 0) return;
+  if (!is_idempotent_producer(header.producer_id)) return;
   const auto known = producers_.find(header.producer_id);
   if (known != producers_.end()) {
     const Producer& producer = known->second;

@@ -43,7 +43,7 @@ Result<std::vector<std::uint64_t>> CoordinatorCore::in_the_way(const AttachReque
                         : " already has a consumer with this name: '") +
                 other.name + "' is connected",
             unique
-                ? "Stop that consumer, take over from it, or use a shared or failover subscription."
+                ? "To share the work among several consumers, use the subscription type queue. To keep a standby, use the type failover. You can alter the type of an existing subscription. Otherwise, stop that consumer or take over from it."
                 : "Use a different consumer name, or take over from that consumer.");
       }
     }
@@ -142,6 +142,12 @@ CoordinatorCore::Actions CoordinatorCore::set_partitions(std::uint32_t count) {
     finish(actions, 0);
   }
   return actions;
+}
+
+void CoordinatorCore::change_type(protocol::SubscriptionType type) {
+  assert(consumers_.empty());
+  type_ = type;
+  shared_epoch_ = next_epoch_++;
 }
 
 // ---- Owners ----

@@ -93,6 +93,9 @@ class CoordinatorCore {
   // The main of a revoked partition has drained it. Late news of another epoch change nothing.
   Actions drained(std::uint32_t partition, std::uint64_t epoch);
   Actions set_partitions(std::uint32_t count);  // never fewer
+  // Continues with another type. No consumer may be attached. All later epochs are higher than the
+  // earlier ones, so the partitions reject the streams of former consumers.
+  void change_type(protocol::SubscriptionType type);
 
   // Partitions that this attachment should have open, ascending.
   std::vector<PartitionGrant> grants(std::uint64_t attach_epoch) const;

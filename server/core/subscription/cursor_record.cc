@@ -1,6 +1,8 @@
 #include "server/core/subscription/cursor_record.h"
 
+#include <algorithm>
 #include <cassert>
+#include <map>
 #include <string>
 
 #include "cursor_record_generated.h"
@@ -12,6 +14,8 @@ namespace {
 
 constexpr std::uint8_t kVersion = 2;
 constexpr std::size_t kChangeOverheadBytes = 192;  // table, vtable, vectors' lengths, padding
+constexpr std::size_t kMaxReasonsBytes = 128 * limits::kKiB;  // of one change
+constexpr std::size_t kStringOverheadBytes = 12;
 constexpr flatbuffers::uoffset_t kVerifyDepth = 8;
 constexpr flatbuffers::uoffset_t kVerifyTables = 1'000'000;
 
@@ -47,6 +51,31 @@ flatbuffers::Offset<flatbuffers::Vector<const wire::AnsweredRange*>> write_range
       });
 }
 
+// The distinct reasons of one change.
+class Reasons {
+ public:
+  // Returns the value of the field `reason`. The text must outlive this object.
+  std::uint32_t add(std::string_view reason) {
+    if (reason.empty()) return 0;
+    if (!numbers_.contains(reason) && bytes_ + reason.size() > kMaxReasonsBytes)
+      reason = kDefaultDeadReason;
+    const auto [entry, added] = numbers_.emplace(reason, numbers_.size() + 1);
+    if (added) bytes_ += reason.size() + kStringOverheadBytes;
+    return entry->second;
+  }
+
+  auto write(flatbuffers::FlatBufferBuilder& builder) const {
+    std::vector<flatbuffers::Offset<flatbuffers::String>> texts(numbers_.size());
+    for (const auto& [text, number] : numbers_)
+      texts[number - 1] = builder.CreateString(text.data(), text.size());
+    return texts.empty() ? 0 : builder.CreateVector(texts);
+  }
+
+ private:
+  std::map<std::string_view, std::uint32_t> numbers_;
+  std::size_t bytes_ = 0;
+};
+
 Result<CursorChange> read_change(const wire::CursorChange& from) {
   CursorChange change;
   change.subscription = from.subscription_id();
@@ -77,9 +106,14 @@ Result<CursorChange> read_change(const wire::CursorChange& from) {
   read_ranges(from.dead_round(), change.dead_round);
   if (from.redeliveries() != nullptr) {
     change.redeliveries.reserve(from.redeliveries()->size());
-    for (const auto* r : *from.redeliveries())
+    for (const auto* r : *from.redeliveries()) {
       change.redeliveries.push_back(
           {r->first(), r->last(), r->first_delivered_us(), r->count(), r->due_us()});
+      if (r->reason() == 0) continue;
+      if (from.reasons() == nullptr || r->reason() > from.reasons()->size())
+        return corrupt("the reason of a dead letter is missing");
+      change.redeliveries.back().dead_reason = from.reasons()->Get(r->reason() - 1)->str();
+    }
   }
   const bool ascending = change.kind == CursorChange::Kind::kState;
   if (change.subscription == 0 || !well_formed(change.answered, ascending) ||
@@ -93,7 +127,12 @@ Result<CursorChange> read_change(const wire::CursorChange& from) {
 }  // namespace
 
 std::size_t change_bytes(const CursorChange& change) {
-  return kChangeOverheadBytes +
+  std::size_t reasons_bytes = 0;
+  for (const RedeliveryRange& range : change.redeliveries)
+    if (!range.dead_reason.empty())
+      reasons_bytes += range.dead_reason.size() + kStringOverheadBytes;
+  // The margin covers the default reason, which is added when the limit is reached.
+  return kChangeOverheadBytes + std::min(reasons_bytes, kMaxReasonsBytes + kChangeOverheadBytes) +
          (change.answered.size() + change.matured.size() + change.dead_round.size()) *
              sizeof(wire::AnsweredRange) +
          change.redeliveries.size() * sizeof(wire::RedeliveryRange);
@@ -111,19 +150,22 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
     const auto answered = write_ranges(builder, change.answered);
     const auto matured = write_ranges(builder, change.matured);
     const auto dead_round = write_ranges(builder, change.dead_round);
+    Reasons reasons;
     flatbuffers::Offset<flatbuffers::Vector<const wire::RedeliveryRange*>> redeliveries;
     if (!change.redeliveries.empty())
       redeliveries = builder.CreateVectorOfStructs<wire::RedeliveryRange>(
           change.redeliveries.size(), [&](std::size_t i, wire::RedeliveryRange* to) {
             const RedeliveryRange& r = change.redeliveries[i];
-            *to =
-                wire::RedeliveryRange(r.first, r.last, r.first_delivered_us, r.count, 0, r.due_us);
+            *to = wire::RedeliveryRange(r.first, r.last, r.first_delivered_us, r.count,
+                                        reasons.add(r.dead_reason), r.due_us);
           });
+    const auto reason_texts = reasons.write(builder);
     const wire::DueKey due_cursor(change.due_cursor.at_us, change.due_cursor.offset);
     tables.push_back(wire::CreateCursorChange(
         builder, change.subscription, static_cast<wire::CursorChangeKind>(change.kind),
         change.floor, change.skipped, answered, redeliveries, change.start, &due_cursor,
-        change.delayed, matured, change.dead_lettered, dead_round, change.lost, change.expired));
+        change.delayed, matured, change.dead_lettered, dead_round, change.lost, change.expired,
+        reason_texts));
   }
   const wire::DueKey removed(due_removed.at_us, due_removed.offset);
   builder.Finish(wire::CreateCursorRecord(builder, kVersion, covered, builder.CreateVector(tables),

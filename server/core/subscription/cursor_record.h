@@ -5,6 +5,8 @@
 #include <compare>
 #include <cstdint>
 #include <span>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "protocol/base/error.h"
@@ -15,13 +17,17 @@
 
 namespace andyx::server {
 
+// The reason of a dead letter for which the consumer gave none.
+inline constexpr std::string_view kDefaultDeadReason = "rejected";
+
 // Messages that were delivered and came back unanswered (unacknowledged, or their consumer went).
 struct RedeliveryRange {
   Offset first = 0;
   Offset last = 0;
   TimeUs first_delivered_us = 0;
-  std::uint32_t count = 0;  // how often each was delivered before
-  TimeUs due_us = 0;        // wall clock: not delivered again before; 0: at once
+  std::uint32_t count = 0;    // how often each was delivered before
+  TimeUs due_us = 0;          // wall clock: not delivered again before; 0: at once
+  std::string dead_reason{};  // not empty: a consumer has made them dead letters
 
   bool operator==(const RedeliveryRange&) const = default;
 };
@@ -60,7 +66,9 @@ struct ExpiredDeadLetters {
 };
 
 // One record may carry changes of many subscriptions of the partition, in order; change_bytes()
-// tells what each adds. A single change always fits into limits::kMaxMessageBytes. `due_removed`:
+// tells what each adds. A single change always fits into limits::kMaxMessageBytes; to ensure that,
+// reasons beyond the first 128 KiB of a change are stored as kDefaultDeadReason.
+// `due_removed`:
 // rows of the due index up to there are needed by nobody any more, where this and all earlier
 // records are durable. `covered`: of the last record of a snapshot, where that begins.
 std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> changes,

@@ -50,6 +50,18 @@ bool settles(AnswerKind kind) {
   return kind == AnswerKind::acknowledge || kind == AnswerKind::skip;
 }
 
+// Returns true if the consumer is done with the message, so that the answer counts even if it is
+// late.
+bool is_final(AnswerKind kind) { return settles(kind) || kind == AnswerKind::dead_letter; }
+
+// Half of the bound, so that delivery can go on and close the gaps.
+Status check_ranges_ahead(std::size_t ranges) {
+  if (ranges <= limits::kMaxAnsweredRanges / 2) return {};
+  return fail(ErrorCode::kLimitReached,
+              "too many separate offset ranges were acknowledged before their delivery",
+              "Acknowledge the oldest messages first, and only after they have been delivered.");
+}
+
 // Fresh messages that may pass for each redelivered one while redeliveries wait.
 constexpr std::int64_t kFreshPerRedelivery = 4;
 // A batch is divided by what is left of it; when that is in very many pieces, by an estimate.
@@ -97,6 +109,7 @@ std::uint64_t saturating_sub(std::uint64_t from, std::uint64_t amount) {
 struct SubscriptionCore::Rare {
   struct Later {
     TimeUs due_us = 0;  // steady
+    StreamId avoid = 0;
     bool operator==(const Later&) const = default;
   };
 
@@ -204,7 +217,8 @@ void SubscriptionCore::apply(const CursorChange& change) {
 void SubscriptionCore::apply_redelivery(const RedeliveryRange& range) {
   const auto set = [&](Offset first, Offset last) {
     history_.cut(first, last);
-    history_.insert(first, last, {range.count, range.first_delivered_us, range.due_us});
+    history_.insert(first, last,
+                    {range.count, range.first_delivered_us, range.due_us, range.dead_reason});
   };
   Offset at = answered_.next_missing(range.first);
   while (at <= range.last) {
@@ -318,7 +332,7 @@ CursorChange SubscriptionCore::state() const {
   whole.redeliveries.reserve(history_.size());
   history_.for_each([&](const RangeMap<History>::Entry& entry) {
     whole.redeliveries.push_back({entry.first, entry.last, entry.value.first_delivered_us,
-                                  entry.value.count, entry.value.due_us});
+                                  entry.value.count, entry.value.due_us, entry.value.dead_reason});
   });
   return whole;
 }
@@ -340,6 +354,45 @@ CursorChange SubscriptionCore::totals() const {
           .expired = expired_};
 }
 
+// ---- Settings ----
+
+void SubscriptionCore::set_policy(const DeliveryPolicy& policy) {
+  const bool new_timeout = policy.ack_timeout_ms != policy_.ack_timeout_ms;
+  policy_ = policy;
+  for (Stream& stream : streams_) {
+    if (stream.inherits_limit) stream.max_deliveries = policy.max_deliveries;
+    if (!new_timeout || !stream.inherits_timeout || !stream.live()) continue;
+    change_stream(stream, [&] { stream.draining = stream.outdated = true; });
+    has_outdated_ = true;
+  }
+  if (new_timeout) streams_changed();
+}
+
+std::vector<StreamId> SubscriptionCore::end_outdated() {
+  std::vector<StreamId> ended;
+  if (!has_outdated_) return ended;
+  for (const Stream& stream : streams_)
+    if (stream.outdated && stream.held == 0 && !stream.retired) ended.push_back(stream.id);
+  for (const StreamId id : ended) detach(id, {});
+  has_outdated_ = std::ranges::any_of(streams_, &Stream::outdated);
+  return ended;
+}
+
+void SubscriptionCore::change_type(protocol::SubscriptionType type, protocol::SubscriptionMode mode,
+                                   bool key_ordered, Now now) {
+  assert(streams_.empty());
+  SubscriptionCore changed(id_, type, mode, key_ordered, key_look_ahead_);
+  changed.apply(state());
+  changed.open(log_start_, committed_, now);
+  changed.notes_.change_whole();
+  changed.policy_ = policy_;
+  changed.attach_epoch_ = attach_epoch_;
+  changed.revoked_epoch_ = revoked_epoch_;
+  changed.retired_epoch_ = retired_epoch_;
+  changed.next_ticket_ = next_ticket_;
+  *this = std::move(changed);
+}
+
 // ---- Streams and the partition ----
 
 void SubscriptionCore::committed(Offset offset) { committed_ = std::max(committed_, offset); }
@@ -353,6 +406,16 @@ void SubscriptionCore::log_start_advanced(Offset start) {
 void SubscriptionCore::lose(Offset first, Offset last) {
   if (first >= committed_) return;
   lost_ += settle(first, std::min(last, committed_ - 1));
+}
+
+void SubscriptionCore::acknowledge(OffsetRange range) {
+  if (range.first < committed_) settle(range.first, std::min(range.last, committed_ - 1));
+}
+
+Status SubscriptionCore::may_acknowledge(std::span<const OffsetRange> ranges) const {
+  const auto separate = static_cast<std::size_t>(std::ranges::count_if(
+      ranges, [&](const OffsetRange& range) { return !joins_answered(range.first, range.last); }));
+  return separate == 0 ? Status{} : check_ranges_ahead(answered_.range_count() + separate);
 }
 
 Result<std::vector<StreamId>> SubscriptionCore::reset(Offset to) {
@@ -420,6 +483,21 @@ Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
                     .ack_timeout_us = options.ack_timeout_us,
                     .max_deliveries = options.max_deliveries,
                     .draining = revoked_epoch_ > 0 && options.attach_epoch <= revoked_epoch_});
+  added.inherits_backoff = options.inherit;
+  added.inherits_timeout = options.inherit && options.ack_timeout_us == 0;
+  added.inherits_limit = options.inherit && options.max_deliveries == 0;
+  if (added.inherits_timeout) added.ack_timeout_us = std::uint64_t{policy_.ack_timeout_ms} * 1'000;
+  if (added.inherits_limit) added.max_deliveries = policy_.max_deliveries;
+  attached.ack_timeout_us = added.ack_timeout_us;
+  attached.pipelined =
+      options.pipelined && resilient() && type_ != protocol::SubscriptionType::shared;
+  if (attached.pipelined) {
+    added.pipeline.emplace();
+    added.ack_timeout_us = 0;  // only the client knows when the application receives a message
+  } else if (options.adaptive) {
+    added.prefetch.emplace();
+    has_adaptive_ = true;
+  }
   able_ += added.able();
   streams_changed();
   attached.floor = answered_.floor();
@@ -447,7 +525,8 @@ void SubscriptionCore::close(StreamId stream, std::span<const OffsetRange> in_ha
   detach(stream, now);
 }
 
-Status SubscriptionCore::credit(StreamId stream, std::uint64_t bytes, std::uint64_t messages) {
+Status SubscriptionCore::credit(StreamId stream, std::uint64_t bytes, std::uint64_t messages,
+                                Now now) {
   Stream* found = find_stream(stream);
   if (found == nullptr)
     return fail(ErrorCode::kUnknownStream, "cannot add credit because the stream is not open");
@@ -460,6 +539,7 @@ Status SubscriptionCore::credit(StreamId stream, std::uint64_t bytes, std::uint6
   change_stream(*found, [&] {
     found->credit_bytes = sum;
     found->credit_messages += messages;
+    if (found->prefetch) found->prefetch->taken(messages, now.steady_us);
   });
   return {};
 }
@@ -528,11 +608,13 @@ void SubscriptionCore::streams_changed() {
 
 Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
                                 std::span<const OffsetRange> ranges, std::uint64_t delay_us,
-                                Now now) {
+                                Now now, std::string_view reason) {
   if (auto fits = check_answer(stream, kind, ranges, delay_us); !fits) return fits;
   Stream& from = *find_stream(stream);
-  if (from.retired && !settles(kind)) return {};
-  if (kind == AnswerKind::unacknowledge) give_back(ranges, Next::kAnybody, delay_us, now);
+  if (from.retired && !is_final(kind)) return {};
+  const std::uint64_t held_before = from.held;
+  if (kind == AnswerKind::unacknowledge) give_back(ranges, {.delay_us = delay_us}, now);
+  if (kind == AnswerKind::dead_letter) reject(ranges, reason, now);
   if (kind == AnswerKind::give_back) return_unseen(from, ranges);
   for (const OffsetRange& range : ranges) {
     if (settles(kind)) {
@@ -542,6 +624,11 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
       extend(from, range.first, range.last, now);
     }
   }
+  if (!from.pipeline || from.held == held_before) return {};
+  if (is_final(kind))
+    from.pipeline->answered(held_before - from.held);
+  else
+    take_back_all(from);
   return {};
 }
 
@@ -578,7 +665,7 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
                   "Acknowledge only messages that were delivered to this consumer.");
     if (range.last > delivered || splits_deferred(range, stream)) ++ahead;
     // Late: what a retired stream gives back or extends is no longer its own.
-    if (!others_hold || (from->retired && !settles(kind))) continue;
+    if (!others_hold || (from->retired && !is_final(kind))) continue;
     for (auto* held = held_.lower(range.first); held != nullptr && held->first <= range.last;
          held = held_.lower(held->last + 1))
       if (held->value.stream != stream)
@@ -586,13 +673,10 @@ Status SubscriptionCore::check_answer(StreamId stream, AnswerKind kind,
                                               std::to_string(std::max(held->first, range.first)) +
                                               " is in flight to another consumer");
   }
-  // Half of the bound, so that delivery can go on and close the gaps.
-  if (settles(kind) && ahead > 0 &&
-      answered_.range_count() + ahead > limits::kMaxAnsweredRanges / 2)
-    return fail(ErrorCode::kLimitReached,
-                "too many separate offset ranges were acknowledged before their delivery",
-                "Acknowledge the oldest messages first, and only after they have been delivered.");
-  return {};
+  if (ahead == 0 || !is_final(kind)) return {};
+  // A dead letter occupies a range of the history until it is stored.
+  const std::size_t marked = kind == AnswerKind::dead_letter ? history_.size() : 0;
+  return check_ranges_ahead(answered_.range_count() + marked + ahead);
 }
 
 // All but what was taken back from the stream: it speaks of an earlier delivery.
@@ -674,16 +758,18 @@ void SubscriptionCore::drop(Offset first, Offset last) {
 }
 
 // Whatever is held there has been delivered once more, and waits for redelivery.
-void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, Next next,
-                                 std::uint64_t delay_us, Now now) {
-  const TimeUs delay = static_cast<TimeUs>(delay_us);
-  const TimeUs due_us = delay == 0 ? 0 : now.steady_us + delay;
-  const TimeUs due_wall_us = delay == 0 ? 0 : now.wall_us + delay;
+void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, const Failure& failure,
+                                 Now now) {
+  const auto due_us_of = [&](const Stream& from, std::uint32_t failures) -> TimeUs {
+    if (failure.delay_us > 0) return now.steady_us + static_cast<TimeUs>(failure.delay_us);
+    if (!failure.backs_off || !from.inherits_backoff || from.reached_limit(failures)) return 0;
+    return backoff_due_us(policy_, failures, now.steady_us);
+  };
   std::vector<RangeMap<History>::Entry> before;
   std::vector<Offset> retried;  // where keys are in order
   const auto piece = [&](const RangeMap<Held>::Entry& held) {
     Stream& from = *find_stream(held.value.stream);
-    const StreamId avoid = next == Next::kOthersFirst ? from.id : 0;
+    const StreamId avoid = failure.others_first ? from.id : 0;
     from.held -= held.last - held.first + 1;
     if (rare_) rare_->suspects.trust(held.first, held.last);  // the consumer goes on
     before.clear();
@@ -691,7 +777,11 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, Next next,
     Offset at = held.first;
     const auto back = [&](Offset to, std::uint32_t count, TimeUs first_delivered_us) {
       if (at >= to) return;
-      give_back_piece({at, to - 1, first_delivered_us, count, due_wall_us}, from, avoid, due_us);
+      const TimeUs due_us = due_us_of(from, count);
+      const TimeUs due_wall_us = due_us == 0 ? 0 : now.wall_us + (due_us - now.steady_us);
+      give_back_piece(
+          {at, to - 1, first_delivered_us, count, due_wall_us, std::string(failure.dead_reason)},
+          from, avoid, due_us);
       at = to;
     };
     for (const auto& known : before) {
@@ -705,6 +795,49 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, Next next,
   for (const OffsetRange& range : ranges) held_.cut(range.first, range.last, piece);
   if (keys_)
     for (const Offset first : take_back_behind(std::move(retried))) keys_->be_careful(first);
+}
+
+// Makes dead letters of the unanswered messages in `ranges`. Those that are not in flight, because
+// the answer is repeated on a new stream, are only marked: emit() finds the mark.
+void SubscriptionCore::reject(std::span<const OffsetRange> ranges, std::string_view reason,
+                              Now now) {
+  if (reason.empty()) reason = kDefaultDeadReason;
+  RangeMap<Nothing> unheld;
+  for (const OffsetRange& range : ranges) {
+    unheld.cut(range.first, range.last);
+    unheld.insert(range.first, range.last);
+    const auto exclude = [&](Offset first, Offset last) { unheld.cut(first, last); };
+    held_.for_each_in(range.first, range.last, exclude);
+    rare().dead.waiting().for_each_in(range.first, range.last, exclude);
+    rare().dead.round().for_each_in(range.first, range.last, exclude);
+    if (keys_) keys_->taken_back().for_each_in(range.first, range.last, exclude);
+  }
+  give_back(ranges, {.backs_off = false, .dead_reason = reason}, now);
+  for (const OffsetRange& range : ranges_of(unheld)) {
+    if (next_unanswered(range.first) > range.last) continue;
+    RedeliveryRange mark{range.first, range.last, now.wall_us, 1, 0, std::string(reason)};
+    if (const auto* known = history_.lower(range.first);
+        known != nullptr && known->first <= range.first) {
+      mark.first_delivered_us = known->value.first_delivered_us;
+      mark.count = known->value.count + (known->value.dead_reason.empty() ? 1 : 0);
+    }
+    apply_redelivery(mark);
+    notes_.redelivery(mark);
+  }
+}
+
+// The application of a pipelined stream has not received any of the messages that it still holds.
+void SubscriptionCore::take_back_all(Stream& stream) {
+  assert(stream.held == held_.offsets());
+  held_.for_each([&](const RangeMap<Held>::Entry& held) {
+    if (!taken_back_.empty() && taken_back_.back().stream == stream.id &&
+        taken_back_.back().range.last + 1 == held.first)
+      taken_back_.back().range.last = held.last;
+    else
+      taken_back_.push_back({stream.id, {held.first, held.last}});
+  });
+  put_back(0, kNoOffset, 0);
+  stream.pipeline->restart();
 }
 
 // Later messages of their keys wait behind these again, as if they had never been delivered.
@@ -762,13 +895,14 @@ void SubscriptionCore::first_before_others() {
 
 void SubscriptionCore::give_back_piece(const RedeliveryRange& piece, const Stream& from,
                                        StreamId avoid, TimeUs due_us) {
-  history_.insert(piece.first, piece.last, {piece.count, piece.first_delivered_us, piece.due_us});
+  history_.insert(piece.first, piece.last,
+                  {piece.count, piece.first_delivered_us, piece.due_us, piece.dead_reason});
   notes_.redelivery(piece);
-  const bool dead = from.max_deliveries > 0 && piece.count >= from.max_deliveries;
+  const bool dead = !piece.dead_reason.empty() || from.reached_limit(piece.count);
   if (dead)
     make_rare().dead.add(piece.first, piece.last);
   else if (due_us > 0)
-    make_rare().later.insert(piece.first, piece.last, {due_us});
+    make_rare().later.insert(piece.first, piece.last, {due_us, avoid});
   else
     waiting_.insert(piece.first, piece.last, {avoid});
   if (!dead && due_us > 0) expire(due_us);
@@ -824,7 +958,7 @@ Offset SubscriptionCore::give_back_at_end(OffsetRange range, TimeUs first_delive
     put_back(range.first, range.last, 0);
     return range.last;
   }
-  give_back({&range, 1}, Next::kAnybody, 0, now);
+  give_back({&range, 1}, {.backs_off = false}, now);
   acquit_suspects();
   if (rare_->dead.waiting().contains(range.first)) return range.last;
   waiting_.cut(range.first, range.last);
@@ -926,24 +1060,24 @@ void SubscriptionCore::advance(Now now) {
     else
       expire(held.value.deadline_us);
   });
-  give_back(timed_out, Next::kOthersFirst, 0, now);
+  give_back(timed_out, {.others_first = true}, now);
   if (!rare_) return;
-  std::vector<OffsetRange> due;
+  std::vector<RangeMap<Rare::Later>::Entry> due;
   rare_->later.for_each([&](const auto& later) {
     if (later.value.due_us <= now.steady_us)
-      due.push_back({later.first, later.last});
+      due.push_back(later);
     else
       expire(later.value.due_us);
   });
-  for (const OffsetRange& range : due) become_due(range.first, range.last);
+  for (const auto& later : due) become_due(later.first, later.last, later.value.avoid);
 }
 
 // After a restart they may lie where fresh delivery has not come to yet: it will find them.
-void SubscriptionCore::become_due(Offset first, Offset last) {
+void SubscriptionCore::become_due(Offset first, Offset last, StreamId avoid) {
   rare_->later.cut(first, last);
-  if (first < next_) wait({first, std::min(last, next_ - 1)}, 0);
+  if (first < next_) wait({first, std::min(last, next_ - 1)}, avoid);
   rare_->matured.for_each_in(std::max(first, next_), last,
-                             [&](Offset from, Offset to) { wait({from, to}, 0); });
+                             [&](Offset from, Offset to) { wait({from, to}, avoid); });
 }
 
 // ---- Delivery ----
@@ -991,10 +1125,53 @@ bool SubscriptionCore::joins_answered(Offset first, Offset last) const {
          answered_.contains(last + 1);
 }
 
-// Resilient: one message at a time, and nothing passes one that is not answered.
+// Resilient: one message at a time, and nothing passes one that is not answered. On a pipelined
+// stream, the client sees to that for the messages that it holds.
 bool SubscriptionCore::in_order_blocked() const {
   if (!resilient()) return false;
-  return !held_.empty() || !rare().later.empty() || !rare().dead.empty();
+  if (!rare().later.empty() || !rare().dead.empty()) return true;
+  if (held_.empty()) return false;
+  const Stream& holder =
+      *const_cast<SubscriptionCore*>(this)->find_stream(held_.lower(0)->value.stream);
+  return !holder.pipeline || holder.waits_until_empty || holder.held >= holder.pipeline->size();
+}
+
+// Resilient: returns the waiting message that goes next. A failed message goes before delayed
+// messages that became due in the meantime. Apart from those, the order is that of the offsets.
+Offset SubscriptionCore::next_in_order() const {
+  Offset lowest = waiting_.lower(0)->first;
+  for (const auto* known = history_.lower(0); known != nullptr;
+       known = history_.lower(known->last + 1)) {
+    const auto* waiting = waiting_.lower(known->first);
+    if (waiting == nullptr) break;
+    if (waiting->first > known->last) continue;
+    const Offset failed = std::max(waiting->first, known->first);
+    if (rare().matured.contains(failed)) return failed;
+    while (rare().matured.contains(lowest)) {
+      const Offset after = rare().matured.lower(lowest)->last + 1;
+      lowest = std::max(waiting_.lower(after)->first, after);
+    }
+    break;
+  }
+  return lowest;
+}
+
+// Returns up to where first..last can be sent on a pipelined stream now, if at all. A message that
+// has failed or is a suspect goes alone: it is likely to fail again, and if the consumer crashes,
+// the cause must be clear.
+std::optional<Offset> SubscriptionCore::pipeline_last(Stream& stream, Offset first, Offset last) {
+  if (stream.held > 0 && stream.waits_until_empty) return std::nullopt;
+  if (rare_ && rare_->suspects.tested_enough() && !rare_->suspects.doubts().empty())
+    acquit_suspects();
+  const Offset suspect = rare().suspects.first_suspect({first, last});
+  const auto* failed = history_.lower(first);
+  const Offset alone =
+      std::min(suspect, failed == nullptr ? kNoOffset : std::max(failed->first, first));
+  stream.waits_until_empty = alone == first;
+  if (alone > first) return std::min(last, alone - 1);
+  if (stream.held > 0) return std::nullopt;
+  if (suspect == first) rare_->suspects.delivered(first);
+  return first;
 }
 
 std::optional<Offset> SubscriptionCore::next_to_catch_up() const {
@@ -1021,14 +1198,7 @@ std::optional<Offset> SubscriptionCore::next_redelivery() const {
   if (waiting_.empty()) return std::nullopt;
   if (resilient()) {
     if (fresh_.pending) return std::nullopt;
-    // What was delivered already goes before what has matured.
-    for (const auto* known = history_.lower(0); known != nullptr;
-         known = history_.lower(known->last + 1)) {
-      const auto* waiting = waiting_.lower(known->first);
-      if (waiting == nullptr) break;
-      if (waiting->first <= known->last) return std::max(waiting->first, known->first);
-    }
-    return waiting_.lower(0)->first;
+    return next_in_order();
   }
   const auto* next = waiting_.lower(redelivery_from_);
   return next == nullptr ? waiting_.lower(0)->first : std::max(next->first, redelivery_from_);
@@ -1074,22 +1244,34 @@ std::uint64_t SubscriptionCore::room(Stream& stream, const Take& take) const {
     const auto by_bytes =
         static_cast<std::uint64_t>(stream.credit_bytes) * take.batch.count / take.batch.size_bytes;
     stream.allowed = std::min(stream.credit_messages, std::max<std::uint64_t>(by_bytes, 1));
+    if (stream.prefetch) stream.allowed = std::min(stream.allowed, stream.prefetch->room());
+    if (stream.pipeline)
+      stream.allowed =
+          std::min(stream.allowed, saturating_sub(stream.pipeline->size(), stream.held));
   }
   return stream.allowed - stream.taken;
 }
 
-// Round robin; `avoid` only when nobody else has room.
+// Round robin; `avoid` only when nobody else has room. An adaptive stream that holds messages
+// belongs to a busy worker, so the other streams go first.
 SubscriptionCore::Stream* SubscriptionCore::next_stream(const Take& take, StreamId avoid) {
   if (able_ == 0) return nullptr;
   Stream* last_choice = nullptr;
+  std::optional<std::size_t> busy;
   for (std::size_t i = 0; i < streams_.size(); ++i) {
     turn_ = (turn_ + 1) % streams_.size();
     Stream& stream = streams_[turn_];
     if (room(stream, take) == 0) continue;
-    if (stream.id != avoid) return &stream;
-    last_choice = &stream;
+    if (stream.id == avoid)
+      last_choice = &stream;
+    else if (!stream.prefetch || stream.held == 0)
+      return &stream;
+    else if (!busy)
+      busy = turn_;
   }
-  return last_choice;
+  if (!busy) return last_choice;
+  turn_ = *busy;
+  return &streams_[turn_];
 }
 
 SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& batch, Now now,
@@ -1107,7 +1289,14 @@ SubscriptionCore::Taken SubscriptionCore::take(const Want& want, const Batch& ba
     take_suspect(want.from, take);
     return take.taken;
   }
+  for (std::size_t i = 0; has_adaptive_ && i < streams_.size(); ++i) {
+    Stream& stream = streams_[i];
+    if (stream.prefetch) change_stream(stream, [&] { stream.prefetch->advance(now.steady_us); });
+  }
   if (able_ == 0 || in_order_blocked()) return {};
+  // Messages may have been taken back while the batch was being read.
+  if (resilient() && !waiting_.empty() && (!want.redelivery || want.from != next_in_order()))
+    return {};
   if (want.redelivery)
     keys_ ? take_waiting_keyed(want.from, take) : take_waiting(want.from, take);
   else if (next_deferred())
@@ -1162,16 +1351,17 @@ void SubscriptionCore::take_fresh(Take& take) {
        known && known->first < end && pieces < kMaxPiecesCounted;
        known = answered_.next_range(known->last + 1), ++pieces)
     messages -= std::min(known->last + 1, end) - known->first;
-  if (resilient()) messages = 1;
   const std::uint64_t share = messages / able_, more = messages % able_;
   const std::size_t visits = share > 0 ? able_ : more;
   std::size_t turn = turn_;
   for (std::uint64_t i = 0; i < visits && next_ < end && !take.full(); ++i) {
     Stream* stream = next_stream(take, 0);
     if (stream == nullptr) break;
-    const std::uint64_t quota = std::min(share + (i < more), room(*stream, take));
-    if (i < more) turn = turn_;
+    const bool single = resilient() && !stream->pipeline;
+    const std::uint64_t quota = single ? 1 : std::min(share + (i < more), room(*stream, take));
+    if (i < more || single) turn = turn_;
     take_fresh_for(*stream, quota, end, take);
+    if (single) break;
   }
   turn_ = turn;
 }
@@ -1198,6 +1388,11 @@ void SubscriptionCore::take_fresh_for(Stream& stream, std::uint64_t quota, Offse
         continue;
       }
     }
+    if (stream.pipeline) {
+      const auto allowed_last = pipeline_last(stream, next_, last);
+      if (!allowed_last) return;
+      last = *allowed_last;
+    }
     const std::uint64_t before = take.taken.messages;
     next_ = emit(next_, last, stream, take);
     next_ = std::min(next_fresh(), committed_);
@@ -1213,8 +1408,7 @@ void SubscriptionCore::take_waiting(Offset from, Take& take) {
        waiting != nullptr && waiting->first < take.end() && pieces < kMaxPiecesCounted;
        waiting = waiting_.lower(waiting->last + 1), ++pieces)
     messages += std::min(waiting->last + 1, take.end()) - std::max(waiting->first, from);
-  std::uint64_t chunk = (messages + able_ - 1) / able_;
-  if (resilient()) chunk = 1;
+  const std::uint64_t chunk = (messages + able_ - 1) / able_;
   const auto* suspect = catches_up_ ? rare().suspects.waiting().lower(from) : nullptr;
   const Offset end = std::min(take.end(), suspect == nullptr ? kNoOffset : suspect->first);
   redelivery_from_ = from;
@@ -1224,11 +1418,14 @@ void SubscriptionCore::take_waiting(Offset from, Take& take) {
     Stream* stream = next_stream(take, waiting->value.avoid);
     if (stream == nullptr) break;
     const Offset first = std::max(waiting->first, redelivery_from_);
-    const std::uint64_t allowed = std::min(chunk, room(*stream, take));
-    const Offset last = std::min({waiting->last, end - 1, first + allowed - 1});
-    redelivery_from_ = emit(first, last, *stream, take);
+    const bool single = resilient() && !stream->pipeline;
+    const std::uint64_t allowed = single ? 1 : std::min(chunk, room(*stream, take));
+    std::optional<Offset> last = std::min({waiting->last, end - 1, first + allowed - 1});
+    if (stream->pipeline) last = pipeline_last(*stream, first, *last);
+    if (!last) break;
+    redelivery_from_ = emit(first, *last, *stream, take);
     waiting_.cut(first, redelivery_from_ - 1);
-    if (resilient()) break;
+    if (single) break;
   }
 }
 
@@ -1250,7 +1447,7 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
     if (known != nullptr && known->first > at) {
       piece.last = std::min(last, known->first - 1);
     } else if (known != nullptr) {
-      if (stream.max_deliveries > 0 && known->value.count >= stream.max_deliveries) {
+      if (!known->value.dead_reason.empty() || stream.reached_limit(known->value.count)) {
         const Offset to = std::min(last, known->last);
         make_rare().dead.add(at, to);
         at = to + 1;
@@ -1284,6 +1481,7 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
       stream.taken += messages;
       stream.credit_bytes -= charge();
       stream.credit_messages -= messages;
+      if (stream.prefetch) stream.prefetch->delivered(messages);
     });
     at = piece.last + 1;
   }
@@ -1557,6 +1755,7 @@ std::optional<SubscriptionCore::DeadRound> SubscriptionCore::dead_round() const 
       if (known != nullptr && known->first <= offset) {
         letter.deliveries = known->value.count;
         letter.first_delivered_us = known->value.first_delivered_us;
+        letter.reason = known->value.dead_reason;
       }
       round.letters.push_back(letter);
     }

@@ -32,6 +32,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -44,6 +45,7 @@
 #include "server/core/subscription/cursor_notes.h"
 #include "server/core/subscription/key_order.h"
 #include "server/core/subscription/offset_set.h"
+#include "server/core/subscription/pacing.h"
 
 namespace andyx::protocol {  // of the generated headers, which are too heavy for everybody
 enum class SubscriptionType : std::uint8_t;
@@ -92,6 +94,17 @@ class SubscriptionCore {
   void change_lost();
   CursorChange state() const;  // kState: the snapshot
 
+  // --- Settings
+
+  // Sets the values that streams with `inherit` use. The ack timeout of a stream never changes, so
+  // streams that would now get another one receive no more messages; see end_outdated().
+  void set_policy(const DeliveryPolicy& policy);
+  // Detaches and returns the streams with an outdated ack timeout that hold no messages.
+  std::vector<StreamId> end_outdated();
+  // Continues at the same position, as after a restart. No stream may be attached.
+  void change_type(protocol::SubscriptionType type, protocol::SubscriptionMode mode,
+                   bool key_ordered, Now now);
+
   // --- The partition
 
   void committed(Offset offset);          // never back
@@ -99,6 +112,11 @@ class SubscriptionCore {
   // These messages are gone for good, damaged on the disk: what is committed of them and not
   // answered counts as answered from here on, and as lost.
   void lose(Offset first, Offset last);
+  // Acknowledges committed messages without a stream: those that are meant only for another
+  // subscription, and dead letters that have been handled.
+  void acknowledge(OffsetRange range);
+  // Returns kLimitReached if acknowledging these could leave too many separate ranges.
+  Status may_acknowledge(std::span<const OffsetRange> ranges) const;
 
   // Moves the cursor; what was answered or in flight is forgotten. Ends all streams (their answers
   // speak of the past): the ids returned are no longer attached. A dead-letter round goes on.
@@ -113,11 +131,16 @@ class SubscriptionCore {
     std::uint64_t credit_messages = 0;
     std::uint64_t ack_timeout_us = 0;  // given back when unanswered for so long; 0: never
     std::uint32_t max_deliveries = 0;  // then to the dead-letter topic; 0: no end
+    bool inherit = false;    // use the policy's back-off, and its values for those above that are 0
+    bool pipelined = false;  // send ahead in mode resilient, unless the subscription is shared
+    bool adaptive = false;   // adapt the prefetch to the rate at which credit is returned
   };
   struct Attached {
     Offset floor = 0;
     Offset committed = 0;
     std::vector<StreamId> ended;  // by it (never `stream` itself, nor retired ones)
+    bool pipelined = false;
+    std::uint64_t ack_timeout_us = 0;  // in effect; the consumer of a pipelined stream enforces it
   };
   // kStaleAttach: a newer epoch was here, or this one is retired. kCreditOverflow. A stream that is
   // attached already starts anew.
@@ -130,7 +153,7 @@ class SubscriptionCore {
   // end says nothing against it.
   void close(StreamId stream, std::span<const OffsetRange> in_hand, Now now);
   // kUnknownStream; kCreditOverflow over limits::kMaxCredit…: the shell ends the stream.
-  Status credit(StreamId stream, std::uint64_t bytes, std::uint64_t messages);
+  Status credit(StreamId stream, std::uint64_t bytes, std::uint64_t messages, Now now = {});
   // Its connection is congested: as if it had no credit.
   void pause(StreamId stream, bool paused);
 
@@ -155,8 +178,11 @@ class SubscriptionCore {
   // last, too many ranges, delay over limits::kMaxRedeliveryDelayMs), kOffsetOutOfRange (not
   // committed), kNotYours (held by another stream), kLimitReached (answers far ahead of delivery
   // that leave too many ranges).
+  //
+  // On a pipelined stream, a message that has to be redelivered takes back all the others that the
+  // stream holds. `reason` applies to the kind dead_letter.
   Status answer(StreamId stream, protocol::AnswerKind kind, std::span<const OffsetRange> ranges,
-                std::uint64_t delay_us, Now now);
+                std::uint64_t delay_us, Now now, std::string_view reason = {});
 
   struct TakenBack {
     StreamId stream = 0;
@@ -252,6 +278,7 @@ class SubscriptionCore {
     Offset offset = 0;
     std::uint32_t deliveries = 0;
     TimeUs first_delivered_us = 0;
+    std::string reason{};  // empty: it has reached the delivery limit
   };
   struct DeadRound {
     std::uint64_t sequence = 0;  // of the first letter; the others follow
@@ -317,11 +344,21 @@ class SubscriptionCore {
     std::uint64_t take = 0;  // of which the next two speak
     std::uint64_t allowed = 0;
     std::uint64_t taken = 0;
+    bool inherits_backoff = false, inherits_timeout = false, inherits_limit = false;
+    bool outdated = false;  // it is draining because the ack timeout that it inherited has changed
+    std::optional<PipelineWindow> pipeline{};
+    bool waits_until_empty = false;  // pipelined: it holds, or is about to get, a message alone
+    std::optional<AdaptivePrefetch> prefetch{};
 
     bool live() const { return !draining && !retired; }
-    bool has_credit() const { return credit_bytes > 0 && credit_messages > 0; }
+    bool has_credit() const {
+      return credit_bytes > 0 && credit_messages > 0 && (!prefetch || prefetch->room() > 0);
+    }
     bool ready() const { return live() && !paused && has_credit(); }
     bool able() const { return ready() && !tests; }
+    bool reached_limit(std::uint32_t failures) const {
+      return max_deliveries > 0 && failures >= max_deliveries;
+    }
   };
   struct Held {
     StreamId stream = 0;
@@ -337,6 +374,7 @@ class SubscriptionCore {
     std::uint32_t count = 0;
     TimeUs first_delivered_us = 0;
     TimeUs due_us = 0;
+    std::string dead_reason{};
     bool operator==(const History&) const = default;
   };
   struct Lane {
@@ -371,8 +409,15 @@ class SubscriptionCore {
   std::uint64_t settle_all(Offset first, Offset last);
   std::uint64_t settle_matured(Offset first, Offset last);
   void drop(Offset first, Offset last);
-  enum class Next { kAnybody, kOthersFirst };
-  void give_back(std::span<const OffsetRange> ranges, Next next, std::uint64_t delay_us, Now now);
+  struct Failure {
+    std::uint64_t delay_us = 0;
+    bool backs_off = true;           // applies if there is no delay
+    bool others_first = false;       // prefer another stream for the redelivery
+    std::string_view dead_reason{};  // not empty: the messages become dead letters
+  };
+  void give_back(std::span<const OffsetRange> ranges, const Failure& failure, Now now);
+  void reject(std::span<const OffsetRange> ranges, std::string_view reason, Now now);
+  void take_back_all(Stream& stream);
   void give_back_piece(const RedeliveryRange& piece, const Stream& from, StreamId avoid,
                        TimeUs due_us);
   std::vector<Offset> take_back_behind(std::vector<Offset> waiting);
@@ -381,7 +426,7 @@ class SubscriptionCore {
   void first_before_others();
   void extend(Stream& stream, Offset first, Offset last, Now now);
   void expire(TimeUs deadline_us);
-  void become_due(Offset first, Offset last);
+  void become_due(Offset first, Offset last, StreamId avoid);
 
   // Messages over which consumers ended.
   void give_back_all(Stream& stream, Now now);
@@ -407,6 +452,8 @@ class SubscriptionCore {
   bool joins_answered(Offset first, Offset last) const;
   std::optional<Offset> next_to_catch_up() const;
   bool in_order_blocked() const;
+  Offset next_in_order() const;
+  std::optional<Offset> pipeline_last(Stream& stream, Offset first, Offset last);
   bool may_fetch_fresh() const;
   std::optional<Offset> next_redelivery() const;
   bool share_is_due(Offset redelivery, bool fresh) const;
@@ -438,6 +485,7 @@ class SubscriptionCore {
   protocol::SubscriptionType type_;
   protocol::SubscriptionMode mode_;
   std::uint32_t key_look_ahead_;
+  DeliveryPolicy policy_;
 
   // Durable, with parts of Rare.
   OffsetSet answered_;
@@ -469,7 +517,9 @@ class SubscriptionCore {
   bool catches_up_ = false;
   std::optional<std::uint64_t> not_due_;  // delayed messages, passed or not; nothing: not counted
   std::optional<Recount> recount_;
-  bool miscounted_ = false;  // the count of passed messages may be wrong
+  bool has_outdated_ = false;  // some stream may be outdated
+  bool has_adaptive_ = false;  // some stream may be adaptive
+  bool miscounted_ = false;    // the count of passed messages may be wrong
 
   std::vector<TakenBack> taken_back_;
   CursorNotes notes_;  // since the last take_change()

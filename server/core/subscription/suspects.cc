@@ -47,6 +47,13 @@ bool Suspects::wait(const OffsetRange& range) {
   return true;
 }
 
+Offset Suspects::first_suspect(const OffsetRange& range) const {
+  for (const auto* known = doubts_.lower(range.first);
+       known != nullptr && known->first <= range.last; known = doubts_.lower(known->last + 1))
+    if (known->value.ends == kEndsOfSuspect) return std::max(known->first, range.first);
+  return kNoOffset;
+}
+
 std::optional<Offset> Suspects::next(const KeyOrder* keys) const {
   int looked_at = 0;
   for (auto* entry = waiting_.lower(0); entry != nullptr; entry = waiting_.lower(entry->last + 1))

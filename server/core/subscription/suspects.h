@@ -30,6 +30,8 @@ class Suspects {
   void trust(Offset first, Offset last);
   // For redelivery. False: it is no suspect.
   bool wait(const OffsetRange& range);
+  // Returns the first suspect in `range`, or kNoOffset.
+  Offset first_suspect(const OffsetRange& range) const;
   // The next to be delivered, with nothing of its key before it.
   std::optional<Offset> next(const KeyOrder* keys) const;
   void delivered(Offset offset);

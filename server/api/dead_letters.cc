@@ -1,0 +1,126 @@
+#include "server/api/dead_letters.h"
+
+#include <utility>
+
+#include "frame_generated.h"
+#include "protocol/auth/dead_letter_topic.h"
+#include "server/api/redrive.h"
+#include "server/broker/over_mains.h"
+#include "server/broker/subscription/subscription_start.h"
+#include "server/core/metadata/apply_commands.h"
+
+namespace andyx::server {
+namespace {
+
+using protocol::DeadLetterAction;
+
+Status check_request(const Image& image, const Topic& source, const DeadLetterRequest& request) {
+  if (request.action > DeadLetterAction::MAX) {
+    return fail(ErrorCode::kBadArgument, "the action for dead letters is unknown",
+                "Use the action list, redrive or discard.");
+  }
+  if (request.offsets.first > request.offsets.last) {
+    return fail(ErrorCode::kBadArgument, "the offsets of the dead letters are not a valid range",
+                "Specify the lower offset first.");
+  }
+  if (auto active = check_active(source); !active) return active;
+  return require_feature_level(image, FeatureLevel::kSafeDefaults,
+                               "handling dead letters in the server");
+}
+
+// Requires what a client would need to do the same work itself.
+Status check_permissions(Session& session, TopicId source, const std::string& dead_path,
+                         DeadLetterAction action) {
+  const auto consume =
+      admit<Action::kSubscribe>(session, {.path = dead_path, .name = kRedriveSubscription});
+  if (!consume) return std::unexpected(consume.error());
+  if (action != DeadLetterAction::redrive) return {};
+  const auto produce = admit<Action::kProduce>(session, {.topic = source});
+  return produce ? Status{} : std::unexpected(produce.error());
+}
+
+void forward(CoreLoop& here, NodeId main, std::string source, DeadLetterRequest request,
+             Done<DeadLettersResolved> done) {
+  auto fill = [source = std::move(source),
+               request = std::move(request)](flatbuffers::FlatBufferBuilder& builder) {
+    return node_body(protocol::Body::DeadLetterResolve,
+                     protocol::CreateDeadLetterResolveDirect(
+                         builder, source.c_str(), request.partition, request.offsets.first,
+                         request.offsets.last, request.action, request.subscription.c_str(),
+                         request.only_failed_subscription, request.limit, true));
+  };
+  pass_on(here, main, std::move(fill),
+          [main, done = std::move(done)](const Result<NodeFrame>& response) mutable {
+            if (!response) return done(std::unexpected(said_by(main, response.error())));
+            const auto* reply = response->frame->body_as_DeadLetterReply();
+            if (reply == nullptr) return done(std::unexpected(not_understood(main)));
+            DeadLettersResolved resolved;
+            if (reply->more()) resolved.next = reply->next();
+            if (reply->offsets() != nullptr) {
+              for (const auto* range : *reply->offsets())
+                resolved.offsets.push_back({range->first(), range->last()});
+            }
+            done(std::move(resolved));
+          });
+}
+
+// Calls `ready` on `here` when the subscription that tracks handled dead letters exists. It is
+// created with the properties that the CLI of earlier versions expects.
+void ensure_redrive_subscription(CoreLoop& here, const Topic& dead, StatusDone ready) {
+  if (dead.subscriptions.find(kRedriveSubscription)) return ready({});
+  here.node().controller->propose_subscription(
+      {.topic = dead.name,
+       .spec = {.name = std::string(kRedriveSubscription),
+                .type = protocol::SubscriptionType::unique,
+                .mode = protocol::SubscriptionMode::nonresilient,
+                .start_kind = protocol::StartKind::earliest},
+       .if_exists = IfExists::kAnswer,
+       .adopt_type = true,
+       .adopt_mode = true},
+      [&here, name = dead.name,
+       ready = std::move(ready)](Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
+        if (!record) return ready(std::unexpected(record.error()));
+        when_started(here, std::move(name), *record, std::move(ready));
+      });
+}
+
+}  // namespace
+
+void resolve_dead_letters(Admitted<Action::kDeadLetterResolve> admitted, DeadLetterRequest request,
+                          Done<DeadLettersResolved> done) {
+  CoreLoop& here = admitted.loop();
+  const auto found = here.image().topic_named(admitted.resource().path);
+  if (!found) return done(std::unexpected(found.error()));
+  const Topic& source = **found;
+  TopicName dead_name = source.name;
+  dead_name.topic = dead_letter_topic(dead_name.topic);
+  Status allowed =
+      check_permissions(admitted.session(), source.id, dead_name.path(), request.action);
+  if (allowed) allowed = check_request(here.image(), source, request);
+  if (!allowed) return done(std::unexpected(allowed.error()));
+
+  const auto dead = here.image().find_topic(dead_name);
+  if (!dead) return done(DeadLettersResolved{});
+  // An unknown partition, or one without a main, gets its error from with_partition().
+  const PartitionRecord* record = here.image().find_partition(dead->id, request.partition);
+  const NodeId main = record == nullptr ? 0 : record->main;
+  if (main != 0 && main != here.node().config.node_id && !request.forwarded)
+    return forward(here, main, source.name.path(), std::move(request), std::move(done));
+
+  const bool only_reads = request.action == DeadLetterAction::list;
+  StatusDone resolve = [&here, dead = dead->id, source = source.id, request = std::move(request),
+                        done = std::move(done)](const Status& ready) mutable {
+    if (!ready) return done(std::unexpected(ready.error()));
+    const std::uint32_t index = request.partition;
+    with_partition(here, dead, index,
+                   [source, request = std::move(request),
+                    done = std::move(done)](Result<Partition*> partition) mutable {
+                     if (!partition) return done(std::unexpected(partition.error()));
+                     resolve_on_main(**partition, source, std::move(request), std::move(done));
+                   });
+  };
+  if (only_reads || main == 0) return resolve({});
+  ensure_redrive_subscription(here, *dead, std::move(resolve));
+}
+
+}  // namespace andyx::server
