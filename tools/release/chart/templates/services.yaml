@@ -1,0 +1,32 @@
+# Nodes must find each other before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "andyx.name" . }}-nodes
+  labels:
+    {{- include "andyx.labels" . | nindent 4 }}
+    app.kubernetes.io/component: nodes
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "andyx.selector" . | nindent 4 }}
+  ports:
+    - {name: andyx, port: 6540, targetPort: andyx}
+    - {name: peer, port: 7540, targetPort: peer}
+    - {name: http, port: 8540, targetPort: http}
+---
+# Clients are sent only to nodes that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "andyx.name" . }}
+  labels:
+    {{- include "andyx.labels" . | nindent 4 }}
+    app.kubernetes.io/component: clients
+spec:
+  selector:
+    {{- include "andyx.selector" . | nindent 4 }}
+  ports:
+    - {name: andyx, port: 6540, targetPort: andyx}
+    - {name: http, port: 8540, targetPort: http}

@@ -1,0 +1,143 @@
+{{- $secrets := dict }}
+{{- with .Values.tls.secretName }}{{ $_ := set $secrets "tls" . }}{{ end }}
+{{- with .Values.auth.clusterSecretName }}{{ $_ := set $secrets "cluster" . }}{{ end }}
+{{- range .Values.extraSecrets }}{{ $_ := set $secrets (printf "secrets/%s" .) . }}{{ end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "andyx.name" . }}
+  labels:
+    {{- include "andyx.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "andyx.name" . }}-nodes
+  # A node is not ready before the others run, so they must start together. Updates are still rolling.
+  podManagementPolicy: Parallel
+  # Node ids start at 1.
+  ordinals:
+    start: 1
+  selector:
+    matchLabels:
+      {{- include "andyx.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "andyx.labels" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ include "andyx.config" . | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      # A Service named andyx would add ANDYX_* variables, which the server reads as options.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      {{- if eq .Values.spread.hosts "DoNotSchedule" }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  {{- include "andyx.selector" . | nindent 18 }}
+      {{- end }}
+      topologySpreadConstraints:
+        {{- range $key, $policy := dict "kubernetes.io/hostname" "ScheduleAnyway" "topology.kubernetes.io/zone" .Values.spread.zones }}
+        - topologyKey: {{ $key }}
+          maxSkew: 1
+          whenUnsatisfiable: {{ $policy }}
+          labelSelector:
+            matchLabels:
+              {{- include "andyx.selector" $ | nindent 14 }}
+        {{- end }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      containers:
+        - name: andyx
+          image: "{{ required "set image.repository to the registry to which you pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - --config=/etc/andyx/config/server.toml
+            # The root of a volume belongs to root, and may contain lost+found.
+            - --data-dir=/var/lib/andyx/data
+            - --node-id=$(POD_INDEX)
+            - --advertise=$(POD_NAME).{{ include "andyx.nodeDomain" . }}:6540
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: POD_INDEX
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+            # This is empty unless Kubernetes copies the zone label of the host to the pod.
+            - name: ANDYX_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+          ports:
+            - {name: andyx, containerPort: 6540}
+            - {name: peer, containerPort: 7540}
+            - {name: http, containerPort: 8540}
+          # A restarted pod is not ready until its replicas are in sync, so a rolling update or an
+          # eviction waits for that. The threshold is so high that a long recovery is not killed.
+          startupProbe:
+            httpGet: {path: /readyz/in-sync, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 1000000
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/andyx}
+            - {name: config, mountPath: /etc/andyx/config, readOnly: true}
+            {{- range $index, $path := keys $secrets | sortAlpha }}
+            - {name: secret-{{ $index }}, mountPath: {{ printf "/etc/andyx/%s" $path | quote }}, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: config
+          configMap: {name: {{ include "andyx.name" . }}}
+        {{- range $index, $path := keys $secrets | sortAlpha }}
+        - name: secret-{{ $index }}
+          secret: {secretName: {{ get $secrets $path | quote }}, defaultMode: 288} # 0440
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+        labels:
+          {{- include "andyx.selector" . | nindent 10 }}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size }}

@@ -1,0 +1,64 @@
+# Number of nodes. Before you lower it, drain and remove the nodes with the highest ids.
+replicas: 3
+
+image:
+  # Required. No image is published, so push the one that tools/packages builds to your registry.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Server options for all nodes, with the names that andyx-server --help lists. For example:
+#   auto-create-topics: false
+options: {}
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt. If it is set, all connections require TLS. The certificate
+  # must be valid for the client Service, FULLNAME.NAMESPACE.svc, and for the nodes,
+  # *.FULLNAME-nodes.NAMESPACE.svc.CLUSTERDOMAIN. FULLNAME is RELEASE-andyx, or RELEASE if that contains "andyx".
+  secretName: ""
+
+auth:
+  # Whether clients must authenticate. This needs clusterSecretName.
+  required: false
+  # A Secret whose key cluster-secret holds at least 16 characters. The nodes authenticate each other with it.
+  clusterSecretName: ""
+
+# Further Secrets, such as the password of a metadata store. Each is mounted at /etc/andyx/secrets/NAME.
+extraSecrets: []
+
+# Kubernetes does not allow changes to these values after the installation. Volumes are kept if you
+# scale down or uninstall.
+persistence:
+  size: 20Gi
+  # The default is the cluster's default storage class.
+  storageClass: ""
+
+# The server derives its number of threads and its memory budget from the limits.
+resources:
+  requests:
+    cpu: 500m
+    memory: 1Gi
+  limits:
+    memory: 1Gi
+
+spread:
+  # Whether two nodes may share a host: DoNotSchedule forbids it, and ScheduleAnyway only avoids it.
+  hosts: DoNotSchedule
+  # Whether zones may differ by more than one node. DoNotSchedule needs zone labels on the hosts.
+  zones: ScheduleAnyway
+
+serviceMonitor:
+  # This needs the Prometheus Operator.
+  enabled: false
+  interval: 30s
+  labels: {}
+  # With auth.required, a Secret whose key token holds a token with the monitor permission. This needs TLS.
+  tokenSecretName: ""
+
+clusterDomain: cluster.local
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+priorityClassName: ""

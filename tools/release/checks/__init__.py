@@ -1,0 +1,1 @@
+"""Installs each package outside the checkout and uses it, for tools/packages --check."""

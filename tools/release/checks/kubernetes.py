@@ -1,0 +1,129 @@
+"""Checks the Helm chart with Helm and with a real Kubernetes control plane, on which no pod runs."""
+
+import contextlib
+import json
+import os
+import pathlib
+import secrets
+import ssl
+import urllib.request
+from typing import Any
+
+import yaml  # type: ignore[import]
+
+from release.checks.network import new_namespace
+from release.checks.support import (
+    Packages,
+    background,
+    expect,
+    succeeds,
+    tool,
+    wait_until,
+)
+from release.common import Argument, run, write
+from release.image import NAME
+
+RELEASE, NAMESPACE = "andyx", "streaming"
+MINIMAL = [f"--namespace={NAMESPACE}", f"--set=image.repository={NAME}"]
+SECURE = [*MINIMAL, "--set=tls.secretName=andyx-tls,auth.required=true,auth.clusterSecretName=andyx-cluster"]
+MONITORED = [*SECURE, "--set=serviceMonitor.enabled=true,serviceMonitor.tokenSecretName=andyx-monitor"]
+API_SERVER = "https://127.0.0.1:6443"
+
+
+def render(packages: Packages, values: list[str]) -> dict[str, Any]:
+    """Returns the chart's objects by their kind. Of the two Services, it returns the last."""
+    text = run(tool("helm"), "template", RELEASE, packages["chart"][0], *values)
+    return {document["kind"]: document for document in yaml.safe_load_all(text) if document}
+
+
+def check_templates(packages: Packages, work: pathlib.Path) -> None:
+    helm, chart = tool("helm"), packages["chart"][0]
+    for values in (MINIMAL, MONITORED):
+        run(helm, "lint", "--strict", chart, *values, cwd=work)
+    (endpoint,) = render(packages, MONITORED)["ServiceMonitor"]["spec"]["endpoints"]
+    expect(endpoint["scheme"] == "https", "the ServiceMonitor would send its token without TLS")
+    single = render(packages, [*MINIMAL, "--set=replicas=1"])["ConfigMap"]["data"]["server.toml"]
+    expect("join" not in single, "a single node with a join list would wait for ever")
+    for mistake in ("image.repository=", "auth.required=true", "options.node-id=1", "replicas=0", "replica=3"):
+        expect(not succeeds(helm, "template", chart, *MINIMAL, f"--set={mistake}"), f"the chart accepts {mistake}")
+
+
+class ControlPlane(contextlib.ExitStack):
+    """etcd, kube-apiserver and the StatefulSet controller, in the current network namespace."""
+
+    def __init__(self, work: pathlib.Path) -> None:
+        super().__init__()
+        self._work = work
+        self._token = secrets.token_hex(16)
+        self._certificate = work / "certs/apiserver.crt"
+        cluster = {"server": API_SERVER, "certificate-authority": str(self._certificate)}
+        configuration = {
+            "clusters": [{"name": "check", "cluster": cluster}],
+            "users": [{"name": "check", "user": {"token": self._token}}],
+            "contexts": [{"name": "check", "context": {"cluster": "check", "user": "check"}}],
+            "current-context": "check",
+        }
+        self.kubeconfig = write(work / "kubeconfig", json.dumps(configuration))
+        self.kubeconfig.chmod(0o600)
+
+    def start(self) -> None:
+        work = self._work
+        key = write(work / "accounts.key", run("openssl", "genrsa", "2048"))
+        tokens = write(work / "tokens.csv", f"{self._token},admin,admin,system:masters\n")
+        self._launch("etcd", f"--data-dir={work}/etcd")
+        self._launch(
+            *("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", f"--cert-dir={work}/certs"),
+            *("--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"),
+            *(
+                f"--token-auth-file={tokens}",
+                "--service-cluster-ip-range=10.96.0.0/24",
+                "--service-account-issuer=check",
+            ),
+            *(f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}"),
+        )
+        wait_until(self._is_ready, "kube-apiserver is ready", interval_s=1)
+        self._launch(
+            *("kube-controller-manager", f"--kubeconfig={self.kubeconfig}", "--secure-port=0", "--leader-elect=false"),
+            "--controllers=statefulset,serviceaccount",
+        )
+
+    def request(self, path: str, body: object = None) -> str:
+        headers = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
+        request = urllib.request.Request(
+            API_SERVER + path, None if body is None else json.dumps(body).encode(), headers
+        )
+        https = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self._certificate))
+        with urllib.request.build_opener(urllib.request.ProxyHandler({}), https).open(request, timeout=30) as response:
+            return str(response.read().decode())
+
+    def _is_ready(self) -> bool:
+        try:
+            return self.request("/readyz") == "ok"
+        except OSError:
+            return False
+
+    def _launch(self, name: str, *arguments: Argument) -> None:
+        self.enter_context(background([tool(name), *arguments], self._work / f"{name}.log"))
+
+
+def check_api_server(packages: Packages, work: pathlib.Path) -> None:
+    with new_namespace() as namespace, ControlPlane(work) as plane:
+        os.close(namespace)
+        plane.start()
+        labels = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "warn")}
+        plane.request("/api/v1/namespaces", {"metadata": {"name": NAMESPACE, "labels": labels}})
+
+        def helm(action: str, *values: str) -> None:
+            command = [tool("helm"), action, RELEASE, str(packages["chart"][0]), f"--kubeconfig={plane.kubeconfig}"]
+            report = run(*command, *values, with_stderr=True)
+            expect("Warning" not in report, f"kube-apiserver warned about the chart:\n{report}")
+
+        def node_ids() -> list[str]:
+            pods = json.loads(plane.request(f"/api/v1/namespaces/{NAMESPACE}/pods"))["items"]
+            return sorted(pod["metadata"]["labels"]["apps.kubernetes.io/pod-index"] for pod in pods)
+
+        helm("install", *MINIMAL)
+        wait_until(lambda: node_ids() == ["1", "2", "3"], "three pods are admitted")
+        helm("upgrade", *SECURE, "--set=replicas=4,image.tag=next,extraSecrets={store},spread.hosts=ScheduleAnyway")
+        wait_until(lambda: "4" in node_ids(), "a pod of the upgraded chart is admitted")
+        print(f"Kubernetes {json.loads(plane.request('/version'))['gitVersion']} admitted the pods as restricted")

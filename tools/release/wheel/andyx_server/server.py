@@ -1,0 +1,87 @@
+"""Starts and stops a temporary server."""
+
+from __future__ import annotations
+
+import os
+import pathlib
+import re
+import subprocess
+import tempfile
+import time
+import weakref
+
+from .programs import program
+
+_STOP_TIMEOUT_S = 10
+
+
+class ServerError(Exception):
+    """The server did not start. The message includes its log."""
+
+
+class Server:
+    """A running `andyx-server --dev` on free loopback ports. Use it as a context manager.
+
+    The `options` are additional command-line arguments. ANDYX_* variables are ignored, so that
+    the settings of your clients do not affect the server. The data is deleted when it stops.
+
+    Attributes:
+        address: The HOST:PORT for clients.
+        http_url: The URL of the HTTP API, or None if the options turn off HTTP or its log line.
+    """
+
+    def __init__(self, *options: str, timeout: float = 30) -> None:
+        directory = tempfile.TemporaryDirectory(prefix="andyx-server-")
+        self._log = pathlib.Path(directory.name, "log")
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("ANDYX_")}
+        environment.pop("NOTIFY_SOCKET", None)
+        with self._log.open("wb") as log:
+            self._process = subprocess.Popen(
+                [program(), "--dev", "--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", *options],
+                env={**environment, "TMPDIR": directory.name},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
+        self._finalizer = weakref.finalize(self, _stop, self._process, directory)
+        try:
+            self.address = self._wait_until_ready(timeout)
+        except BaseException:
+            self.stop()
+            raise
+        http = re.search(r"serving HTTP.*?listen\W+?(\[[^]]+\]:\d+|[\w.-]+:\d+)", self.log())
+        self.http_url = f"http://{http[1]}" if http else None
+
+    def log(self) -> str:
+        """Returns what the server has logged so far. This works only until it is stopped."""
+        return self._log.read_text(errors="replace")
+
+    def stop(self) -> None:
+        """Stops the server and deletes its data. This also happens when Python exits."""
+        self._finalizer()
+
+    def __enter__(self) -> Server:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.stop()
+
+    def _wait_until_ready(self, timeout: float) -> str:
+        deadline = time.monotonic() + timeout
+        while not (ready := re.search(r"^andyx-server ready on (\S+)\n", self.log(), re.MULTILINE)):
+            if self._process.poll() is not None:
+                raise ServerError(f"andyx-server exited with status {self._process.returncode}:\n{self.log()}")
+            if time.monotonic() > deadline:
+                raise ServerError(f"andyx-server was not ready within {timeout} s:\n{self.log()}")
+            time.sleep(0.005)
+        return ready[1]
+
+
+def _stop(process: subprocess.Popen[bytes], directory: tempfile.TemporaryDirectory[str]) -> None:
+    process.terminate()
+    try:
+        process.wait(_STOP_TIMEOUT_S)
+    except subprocess.TimeoutExpired:
+        process.kill()
+        process.wait()
+    directory.cleanup()
