@@ -76,7 +76,7 @@ TEST_CASE("key order: after a reconnect, delivery starts again at the unacknowle
   };
   const auto disconnect = [&] { consumer.buffer.stream_ended(0, {}, true); };
   const auto reconnect = [&] {
-    consumer.buffer.stream_opened(0);
+    consumer.buffer.stream_opened(0, {});
     consumer.receive(0, {0, 5});
   };
   SUBCASE("unacknowledged before the outage") {
