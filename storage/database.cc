@@ -44,13 +44,12 @@ class Listener final : public rocksdb::EventListener {
 constexpr std::size_t kLeastReadAheadBytes = 64 << 10;
 constexpr std::size_t kMostReadAheadBytes = 1 << 20;
 
-rocksdb::ReadOptions read_options(std::size_t read_ahead_bytes) {
+// Rows are small, so tables need no more than RocksDB's own read-ahead. BatchSource reads ahead in
+// the segments.
+rocksdb::ReadOptions read_options() {
   rocksdb::ReadOptions options;
   options.fill_cache = false;
   options.background_purge_on_iterator_cleanup = true;  // else files are deleted on this thread
-  if (read_ahead_bytes >= kLeastReadAheadBytes) {
-    options.readahead_size = std::min(read_ahead_bytes, kMostReadAheadBytes);
-  }
   return options;
 }
 
@@ -232,7 +231,7 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
                            const BatchVisit& visit, Damage* damage, const Fits& fits) {
   const std::string upper = encode_key({run.generation, log, run.end});
   const rocksdb::Slice upper_slice(upper);
-  rocksdb::ReadOptions options = read_options(read_ahead_bytes);
+  rocksdb::ReadOptions options = read_options();
   options.iterate_upper_bound = &upper_slice;
   const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, family(Family::kLog)));
   BatchSource source(*segments_, read_ahead_bytes);
@@ -292,7 +291,7 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
 bool Database::reads(LogId log, const Run& run, Offset from) const {
   const std::string upper = encode_key({run.generation, log, run.end});
   const rocksdb::Slice upper_slice(upper);
-  rocksdb::ReadOptions options = read_options(0);
+  rocksdb::ReadOptions options = read_options();
   options.iterate_upper_bound = &upper_slice;
   const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, family(Family::kLog)));
   it->Seek(encode_key({run.generation, log, from}));
@@ -379,7 +378,7 @@ Status Database::visit_rows_from(Family which, std::string_view first, const Row
   std::string end(prefix.substr(0, prefix.find_last_not_of('\xff') + 1));
   if (!end.empty()) ++end.back();
   const rocksdb::Slice end_slice(end);
-  rocksdb::ReadOptions options = read_options(0);
+  rocksdb::ReadOptions options = read_options();
   if (!end.empty()) options.iterate_upper_bound = &end_slice;
   const auto status =
       files::visit_rows(*db_, family(which), *files_, options, std::max(prefix, first), visit);

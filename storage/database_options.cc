@@ -1,6 +1,7 @@
 #include "storage/database_options.h"
 
 #include <rocksdb/listener.h>
+#include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
 
 #include <algorithm>
@@ -8,6 +9,9 @@
 
 namespace andyx::storage {
 namespace {
+
+constexpr std::size_t kLogPrefixBytes = 8;   // the generation and the log; offsets then ascend
+constexpr std::size_t kHeadPrefixBytes = 1;  // the kind of row; each group commit rewrites row R
 
 // A generation is never cut by RocksDB itself: the buffer holds two, and we flush at one.
 rocksdb::ColumnFamilyOptions common_options(const DatabaseOptions& options) {
@@ -29,6 +33,16 @@ rocksdb::ColumnFamilyOptions common_options(const DatabaseOptions& options) {
   table.checksum = rocksdb::kXXH3;
   table.block_cache = rocksdb::NewLRUCache(8 << 20);  // batches are read past it
   family.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  return family;
+}
+
+// Makes the memtable remember where it last inserted a key with the same first `prefix_bytes`. If
+// such keys are neighbors, an insert then needs no search. Some RocksDB versions corrupt a memtable
+// with these hints if DeleteRange is used on it.
+rocksdb::ColumnFamilyOptions with_insert_hints(rocksdb::ColumnFamilyOptions family,
+                                               std::size_t prefix_bytes) {
+  family.memtable_insert_with_hint_prefix_extractor.reset(
+      rocksdb::NewFixedPrefixTransform(prefix_bytes));
   return family;
 }
 
@@ -75,11 +89,12 @@ rocksdb::DBOptions database_options(const DatabaseOptions& options, rocksdb::Env
 
 std::vector<rocksdb::ColumnFamilyDescriptor> family_descriptors(const DatabaseOptions& options) {
   const rocksdb::ColumnFamilyOptions common = common_options(options);
-  return {{rocksdb::kDefaultColumnFamilyName, log_options(options)},
-          {"index", common},
-          {"head", common},
-          {"meta", common},
-          {"cursor", common}};
+  return {
+      {rocksdb::kDefaultColumnFamilyName, with_insert_hints(log_options(options), kLogPrefixBytes)},
+      {"index", common},
+      {"head", with_insert_hints(common, kHeadPrefixBytes)},
+      {"meta", common},
+      {"cursor", common}};
 }
 
 }  // namespace andyx::storage

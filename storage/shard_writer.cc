@@ -1,6 +1,7 @@
 #include "storage/shard_writer.h"
 
 #include <rocksdb/db.h>
+#include <rocksdb/perf_level.h>
 #include <sched.h>
 
 #include <algorithm>
@@ -20,6 +21,7 @@ namespace {
 constexpr std::size_t kRoundBytes = 4 << 20;      // of one WriteBatch, unless one group has more
 constexpr std::size_t kRoundOverheadBytes = 192;  // the round's row in a memtable
 constexpr std::size_t kBusyPollBytes = 8 << 10;   // after a larger round, throughput counts
+constexpr std::size_t kBusyPollBatches = 8;       // likewise
 constexpr std::size_t kEarlyCutBytes = 1 << 20;
 // Less is written in a moment: it is better synced together with what comes until then.
 constexpr std::size_t kOverlapBytes = 512 << 10;
@@ -116,6 +118,7 @@ std::uint64_t ShardWriter::running_us() const {
 std::uint64_t ShardWriter::waiting_us() const { return us_since(waiting_since_us_); }
 
 void ShardWriter::run() {
+  rocksdb::SetPerfLevel(rocksdb::kDisable);  // else this thread counts every key comparison
   drain();
   if (wait_for_sync()) finish();
   syncer_.stop();
@@ -204,6 +207,7 @@ bool ShardWriter::may_overlap(const std::vector<QueuedGroup>& groups) const {
 std::uint64_t ShardWriter::put_groups(const std::vector<QueuedGroup>& groups) {
   RowWriter rows(database_, batch_);
   open_bytes_ += kRoundOverheadBytes;
+  const std::uint64_t batches_before = round_.total_batches;
   std::uint64_t written = 0;
   for (const QueuedGroup& queued : groups) {
     for (std::size_t i = 0; i < queued.infos.size(); ++i) {
@@ -219,7 +223,8 @@ std::uint64_t ShardWriter::put_groups(const std::vector<QueuedGroup>& groups) {
     for (const StatePut& put : queued.group.puts) rows.put_state(put);
     open_bytes_ += queued.charged_bytes;
   }
-  small_round_ = written != 0 && written <= kBusyPollBytes;
+  small_round_ = written != 0 && written <= kBusyPollBytes &&
+                 round_.total_batches - batches_before <= kBusyPollBatches;
   round_.generation_bytes += written;
   round_.total_bytes += written;
   return written;

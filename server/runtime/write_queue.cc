@@ -9,8 +9,20 @@ namespace {
 constexpr std::size_t kMaxGroupBytes = 4 * limits::kMiB;
 constexpr std::size_t kRowOverheadBytes = 64;    // as storage charges it
 constexpr std::size_t kBusyPollBytes = 8 << 10;  // with more under way, throughput counts
+constexpr std::size_t kBusyPollWrites = 8;       // more of them share the cost of a wake-up
 
 std::uint64_t now_us() { return net::monotonic_ns() / 1'000; }
+
+// Returns whether the groups hold too many writes for polling to be worth its CPU time.
+template <typename Groups>
+bool has_many_writes(const Groups& groups) {
+  std::size_t writes = 0;
+  for (const auto& group : groups) {
+    writes += group.callbacks.size();
+    if (writes > kBusyPollWrites) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -82,7 +94,7 @@ void WriteQueue::submit_backlog() {
     backlog_bytes_ -= next.bytes;
     under_way_.push_back(std::move(next));
     backlog_.pop_front();
-    poll_for(under_way_.back());
+    if (!has_many_writes(under_way_)) poll_for(under_way_.back());
   }
 }
 
@@ -97,6 +109,7 @@ void WriteQueue::on_written(std::vector<storage::WriteResult> results) {
 }
 
 void WriteQueue::finish(std::vector<storage::WriteResult> results) {
+  const bool may_poll = !has_many_writes(under_way_);
   for (const storage::WriteResult& result : results) {
     assert(!under_way_.empty());
     Pending done = std::move(under_way_.front());
@@ -104,7 +117,7 @@ void WriteQueue::finish(std::vector<storage::WriteResult> results) {
     bytes_under_way_ -= done.bytes;
     if (done.awaited_since_us != 0 && on_age_) on_age_(now_us() - done.awaited_since_us);
     for (auto& callback : done.callbacks) callback(result.error);
-    poll_for(done);
+    if (may_poll) poll_for(done);
   }
   submit_backlog();
 }

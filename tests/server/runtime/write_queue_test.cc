@@ -93,7 +93,49 @@ class LoopThread {
   std::thread thread_;
 };
 
+// A loop on the test's own thread that counts the requests to poll.
+class PollCountingLoop final : public net::Loop {
+ public:
+  void run() override {
+    for (auto& task : std::exchange(tasks_, {})) task();
+  }
+  void stop() override {}
+  bool try_post(net::Task task) override { return post(std::move(task)); }
+  bool post(net::Task task) override {
+    tasks_.push_back(std::move(task));
+    return true;
+  }
+  std::uint32_t queued() const override { return 0; }
+  bool on_loop_thread() const override { return true; }
+  std::uint64_t now_ms() const override { return 0; }
+  std::unique_ptr<Timer> timer() override { return nullptr; }
+  void at_end_of_turn(net::Task task) override { post(std::move(task)); }
+  void stay_awake(std::uint32_t) override { ++polls; }
+
+  int polls = 0;
+
+ private:
+  std::vector<net::Task> tasks_;
+};
+
 }  // namespace
+
+TEST_CASE("the loop polls for single writes, but not for the writes of many clients") {
+  PollCountingLoop loop;
+  HeldShard shard;
+  WriteQueue queue(loop, shard, 1 << 20);
+  queue.busy_poll(200);
+  const auto polls_for = [&](int writes) {
+    for (int i = 0; i < writes; ++i) queue.add(append_of(10), [](ErrorCode) {});
+    loop.run();
+    shard.answer_oldest(ErrorCode::kOk);
+    loop.run();
+    return std::exchange(loop.polls, 0);
+  };
+  CHECK(polls_for(1) == 2);  // during the write and after it
+  CHECK(polls_for(20) == 0);
+  CHECK(polls_for(1) == 2);
+}
 
 TEST_CASE("what one turn of the loop adds is one group, and outcomes come in order") {
   LoopThread thread;
