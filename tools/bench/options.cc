@@ -93,8 +93,10 @@ void add_sending(CLI::App& app, Options& options) {
              "Compression of batches (default none)");
   add_batch(app, options);
   add_number<std::uint32_t>(app, "--linger", options.linger_ms, "MS",
-                            "Milliseconds that a batch waits for more messages (default 2)", 0,
-                            60'000);
+                            "Milliseconds that a batch waits for more messages (default: up to 2, "
+                            "and only while other batches are in flight; with run, always 2)",
+                            0, 60'000)
+      ->each([&options](const std::string&) { options.linger_given = true; });
   add_bytes(app, "--buffer", options.buffer_bytes,
             "Limit on unacknowledged data per producer (default 32MiB)", 1, 1u << 30);
 }

@@ -79,6 +79,7 @@ struct Options {
   client::Compression compression = client::Compression::kNone;
   std::uint64_t batch_bytes = 64 * 1024;
   std::uint32_t linger_ms = 2;
+  bool linger_given = false;  // else produce and end-to-end use the client's default
   std::uint64_t buffer_bytes = 32 * 1024 * 1024;  // of a producer: not yet answered
   std::uint32_t partitions = 4;          // of a topic that is created because it is missing
   std::uint32_t replication_factor = 0;  // likewise; 0: as the server decides

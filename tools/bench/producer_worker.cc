@@ -57,7 +57,8 @@ Status ProducerWorker::connect(const Options& options) {
   producer_options.topic = options.topic;
   producer_options.acks = options.acks;
   producer_options.compression = options.compression;
-  producer_options.linger_ms = options.one_at_a_time ? 0 : options.linger_ms;
+  if (options.linger_given) producer_options.linger_ms = options.linger_ms;
+  if (options.one_at_a_time) producer_options.linger_ms = 0;
   producer_options.batch_bytes = options.batch_bytes;
   producer_options.buffer_bytes = options.buffer_bytes;
   producer_options.delivery_timeout_ms = options.timeout_ms;
