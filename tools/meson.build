@@ -107,6 +107,7 @@ subdir('cli')
 # The load of tools/compare on other systems. Nothing else needs it: `ninja compare-load` builds it.
 executable('compare-load',
   files(
+    'compare_load/andyx_callers.cc',
     'compare_load/connection.cc',
     'compare_load/fields.cc',
     'compare_load/kafka.cc',

@@ -10,6 +10,7 @@ import xml.etree.ElementTree
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools" / "support"))
 import compare_iggy as iggy  # noqa: E402
 import compare_report as report  # noqa: E402
+import compare_workloads as workloads  # noqa: E402
 
 
 def run(contestant, reached, **more):
@@ -92,6 +93,21 @@ class CompareIggy(unittest.TestCase):
                              "server_stats": {"messages_count": 801}})
         self.assertEqual(found, {"messages": 800, "payload_bytes": 80_000, "elapsed_s": 2.0, "stored": 801,
                                  "latency_ms": {"p50": 0.2, "p99": 0.9}})
+
+
+class Workloads(unittest.TestCase):
+    def test_bulk_reading_follows_the_publishing_that_it_needs(self) -> None:
+        selected = workloads.select(["consume-1k"], nodes=3, seconds=10, messages=5000, rate=100)
+        self.assertEqual([(work.title, work.messages, work.rate) for work in selected],
+                         [("publish-1k-r3", 500, 0), ("consume-1k-r3", 500, 0)])
+
+    def test_only_the_time_ends_a_workload_by_default(self) -> None:
+        work, = workloads.select(["one-at-a-time"], nodes=1, seconds=10, messages=None, rate=100)
+        self.assertEqual((work.title, work.seconds, work.messages), ("one-at-a-time", 10, workloads.UNLIMITED_MESSAGES))
+
+    def test_a_shorter_run_at_a_fixed_rate_sends_fewer_messages(self) -> None:
+        work, = workloads.select(["fixed-rate"], nodes=1, seconds=10, messages=None, rate=100)
+        self.assertEqual((work.messages, work.lasting(2).messages), (1000, 200))
 
 
 if __name__ == "__main__":

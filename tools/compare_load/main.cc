@@ -1,11 +1,13 @@
 // compare-load PEER publish|consume: the load of tools/compare on another system of this machine,
 // by a small client for its wire protocol. Prints one JSON object. Not part of Andy X.
+// With the peer andyx, it publishes to Andy X itself; see andyx_callers.h.
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
 #include "protocol/net/loop.h"
 #include "tools/common/exit_status.h"
+#include "tools/compare_load/andyx_callers.h"
 #include "tools/compare_load/publish.h"
 
 namespace andyx::compare {
@@ -15,6 +17,7 @@ struct Arguments {
   std::string peer, action;
   PeerOptions options;
   PublishOptions publish;
+  TopicId topic_id = 0;
 };
 
 Result<std::unique_ptr<Peer>> open(const Arguments& arguments) {
@@ -32,7 +35,18 @@ nlohmann::ordered_json latency_json(const bench::Histogram& latency) {
           {"max", ms(latency.max_ns())}};
 }
 
+Result<nlohmann::ordered_json> run_on_andyx(const Arguments& arguments) {
+  if (arguments.action != "publish")
+    return fail(ErrorCode::kBadArgument, "the peer andyx supports only the action publish");
+  const auto published = call_andyx(arguments.options.port, arguments.topic_id, arguments.publish);
+  if (!published) return std::unexpected(published.error());
+  return nlohmann::ordered_json{{"messages", published->messages},
+                                {"elapsed_s", published->elapsed_s},
+                                {"latency_ms", latency_json(published->latency)}};
+}
+
 Result<nlohmann::ordered_json> run(const Arguments& arguments) {
+  if (arguments.peer == "andyx") return run_on_andyx(arguments);
   auto peer = open(arguments);
   if (!peer) return std::unexpected(peer.error());
   nlohmann::ordered_json json{{"peer", arguments.peer}, {"action", arguments.action}};
@@ -70,12 +84,13 @@ int main(int argc, char** argv) {
                "compare-load");
   app.add_option("PEER", arguments.peer)
       ->required()
-      ->check(CLI::IsMember({"nats", "redis", "kafka", "rabbitmq"}));
+      ->check(CLI::IsMember({"andyx", "nats", "redis", "kafka", "rabbitmq"}));
   app.add_option("ACTION", arguments.action)
       ->required()
       ->check(CLI::IsMember({"publish", "consume"}));
   app.add_option("--port", arguments.options.port, "on 127.0.0.1")->required();
   app.add_option("--name", arguments.options.name, "of the stream or topic");
+  app.add_option("--topic-id", arguments.topic_id, "of an existing topic; Andy X only");
   app.add_option("--partitions", arguments.options.partitions, "where the peer has them")
       ->check(CLI::Range(1, 1'000));
   app.add_option("--replicas", arguments.options.replicas, "of the stream; NATS only")

@@ -4,6 +4,8 @@ and how it is loaded. Every server listens on 127.0.0.1 only, on a free port, wi
 A contestant is one system with one promise of durability. Standard library only.
 """
 
+import copy
+import csv
 import dataclasses
 import glob
 import json
@@ -11,10 +13,21 @@ import os
 import pathlib
 import re
 import shutil
+import time
 import typing
 
 import compare_iggy
-from servers import HOST, AndyCluster, Failed, Group, Server, free_port, run
+from compare_workloads import BULK, GO_CLIENTS, Kind, Work
+from servers import (
+    HOST,
+    READY_WITHIN_S,
+    AndyCluster,
+    Failed,
+    Group,
+    Server,
+    free_port,
+    run,
+)
 
 TOPIC = "compare"
 PARTITIONS = 4  # where a system has them
@@ -23,6 +36,10 @@ KAFKA_ARTIFACT = ("org.apache.kafka", "kafka_2.13", "3.9.1")
 RABBITMQ_READY_WITHIN_S = 240  # it is 10 s of CPU time on two cores
 KAFKA_CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAA"
 KAFKA_REQUESTS = 5  # of its own client without a reply; at a fixed rate messages wait for the next one
+BACKLOG_SECONDS = 2  # of publishing, for a backlog that is then consumed repeatedly
+HTTP_PORT_ABOVE = 2000
+
+Result = dict[str, typing.Any]
 
 
 @dataclasses.dataclass
@@ -33,14 +50,16 @@ class Contestant:
     fsync: bool      # before each acknowledgement
     nodes: int = 1
     window: int = 0  # messages unacknowledged; 0: as of its system
+    variant: str = ""  # distinguishes it from the system's default
+    kinds: frozenset[Kind] = BULK  # of the workloads in which it takes part
+
+    @property
+    def key(self) -> str:
+        return f"{self.system}-{self.variant}" if self.variant else self.system
 
     @property
     def title(self):
         return self.name if self.nodes == 1 else f"{self.name}, {self.nodes} nodes"
-
-
-class LeftOut(Failed):
-    """Why a contestant has no figure for one workload; it goes on with the next."""
 
 
 class System:
@@ -52,9 +71,11 @@ class System:
     connections = 1
     window = 20000  # messages unacknowledged, over all connections
     start_s = 2     # about how long it takes to start and to stop
+    warm_up_factor = 1  # times --warm-up
 
     def __init__(self, tools):
         self.tools = tools
+        self.rates = {}  # messages/s of each workload's last run
 
     def install(self):
         """Installs what is missing, by name."""
@@ -86,6 +107,48 @@ class System:
             raise Failed(f"{result['payload_bytes']} bytes came in {result['messages']} messages")
         return self.counted(result, work, stored, stored)
 
+    def call(self, server: typing.Any, name: str, work: Work) -> Result:
+        """Runs Go callers that wait for each acknowledgement."""
+        result = self.go_clients(server, "call", name, work)
+        return self.counted(result, work, work.messages, result["messages"])
+
+    def call_lightly(self, server: typing.Any, name: str, work: Work) -> Result:
+        """Runs callers that wait for each acknowledgement, in a single-threaded client."""
+        raise NotImplementedError
+
+    def fill(self, server: typing.Any, name: str, work: Work, stored: int) -> int:
+        """Publishes a backlog unless `stored` messages are there already, and returns its size."""
+        filling = dataclasses.replace(work, connections=1, seconds=min(work.seconds, BACKLOG_SECONDS))
+        return stored or self.go_clients(server, "fill", name, filling)["stored"]
+
+    def read(self, server: typing.Any, name: str, work: Work, stored: int) -> Result:
+        """Reads what publishing has stored, without acknowledgements."""
+        return self.consume(server, name, work, stored)
+
+    def consume_with_go(self, server: typing.Any, action: str, name: str, work: Work, stored: int) -> Result:
+        """Consumes the stored messages once, with an action of tools/compare_clients."""
+        result = self.go_clients(server, action, name, work)
+        if result.get("payload_bytes") != result["messages"] * work.size:
+            raise Failed(f"{result.get('payload_bytes', 0)} bytes came in {result['messages']} messages")
+        return self.counted(result, work, stored, stored)
+
+    def go_clients(self, server: typing.Any, action: str, name: str, work: Work) -> Result:
+        flags = {"port": self.go_port(server), "name": name, "replicas": work.nodes, "size": work.size,
+                 "connections": work.connections, "callers": work.callers, "prefetch": work.prefetch,
+                 "messages": work.messages, "duration": f"{work.seconds:.3f}s"}
+        if work.kind == Kind.HTTP:
+            flags["http-port"] = server.port + HTTP_PORT_ABOVE
+        return json.loads(run([str(self.tools.go_clients), *(f"-{flag}={value}" for flag, value in flags.items()),
+                               f"{self.key}-http" if work.kind == Kind.HTTP else self.key, action]))
+
+    def go_port(self, server: typing.Any) -> int:
+        return server.port
+
+    def messages_to_last(self, work: Work, first_guess: int) -> int:
+        """For a load generator without a time limit: a count that outlasts the workload at the warm-up's rate."""
+        rate = self.rates.get(work.title)
+        return min(work.messages, round(1.25 * rate * work.seconds) if rate else first_guess)
+
     def load(self, server, action, name, messages, seconds, *more):
         return json.loads(run([str(self.tools.load), self.key, action, "--port", str(server.port),
                                "--name", name, "--messages", str(messages), "--seconds", str(seconds),
@@ -113,9 +176,14 @@ class System:
 
 class AndyX(System):
     key = "andyx"
-    contestants = (Contestant("Andy X", "andyx", "fsync before each acknowledgement", True),
-                   Contestant("Andy X, no fsync", "andyx", "written, not synced", False),
-                   Contestant("Andy X", "andyx", "fsync on all copies, on two before each acknowledgement", True, 3))
+    contestants: tuple[Contestant, ...] = (
+        Contestant("Andy X", "andyx", "fsync before each acknowledgement", True, kinds=frozenset(Kind)),
+        Contestant("Andy X, no fsync", "andyx", "written, not synced", False, variant="no-fsync",
+                   kinds=frozenset(Kind)),
+        Contestant("Andy X, no busy polling", "andyx", "fsync before each acknowledgement", True, variant="no-poll",
+                   kinds=frozenset({Kind.ONE})),
+        Contestant("Andy X", "andyx", "fsync on all copies, on two before each acknowledgement", True, 3,
+                   kinds=frozenset(Kind) - {Kind.BURSTS}))
 
     def find(self):
         for program in (self.tools.server, self.tools.bench, self.tools.cli):
@@ -130,7 +198,8 @@ class AndyX(System):
         if contestant.nodes > 1:
             return AndyCluster(directory / "data", environment)
         port = free_port()
-        server = Server([str(self.tools.server), "--data-dir", str(directory / "data"),
+        polling = ["--busy-poll-us", "0"] if contestant.variant == "no-poll" else []
+        server = Server([str(self.tools.server), *polling, "--data-dir", str(directory / "data"),
                          "--listen", f"{HOST}:{port}", "--peer-listen", f"{HOST}:0",
                          "--fsync", "true" if contestant.fsync else "false"], port, directory, environment)
         server.nodes = [f"{HOST}:{port}"]
@@ -155,12 +224,12 @@ class AndyX(System):
 
     def publish(self, server, contestant, name, work):
         words = ["produce", name, "--messages", str(work.messages), "--seconds", str(work.seconds),
-                 "--size", str(work.size), "--partitions", str(PARTITIONS)]
+                 "--size", str(work.size), "--partitions", str(PARTITIONS), "--producers", str(work.connections)]
         if contestant.nodes > 1:
             words += ["--replication-factor", str(contestant.nodes), "--acks", "quorum"]
         if work.rate:  # no message waits for others, as with the peers
             words += ["--rate", str(work.rate), "--linger", "0"]
-        if work.kind == "bursts":
+        if work.kind == Kind.BURSTS:
             each, _ = compare_iggy.batches(work.messages, work.size, Iggy.connections, work.rate)
             words += ["--burst", str(each)]
         before = self.syncs(server)
@@ -180,14 +249,58 @@ class AndyX(System):
         return self.counted({"messages": messages, "elapsed_s": report["elapsed_s"],
                              "stored": self.stored(server, name)}, work, stored, stored)
 
+    def read(self, server: typing.Any, name: str, work: Work, stored: int) -> Result:
+        return self.consume_with_go(server, "read", name, work, stored)
+
+    def call_lightly(self, server: typing.Any, name: str, work: Work) -> Result:
+        nodes = ",".join(server.nodes)
+        self.cli(nodes, "topic", "create", name, "--replication-factor", str(work.nodes))
+        self.bench(server, "produce", name, "--messages", "1")  # returns when the partition accepts messages
+        topic = self.cli(nodes, "topic", "describe", name)
+        port = server.port + topic["partitions"][0]["main"] - 1
+        result = json.loads(run([str(self.tools.load), "andyx", "publish", "--port", str(port),
+                                 "--topic-id", str(topic["topic_id"]), "--connections", str(work.connections),
+                                 "--size", str(work.size), "--messages", str(work.messages),
+                                 "--seconds", str(work.seconds)]))
+        return self.counted(result | {"stored": self.stored(server, name) - 1}, work, work.messages, result["messages"])
+
+
+class Baseline(AndyX):
+    """Another build of Andy X, loaded by its own andyx-bench. The Go workloads would need its Go client."""
+
+    key = "baseline"
+    installable = False
+    contestants = tuple(Contestant("Andy X, baseline", "baseline", "as Andy X", True, nodes,
+                                   kinds=frozenset(Kind) - GO_CLIENTS - {Kind.BURSTS}) for nodes in (1, 3))
+
+    def find(self) -> str:
+        folder = self.tools.programs.get(self.key)
+        if not folder:
+            raise Failed("--program baseline=FOLDER runs the andyx-server, andyx-bench and andyx-cli in that folder")
+        # tools/cluster expects the layout of a build directory.
+        own = copy.copy(self.tools)
+        own.build = self.tools.directory / "baseline"
+        for program in ("server", "bench", "cli"):
+            link = own.build / getattr(self.tools, program).relative_to(self.tools.build)
+            link.parent.mkdir(parents=True, exist_ok=True)
+            link.unlink(missing_ok=True)
+            link.symlink_to(pathlib.Path(folder) / link.name)
+            setattr(own, program, link)
+        self.tools = own
+        return super().find()
+
 
 class Nats(System):
     key = "nats"
     window = 8000  # a stream refuses messages while 10,000 wait
-    contestants = (Contestant("NATS JetStream", "nats", "written; synced every 2 minutes (its default)", False),
+    kinds = BULK | {Kind.CALL, Kind.BACKLOG, Kind.WORKERS}
+    contestants = (Contestant("NATS JetStream", "nats", "written; synced every 2 minutes (its default)", False,
+                              kinds=kinds),
                    # It syncs for each message: what waits in a longer window waits for seconds.
-                   Contestant("NATS JetStream, fsync", "nats", "sync_interval: always", True, window=500),
-                   Contestant("NATS JetStream", "nats", "3 replicas, a quorum has written (its default)", False, 3))
+                   Contestant("NATS JetStream, fsync", "nats", "sync_interval: always", True, window=500,
+                              variant="fsync", kinds=kinds),
+                   Contestant("NATS JetStream", "nats", "3 replicas, a quorum has written (its default)", False, 3,
+                              kinds=kinds))
 
     def install(self):
         if shutil.which("go"):
@@ -216,13 +329,24 @@ class Nats(System):
                 config.write_text(self.config(contestant, directory / "data" / str(port), port, route, routes))
                 servers.append(Server([self.program("nats-server"), "-c", str(config)], port, own))
             for server in servers:
-                # In a cluster JetStream serves once its metadata has a leader: the first request waits for it.
-                server.wait_ready(said="Server is ready" if contestant.nodes == 1 else "metadata leader")
+                server.wait_ready(said="Server is ready")
+            if contestant.nodes > 1:
+                self.await_leader(servers)
         except Failed:
             for server in servers:
                 server.stop()
             raise
         return servers[0] if contestant.nodes == 1 else Group(servers)
+
+    @staticmethod
+    def await_leader(servers: list[Server]) -> None:
+        """Waits until JetStream's metadata has a leader. Only the leader reliably logs that."""
+        end = time.monotonic() + READY_WITHIN_S
+        while not any("Self is new JetStream cluster metadata leader" in server.log_path.read_text()
+                      for server in servers):
+            if time.monotonic() > end:
+                raise Failed(f"its nodes elected no leader within {READY_WITHIN_S} s")
+            time.sleep(0.1)
 
     @staticmethod
     def config(contestant, store, port, route, routes):
@@ -238,8 +362,10 @@ class Nats(System):
 class Redis(System):
     key = "redis"
     connections = 16  # it takes 16 KB of each in a turn, and syncs once for all of them
-    contestants = (Contestant("Redis Streams", "redis", "append-only file, synced every second", False),
-                   Contestant("Redis Streams, fsync", "redis", "appendfsync always", True))
+    contestants = (Contestant("Redis Streams", "redis", "append-only file, synced every second", False,
+                              kinds=BULK | {Kind.LIGHT}),
+                   Contestant("Redis Streams, fsync", "redis", "appendfsync always", True, variant="fsync",
+                              kinds=BULK | {Kind.LIGHT}))
 
     def install(self):
         self.tools.apt_install("redis-server")
@@ -255,12 +381,23 @@ class Redis(System):
         server.wait_ready()
         return server
 
+    def call_lightly(self, server: typing.Any, name: str, work: Work) -> Result:
+        address = ["-h", HOST, "-p", str(server.port)]
+        messages = self.messages_to_last(work, 50_000)
+        report = next(csv.DictReader(run(["redis-benchmark", *address, "-c", str(work.connections), "-n", str(messages),
+                                          "--csv", "XADD", name, "*", "d", "x" * work.size]).splitlines()))
+        result = {"messages": messages, "elapsed_s": messages / float(report["rps"]),
+                  "latency_ms": {"p50": float(report["p50_latency_ms"]), "p99": float(report["p99_latency_ms"])},
+                  "stored": int(run(["redis-cli", *address, "XLEN", name]))}
+        return self.counted(result, work, messages, messages)
+
 
 class Kafka(System):
     key = "kafka"
     start_s = 12
+    warm_up_factor = 3  # the JVM compiles its hot code only under load
     contestants = (Contestant("Apache Kafka", "kafka", "in the page cache (its default)", False),
-                   Contestant("Apache Kafka, fsync", "kafka", "log.flush.interval.messages=1", True))
+                   Contestant("Apache Kafka, fsync", "kafka", "log.flush.interval.messages=1", True, variant="fsync"))
 
     def jars(self):
         given = self.tools.programs.get(self.key)  # a folder
@@ -312,18 +449,25 @@ class Kafka(System):
 
 
 class RabbitServer(Server):
-    """The script, the Erlang machine below it, which is the server, and the name service of its own."""
-
-    def __init__(self, command, port, directory, environment, names):
-        super().__init__(command, port, directory, environment)
-        self.names = names
+    """The script, and the Erlang machine below it, which is the server."""
 
     def pids(self):
         script = self.process.pid
         children = pathlib.Path(f"/proc/{script}/task/{script}/children").read_text().split()
         return [int(pid) for pid in children if pathlib.Path(f"/proc/{pid}/comm").read_text() == "beam.smp\n"]
 
-    def stop(self):
+
+class RabbitCluster(Group):
+    """One or more nodes, and their name service."""
+
+    def __init__(self, servers: list[RabbitServer], amqp_port: int, names: Server) -> None:
+        super().__init__(servers)
+        self.amqp_port = amqp_port
+        self.names = names
+
+    def stop(self) -> None:
+        for server in self.servers:
+            server.process.terminate()  # together, because each takes seconds
         super().stop()
         self.names.stop()
 
@@ -332,8 +476,11 @@ class RabbitMq(System):
     key = "rabbitmq"
     window = 40000  # it stops reading at 50,000
     start_s = 25
-    contestants = (Contestant("RabbitMQ streams", "rabbitmq", "written, not synced (its only promise)", False),
-                   Contestant("RabbitMQ streams, fsync", "rabbitmq", "", True))
+    contestants = (Contestant("RabbitMQ streams", "rabbitmq", "written, not synced (its only promise)", False,
+                              kinds=BULK | {Kind.READ}),
+                   Contestant("RabbitMQ streams, fsync", "rabbitmq", "", True, variant="fsync"),
+                   *(Contestant("RabbitMQ quorum queues", "rabbitmq", "fsync on a quorum before each confirmation",
+                                True, nodes, variant="quorum", kinds=frozenset({Kind.WORKERS})) for nodes in (1, 3)))
     scripts = "/usr/lib/rabbitmq/lib/rabbitmq_server-*/sbin"
 
     def install(self):
@@ -351,35 +498,55 @@ class RabbitMq(System):
         return version[1] if version else "unknown"
 
     def can(self, contestant):
-        if contestant.fsync:
+        if contestant.variant == "fsync":
             raise Failed("its streams have no such option: a confirmation says written by a quorum of copies")
 
     def start(self, contestant, directory):
-        port, amqp, names, distribution = (free_port() for _ in range(4))
+        names = free_port()
         own = directory / "names"
         own.mkdir()
         # Its own, so that it neither uses nor leaves behind one for the whole machine.
         epmd = Server(["epmd", "-port", str(names), "-address", HOST], names, own)
-        (directory / "enabled_plugins").write_text("[rabbitmq_stream].\n")
-        (directory / "rabbitmq.conf").write_text(f"listeners.tcp.1 = {HOST}:{amqp}\n"
-                                                 f"stream.listeners.tcp.1 = {HOST}:{port}\n")
-        server = None
+        amqp_ports = [free_port() for _ in range(contestant.nodes)]
+        servers = []
         try:
             epmd.wait_ready()
-            server = RabbitServer([self.script()], port, directory, {
-                "HOME": str(directory), "ERL_EPMD_PORT": str(names), "ERL_EPMD_ADDRESS": HOST,
-                "RABBITMQ_CONF_ENV_FILE": "/dev/null", "RABBITMQ_NODENAME": "compare@localhost",
-                "RABBITMQ_MNESIA_BASE": str(directory / "data"), "RABBITMQ_LOG_BASE": str(directory),
-                "RABBITMQ_LOGS": "-", "RABBITMQ_PID_FILE": str(directory / "pid"),
-                "RABBITMQ_CONFIG_FILE": str(directory / "rabbitmq.conf"),
-                "RABBITMQ_ENABLED_PLUGINS_FILE": str(directory / "enabled_plugins"),
-                "RABBITMQ_DIST_PORT": str(distribution),
-                "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "-kernel inet_dist_use_interface {127,0,0,1}"}, epmd)
-            server.wait_ready(said="Server startup complete", within_s=RABBITMQ_READY_WITHIN_S)
+            for number, amqp in enumerate(amqp_ports):
+                servers.append(self.start_node(directory, number, amqp, names))
+                servers[-1].wait_ready(said="Server startup complete", within_s=RABBITMQ_READY_WITHIN_S)
+            if not all("selected for auto-clustering" in server.log_path.read_text() for server in servers[1:]):
+                raise Failed("its nodes have not formed a cluster")
         except Failed:
-            (server or epmd).stop()
+            for server in (*servers, epmd):
+                server.stop()
             raise
-        return server
+        return RabbitCluster(servers, amqp_ports[0], epmd)
+
+    def start_node(self, directory: pathlib.Path, number: int, amqp: int, names: int) -> RabbitServer:
+        """Starts a node, which joins node 0. The nodes share HOME, which holds their Erlang cookie."""
+        port, own = free_port(), directory / f"node-{number}"
+        own.mkdir()
+        (own / "enabled_plugins").write_text("[rabbitmq_stream].\n")
+        lines = [f"listeners.tcp.1 = {HOST}:{amqp}", f"stream.listeners.tcp.1 = {HOST}:{port}"]
+        if number > 0:
+            lines += ["cluster_formation.peer_discovery_backend = classic_config",
+                      "cluster_formation.classic_config.nodes.1 = compare0@localhost"]
+        (own / "rabbitmq.conf").write_text("\n".join(lines) + "\n")
+        return RabbitServer([self.script()], port, own, {
+            "HOME": str(directory), "ERL_EPMD_PORT": str(names), "ERL_EPMD_ADDRESS": HOST,
+            "RABBITMQ_CONF_ENV_FILE": "/dev/null", "RABBITMQ_NODENAME": f"compare{number}@localhost",
+            "RABBITMQ_MNESIA_BASE": str(directory / "data"), "RABBITMQ_LOG_BASE": str(own),
+            "RABBITMQ_LOGS": "-", "RABBITMQ_PID_FILE": str(own / "pid"),
+            "RABBITMQ_CONFIG_FILE": str(own / "rabbitmq.conf"),
+            "RABBITMQ_ENABLED_PLUGINS_FILE": str(own / "enabled_plugins"),
+            "RABBITMQ_DIST_PORT": str(free_port()),
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "-kernel inet_dist_use_interface {127,0,0,1}"})
+
+    def go_port(self, server: typing.Any) -> int:
+        return server.amqp_port
+
+    def fill(self, server: typing.Any, name: str, work: Work, stored: int) -> int:
+        return super().fill(server, name, work, 0)  # consuming has emptied the queue
 
 
 class Iggy(System):
@@ -389,8 +556,10 @@ class Iggy(System):
     installable = False
     connections = 4  # producers and consumers, each with a batch under way
     window = 0       # as of the batches
-    contestants = (Contestant("Apache Iggy", "iggy", "in memory, written from 1,024 messages on (its default)", False),
-                   Contestant("Apache Iggy, fsync", "iggy", "partition.enforce_fsync, each request written", True))
+    contestants = (Contestant("Apache Iggy", "iggy", "in memory, written from 1,024 messages on (its default)", False,
+                              kinds=BULK | {Kind.BURSTS}),
+                   Contestant("Apache Iggy, fsync", "iggy", "partition.enforce_fsync, each request written", True,
+                              variant="fsync", kinds=BULK | {Kind.BURSTS}))
     user = "iggy"  # also the password, as iggy-bench has it
 
     def program(self, name: str) -> str:
@@ -433,9 +602,11 @@ class Iggy(System):
 
     def publish(self, server: Server, contestant: Contestant, name: str, work: typing.Any) -> dict[str, typing.Any]:
         producers = 1 if work.one_at_a_time else self.connections
-        each, count = compare_iggy.batches(work.messages, work.size, producers, work.rate)
+        first_guess = 2_000 if work.one_at_a_time else 200_000_000 // work.size
+        messages = work.messages if work.rate else self.messages_to_last(work, first_guess)
+        each, count = compare_iggy.batches(messages, work.size, producers, work.rate)
         if work.one_at_a_time:
-            each, count = 1, work.messages // producers
+            each, count = 1, messages // producers
         pace = ["--rate-limit", f"{work.rate * work.size}B"] if work.rate else []
         result = self.bench(server, ["--message-size", str(work.size), "--messages-per-batch", str(each),
                                      "--message-batches", str(count), *pace],
@@ -445,8 +616,8 @@ class Iggy(System):
         result["stored"] -= sum(self.in_streams[producers:])
         reached = result["messages"] / result["elapsed_s"]
         if reached < 0.95 * work.rate:  # its latencies leave out how late a message was sent
-            raise LeftOut(f"iggy-bench, with one batch under way for each of {producers} producers, "
-                          f"reached {reached:.0f} messages/s")
+            raise Failed(f"iggy-bench, with one batch under way for each of {producers} producers, "
+                         f"reached {reached:.0f} messages/s")
         return self.counted(result, work, producers * each * count, result["messages"])
 
     def consume(self, server: Server, name: str, work: typing.Any, stored: int) -> dict[str, typing.Any]:
@@ -458,4 +629,4 @@ class Iggy(System):
         return self.counted(result, work, stored, stored)
 
 
-SYSTEMS = (AndyX, Nats, Redis, Kafka, RabbitMq, Iggy)
+SYSTEMS = (AndyX, Baseline, Nats, Redis, Kafka, RabbitMq, Iggy)

@@ -1,0 +1,94 @@
+"""The workloads of tools/compare. Standard library only."""
+
+import dataclasses
+import enum
+
+UNLIMITED_MESSAGES = 1_000_000_000
+
+
+class Kind(enum.Enum):
+    """How a workload loads a system. Each contestant lists the kinds that it supports."""
+
+    PUBLISH = "publish"  # as fast as acknowledgements allow
+    CONSUME = "consume"  # what PUBLISH has stored, in the system's fastest way
+    READ = "read"        # the same, but Andy X sends no acknowledgements
+    ONE = "one"          # one message in flight
+    PACE = "pace"        # at a fixed rate
+    BURSTS = "bursts"    # at a fixed rate, in one burst per millisecond
+    FLOOD = "flood"      # many producers at full speed
+    LIGHT = "light"      # many connections of one thread, each with one message in flight
+    CALL = "call"        # Go callers that wait for each acknowledgement
+    HTTP = "http"        # the same over HTTP
+    BACKLOG = "backlog"  # one Go consumer with default settings
+    WORKERS = "workers"  # Go consumers that share a subscription
+
+
+CONSUMING = frozenset({Kind.CONSUME, Kind.READ, Kind.BACKLOG, Kind.WORKERS})
+GO_CLIENTS = frozenset({Kind.CALL, Kind.HTTP, Kind.READ, Kind.BACKLOG, Kind.WORKERS})
+BULK = frozenset({Kind.PUBLISH, Kind.CONSUME, Kind.ONE, Kind.PACE})
+
+
+@dataclasses.dataclass(frozen=True)
+class Work:
+    name: str
+    kind: Kind
+    about: str
+    size: int = 100
+    connections: int = 1
+    callers: int = 1   # per connection
+    prefetch: int = 0  # 0: the client's default
+    nodes: int = 1
+    seconds: float = 0
+    messages: int = UNLIMITED_MESSAGES
+    rate: int = 0  # messages/s; 0: as many as possible
+    reads: str = ""  # the workload that publishes its messages
+
+    @property
+    def one_at_a_time(self) -> bool:
+        return self.kind == Kind.ONE
+
+    @property
+    def title(self) -> str:
+        return self.name if self.nodes == 1 else f"{self.name}-r{self.nodes}"
+
+    def lasting(self, seconds: float) -> "Work":
+        """Returns the same workload with another duration."""
+        messages = max(round(self.rate * seconds), 1) if self.rate else self.messages
+        return dataclasses.replace(self, seconds=seconds, messages=messages)
+
+
+# In the order in which they run. The latency workloads come before the bulk ones, which leave the disk busy.
+WORKLOADS = (
+    Work("one-at-a-time", Kind.ONE, "one caller that waits for each acknowledgement"),
+    Work("fixed-rate", Kind.PACE, "--rate messages per second; measures the time to acknowledgement"),
+    Work("fixed-bursts", Kind.BURSTS, "the same in one burst per millisecond, as iggy-bench sends"),
+    Work("callers-64", Kind.CALL, "64 callers share one Go client, and each waits for its acknowledgement", callers=64),
+    Work("connections-200", Kind.CALL, "200 Go clients, and each waits for its acknowledgement", connections=200),
+    Work("light-200", Kind.LIGHT, "the same with redis-benchmark and an equally light client", connections=200),
+    Work("http-1", Kind.HTTP, "one caller that sends one message per HTTP request"),
+    Work("http-64", Kind.HTTP, "64 such callers", callers=64),
+    Work("backlog", Kind.BACKLOG, "one default Go consumer reads a backlog and acknowledges each message"),
+    Work("workers-8", Kind.WORKERS, "8 Go workers with a prefetch of 10 do the same", connections=8, prefetch=10),
+    Work("publish-100", Kind.PUBLISH, "bulk publishing"),
+    Work("consume-100", Kind.CONSUME, "bulk reading of those messages; only Andy X acknowledges them",
+         reads="publish-100"),
+    Work("read-100", Kind.READ, "the same without acknowledgements, with the Go client", reads="publish-100"),
+    Work("publish-1k", Kind.PUBLISH, "bulk publishing of 1 KB messages", size=1024),
+    Work("consume-1k", Kind.CONSUME, "bulk reading of those messages", size=1024, reads="publish-1k"),
+    Work("producers-200", Kind.FLOOD, "200 producers at full speed", connections=200),
+)
+
+
+def select(names: list[str], nodes: int, seconds: float, messages: int | None, rate: int) -> list[Work]:
+    """Returns the named workloads, and the bulk publishing that their bulk reading needs.
+
+    `messages` limits a workload with 100-byte messages; one with larger messages is limited to a tenth of it.
+    """
+    needed = {*names, *(work.reads for work in WORKLOADS if work.name in names)}
+    selected = []
+    for work in WORKLOADS:
+        if work.name in needed:
+            limit = max(messages // (1 if work.size == 100 else 10), 1) if messages else UNLIMITED_MESSAGES
+            paced = rate if work.kind in (Kind.PACE, Kind.BURSTS) else 0
+            selected.append(dataclasses.replace(work, nodes=nodes, messages=limit, rate=paced).lasting(seconds))
+    return selected
