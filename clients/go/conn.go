@@ -65,7 +65,7 @@ func (c *conn) readFrame() (wire.Frame, error) {
 	if _, err := c.reader.Discard(frameLengthBytes); err != nil {
 		return wire.Frame{}, err
 	}
-	bytes := make([]byte, size)
+	bytes := wire.NewBuffer(int(size))
 	if _, err := io.ReadFull(c.reader, bytes); err != nil {
 		return wire.Frame{}, err
 	}

@@ -189,9 +189,10 @@ func (l *link) connect() {
 				return
 			}
 			receive := func() { l.receive(attempt, frame) }
-			if _, acknowledges := frame.Body.(*wire.ProduceReply); acknowledges {
+			switch frame.Body.(type) {
+			case *wire.ProduceReply, *wire.Deliver, *wire.Done:
 				l.core.loop.do(receive)
-			} else {
+			default:
 				l.core.loop.post(receive)
 			}
 		}
