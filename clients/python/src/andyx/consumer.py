@@ -6,6 +6,7 @@ import asyncio
 import dataclasses
 import functools
 import random
+import time
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from types import TracebackType
@@ -262,9 +263,9 @@ class Consumer:
 
     async def _next_batch(self, timeout_ms: float | None) -> MessageBatch:
         self._cluster.check_loop()
-        if self._ready and self._loop.time() >= self._turn_until:
+        if self._ready and time.monotonic() >= self._turn_until:
             await asyncio.sleep(0)  # answers are sent, and others have their turn
-            self._turn_until = self._loop.time() + _TURN_SECONDS
+            self._turn_until = time.monotonic() + _TURN_SECONDS
         deadline = None if timeout_ms is None else self._loop.time() + timeout_ms / 1000
         while True:
             self._active = True
@@ -299,7 +300,7 @@ class Consumer:
     def _take_one(self, inbox: Inbox) -> MessageBatch | None:
         if not inbox.can_take_one(self._options.max_unconfirmed_acks):
             return None
-        now = self._loop.time()
+        now = time.monotonic()  # uvloop's clock stands still while the application blocks the loop
         if inbox.pipelined and now >= min(self._lease_until, inbox.lease_until):
             return None
         self._is_starved = False
@@ -482,7 +483,7 @@ class Consumer:
         inbox = self._inboxes[partition]
         if kind is AnswerKind.EXTEND and inbox.pipelined:  # the server runs no timeout
             if inbox.covers_current(ranges):
-                inbox.deadline = self._loop.time() + inbox.ack_timeout_ms / 1000
+                inbox.deadline = time.monotonic() + inbox.ack_timeout_ms / 1000
             return
         if kind is AnswerKind.DEAD_LETTER and not inbox.dead_letters:
             self._unsupported = needs_newer_server("dead_letter()")
@@ -628,7 +629,7 @@ class Consumer:
     def _fail_overdue(self) -> None:
         """Unacknowledges the messages of pipelined streams whose ack timeout has expired."""
         del self._timers[self._fail_overdue]
-        now = self._loop.time()
+        now = time.monotonic()
         waits = []
         for inbox in self._inboxes:
             if not inbox.pipelined or not inbox.ack_timeout_ms:
@@ -644,7 +645,7 @@ class Consumer:
     def _give_back_stale(self) -> None:
         """Returns the prefetched messages of a queue that have waited too long for this worker."""
         del self._timers[self._give_back_stale]
-        now = self._loop.time()
+        now = time.monotonic()
         waits = []
         for inbox in self._inboxes:
             if not inbox.queue or not self._is_adaptive:
@@ -862,7 +863,7 @@ class Consumer:
                 await asyncio.sleep(pause)
                 try:
                     self._learned(await self._cluster.topic(self.topic))
-                    self._subscribe_sent = self._loop.time()
+                    self._subscribe_sent = time.monotonic()
                     await self._cluster.call(
                         "Subscribe",
                         {
@@ -941,7 +942,7 @@ class Consumer:
         if self._options.max_unconfirmed_acks and self._type not in _SHARED_TYPES:
             self._extend_lease(self._subscribe_sent + self._lease_seconds)
             renew_at = self._subscribe_sent + self._session_ms / 1000 / _SIGNS_OF_LIFE
-            self._call_later(max(renew_at - self._loop.time(), 0), self._renew_leases)
+            self._call_later(max(renew_at - time.monotonic(), 0), self._renew_leases)
         self._retries.clear()
         for inbox in self._inboxes:  # those of partitions that are not ours any more are dropped
             if inbox.answers:
@@ -969,7 +970,7 @@ class Consumer:
         if self._coordinator is None:  # the next attachment starts this again
             return
         self._call_later(self._session_ms / 1000 / _SIGNS_OF_LIFE, self._renew_leases)
-        until = self._loop.time() + self._lease_seconds
+        until = time.monotonic() + self._lease_seconds
         for connection in {self._coordinator, *(one.connection for one in self._streams.values())}:
             connection.probe(functools.partial(self._lease_renewed, connection, until))
 
@@ -1130,7 +1131,7 @@ class Consumer:
         stream = PartitionStream(self, inbox, epoch, connection, node, self._next_stream)
         self._streams[partition] = stream
         # No message can be handed out before the response to this request has arrived.
-        inbox.lease_until = self._loop.time() + self._lease_seconds
+        inbox.lease_until = time.monotonic() + self._lease_seconds
         inbox.note()
         if inbox.pipelined and inbox.answers:  # with credit, their messages would be redelivered
             stream.open(self._stream_writer(0, 0), held_credit=self._credit())
@@ -1171,7 +1172,7 @@ class Consumer:
         self._stats.messages_received += newest.credit_messages
         self._stats.bytes_received += len(newest.batches)
         if inbox.one_at_a_time:
-            newest.arrived = self._loop.time()
+            newest.arrived = time.monotonic()
             if self._is_adaptive and self._give_back_stale not in self._timers:
                 self._call_later(_MAX_BUFFERED_SECONDS, self._give_back_stale)
             self._offer(inbox)
