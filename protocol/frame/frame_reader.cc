@@ -44,7 +44,8 @@ std::span<std::uint8_t> FrameReader::receive_buffer(std::size_t allowance_bytes)
   const std::size_t buffered = buffered_bytes();
   const std::size_t frame = frame_bytes();
   if (allowance_bytes != 0) {
-    next_slab_bytes_ = allowance_bytes;
+    // Whole frames pile up if a paused connection still hands over what it has decrypted.
+    next_slab_bytes_ = allowance_bytes + (buffered >= frame ? buffered : 0);
     large_frame_bytes_ = 0;
   }
   // What the frame may take now: all of it where it fits an ordinary slab, else what has arrived,

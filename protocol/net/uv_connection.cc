@@ -259,7 +259,15 @@ bool UvConnection::write_now() {
 
 void UvConnection::write_later() {
   uv_buf_t pieces[kMaxPieces];
-  const auto gathered = queue_.gather(pieces);
+  // libuv reports a write only when all of it is done. A short one keeps queued_bytes() current, by
+  // which a slow peer is told from a stalled one.
+  SendQueue::Gathered gathered{0, 0};
+  for (const auto all = queue_.gather(pieces).pieces;
+       gathered.pieces < all && gathered.bytes < kFlushBytes; ++gathered.pieces) {
+    uv_buf_t& piece = pieces[gathered.pieces];
+    piece.len = std::min(piece.len, kFlushBytes - gathered.bytes);
+    gathered.bytes += piece.len;
+  }
   const int rc =
       uv_write(&write_, stream(), pieces, gathered.pieces, [](uv_write_t* request, int status) {
         auto& core = of(request->handle->data);

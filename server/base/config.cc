@@ -17,6 +17,7 @@
 #include "server/base/config_file.h"
 #include "server/base/config_options.h"
 #include "server/base/log.h"
+#include "server/base/memory_limit.h"
 #include "server/base/process_info.h"
 #include "server/core/metadata/setting_keys.h"
 
@@ -84,6 +85,16 @@ void apply_dev_defaults(CLI::App& app, Config& config) {
   if (CLI::Option* option = app.get_option("--data-dir"); option->empty()) {
     option->default_str("");
     config.data_dir.clear();
+  }
+}
+
+// Lowers the defaults of the cache and the storage buffers if the memory limit is small.
+void apply_memory_defaults(CLI::App& app, const Config& config) {
+  const std::uint64_t share = std::max(memory_limit_bytes(config), kMinMemoryLimitBytes) / 8;
+  for (const auto& [name, bytes] : {std::pair{"--tail-cache-bytes", config.tail_cache_bytes},
+                                    {"--generation-bytes", config.generation_bytes}}) {
+    if (CLI::Option* option = app.get_option(name); option->empty() && share < bytes)
+      option->add_result(std::to_string(share))->run_callback();
   }
 }
 
@@ -190,6 +201,11 @@ std::string contradiction(const Config& config) {
     return "--peer-listen is required, because its default (the port of " + config.listen.text() +
            " plus 1000) is not a valid port";
   }
+  if (const std::uint64_t limit = config.memory_limit_bytes; limit != 0) {
+    if (limit < kMinMemoryLimitBytes) return "--memory-limit must be 0 or at least 128MB";
+    if (config.tail_cache_bytes > limit / 2)
+      return "--tail-cache-bytes must not be more than half of --memory-limit";
+  }
   if (config.dev && (!config.join.empty() || !config.metadata_store.is_raft()))
     return "--dev runs a single node, and cannot be combined with --join or --metadata-store";
   const bool member = std::filesystem::exists(config.data_dir + "/FORMAT");
@@ -248,6 +264,7 @@ ParsedConfig parse_config(int argc, const char* const* argv) {
   std::string wrong = raw.config_file.empty() ? "" : take_file(app, raw.config_file, warnings);
   if (wrong.empty()) {
     if (config.dev) apply_dev_defaults(app, config);
+    apply_memory_defaults(app, config);
     take_addresses(config, raw);
     wrong = take_access(config.access, raw);
     if (wrong.empty()) wrong = contradiction(config);
@@ -258,6 +275,11 @@ ParsedConfig parse_config(int argc, const char* const* argv) {
     return parsed;
   }
   warn_of_variables(app, warnings);
+  if (config.tail_cache_bytes > memory_limit_bytes(config) / 2) {
+    warnings.emplace_back(
+        "--tail-cache-bytes is more than half of the default --memory-limit, so the node may exceed "
+        "that limit; lower the one or raise the other");
+  }
   log::setup(config.log_level, config.log_format);
   for (const std::string& warning : warnings) log::warn(warning);
   if (config.cores == 0) config.cores = std::min(available_cpus(), kMaxCores);

@@ -195,6 +195,13 @@ void add_node_options(CLI::App& app, Config& config, RawOptions& raw) {
       "quarter or more, and costs each thread up to this much CPU time per message. The "
       "value 0 disables it.",
       &kInMicroseconds);
+  group.number("--memory-limit", config.memory_limit_bytes, 0,
+               std::numeric_limits<std::uint64_t>::max(),
+               "Memory that this node may use for its caches, buffers and clients, at least 128MB. "
+               "At the limit it slows clients down, and then disconnects those that have stalled. "
+               "The value 0 means half of the machine's memory or three quarters of the cgroup's "
+               "limit, whichever is less.",
+               &kInBytes);
   group.number("--max-connections", config.max_connections, 1, 1'000'000,
                "Maximum number of concurrent client connections. It is capped at 7/8 of the hard "
                "limit on open files (ulimit -Hn).");
@@ -380,12 +387,15 @@ void add_storage_options(CLI::App& app, Config& config) {
                "Start even though both copies of a database file are corrupt or metadata has been "
                "lost, and keep the data that can still be read. Use this for one start only. It "
                "has no environment variable.");
-  group.number("--tail-cache-bytes", config.tail_cache_bytes, limits::kMiB, std::uint64_t{1} << 40,
-               "Memory that this node uses to cache the most recent messages.", &kInBytes);
-  group.number("--generation-bytes", config.generation_bytes, limits::kMiB, std::uint64_t{1} << 30,
-               "Size at which the storage closes its current log file (a generation) and starts "
-               "the next one.",
-               &kInBytes);
+  group.number(
+      "--tail-cache-bytes", config.tail_cache_bytes, limits::kMiB, std::uint64_t{1} << 40,
+      "Memory that this node uses to cache the most recent messages. The default is lowered to an eighth of --memory-limit if that is less.",
+      &kInBytes);
+  group.number(
+      "--generation-bytes", config.generation_bytes, limits::kMiB, std::uint64_t{1} << 30,
+      "Size at which the storage closes its current log file (a generation) and starts "
+      "the next one. The default is lowered to an eighth of --memory-limit if that is less.",
+      &kInBytes);
   group.number("--min-free-bytes", config.min_free_bytes, 0,
                std::numeric_limits<std::uint64_t>::max(),
                "Free disk space below which new messages are rejected with disk_full. The value 0 "

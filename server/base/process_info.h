@@ -18,4 +18,10 @@ std::uint32_t available_cpus();
 // rounded up to whole CPUs, or nothing if there is no quota. `root` is prepended to every path.
 std::optional<std::uint32_t> cgroup_cpu_limit(const std::string& root = "");
 
+// Returns the lowest memory limit of this process's cgroup and its ancestors in bytes, or nothing
+// if there is none. `root` is prepended to every path.
+std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root = "");
+
+std::uint64_t machine_memory_bytes();
+
 }  // namespace andyx::server

@@ -5,6 +5,7 @@
 
 #include "server/base/log.h"
 #include "server/broker/mains.h"
+#include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/partition.h"
 #include "server/cluster/node_links.h"
@@ -32,10 +33,12 @@ CoreLoop::CoreLoop(Node& node, std::uint32_t index, std::unique_ptr<net::Loop> l
       pulls_(*this),
       image_(std::make_shared<const Image>()),
       access_(node.config.access) {
+  if (!node.governor) node.governor = std::make_shared<MemoryGovernor>(node.memory, node.config);
   writes_.busy_poll(node.config.busy_poll_us);
   for (WriteQueue* queue : {&writes_, &cursor_writes_})
     queue->watch_ages([this](std::uint64_t age_us) {
       node_.catch_up_pace.wrote(age_us);
+      node_.governor->wrote(age_us);
       counters_.written.add(age_us);
     });
 }
@@ -59,6 +62,7 @@ void CoreLoop::run() {
     const std::uint64_t oldest_us =
         std::max(writes_.oldest_awaited_us(), cursor_writes_.oldest_awaited_us());
     if (oldest_us > 0) node_.catch_up_pace.waits(oldest_us);
+    node_.governor->short_tick(*this, writes_.oldest_awaited_us());
     pulls_.short_tick();
     healing_.short_tick();
     for (auto id : std::exchange(growing_, {})) {
@@ -81,6 +85,7 @@ void CoreLoop::set_links(std::unique_ptr<NodeLinks> links) {
 void CoreLoop::stop() { loop_->stop(); }
 
 void CoreLoop::release() {
+  node_.governor->release();
   writes_.abandon();
   cursor_writes_.abandon();
   coordinators_.clear();

@@ -1,4 +1,5 @@
 // What Prometheus scrapes: this node, and the partitions whose main it is.
+#include <array>
 #include <limits>
 #include <string>
 #include <utility>
@@ -7,6 +8,7 @@
 #include "server/api/measures.h"
 #include "server/base/process_info.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/memory/memory_governor.h"
 #include "server/broker/session.h"
 #include "server/cluster/cluster_controller.h"
 #include "server/core/cluster/cluster_status.h"
@@ -167,6 +169,35 @@ void write_loops(MetricText& text, const Node& node, const NodeMeasures& measure
   }
 }
 
+void write_memory(MetricText& text, const Node& node, const NodeMeasures& measures) {
+  // By MemoryKind.
+  constexpr std::array<std::string_view, kMemoryKinds> kKinds{
+      "receiving", "requests",     "throttled", "responses",
+      "proxied",   "decompressed", "reads",     "http"};
+  const MemoryGovernor& governor = *node.governor;
+  text.family("andyx_memory_limit_bytes", kGauge, "Value of memory-limit that is in effect.");
+  text.add(number(governor.limit_bytes()));
+  text.family("andyx_memory_used_bytes", kGauge,
+              "Memory that the node holds for clients and in its cache, by kind.");
+  for (std::size_t i = 0; i < kKinds.size(); ++i)
+    text.add(number(node.memory.used_bytes(static_cast<MemoryKind>(i))), {{"kind", kKinds[i]}});
+  std::uint64_t cached_bytes = 0;
+  for (const LoopMeasures& loop : measures.loops) cached_bytes += loop.cached_bytes;
+  text.add(number(cached_bytes), {{"kind", "cache"}});
+  text.family("andyx_memory_disconnects", kCounter,
+              "Number of stalled clients that were disconnected to free memory.");
+  text.add(number(governor.disconnects()));
+  text.family("andyx_overloaded", kGauge,
+              "1 if back-pressure has delayed a request by half a second or more in the last 5 "
+              "seconds, otherwise 0.");
+  text.add(governor.overloaded() ? 1 : 0);
+  text.family("andyx_back_pressure_waits", kCounter,
+              "Number of times that a request or a read from disk had to wait, by the queue in "
+              "which it waited (receive, write, proxy or send).");
+  for (std::size_t i = 0; i < kShareNames.size(); ++i)
+    text.add(number(governor.gate(static_cast<Share>(i)).waits()), {{"queue", kShareNames[i]}});
+}
+
 void write_quotas(MetricText& text, const Node& node) {
   text.family("andyx_quota_waits", kCounter,
               "Number of requests and responses that a quota throttled, by the quota and the "
@@ -324,6 +355,7 @@ void answer_metrics(const Asker& asker, Request request, Respond respond) {
             write_node(text, loop.node());
             write_cluster(text, loop.node(), loop.image());
             write_loops(text, loop.node(), measures);
+            write_memory(text, loop.node(), measures);
             // Names of tenants and users are for those who operate the cluster.
             if (still->access().shows_all_quotas(*still)) write_quotas(text, loop.node());
             write_offline_partitions(text, *still);

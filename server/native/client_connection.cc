@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::uint32_t kLingerMs = 1'000;
 // Clients that hear nothing for a second begin to look elsewhere.
-constexpr std::uint64_t kTellOfQuotaMs = 500;
+constexpr std::uint64_t kKeepAliveMs = 500;
 // Produces to partitions of one other loop, with nothing under way meanwhile, before a connection
 // moves there.
 constexpr std::uint32_t kProducesBeforeMove = 16;
@@ -43,6 +43,7 @@ ClientConnection::ClientConnection(NativeDoor& door, std::uint64_t id,
                                                           limits::kMaxRequestBytesBeforeHello)),
       pushed_(std::make_shared<PushedFrames>(door, id)),
       session_(loop_, id, connection_->peer(), pushed_),
+      memory_(session_, *this),
       opened_ms_(loop_.net_loop().now_ms()) {}
 
 ClientConnection::~ClientConnection() = default;
@@ -100,9 +101,7 @@ void ClientConnection::on_frame(link::FrameConnection&, SharedBytes frame) {
     return close_with_error(
         {ErrorCode::kHelloRequired, "the first frame on a connection must be Hello"});
   }
-  if (root.body_type() == protocol::Body::Authenticate) return authenticate(root, std::move(frame));
-  if (relay_ && is_known()) return pass_on(root, std::move(frame));
-  if (CoreLoop* owner = better_loop(root)) {
+  if (CoreLoop* owner = relay_ ? nullptr : better_loop(root)) {
     first_elsewhere_ = std::move(frame);
     connection_->pause_reading();
     // Not from here: the connection is in the middle of a read.
@@ -111,8 +110,40 @@ void ClientConnection::on_frame(link::FrameConnection&, SharedBytes frame) {
     });
     return;
   }
-  if (is_late(root, frame)) return throttle();
+  dispatch(root, std::move(frame));
+}
+
+void ClientConnection::dispatch(const protocol::Frame& root, SharedBytes frame) {
+  const bool authenticates = root.body_type() == protocol::Body::Authenticate;
+  const bool proxied = relay_ && is_known();
+  if (!authenticates && !proxied && is_late(root, frame)) {
+    late_keeps_reservation_ = frame.size() > ConnectionMemory::kSmallRequestBytes &&
+                              loop_.node().governor->limits_throttled_requests();
+    if (!late_keeps_reservation_) memory_.started();
+    return throttle();
+  }
+  if (must_hold(root, frame.size())) {
+    held_ = std::move(frame);
+    held_root_ = &root;
+    return throttle();
+  }
+  memory_.started();
+  if (authenticates) return authenticate(root, std::move(frame));
+  if (proxied) return pass_on(root, std::move(frame));
   handle(root, std::move(frame));
+}
+
+// A congested consumer may still acknowledge and ping, because those responses are small.
+bool ClientConnection::must_hold(const protocol::Frame& root, std::size_t bytes) {
+  using enum protocol::Body;
+  const protocol::Body body = root.body_type();
+  if (body != Produce && body != Answer && body != Credit && body != Ping && memory_.congested())
+    return true;
+  if (body != Produce && bytes <= ConnectionMemory::kSmallRequestBytes) return false;
+  return !memory_.may_start(relay_ ? Share::kProxy : Share::kWrite,
+                            {.bytes = bytes,
+                             .buffered_bytes = connection_->reader().buffered_bytes(),
+                             .in_flight_bytes = bytes_in_flight_});
 }
 
 void ClientConnection::pass_on(const protocol::Frame& root, SharedBytes frame) {
@@ -122,6 +153,7 @@ void ClientConnection::pass_on(const protocol::Frame& root, SharedBytes frame) {
       change->name()->string_view() == session_.identity()->spec.name)
     session_.may_change_to(verifier_of(change->secret()));
   relay_->on_frame(root, std::move(frame));
+  report_proxied();
 }
 
 void ClientConnection::handle(const protocol::Frame& root, SharedBytes frame) {
@@ -175,20 +207,58 @@ void ClientConnection::arrived(std::string client_name, Speaker speaker, SharedB
   on_frame(*connection_, std::move(frame));
 }
 
-void ClientConnection::on_read_end(link::FrameConnection&) {}
+void ClientConnection::on_read_end(link::FrameConnection& connection) {
+  if (closing_ || !first_elsewhere_.empty()) return;
+  memory_.end_turn();
+  if (!paused_) {
+    if (std::exchange(late_keeps_reservation_, false)) memory_.started();
+    if (!memory_.reserve(connection.reader().frame_bytes())) throttle();
+  }
+  report_input();
+}
 
-// What clients have in flight holds no node back: a write that waits for its replicas would then
-// keep out what it waits for.
+void ClientConnection::report_input() {
+  const frame::FrameReader& reader = connection_->reader();
+  // A throttled request that keeps its reservation blocks others as an incomplete one does.
+  const std::size_t incomplete = late_keeps_reservation_ ? 1
+                                 : paused_               ? 0
+                                                         : reader.buffered_bytes();
+  memory_.set_received(std::max(reader.charged_bytes(), held_.charged_bytes()), incomplete);
+  if (!held_.empty() || !memory_.should_shrink_buffer()) return;
+  connection_->shrink_buffer();
+  memory_.set_received(reader.charged_bytes(), incomplete);
+}
+
+void ClientConnection::report_proxied() {
+  const Relay::Backlog backlog = relay_->backlog();
+  memory_.set_proxied(backlog.bytes, backlog.nodes_respond);
+}
+
+void ClientConnection::check_memory() {
+  memory_.set_queued(connection_->queued_bytes());
+  if (closing_ || !first_elsewhere_.empty()) return;
+  if (relay_) report_proxied();
+  set_congested(send_queue_full_ || memory_.congested());
+  if (!held_.empty() && !memory_.waits()) dispatch(*held_root_, std::exchange(held_, {}));
+  throttle();
+  if (paused_) memory_.end_turn();
+  report_input();
+}
+
+void ClientConnection::evict(const Error& reason, bool can_send) {
+  connection_->take_unread();
+  held_ = {};
+  late_.clear();
+  closing_ = true;
+  if (can_send) connection_->send(error_frame(0, reason));
+  connection_->close(can_send ? kLingerMs : 0, reason);
+}
+
 bool ClientConnection::over_budget() const {
   return requests_in_flight_ >= limits::kMaxInFlightRequestsPerConnection ||
-         bytes_in_flight_ >= limits::kMaxInFlightBytesPerConnection ||
-         pushed_->gate.congested.load(std::memory_order_relaxed) ||
-         late_.size() >= limits::kMaxInFlightRequestsPerConnection ||
-         (!late_.empty() &&
-          loop_.node().memory.used_bytes(MemoryKind::kThrottled) > limits::kMaxLateBytesPerNode) ||
-         (!session_.is_node() && loop_.node().memory.used_bytes(MemoryKind::kRequests) >
-                                     limits::kMaxInFlightBytesPerNode) ||
-         (relay_ && relay_->congested());
+         bytes_in_flight_ >= limits::kMaxInFlightBytesPerConnection || send_queue_full_ ||
+         late_.size() >= limits::kMaxInFlightRequestsPerConnection || !held_.empty() ||
+         memory_.waits() || (relay_ && relay_->congested());
 }
 
 void ClientConnection::throttle() {
@@ -196,21 +266,51 @@ void ClientConnection::throttle() {
   const bool waits = session_.usage().waits();
   if (pushed_->gate.over_quota.exchange(waits) && !waits) session_.wake_streams();
   pushed_->gate.counted.store(session_.usage().counts(), std::memory_order_relaxed);
-  const bool pause = over_budget();
-  if (pause || waits || !late_.empty()) door_.add_throttled(session_.id());
-  if (std::exchange(paused_, pause) == pause) return;
-  if (pause)
+  const bool adds_throttled = !late_.empty() || (waits && connection_->reader().frame_bytes() >
+                                                              ConnectionMemory::kSmallRequestBytes);
+  const bool pause =
+      over_budget() || (adds_throttled && loop_.node().governor->limits_throttled_requests());
+  const bool changed = std::exchange(paused_, pause) != pause;
+  if (pause || waits || !late_.empty() || is_held_up()) door_.add_throttled(session_.id());
+  if (!is_held_up()) keep_alive_ms_ = 0;
+  if (!changed) return;
+  if (pause) {
     connection_->pause_reading();
-  else
+    if (!late_keeps_reservation_) memory_.pause_receiving();
+  } else {
+    resumed_ms_ = loop_.net_loop().now_ms();
     connection_->resume_reading();
+  }
 }
 
 void ClientConnection::try_resume() {
-  if (session_.usage().waits())
+  if (session_.usage().waits()) {
     tell_of_quota();
-  else
+  } else {
     begin_late();
+    keep_alive();
+  }
   throttle();
+}
+
+// Returns whether this node is the reason that the client's pings get no response. If a proxy is
+// congested, the node behind it has to show that it is alive.
+bool ClientConnection::is_held_up() const {
+  return relay_ ? !relay_->congested() && (paused_ || relay_->waits_for_memory()) : paused_;
+}
+
+// Without this, the client would reconnect and send everything again. A reason in the pong also
+// extends the delivery timeout of producers, so it is given only while the queue moves.
+void ClientConnection::keep_alive() {
+  if (!is_held_up() || !hello_done_ || session_.node_id() != 0 || send_queue_full_) return;
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  if (keep_alive_ms_ == 0) keep_alive_ms_ = now_ms + kKeepAliveMs;
+  if (now_ms < keep_alive_ms_) return;
+  keep_alive_ms_ = now_ms + kKeepAliveMs;
+  if (memory_.waits_for_its_turn())
+    push_pong(kKeepAliveMs, "overload of node " + std::to_string(loop_.node().config.node_id));
+  else
+    push_pong(0, {});
 }
 
 bool ClientConnection::is_late(const protocol::Frame& root, const SharedBytes& frame) {
@@ -232,11 +332,16 @@ void ClientConnection::begin_late() {
 // Also a sign of life, where nothing is read any more.
 void ClientConnection::tell_of_quota() {
   const std::uint64_t now_ms = loop_.net_loop().now_ms();
-  if (told_of_quota_ms_ != 0 && now_ms - told_of_quota_ms_ < kTellOfQuotaMs) return;
+  if (told_of_quota_ms_ != 0 && now_ms - told_of_quota_ms_ < kKeepAliveMs) return;
   told_of_quota_ms_ = now_ms;
+  push_pong(session_.usage().wait_ms(), session_.usage().why());
+}
+
+void ClientConnection::push_pong(std::uint64_t slowed_ms, const std::string& slowed_by) {
   push(frame_writer().write(0, [&](flatbuffers::FlatBufferBuilder& builder) {
-    const auto why = builder.CreateString(session_.usage().why());
-    const auto wait_ms = static_cast<std::uint32_t>(session_.usage().wait_ms());
+    const auto why = slowed_by.empty() ? flatbuffers::Offset<flatbuffers::String>()
+                                       : builder.CreateString(slowed_by);
+    const auto wait_ms = static_cast<std::uint32_t>(slowed_ms);
     return frame::Body{static_cast<std::uint8_t>(protocol::Body::Pong),
                        protocol::CreatePong(builder, net::wall_time_us(), wait_ms, why).Union()};
   }));
@@ -245,6 +350,7 @@ void ClientConnection::tell_of_quota() {
 void ClientConnection::answer(std::optional<frame::OutFrame> frame, const Charge& charge) {
   --requests_in_flight_;
   bytes_in_flight_ -= charge.bytes;
+  memory_.answered();
   if (closing_) return;
   if (frame) session_.usage().take_answer(charge.topic, frame->size_bytes());
   if (frame) send(std::move(*frame));
@@ -264,18 +370,23 @@ void ClientConnection::deliver(std::uint32_t stream, frame::OutFrame frame) {
 }
 
 void ClientConnection::send(frame::OutFrame frame) {
-  if (!connection_->send(std::move(frame))) {
-    pushed_->gate.congested.store(true, std::memory_order_relaxed);
-    if (relay_) relay_->client_takes(false);
-    throttle();
-  }
+  memory_.set_queued(connection_->queued_bytes());
+  if (!connection_->send(std::move(frame))) send_queue_full_ = true;
+  memory_.set_queued(connection_->queued_bytes());
+  if (!send_queue_full_ && !memory_.congested()) return;
+  set_congested(true);
+  throttle();
 }
 
 void ClientConnection::on_writable(link::FrameConnection&) {
-  pushed_->gate.congested.store(false, std::memory_order_relaxed);
-  if (relay_) relay_->client_takes(true);
-  throttle();
-  session_.wake_streams();
+  send_queue_full_ = false;
+  check_memory();
+}
+
+void ClientConnection::set_congested(bool congested) {
+  if (pushed_->gate.congested.exchange(congested) == congested) return;
+  if (relay_) relay_->client_takes(!congested);
+  if (!congested) session_.wake_streams();
 }
 
 void ClientConnection::close(Error reason) {
@@ -331,7 +442,9 @@ void ClientConnection::check_idle(std::uint64_t now_ms, std::uint32_t idle_timeo
                                        ? std::min(idle_timeout_ms, limits::kConsumerSessionMs)
                                        : idle_timeout_ms;
   const std::uint64_t silent_ms = now_ms - std::max(connection_->last_received_ms(), opened_ms_);
-  if (paused_ ? session_.has_claims() && stuck && silent_ms > allowed_ms : silent_ms > allowed_ms) {
+  // What the client sent during a pause may not have been read yet.
+  const bool unread = paused_ || now_ms - resumed_ms_ < kKeepAliveMs;
+  if (silent_ms > allowed_ms && (!unread || (session_.has_claims() && stuck))) {
     close_with_error({ErrorCode::kIdleTimeout, "nothing was received from the client for " +
                                                    std::to_string(silent_ms) + " ms"});
   }
@@ -363,7 +476,8 @@ bool ClientConnection::on_peer_ended(link::FrameConnection&) {
 }
 
 bool ClientConnection::owes_answers() const {
-  return requests_in_flight_ > 0 || !late_.empty() || (relay_ && relay_->owes_answers());
+  return requests_in_flight_ > 0 || !late_.empty() || !held_.empty() ||
+         (relay_ && relay_->owes_answers());
 }
 
 void ClientConnection::end_when_answered() {

@@ -14,6 +14,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/link/frame_connection.h"
 #include "server/base/memory_budget.h"
+#include "server/broker/memory/connection_memory.h"
 #include "server/broker/session.h"
 #include "server/native/pushed_frames.h"
 #include "server/native/relay.h"
@@ -29,7 +30,7 @@ struct MovingConnection {
   SharedBytes frame;
 };
 
-class ClientConnection final : public link::FrameHandler {
+class ClientConnection final : public link::FrameHandler, private ConnectionMemory::Owner {
  public:
   ClientConnection(NativeDoor& door, std::uint64_t id, std::unique_ptr<net::Connection> connection);
   ~ClientConnection() override;
@@ -66,6 +67,7 @@ class ClientConnection final : public link::FrameHandler {
   std::vector<net::CertifiedName> certified_names() const { return connection_->certified_names(); }
 
   void on_frame(link::FrameConnection& connection, SharedBytes frame) override;
+  std::size_t receive_allowance() const override { return memory_.receive_allowance(); }
   void on_read_end(link::FrameConnection& connection) override;
   void on_writable(link::FrameConnection& connection) override;
   void on_stream_error(link::FrameConnection& connection, const Error& error) override;
@@ -75,6 +77,8 @@ class ClientConnection final : public link::FrameHandler {
  private:
   CoreLoop* better_loop(const protocol::Frame& root);
   bool may_move() const;
+  void dispatch(const protocol::Frame& root, SharedBytes frame);
+  bool must_hold(const protocol::Frame& root, std::size_t bytes);
   void handle(const protocol::Frame& root, SharedBytes frame);
   void authenticate(const protocol::Frame& root, SharedBytes frame);
   bool is_known() const;
@@ -83,17 +87,26 @@ class ClientConnection final : public link::FrameHandler {
   bool owes_answers() const;
   void end_when_answered();
   void throttle();
+  bool is_held_up() const;
+  void keep_alive();
   void tell_of_quota();
+  void push_pong(std::uint64_t slowed_ms, const std::string& slowed_by);
   bool is_late(const protocol::Frame& root, const SharedBytes& frame);
   void begin_late();
   void send(frame::OutFrame frame);
   bool takes_nothing(std::uint64_t now_ms);
+  void check_memory() override;
+  void evict(const Error& reason, bool can_send) override;
+  void report_input();
+  void report_proxied();
+  void set_congested(bool congested);
 
   NativeDoor& door_;
   CoreLoop& loop_;
   std::unique_ptr<link::FrameConnection> connection_;
   const std::shared_ptr<PushedFrames> pushed_;
   Session session_;
+  ConnectionMemory memory_;
   std::string client_name_;
   std::unique_ptr<Relay> relay_;  // null: this node answers itself
   std::uint64_t opened_ms_;
@@ -101,6 +114,8 @@ class ClientConnection final : public link::FrameHandler {
   std::uint64_t stuck_since_ms_ = 0;  // nothing of what is queued could be sent since
   std::size_t queued_bytes_ = 0;      // at the last look
   std::uint64_t told_of_quota_ms_ = 0;
+  std::uint64_t keep_alive_ms_ = 0;  // when the next one is due; 0: the connection is not held up
+  std::uint64_t resumed_ms_ = 0;
   // The loop of the partition that it has produced to so often in a row.
   CoreLoop* produces_to_ = nullptr;
   std::uint32_t in_a_row_ = 0;
@@ -111,6 +126,12 @@ class ClientConnection final : public link::FrameHandler {
     MemoryCharge charge;
   };
   std::deque<Late> late_;  // requests that wait for a quota, in their order
+  // A request that waits for memory. Nothing is read meanwhile.
+  SharedBytes held_;
+  const protocol::Frame* held_root_ = nullptr;
+  // The last request in `late_` did not fit into the memory for throttled requests.
+  bool late_keeps_reservation_ = false;
+  bool send_queue_full_ = false;
   std::uint32_t requests_in_flight_ = 0;
   std::size_t bytes_in_flight_ = 0;
   bool hello_done_ = false;

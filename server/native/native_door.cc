@@ -59,7 +59,12 @@ void NativeDoor::take_over(MovingConnection moving) {
 
 void NativeDoor::answer(std::uint64_t connection, std::optional<frame::OutFrame> frame,
                         Charge charge) {
-  loop_.run_or_post([this, connection, frame = std::move(frame), charge]() mutable {
+  const bool large = frame && frame->size_bytes() > ConnectionMemory::kSmallRequestBytes;
+  MemoryCharge in_transit =
+      loop_.node().memory.charge(MemoryKind::kResponses, large ? frame->size_bytes() : 0);
+  loop_.run_or_post([this, connection, frame = std::move(frame), charge,
+                     in_transit = std::move(in_transit)]() mutable {
+    in_transit.resize(0);
     if (auto* found = find(connection)) found->answer(std::move(frame), charge);
   });
 }

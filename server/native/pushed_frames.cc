@@ -26,7 +26,10 @@ frame::OutFrame unasked(protocol::Body type, Fill fill) {
 template <typename Give>
 void PushedFrames::bring(std::size_t bytes, Give give) {
   gate.in_transit.fetch_add(bytes, std::memory_order_relaxed);
-  door_.loop().run_or_post([self = shared_from_this(), give = std::move(give), bytes]() mutable {
+  MemoryCharge charge = door_.loop().node().memory.charge(MemoryKind::kResponses, bytes);
+  door_.loop().run_or_post([self = shared_from_this(), give = std::move(give), bytes,
+                            charge = std::move(charge)]() mutable {
+    charge.resize(0);
     auto* connection = self->door_.find(self->connection_);
     if (connection != nullptr) give(*connection);
     self->gate.in_transit.fetch_sub(bytes, std::memory_order_relaxed);

@@ -1,5 +1,6 @@
 #include "server/native/relay.h"
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 #include <unordered_set>
@@ -19,6 +20,7 @@ namespace {
 
 constexpr std::uint32_t kConnectTimeoutMs = 1'000;
 constexpr std::uint32_t kUpstreamHelloMs = 2'000;  // before the client gives this node up
+constexpr std::uint64_t kRespondsWithinMs = 1'000;
 
 frame::OutFrame whole(SharedBytes bytes) { return {.head = std::move(bytes)}; }
 
@@ -29,7 +31,11 @@ frame::OutFrame whole(SharedBytes bytes) { return {.head = std::move(bytes)}; }
 class Relay::Upstream final : public link::FrameHandler {
  public:
   Upstream(Relay& relay, NodeId node, const net::Address& address)
-      : relay_(relay), node_(node), address_(address) {
+      : relay_(relay),
+        node_(node),
+        address_(address),
+        governor_(*relay.client_.session().loop().node().governor),
+        buffer_(governor_.gate(Share::kSend).charge(0)) {
     CoreLoop& loop = relay.client_.session().loop();
     if (is_self()) {
       connect_inside(loop);
@@ -42,6 +48,7 @@ class Relay::Upstream final : public link::FrameHandler {
   }
 
   NodeId node() const { return node_; }
+  bool waits_for_memory() const { return waits_for_memory_; }
   bool congested = false;  // Relay's
 
   // `swallow`: its answer is not for the client, who gets another node's.
@@ -56,10 +63,17 @@ class Relay::Upstream final : public link::FrameHandler {
 
   void pause(bool paused) {
     if (!connection_) return;
-    if (paused)
+    if (paused || waits_for_memory_)
       connection_->pause_reading();
     else
       connection_->resume_reading();
+  }
+
+  void add_to(Backlog& backlog, std::uint64_t now_ms) const {
+    for (const Waiting& one : waiting_) backlog.bytes += one.frame.size();
+    if (!up_ || connection_->queued_bytes() == 0) return;
+    backlog.bytes += connection_->queued_bytes();
+    if (now_ms > connection_->last_received_ms() + kRespondsWithinMs) backlog.nodes_respond = false;
   }
 
   // What was not sent: correlation ids, in order.
@@ -73,6 +87,7 @@ class Relay::Upstream final : public link::FrameHandler {
 
   void on_frame(link::FrameConnection&, SharedBytes frame) override {
     if (ended_) return;
+    reserved_bytes_ = 0;
     const auto verified = frame::verify_frame(frame.span());
     if (!verified) return end(verified.error());
     const protocol::Frame& root = **verified;
@@ -80,7 +95,16 @@ class Relay::Upstream final : public link::FrameHandler {
     if (root.correlation_id() != 0 && swallowed_.erase(root.correlation_id()) > 0) return;
     relay_.from_node(root.correlation_id(), std::move(frame));
   }
-  void on_read_end(link::FrameConnection&) override {}
+  std::size_t receive_allowance() const override {
+    if (!governor_.limits_read_ahead()) return 0;
+    return std::max(reserved_bytes_, ConnectionMemory::kSmallRequestBytes);
+  }
+  void on_read_end(link::FrameConnection& connection) override {
+    if (ended_) return;
+    if (relay_.client_takes_ && !waits_for_memory_) reserve(connection.reader().frame_bytes());
+    if (reserved_bytes_ == 0 && governor_.limits_read_ahead()) connection.shrink_buffer();
+    buffer_.resize(std::max(reserved_bytes_, connection.reader().charged_bytes()));
+  }
   void on_writable(link::FrameConnection&) override { relay_.set_congested(*this, false); }
   void on_stream_error(link::FrameConnection&, const Error& error) override { end(error); }
   void on_closed(link::FrameConnection&, const Error& reason) override { end(reason); }
@@ -92,6 +116,33 @@ class Relay::Upstream final : public link::FrameHandler {
   };
 
   bool is_self() const { return node_ == relay_.client_.session().loop().node().config.node_id; }
+
+  // Frames from this node never wait: they are in its memory already, and reading them frees it.
+  void reserve(std::size_t bytes) {
+    if (bytes <= std::max(reserved_bytes_, ConnectionMemory::kSmallRequestBytes)) return;
+    MemoryGate& gate = governor_.gate(Share::kSend);
+    if (is_self() || gate.is_open(bytes)) {
+      reserved_bytes_ = bytes;
+      return;
+    }
+    set_waits_for_memory(true);
+    net::Loop& loop = relay_.client_.session().loop().net_loop();
+    gate.wait(bytes, loop.now_ms(),
+              [this, &loop, alive = std::weak_ptr(alive_)](MemoryCharge room) {
+                loop.post([this, alive, room = std::move(room)]() mutable {
+                  if (alive.expired()) return;
+                  reserved_bytes_ = room.bytes();
+                  buffer_ = std::move(room);
+                  set_waits_for_memory(false);
+                });
+              });
+  }
+
+  void set_waits_for_memory(bool waits) {
+    waits_for_memory_ = waits;
+    pause(!relay_.client_takes_);
+    relay_.client_.relay_congestion_changed();
+  }
 
   // This node needs no port to reach itself, and asks itself for no certificate.
   void connect_inside(CoreLoop& loop) {
@@ -186,6 +237,10 @@ class Relay::Upstream final : public link::FrameHandler {
   Relay& relay_;
   const NodeId node_;
   const net::Address address_;
+  MemoryGovernor& governor_;
+  MemoryCharge buffer_;
+  std::size_t reserved_bytes_ = 0;  // for the frame that is arriving
+  bool waits_for_memory_ = false;
   std::unique_ptr<net::Connecting> connecting_;
   std::unique_ptr<link::FrameConnection> connection_;
   std::unique_ptr<net::Loop::Timer> hello_timer_;
@@ -272,6 +327,18 @@ void Relay::refuse(const protocol::Frame& root, const Error& error) {
   if (root.body_type() == protocol::Body::Credit) return;
   client_.push(error_frame(root.correlation_id(), error));
   answered(root.correlation_id());
+}
+
+Relay::Backlog Relay::backlog() const {
+  Backlog backlog;
+  const std::uint64_t now_ms = client_.session().loop().net_loop().now_ms();
+  for (const auto& [node, there] : upstreams_) there->add_to(backlog, now_ms);
+  return backlog;
+}
+
+bool Relay::waits_for_memory() const {
+  return std::ranges::any_of(upstreams_,
+                             [](const auto& entry) { return entry.second->waits_for_memory(); });
 }
 
 void Relay::client_takes(bool takes) {

@@ -39,6 +39,13 @@ class Relay {
   void client_takes(bool takes);
   // A node's socket has a full queue: nothing more is to be read from the client.
   bool congested() const { return congested_ > 0; }
+  struct Backlog {
+    std::size_t bytes = 0;      // that wait to be sent to the nodes
+    bool nodes_respond = true;  // every node with such bytes was heard from recently
+  };
+  Backlog backlog() const;
+  // Returns whether a node is not read from because there is no memory for its next frame.
+  bool waits_for_memory() const;
   bool owes_answers() const { return !unanswered_.empty(); }
   bool has_told() const { return !upstreams_.empty(); }  // nodes, who the client is
   void turn_ended();  // of the loop: lets go of connections that ended in it

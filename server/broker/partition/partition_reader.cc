@@ -6,6 +6,7 @@
 #include "frame_generated.h"
 #include "protocol/batch/batch_reader.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/partition.h"
 
@@ -15,6 +16,7 @@ namespace {
 // A read that comes to damaged messages waits so long for another copy of them.
 constexpr std::uint64_t kReadHealsWithinMs = 2'000;
 constexpr std::uint64_t kReadAgainMs = 1'000;
+constexpr std::size_t kShortOfMemoryReadBytes = 128 * limits::kKiB;
 
 }  // namespace
 
@@ -191,15 +193,45 @@ void PartitionReader::read_again(Offset offset, std::size_t max_bytes, Fetched f
 
 // The partition is kept until `fetched` has returned.
 void PartitionReader::read_log(Offset offset, std::size_t max_bytes, Fetched fetched) {
-  loop_.off_loop([this, keep = partition_.shared_from_this(), offset, max_bytes,
-                  fetched = std::move(fetched)]() mutable {
-    auto read = loop_.node().shard->read(data_log(partition_.id()), offset, max_bytes);
-    if (!read) read.error().message = partition_.describe() + ": " + read.error().message;
-    loop_.net_loop().post([this, keep = std::move(keep), fetched = std::move(fetched),
-                           read = std::move(read)]() mutable {
-      if (read) drop_uncommitted(*read);
-      fetched(std::move(read));
-    });
+  submit({partition_.shared_from_this(), offset, max_bytes, std::move(fetched), std::nullopt});
+}
+
+void PartitionReader::submit(LogRead read) {
+  loop_.off_loop([this, read = std::move(read)]() mutable { read_in_pool(std::move(read)); });
+}
+
+// The size of a read is known only afterwards. Checking for memory here, and not when the read is
+// queued, lets the node exceed its share by at most one read for each thread of the pool.
+void PartitionReader::read_in_pool(LogRead read) {
+  MemoryGovernor& governor = *loop_.node().governor;
+  MemoryGate& gate = governor.gate(Share::kSend);
+  if (governor.limits_read_ahead())
+    read.max_bytes = std::min(read.max_bytes, kShortOfMemoryReadBytes);
+  const std::size_t bytes = read.max_bytes;
+  // A read that has had its turn waits again only if those before it were larger than expected.
+  const bool may_read = read.room ? gate.has_room(0, gate.limit_bytes() / 4) : gate.is_open(bytes);
+  if (!may_read) {
+    read.room.reset();
+    return gate.wait(bytes, net::monotonic_ns() / 1'000'000,
+                     [this, read = std::move(read)](MemoryCharge room) mutable {
+                       read.room = std::move(room);
+                       loop_.net_loop().post(
+                           [this, read = std::move(read)]() mutable { submit(std::move(read)); });
+                     });
+  }
+  auto batches = loop_.node().shard->read(data_log(partition_.id()), read.offset, bytes);
+  std::size_t read_bytes = 0;
+  if (batches) {
+    for (const SharedBytes& batch : *batches) read_bytes += batch.size();
+  } else {
+    batches.error().message = partition_.describe() + ": " + batches.error().message;
+  }
+  read.room = gate.charge(read_bytes);
+  loop_.net_loop().post([this, read = std::move(read), batches = std::move(batches)]() mutable {
+    if (batches) drop_uncommitted(*batches);
+    read.room.reset();  // whoever keeps the batches charges them
+    read.fetched(std::move(batches));
+    loop_.node().governor->memory_freed(loop_);
   });
 }
 

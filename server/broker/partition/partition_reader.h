@@ -7,9 +7,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
+#include <optional>
 #include <vector>
 
 #include "protocol/base/error.h"
+#include "server/base/memory_budget.h"
 #include "server/broker/partition/read_request.h"
 #include "server/core/partition/tail_cache.h"
 #include "server/core/partition/traffic_meter.h"
@@ -66,6 +69,14 @@ class PartitionReader {
     Done<BatchesRead> done;
   };
 
+  struct LogRead {
+    std::shared_ptr<const Partition> keep;
+    Offset offset = 0;
+    std::size_t max_bytes = 0;
+    Fetched fetched;
+    std::optional<MemoryCharge> room;  // set once the read has waited for its turn
+  };
+
   std::vector<SharedBytes> cached_batches(Offset offset, std::size_t max_bytes) const;
   void answer(Request request, Done<BatchesRead> done);
   void answer_from_log(const Request& request, Result<std::vector<SharedBytes>> read,
@@ -75,6 +86,8 @@ class PartitionReader {
   std::vector<Parked> take_parked(Over over);
   void read_again(Offset offset, std::size_t max_bytes, Fetched fetched);
   void read_log(Offset offset, std::size_t max_bytes, Fetched fetched);
+  void submit(LogRead read);
+  void read_in_pool(LogRead read);
   void end_before_lost(Offset offset, Result<std::vector<SharedBytes>>& read) const;
   void drop_uncommitted(std::vector<SharedBytes>& batches) const;
 

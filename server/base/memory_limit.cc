@@ -1,0 +1,25 @@
+#include "server/base/memory_limit.h"
+
+#include <algorithm>
+
+#include "server/base/process_info.h"
+
+namespace andyx::server {
+
+// The rest is left to the page cache, to socket buffers and to other programs.
+std::uint64_t memory_limit_bytes(const Config& config) {
+  if (config.memory_limit_bytes != 0) return config.memory_limit_bytes;
+  std::uint64_t limit = machine_memory_bytes() / 2;
+  if (const auto cgroup = cgroup_memory_limit()) limit = std::min(limit, *cgroup / 4 * 3);
+  return std::max(limit, kMinMemoryLimitBytes);
+}
+
+// Each event loop keeps one buffer in which it decompresses batches to verify them. A third of what
+// remains is for the metadata, the storage engine and the allocator.
+std::size_t client_memory_bytes(const Config& config) {
+  const std::uint64_t limit = memory_limit_bytes(config);
+  const std::uint64_t fixed = config.tail_cache_bytes + config.cores * limits::kMaxBatchBytes;
+  return std::max((limit - std::min(fixed, limit)) / 3 * 2, limit / 4);
+}
+
+}  // namespace andyx::server
