@@ -37,6 +37,7 @@ class CgroupTree {
     write_file(file, text + "\n");
   }
   std::uint32_t limit() const { return server::cgroup_cpu_limit(root_.path()).value_or(0); }
+  std::uint64_t memory() const { return server::cgroup_memory_limit(root_.path()).value_or(0); }
 
  private:
   TempDir root_;
@@ -64,6 +65,35 @@ TEST_CASE_FIXTURE(CgroupTree, "cgroup v2: the lowest quota of the nested groups 
   CHECK(limit() == 1);
   put("/proc/self/cgroup", "0::/../outside");
   CHECK(limit() == 0);
+}
+
+TEST_CASE_FIXTURE(CgroupTree, "the lowest memory limit of the nested cgroups counts") {
+  put("/proc/self/mountinfo", "30 24 0:26 / /cg rw - cgroup2 cgroup2 rw");
+  put("/proc/self/cgroup", "0::/pod/server");
+  put("/cg/pod/server/memory.max", "max");
+  CHECK(memory() == 0);
+  put("/cg/pod/memory.max", "8589934592");
+  CHECK(memory() == 8'589'934'592);
+  put("/cg/pod/server/memory.high", "536870912");
+  CHECK(memory() == 536'870'912);
+
+  put("/proc/self/mountinfo", "32 30 0:28 / /v1 ro - cgroup cgroup rw,memory");
+  put("/proc/self/cgroup", "4:memory:/server");
+  put("/v1/memory.limit_in_bytes", "9223372036854771712");
+  CHECK(memory() == 0);
+  put("/v1/server/memory.limit_in_bytes", "268435456");
+  CHECK(memory() == 268'435'456);
+}
+
+TEST_CASE("a small memory-limit lowers the defaults of the cache and of generations") {
+  const std::string small = print_config({"--memory-limit", "256MB"}).out;
+  CHECK(small.contains("tail-cache-bytes=32000000\n"));
+  CHECK(small.contains("generation-bytes=32000000\n"));
+  CHECK(print_config({"--memory-limit", "4GB"}).out.contains("tail-cache-bytes=67108864\n"));
+  CHECK(print_config({"--memory-limit", "256MB", "--tail-cache-bytes", "100MB"})
+            .out.contains("tail-cache-bytes=100000000\n"));
+  CHECK(print_config({"--memory-limit", "256MB", "--tail-cache-bytes", "200MB"}).exit_code == 1);
+  CHECK(print_config({"--memory-limit", "512"}).exit_code == 1);
 }
 
 TEST_CASE_FIXTURE(CgroupTree, "cgroup v1: the quota is found below a mounted subtree") {

@@ -150,6 +150,7 @@ TEST_CASE("requests in flight beyond the bound are refused, or wait for room") {
     if (!sent) break;
   }
   std::optional<Received> answer = greedy.receive();
+  while (answer && answer->as<protocol::Pong>() != nullptr) answer = greedy.receive();
   REQUIRE(answer.has_value());
   if (answer->as<protocol::ErrorReply>() != nullptr) {
     require_error(*answer, ErrorCode::kTooManyRequests);

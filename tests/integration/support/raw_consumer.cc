@@ -39,7 +39,7 @@ void RawConsumer::take(const Received& pushed) {
         delivered_[deliver->stream() - 1].insert(offset);
       }
     }
-  } else {
+  } else if (pushed.as<protocol::Pong>() == nullptr) {
     ended_ = true;  // StreamClosed, or the error that ends the connection
   }
 }
