@@ -38,6 +38,19 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full in less than four hours"
           action: "Shorten retention or add a node. Run andyx-cli subscription list to check whether a lagging subscription is holding back soft retention."
+      - alert: AndyXOverloaded
+        expr: avg_over_time(andyx_overloaded{job="andyx"}[5m]) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded and is slowing clients down"
+          action: "The node's log says what requests wait for. Add nodes, use faster disks, set quotas or raise memory-limit."
+      - alert: AndyXMemoryLimitReached
+        expr: increase(andyx_memory_disconnects_total{job="andyx"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} disconnected stalled clients to stay within its memory limit"
+          action: "The node's log lists their addresses. Check why they stopped sending or reading, or raise memory-limit."
       - alert: AndyXUnderReplicated
         expr: sum by (topic) (andyx_topic_under_replicated_partitions{job="andyx"}) > 0
         for: 5m

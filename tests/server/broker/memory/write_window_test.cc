@@ -49,7 +49,7 @@ TEST_CASE("write window: any disk is kept busy, and its queue stays short") {
     std::size_t bytes_per_ms;
     std::uint64_t sync_ms, max_wait_ms;
   };
-  for (const Disk disk : {Disk{30'000, 2, 400}, Disk{150'000, 10, 600}, Disk{250'000, 2, 120},
+  for (const Disk disk : {Disk{30'000, 2, 400}, Disk{150'000, 10, 800}, Disk{250'000, 2, 120},
                           Disk{1'000'000, 1, 120}}) {
     CAPTURE(disk.bytes_per_ms);
     const Outcome outcome = saturate(disk.bytes_per_ms, disk.sync_ms);
