@@ -212,7 +212,8 @@ void ClientConnection::on_read_end(link::FrameConnection& connection) {
   memory_.end_turn();
   if (!paused_) {
     if (std::exchange(late_keeps_reservation_, false)) memory_.started();
-    if (!memory_.reserve(connection.reader().frame_bytes())) throttle();
+    const Share share = relay_ ? Share::kProxy : Share::kReceive;
+    if (!memory_.reserve(connection.reader().frame_bytes(), share)) throttle();
   }
   report_input();
 }

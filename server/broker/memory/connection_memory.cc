@@ -43,16 +43,16 @@ ConnectionMemory::~ConnectionMemory() { state_.connections.erase(session_.id());
 
 // ---- Receiving
 
-bool ConnectionMemory::reserve(std::size_t request_bytes) {
+bool ConnectionMemory::reserve(std::size_t request_bytes, Share share) {
   if (request_bytes <= std::max(kSmallRequestBytes, reservation_.bytes()) || session_.is_node())
     return true;
   if (waits()) return false;
   reservation_ = {};  // waiting with a reservation could deadlock
-  MemoryGate& gate = governor_.gate(Share::kReceive);
+  MemoryGate& gate = governor_.gate(share);
   if (gate.is_open(request_bytes))
     reservation_ = gate.charge(request_bytes);
   else
-    wait(Share::kReceive, request_bytes);
+    wait(share, request_bytes, &ConnectionMemory::reservation_);
   return !waits();
 }
 
@@ -79,6 +79,7 @@ bool ConnectionMemory::should_shrink_buffer() const {
 // ---- Starting requests
 
 bool ConnectionMemory::may_start(Share share, const Request& request) {
+  if (share == Share::kProxy && reservation_.bytes() > 0) return true;  // it has its room
   if (turn_.bytes() >= request.bytes) {
     turn_.resize(turn_.bytes() - request.bytes);
     return true;
@@ -88,8 +89,8 @@ bool ConnectionMemory::may_start(Share share, const Request& request) {
   // The connection's own requests do not count, so a lone producer is never held back.
   if (governor_.gate(share).is_open(request.bytes, request.in_flight_bytes) || session_.is_node())
     return true;
-  wait(share,
-       std::max(request.bytes, std::min(request.bytes + request.buffered_bytes, kTurnBytes)));
+  wait(share, std::max(request.bytes, std::min(request.bytes + request.buffered_bytes, kTurnBytes)),
+       &ConnectionMemory::turn_);
   return false;
 }
 
@@ -108,18 +109,19 @@ void ConnectionMemory::end_turn() {
 
 void ConnectionMemory::answered() { governor_.memory_freed(session_.loop()); }
 
-void ConnectionMemory::wait(Share share, std::size_t bytes) {
+void ConnectionMemory::wait(Share share, std::size_t bytes,
+                            MemoryCharge ConnectionMemory::* grant) {
   MemoryGate& gate = governor_.gate(share);
   waits_for_ = &gate;
   poll_later();
   CoreLoop& loop = session_.loop();
   const auto hand_over = [&state = state_, &governor = governor_, &loop, id = session_.id(),
-                          share](MemoryCharge room) {
+                          grant](MemoryCharge room) {
     const auto found = state.connections.find(id);
     if (found == state.connections.end()) return governor.memory_freed(loop);
     ConnectionMemory& self = *found->second;
     self.waits_for_ = nullptr;
-    (share == Share::kReceive ? self.reservation_ : self.turn_) = std::move(room);
+    self.*grant = std::move(room);
     self.owner_.check_memory();
   };
   gate.wait(bytes, loop.net_loop().now_ms(), [&loop, hand_over](MemoryCharge room) {

@@ -47,8 +47,10 @@ class ConnectionMemory {
   ConnectionMemory(const ConnectionMemory&) = delete;
   ConnectionMemory& operator=(const ConnectionMemory&) = delete;
 
-  // Reserves memory for the request that is arriving, or queues for it and returns false.
-  bool reserve(std::size_t request_bytes);
+  // Reserves memory for the request that is arriving, or queues for it and returns false. A request
+  // that will be passed on over another connection must use kProxy. With kReceive, such requests
+  // could take all the memory that the other end needs to receive them.
+  bool reserve(std::size_t request_bytes, Share share = Share::kReceive);
   // Returns the size that the receive buffer should have, or 0 if memory is plentiful.
   std::size_t receive_allowance() const;
   // Reports the capacity of the receive buffers and how much of an incomplete request they hold.
@@ -94,7 +96,7 @@ class ConnectionMemory {
     std::size_t bytes = 0;
   };
 
-  void wait(Share share, std::size_t bytes);
+  void wait(Share share, std::size_t bytes, MemoryCharge ConnectionMemory::* grant);
   void advance(Progress& progress, std::size_t bytes) const;
   void restart(Progress& progress) const { progress = {.since_tick = state_.ticks}; }
   bool is_stalled(const Progress& progress) const;

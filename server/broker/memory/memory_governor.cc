@@ -14,8 +14,8 @@ namespace {
 
 // The shares, in sixteenths of the capacity. Receive buffers can take as much again as the
 // reservations of kReceive.
-constexpr std::size_t kReceiveParts = 3, kWriteParts = 2, kProxyParts = 1, kThrottledParts = 1,
-                      kSendParts = 6;
+constexpr std::size_t kReceiveParts = 3, kWriteParts = 2, kProxyParts = 2, kThrottledParts = 1,
+                      kSendParts = 5;
 
 constexpr std::uint64_t kTicksPerScan = 5;
 constexpr std::uint64_t kOverloadedWaitMs = 500;
@@ -25,7 +25,7 @@ constexpr std::uint64_t kWarnEveryMs = 60'000;
 // By Share.
 constexpr std::array<std::string_view, kShareNames.size()> kBottlenecks{
     "memory for receiving large requests", "the disk or the replicas",
-    "the nodes to which requests are proxied", "memory for responses and deliveries"};
+    "memory for proxied requests", "memory for responses and deliveries"};
 
 }  // namespace
 
