@@ -31,5 +31,6 @@ def build(stage: Stage, work: pathlib.Path) -> list[pathlib.Path]:
     for package in re.findall(r"(?m)^Package: (.*)", control):
         write(debian / f"{package}.docs", "third-party-notices\n")
     environment = {"DEB_BUILD_OPTIONS": "noautodbgsym", "DPKG_DEB_COMPRESSOR_LEVEL": "0" if stage.quick else "6"}
-    run("dpkg-buildpackage", "--build=binary", "--no-sign", "--no-pre-clean", cwd=tree, env=environment)
+    options = ["--build=binary", "--no-sign", "--no-pre-clean", "--ignore-builtin-builddeps"]
+    run("dpkg-buildpackage", *options, cwd=tree, env=environment)
     return [copy(package, stage.out / package.name) for package in sorted(work.glob("*.deb"))]
