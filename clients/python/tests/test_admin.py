@@ -82,7 +82,7 @@ async def test_subscriptions_and_producers_are_managed(server, topic):
             andyx.SubscriptionType.SHARED, True, 10,
         )  # fmt: skip
         with pytest.raises(andyx.Error, match="subscription_conflict"):
-            await client.subscribe(topic, "s")
+            await client.subscribe(topic, "s", type="unique")
         await admin.reset_subscription(topic, "s", "latest")
         assert (await admin.describe_subscription(topic, "s")).lag_messages == 0
         await admin.delete_subscription(topic, "s")
