@@ -199,7 +199,9 @@ TEST_CASE("a dead letter that fails again moves on, and is redriven one step at 
   CHECK(cli.json({"dead", "redrive", pay_dead}).at("redriven") == 1);
   const std::vector<Json> letters = cli.json_lines({"read", pay_dead});
   REQUIRE(letters.size() == 2);
-  CHECK(letters[1].at("headers") == letters[0].at("headers"));
+  Json marked = letters[0].at("headers");
+  marked["andyx-redrive-count"] = "1";
+  CHECK(letters[1].at("headers") == marked);
   CHECK(letters[1].at("headers").at("andyx-dead-topic") == pay);
 }
 
