@@ -207,7 +207,9 @@ void add_subscription_alter(CLI::App& group, Values& values) {
           "--no-key-ordered", [&change] { change.key_ordered = false; }, "Turn key ordering off")
       ->excludes(ordered);
   add_delivery_settings(changes, change.delivery, false);
-  app.footer("Example: andyx-cli subscription alter jobs workers --type queue --max-deliveries 5");
+  app.footer(
+      "A subscription that becomes a queue gets a queue's defaults for the settings that were 0.\n"
+      "Example: andyx-cli subscription alter jobs workers --type queue --max-deliveries 5");
 }
 
 void add_subscription_commands(CLI::App& app, Values& values) {
