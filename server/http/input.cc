@@ -7,14 +7,27 @@
 
 #include "clients/text/time_text.h"
 #include "protocol/net/loop.h"
+#include "server/http/json_stream.h"
 
 namespace andyx::server::http {
 namespace {
 
-// "…parse error at line 1, column 5: syntax error…", behind what only programmers look for.
-std::string where_and_why(std::string_view said) {
-  const std::size_t at = said.find("line ");
-  return std::string(at == std::string_view::npos ? said : said.substr(at));
+// Adding a name to an ordered object takes linear time.
+constexpr std::size_t kMaxInputNames = 256;
+
+// Accepts an object whose values are scalars or arrays of scalars, which is all that Input reads.
+Status check_shape(std::string_view body) {
+  using Kind = JsonEvent::Kind;
+  std::size_t names = 0;
+  return parse_json(body, JsonFormat::kOneValue, [&names](const JsonEvent& event) -> Status {
+    if (event.depth == 0 && event.kind != Kind::kObject && event.kind != Kind::kEnd)
+      return fail(ErrorCode::kBadArgument, "the body must be a JSON object");
+    if (event.depth > 1 && (event.kind == Kind::kObject || event.kind == Kind::kArray))
+      return fail(ErrorCode::kBadArgument, "the body is nested too deeply");
+    if (event.kind == Kind::kName && ++names > kMaxInputNames)
+      return fail(ErrorCode::kBadArgument, "the body has too many fields");
+    return {};
+  });
 }
 
 // 3.0 is 3 in JSON.
@@ -43,6 +56,7 @@ Input Input::query(const Request& request) {
     const std::size_t equals = pair.find('=');
     const std::string name = decoded(pair.substr(0, equals));
     if (input.values_.contains(name)) input.refuse(name, "is specified more than once");
+    if (input.values_.size() == kMaxInputNames) break;  // finish() rejects the unknown ones
     input.values_[name] = equals == std::string_view::npos ? "" : decoded(pair.substr(equals + 1));
   }
   return input;
@@ -51,15 +65,10 @@ Input Input::query(const Request& request) {
 Input Input::body(const Request& request) {
   Input input("body field");
   if (request.body.empty()) return input;
-  try {
+  if (const Status valid = check_shape(request.body); valid)
     input.values_ = Json::parse(request.body);
-    if (input.values_.is_object()) return input;
-    input.wrong_ = Error{ErrorCode::kBadArgument, "the body must be a JSON object"};
-  } catch (const Json::exception& error) {
-    input.wrong_ = Error{ErrorCode::kBadArgument,
-                         "the body is not valid JSON: " + where_and_why(error.what())};
-  }
-  input.values_ = Json::object();
+  else
+    input.wrong_ = valid.error();
   return input;
 }
 

@@ -9,125 +9,21 @@
 #include <vector>
 
 #include "clients/text/choices.h"
-#include "clients/text/parsed_message.h"
 #include "clients/text/show_text.h"
 #include "clients/text/time_text.h"
-#include "protocol/auth/crypto.h"
 #include "protocol/batch/key_hash.h"
 #include "protocol/net/loop.h"
 #include "server/api/append.h"
 #include "server/broker/node.h"
 #include "server/http/input.h"
+#include "server/http/message_list.h"
 #include "server/http/routes.h"
 
 namespace andyx::server::http {
 namespace {
 
-using cli::ParsedMessage;
-using Messages = std::vector<ParsedMessage>;
-
-constexpr std::string_view kHeader = "andyx-header-";
-constexpr std::size_t kMostMessages = 100'000;
-
-std::unexpected<Error> unfit(std::string message) {
-  return fail(ErrorCode::kBadArgument, std::move(message));
-}
-
-Result<TimeUs> time_in(const Request& request, std::string_view field) {
-  const std::string_view said = request.field(field);
-  return said.empty() ? Result<TimeUs>(0) : tools::parse_time(said, net::wall_time_us());
-}
-
-Result<Messages> one_message(const Request& request) {
-  ParsedMessage message;
-  message.payload = request.body;
-  for (const auto& [name, value] : request.fields) {
-    if (!name.starts_with("andyx-") || name == "andyx-time" || name == "andyx-deliver-at") continue;
-    if (name == "andyx-key") {
-      message.key = value;
-    } else if (name == "andyx-key-base64") {
-      auto key = auth::from_base64(value);
-      if (!key) return unfit("the header Andyx-Key-Base64 is not valid Base64");
-      message.key = std::move(*key);
-    } else if (name.starts_with(kHeader)) {
-      message.headers.emplace_back(name.substr(kHeader.size()), value);
-    } else {
-      return fail(
-          ErrorCode::kBadArgument, "unknown header '" + name + "'",
-          "Use Andyx-Key, Andyx-Key-Base64, Andyx-Time, Andyx-Deliver-At or Andyx-Header-NAME.");
-    }
-  }
-  const auto time = time_in(request, "andyx-time"),
-             deliver_at = time_in(request, "andyx-deliver-at");
-  if (!time) return std::unexpected(time.error());
-  if (!deliver_at) return std::unexpected(deliver_at.error());
-  message.time_us = *time;
-  message.deliver_at_us = *deliver_at;
-  return Messages{std::move(message)};
-}
-
-// Those of read --print json, and of what was taken here.
-constexpr std::string_view kNames[] = {"payload", "payload_base64",  "key",        "key_base64",
-                                       "headers", "headers_base64",  "time",       "deliver_at",
-                                       "topic",   "partition",       "offset",     "append_time",
-                                       "id",      "first_delivered", "redelivered"};
-
-Status add_message(Messages& messages, const nlohmann::json& object) {
-  const std::string which = "message " + std::to_string(messages.size() + 1) + ": ";
-  if (!object.is_object()) return unfit(which + "each message must be a JSON object");
-  for (const auto& [name, value] : object.items()) {
-    if (std::ranges::find(kNames, name) != std::end(kNames)) continue;
-    std::string unknown = which;
-    unknown.append("unknown field '").append(name).append("'");
-    return fail(ErrorCode::kBadArgument, std::move(unknown),
-                "Use the fields payload, key, headers, time and deliver_at. For binary data, use "
-                "payload_base64, key_base64 and headers_base64.");
-  }
-  if (messages.size() == kMostMessages)
-    return fail(ErrorCode::kBadArgument,
-                "the request has more than " + std::to_string(kMostMessages) + " messages",
-                "Split the messages into several requests.");
-  if (!object.contains("payload") && !object.contains("payload_base64"))
-    return unfit(which + "the field \"payload\" is missing");
-  auto message = cli::message_of(object);
-  if (!message) return unfit(which + message.error().message);
-  messages.push_back(std::move(*message));
-  return {};
-}
-
-// A list, or an object on each line.
-Result<Messages> many_messages(const Request& request, bool lines) {
-  for (const auto& [name, value] : request.fields) {
-    if (name.starts_with("andyx-"))
-      return fail(ErrorCode::kBadArgument,
-                  "the header " + name + " cannot be used with format=json or format=lines",
-                  "Set the key, headers and times in the JSON object of each message.");
-  }
-  Messages messages;
-  std::string_view rest = request.body;
-  for (std::size_t line = 1; !rest.empty(); ++line) {
-    const std::string_view text = lines ? rest.substr(0, rest.find('\n')) : rest;
-    rest.remove_prefix(std::min(rest.size(), text.size() + 1));
-    if (lines && text.find_first_not_of(" \t\r") == std::string_view::npos) continue;
-    nlohmann::json json;
-    try {
-      json = nlohmann::json::parse(text);
-    } catch (const nlohmann::json::exception& error) {
-      const std::string_view said = error.what();
-      const std::size_t at = said.find(lines ? "column " : "line ");
-      return unfit((lines ? "the body is not valid JSON: line " + std::to_string(line) + ", "
-                          : std::string("the body is not valid JSON: ")) +
-                   std::string(at == std::string_view::npos ? said : said.substr(at)));
-    }
-    if (!lines && !json.is_array()) return unfit("the body must be a JSON array of messages");
-    if (lines) json = nlohmann::json::array({std::move(json)});
-    for (const nlohmann::json& object : json) {
-      if (auto added = add_message(messages, object); !added) return std::unexpected(added.error());
-    }
-  }
-  if (messages.empty()) return unfit("the body contains no messages");
-  return messages;
-}
+// Covers a message's callback in the producer, its outcome, and its part of the response.
+constexpr std::size_t kBytesPerOutcome = 400;
 
 // ---- What became of one ----
 
@@ -154,7 +50,7 @@ struct ToPublish {
   client::Acks acks{};
   bool many = false;
   std::string idempotency_key;  // empty: there is none
-  Messages messages;
+  MessageList messages;
 };
 
 bool producer_has_ended(const client::SendError& error) {
@@ -173,7 +69,11 @@ class Publishing : public std::enable_shared_from_this<Publishing> {
       : caller_(std::move(caller)),
         wanted_(std::move(wanted)),
         respond_(std::move(respond)),
-        outcomes_(wanted_.messages.size()) {}
+        outcomes_(wanted_.messages.count()),
+        // The producer keeps a second copy of the messages.
+        memory_(caller_->workers().node.memory.charge(
+            MemoryKind::kHttp,
+            2 * wanted_.messages.size_bytes() + outcomes_.size() * kBytesPerOutcome)) {}
 
   void begin() {
     left_ = outcomes_.size();
@@ -188,30 +88,19 @@ class Publishing : public std::enable_shared_from_this<Publishing> {
  private:
   void send(const std::shared_ptr<client::Producer>& producer) {
     producer_ = producer;
-    for (std::size_t i = 0; i < wanted_.messages.size(); ++i) {
+    const auto send_one = [&](std::size_t i, client::OutMessage message) -> Status {
+      std::string id = wanted_.idempotency_key;
+      if (!id.empty()) {  // A repeated request goes where the first one went, and is known there.
+        if (!message.key) message.partition = batch::partition_of_key(id, producer->partitions());
+        if (wanted_.many) id += '/' + std::to_string(i);
+        message.message_id = id;
+      }
       const auto sent = producer->try_send(
-          message(i),
-          [self = shared_from_this(), i](const auto& outcome) { self->set(i, outcome); });
+          message, [self = shared_from_this(), i](const auto& outcome) { self->set(i, outcome); });
       if (!sent) set(i, std::unexpected(client::SendError{sent.error()}));
-    }
-  }
-
-  // A view. A repeated request goes where the first one went, and is known there.
-  client::OutMessage message(std::size_t index) {
-    const ParsedMessage& message = wanted_.messages[index];
-    headers_.clear();
-    for (const auto& [name, value] : message.headers) headers_.push_back({name, value});
-    client::OutMessage out{.payload = message.payload,
-                           .headers = headers_,
-                           .time_us = message.time_us,
-                           .deliver_at_us = message.deliver_at_us};
-    if (message.key) out.key = *message.key;
-    if (wanted_.idempotency_key.empty()) return out;
-    id_ = wanted_.idempotency_key + (wanted_.many ? '/' + std::to_string(index) : "");
-    out.message_id = id_;
-    if (!message.key)
-      out.partition = batch::partition_of_key(wanted_.idempotency_key, producer_->partitions());
-    return out;
+      return {};
+    };
+    static_cast<void>(wanted_.messages.for_each(send_one));
   }
 
   void set(std::size_t index, const client::SendOutcome& outcome) {
@@ -234,17 +123,28 @@ class Publishing : public std::enable_shared_from_this<Publishing> {
     }
     Response response = problem(refused->error());
     auto body = cli::Json::parse(response.body);
-    body.update(cli::Json::parse(body_of_all()));
-    if (!wanted_.many) body.erase("error");
+    if (!wanted_.many) body.update(json_of(outcomes_.front()));
+    body.erase("error");
     response.body = cli::json_line(body);
+    if (wanted_.many) response.body.replace(response.body.size() - 2, 2, ',' + all_outcomes());
     respond_(std::move(response));
   }
 
   std::string body_of_all() const {
-    if (!wanted_.many) return cli::json_line(json_of(outcomes_.front()));
-    cli::Json all = cli::Json::array();
-    for (const auto& outcome : outcomes_) all.push_back(json_of(outcome));
-    return cli::json_line({{"messages", std::move(all)}});
+    return wanted_.many ? '{' + all_outcomes() : cli::json_line(json_of(outcomes_.front()));
+  }
+
+  // Returns the field "messages" and the end of its object. A JSON tree of all outcomes would take
+  // several times the memory of this text.
+  std::string all_outcomes() const {
+    std::string text = "\"messages\":[";
+    for (const auto& outcome : outcomes_) {
+      text += cli::json_line(json_of(outcome));
+      text.back() = ',';
+    }
+    text.back() = ']';
+    text += "}\n";
+    return text;
   }
 
   const std::shared_ptr<Caller> caller_;
@@ -255,11 +155,10 @@ class Publishing : public std::enable_shared_from_this<Publishing> {
   std::size_t left_ = 0;
   bool again_ = false;
   std::shared_ptr<client::Producer> producer_;
-  std::vector<client::Header> headers_;  // of the message that is being sent, as its id
-  std::string id_;
+  const MemoryCharge memory_;
 };
 
-std::size_t size_of(const ParsedMessage& message) {
+std::size_t size_of(const client::OutMessage& message) {
   std::size_t bytes = message.payload.size() + message.key.value_or("").size();
   for (const auto& [name, value] : message.headers) bytes += name.size() + value.size();
   return bytes;
@@ -281,18 +180,16 @@ Status check(const ToPublish& wanted, const Node& node) {
   const std::uint64_t of_node = node.config.max_message_bytes;
   const std::uint64_t most = topic ? max_message_bytes(**topic, of_node) : of_node;
   const TimeUs now_us = net::wall_time_us();
-  for (std::size_t i = 0; i < wanted.messages.size(); ++i) {
+  return wanted.messages.for_each([&](std::size_t i, const client::OutMessage& message) -> Status {
     // Requests share batches, and a rejected batch would fail the messages of other requests too.
-    Status timely = check_delivery_time(wanted.messages[i].deliver_at_us, now_us,
-                                        topic ? topic->get() : nullptr);
-    if (!timely) return timely;
-    const std::size_t bytes = size_of(wanted.messages[i]);
-    if (bytes <= most) continue;
+    Status timely =
+        check_delivery_time(message.deliver_at_us, now_us, topic ? topic->get() : nullptr);
+    const std::size_t bytes = size_of(message);
+    if (!timely || bytes <= most) return timely;
     return fail(ErrorCode::kMessageTooLarge,
                 "message " + std::to_string(i + 1) + " has " + std::to_string(bytes) +
                     " bytes, but the topic's limit is " + std::to_string(most));
-  }
-  return {};
+  });
 }
 
 void publish(const std::shared_ptr<Caller>& caller, const Request& request, Respond respond) {
@@ -304,7 +201,9 @@ void publish(const std::shared_ptr<Caller>& caller, const Request& request, Resp
   if (many && format != "json" && format != "lines")
     return respond(problem(
         {ErrorCode::kBadArgument, "query parameter 'format' must be one of raw|json|lines"}));
-  auto messages = many ? many_messages(request, format == "lines") : one_message(request);
+  const auto json_format = format == "lines" ? JsonFormat::kValuePerLine : JsonFormat::kOneValue;
+  auto messages =
+      many ? MessageList::from_json(request, json_format) : MessageList::from_raw(request);
   if (!messages) return respond(problem(messages.error()));
   ToPublish wanted{.topic = level_path(request),
                    .acks = acks,

@@ -90,7 +90,10 @@ std::string level_path(const Request& request) {
 }
 
 std::size_t most_body_bytes(std::string_view method, std::string_view path) {
-  return method == "POST" && path.ends_with("/messages") ? kMostMessagesBytes : kMostAdminBytes;
+  // The last name alone does not identify the route, because a topic can be named "messages".
+  const bool produces = method == "POST" && path.ends_with("/messages") &&
+                        places_in(below(kTopic, "/messages"), in_full(std::string(path), method));
+  return produces ? kMostMessagesBytes : kMostAdminBytes;
 }
 
 void handle(const Asker& asker, Request request, Respond respond) {

@@ -1,0 +1,341 @@
+#include "server/http/message_list.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "clients/text/time_text.h"
+#include "protocol/auth/crypto.h"
+#include "protocol/base/limits.h"
+#include "protocol/batch/varint.h"
+#include "protocol/net/loop.h"
+
+namespace andyx::server::http {
+namespace {
+
+constexpr std::size_t kMostMessages = 100'000;
+constexpr std::size_t kMaxEventsPerMessage = 8 * std::size_t{limits::kMaxHeadersPerMessage};
+constexpr std::size_t kMaxTimeBytes = 256;
+
+std::unexpected<Error> unfit(std::string message) {
+  return fail(ErrorCode::kBadArgument, std::move(message));
+}
+
+// ---- The packed form: for each message its two times, whether it has a key, and its number of
+// headers; then the key, the headers and the payload, each preceded by its size.
+
+void pack_number(std::string& out, std::uint64_t number) {
+  std::array<std::uint8_t, batch::kMaxVarintBytes> bytes{};
+  const std::uint8_t* const end = batch::put_varint(bytes.data(), number);
+  out.append(reinterpret_cast<const char*>(bytes.data()), end - bytes.data());
+}
+
+void pack_head(std::string& out, TimeUs time_us, TimeUs deliver_at_us, bool has_key,
+               std::size_t headers) {
+  pack_number(out, static_cast<std::uint64_t>(time_us));
+  pack_number(out, static_cast<std::uint64_t>(deliver_at_us));
+  pack_number(out, has_key ? 1 : 0);
+  pack_number(out, headers);
+}
+
+// Inserts the size of everything from `begin` on before it.
+void pack_size(std::string& out, std::size_t begin) {
+  std::string size;
+  pack_number(size, out.size() - begin);
+  out.insert(begin, size);
+}
+
+void pack_bytes(std::string& out, std::string_view bytes) {
+  pack_number(out, bytes.size());
+  out += bytes;
+}
+
+std::uint64_t unpack_number(std::string_view& rest) {
+  const auto* const begin = reinterpret_cast<const std::uint8_t*>(rest.data());
+  std::uint64_t number = 0;
+  rest.remove_prefix(batch::get_varint(begin, begin + rest.size(), number) - begin);
+  return number;
+}
+
+std::string_view unpack_bytes(std::string_view& rest) {
+  const std::size_t size = unpack_number(rest);
+  return std::exchange(rest, rest.substr(size)).substr(0, size);
+}
+
+// Decodes everything from `begin` on in place. Returns false if that is not valid Base64.
+bool decode_base64(std::string& text, std::size_t begin) {
+  constexpr std::size_t kPieceBytes = 64 * limits::kKiB;
+  std::size_t end = begin;
+  for (std::size_t at = begin; at < text.size(); at += kPieceBytes) {
+    const std::string_view piece = std::string_view(text).substr(at, kPieceBytes);
+    const auto bytes = auth::from_base64(piece);
+    if (!bytes || (piece.ends_with('=') && at + piece.size() < text.size())) return false;
+    end += bytes->copy(&text[end], bytes->size());
+  }
+  text.resize(end);
+  return true;
+}
+
+// ---- JSON
+
+// The fields of one message, as views of the body.
+struct JsonMessage {
+  struct Header {
+    bool base64 = false;
+    std::string name;
+    JsonString value;
+  };
+  std::optional<JsonString> payload, payload_base64, key, key_base64, time, deliver_at;
+  std::vector<Header> headers;
+};
+
+struct MessageField {
+  std::string_view name;
+  std::optional<JsonString> JsonMessage::* string = nullptr;
+};
+// The fields after the headers are ignored. They are accepted so that messages that were read can
+// be produced again as they are.
+constexpr auto kMessageFields = std::to_array<MessageField>({
+    {"payload", &JsonMessage::payload},
+    {"key", &JsonMessage::key},
+    {"payload_base64", &JsonMessage::payload_base64},
+    {"key_base64", &JsonMessage::key_base64},
+    {"time", &JsonMessage::time},
+    {"deliver_at", &JsonMessage::deliver_at},
+    {"headers"},
+    {"headers_base64"},
+    {"topic"},
+    {"partition"},
+    {"offset"},
+    {"append_time"},
+    {"id"},
+    {"first_delivered"},
+    {"redelivered"},
+});
+
+// Checks the events of a body, and packs each message when its object ends.
+class MessagePacker {
+ public:
+  MessagePacker(JsonFormat format, std::string& out)
+      : message_depth_(format == JsonFormat::kOneValue ? 1 : 0), out_(out) {}
+
+  std::size_t count() const { return count_; }
+
+  Status handle(const JsonEvent& event) {
+    if (event.depth < message_depth_) {
+      if (event.kind == Kind::kArray || event.kind == Kind::kEnd) return {};
+      return unfit("the body must be a JSON array of messages");
+    }
+    if (event.depth == message_depth_) return event.kind == Kind::kEnd ? pack() : begin(event);
+    if (++events_ > kMaxEventsPerMessage) return invalid("the message has too many values");
+    if (event.depth == message_depth_ + 1)
+      return event.kind == Kind::kName ? select_field(event.string) : set_field(event);
+    return in_headers() ? add_header(event) : Status{};
+  }
+
+ private:
+  using Kind = JsonEvent::Kind;
+
+  bool in_headers() const { return field_->name.starts_with("headers"); }
+
+  std::unexpected<Error> invalid(const std::string& why, std::string remedy = {}) const {
+    return fail(ErrorCode::kBadArgument, "message " + std::to_string(count_ + 1) + ": " + why,
+                std::move(remedy));
+  }
+  std::unexpected<Error> invalid_field(std::string_view name, std::string_view rule) const {
+    return invalid('"' + std::string(name) + "\" " + std::string(rule));
+  }
+
+  Status begin(const JsonEvent& event) {
+    if (event.kind != Kind::kObject) return invalid("each message must be a JSON object");
+    if (count_ == kMostMessages) {
+      return fail(ErrorCode::kBadArgument,
+                  "the request has more than " + std::to_string(kMostMessages) + " messages",
+                  "Split the messages into several requests.");
+    }
+    message_.headers.clear();
+    message_ = {.headers = std::move(message_.headers)};
+    events_ = 0;
+    return {};
+  }
+
+  Status select_field(JsonString literal) {
+    const std::string name = literal.text();
+    field_ = std::ranges::find(kMessageFields, name, &MessageField::name);
+    if (field_ != kMessageFields.end()) return {};
+    return invalid("unknown field '" + name + "'",
+                   "Use the fields payload, key, headers, time and deliver_at. For binary data, "
+                   "use payload_base64, key_base64 and headers_base64.");
+  }
+
+  Status set_field(const JsonEvent& event) {
+    if (field_->string != nullptr) {
+      if (event.kind != Kind::kString) return invalid_field(field_->name, "must be a string");
+      message_.*field_->string = event.string;
+    } else if (in_headers() && event.kind != Kind::kObject && event.kind != Kind::kEnd) {
+      return invalid_field(field_->name, "must be an object that maps names to values");
+    }
+    return {};
+  }
+
+  Status add_header(const JsonEvent& event) {
+    auto& headers = message_.headers;
+    if (event.kind == Kind::kString) {
+      headers.back().value = event.string;
+      return {};
+    }
+    if (event.kind != Kind::kName) return invalid_field(headers.back().name, "must be a string");
+    if (headers.size() == limits::kMaxHeadersPerMessage) {
+      return invalid("the message has more than " + std::to_string(headers.size()) + " headers",
+                     "Use fewer headers, or move the data into the payload.");
+    }
+    headers.push_back({.base64 = field_->name != "headers", .name = event.string.text()});
+    if (headers.back().name.size() <= limits::kMaxHeaderNameBytes) return {};
+    return invalid("a header name is longer than " + std::to_string(limits::kMaxHeaderNameBytes) +
+                   " bytes");
+  }
+
+  Result<TimeUs> time_of(std::string_view name, const std::optional<JsonString>& string) const {
+    if (!string) return 0;
+    if (string->literal.size() > kMaxTimeBytes) return invalid_field(name, "is not a valid time");
+    const auto time = tools::parse_time(string->text(), net::wall_time_us());
+    if (!time) return invalid('"' + std::string(name) + "\": " + time.error().message);
+    return *time;
+  }
+
+  Status pack_string(std::string_view name, JsonString string, bool base64) {
+    const std::size_t begin = out_.size();
+    string.append_to(out_);
+    if (base64 && !decode_base64(out_, begin)) return invalid_field(name, "is not valid base64");
+    pack_size(out_, begin);
+    return {};
+  }
+
+  // Orders the headers by name, with the binary ones last. If a name repeats, its last value counts.
+  void order_headers() {
+    auto& headers = message_.headers;
+    if (headers.size() < 2) return;
+    const auto identity = [](const JsonMessage::Header& one) {
+      return std::tie(one.base64, one.name);
+    };
+    std::ranges::reverse(headers);
+    std::ranges::stable_sort(headers, {}, identity);
+    headers.erase(std::ranges::unique(headers, {}, identity).begin(), headers.end());
+  }
+
+  Status pack() {
+    const auto& payload = message_.payload ? message_.payload : message_.payload_base64;
+    const auto& key = message_.key ? message_.key : message_.key_base64;
+    if (!payload) return invalid("the field \"payload\" is missing");
+    const auto time = time_of("time", message_.time);
+    if (!time) return std::unexpected(time.error());
+    const auto deliver_at = time_of("deliver_at", message_.deliver_at);
+    if (!deliver_at) return std::unexpected(deliver_at.error());
+    order_headers();
+    pack_head(out_, *time, *deliver_at, key.has_value(), message_.headers.size());
+    if (key) {
+      if (auto packed = pack_string("key_base64", *key, !message_.key); !packed) return packed;
+    }
+    for (const auto& [base64, name, value] : message_.headers) {
+      pack_bytes(out_, name);
+      if (auto packed = pack_string(name, value, base64); !packed) return packed;
+    }
+    Status packed = pack_string("payload_base64", *payload, !message_.payload);
+    ++count_;
+    return packed;
+  }
+
+  const std::size_t message_depth_;
+  std::string& out_;
+  JsonMessage message_;
+  const MessageField* field_ = nullptr;  // whose value is being parsed
+  std::size_t events_ = 0, count_ = 0;
+};
+
+Result<TimeUs> time_in(const Request& request, std::string_view field) {
+  const std::string_view said = request.field(field);
+  return said.empty() ? Result<TimeUs>(0) : tools::parse_time(said, net::wall_time_us());
+}
+
+}  // namespace
+
+Result<MessageList> MessageList::from_raw(const Request& request) {
+  constexpr std::string_view kHeader = "andyx-header-";
+  std::optional<std::string> key;
+  Fields headers;
+  for (const auto& [name, value] : request.fields) {
+    if (!name.starts_with("andyx-") || name == "andyx-time" || name == "andyx-deliver-at") continue;
+    if (name == "andyx-key") {
+      key = value;
+    } else if (name == "andyx-key-base64") {
+      key = auth::from_base64(value);
+      if (!key) return unfit("the header Andyx-Key-Base64 is not valid Base64");
+    } else if (name.starts_with(kHeader)) {
+      headers.emplace_back(name.substr(kHeader.size()), value);
+    } else {
+      return fail(
+          ErrorCode::kBadArgument, "unknown header '" + name + "'",
+          "Use Andyx-Key, Andyx-Key-Base64, Andyx-Time, Andyx-Deliver-At or Andyx-Header-NAME.");
+    }
+  }
+  const auto time = time_in(request, "andyx-time"),
+             deliver_at = time_in(request, "andyx-deliver-at");
+  if (!time) return std::unexpected(time.error());
+  if (!deliver_at) return std::unexpected(deliver_at.error());
+  MessageList list;
+  pack_head(list.packed_, *time, *deliver_at, key.has_value(), headers.size());
+  if (key) pack_bytes(list.packed_, *key);
+  for (const auto& [name, value] : headers) {
+    pack_bytes(list.packed_, name);
+    pack_bytes(list.packed_, value);
+  }
+  pack_bytes(list.packed_, request.body);
+  list.count_ = 1;
+  return list;
+}
+
+Result<MessageList> MessageList::from_json(const Request& request, JsonFormat format) {
+  for (const auto& [name, value] : request.fields) {
+    if (name.starts_with("andyx-"))
+      return fail(ErrorCode::kBadArgument,
+                  "the header " + name + " cannot be used with format=json or format=lines",
+                  "Set the key, headers and times in the JSON object of each message.");
+  }
+  MessageList list;
+  list.packed_.reserve(request.body.size());
+  MessagePacker packer(format, list.packed_);
+  if (!request.body.empty()) {
+    const Status parsed = parse_json(
+        request.body, format, [&packer](const JsonEvent& event) { return packer.handle(event); });
+    if (!parsed) return std::unexpected(parsed.error());
+  }
+  if (packer.count() == 0) return unfit("the body contains no messages");
+  list.count_ = packer.count();
+  return list;
+}
+
+Status MessageList::for_each(const Visit& visit) const {
+  std::string_view rest = packed_;
+  std::vector<client::Header> headers;
+  for (std::size_t index = 0; index < count_; ++index) {
+    client::OutMessage message;
+    message.time_us = static_cast<TimeUs>(unpack_number(rest));
+    message.deliver_at_us = static_cast<TimeUs>(unpack_number(rest));
+    const bool has_key = unpack_number(rest) != 0;
+    headers.resize(unpack_number(rest));
+    if (has_key) message.key = unpack_bytes(rest);
+    for (client::Header& header : headers) {
+      header.name = unpack_bytes(rest);
+      header.value = unpack_bytes(rest);
+    }
+    message.headers = headers;
+    message.payload = unpack_bytes(rest);
+    if (auto visited = visit(index, message); !visited) return visited;
+  }
+  return {};
+}
+
+}  // namespace andyx::server::http
