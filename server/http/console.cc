@@ -43,12 +43,12 @@ Response file_for(const Request& request) {
   return response;
 }
 
-void answer_file(const Asker&, const Request& request, Respond respond) {
+void answer_file(const Asker&, Request request, Respond respond) {  // NOLINT: as Route has it
   respond(file_for(request));
 }
 
 // Serves the table of blocked_reason.h as a module, so that the console needs no copy of it.
-void answer_states(const Asker&, const Request&, Respond respond) {
+void answer_states(const Asker&, Request, Respond respond) {
   nlohmann::json states;
   for (const BlockedReason& reason : kBlockedReasons) {
     states[std::string(reason.code)] = {{"description", reason.description},
@@ -60,9 +60,9 @@ void answer_states(const Asker&, const Request&, Respond respond) {
 }  // namespace
 
 void add_console(std::vector<Route>& routes) {
-  routes.push_back({"GET", "/", Right::kNone, reading<answer_file>});
-  routes.push_back({"GET", "/console/generated/states.js", Right::kNone, reading<answer_states>});
-  routes.push_back({"GET", "/console/{file}", Right::kNone, reading<answer_file>});
+  routes.push_back({"GET", "/", answer_file});
+  routes.push_back({"GET", "/console/generated/states.js", answer_states});
+  routes.push_back({"GET", "/console/{file}", answer_file});
 }
 
 }  // namespace andyx::server::http

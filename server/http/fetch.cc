@@ -278,30 +278,14 @@ void follow(const std::shared_ptr<Caller>& caller, const Request& request, Respo
 void add_messages(std::vector<Route>& routes) {
   add_publishing(routes);
   const std::string messages = below(kTopic, "/messages");
-  routes.insert(routes.end(), {{"GET",
-                                messages,
-                                {},
-                                by_waiting_client<fetch>,
-                                "Read stored messages without a subscription",
-                                "from next partition count wait_ms format key preview partial",
-                                "",
-                                "messages"},
-                               {"GET",
-                                messages + "/stream",
-                                {},
-                                by_waiting_client<follow>,
-                                "Stream messages as server-sent events",
-                                "from next partition",
-                                "",
-                                "events"},
-                               {"GET",
-                                messages + "/{index}/{offset}",
-                                {},
-                                by_client<fetch_one>,
-                                "Get the raw payload of one message",
-                                "",
-                                "",
-                                "bytes"}});
+  routes.insert(
+      routes.end(),
+      {{"GET", messages, by_waiting_client<fetch>, "Read stored messages without a subscription",
+        "from next partition count wait_ms format key preview partial", "", "messages"},
+       {"GET", messages + "/stream", by_waiting_client<follow>,
+        "Stream messages as server-sent events", "from next partition", "", "events"},
+       {"GET", messages + "/{index}/{offset}", by_client<fetch_one>,
+        "Get the raw payload of one message", "", "", "bytes"}});
 }
 
 }  // namespace andyx::server::http

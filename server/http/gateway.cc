@@ -21,7 +21,6 @@ constexpr std::size_t kMostCallers = 100, kMostProducers = 1'000, kMostTaken = 1
 constexpr std::size_t kMostFollowed = 500;  // partitions: each is a request that waits
 constexpr std::uint64_t kUnusedMs = 60'000;
 constexpr std::uint32_t kConnectMs = 2'000;
-constexpr std::uint32_t kAnswerMs = 15'000;  // less than clients by HTTP wait as a rule
 
 std::string key_of(const std::string& topic, client::Acks acks) {
   return std::string(tools::acks_choices().word_of(acks)) + ' ' + topic;

@@ -1,6 +1,6 @@
-// Requests by HTTP that concern the cluster, or have to wait, are asked by a client of the node as
-// any other program asks them: it finds the nodes that have what is meant, and goes on when they
-// change. One for each identity, whose rights and quotas are those of whoever speaks.
+// HTTP requests for messages go through an embedded client, which finds the nodes that have the
+// partitions and follows them after a failover. There is one client for each identity, with the
+// permissions and quotas of that identity.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +22,8 @@ struct Node;
 
 namespace andyx::server::http {
 
+inline constexpr std::uint32_t kAnswerMs = 15'000;  // less than clients by HTTP wait as a rule
+
 inline std::uint64_t now_ms() { return net::boottime_ns() / 1'000'000; }
 
 // This thread: those who speak the native protocol come first.
@@ -34,7 +36,7 @@ class TopicTail;
 struct Workers {
   Node& node;
   CoreLoop& loop;    // which answers by HTTP
-  ReadPool waiting;  // for administration, which may take a while
+  ReadPool waiting;  // for what waits for the cluster
   ReadPool quick;    // for what waits for nothing
 };
 

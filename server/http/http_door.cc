@@ -47,6 +47,7 @@ HttpConnection::HttpConnection(HttpDoor& door, std::uint64_t id,
       connection_(std::move(connection)),
       session_(door.loop(), id, connection_->peer(), std::make_shared<HttpEvents>(door, id)) {
   connection_->set_handler(this);
+  session_.usage().exempt_from_connection_quota();
 }
 
 void HttpConnection::close(const Error& why) {

@@ -126,9 +126,9 @@ class LexerInput {
       return;
     }
     last_read_ = at_;
-    fault_ = at == end      ? "the string has no closing quote"
+    fault_ = at == end     ? "the string has no closing quote"
              : *at == '\\' ? "the string has an invalid escape"
-                            : "a control character in a string must be escaped";
+                           : "a control character in a string must be escaped";
   }
 
   const std::string_view text_;

@@ -4,17 +4,26 @@
 #include <utility>
 #include <vector>
 
+#include "clients/cpp/src/user_values.h"
 #include "clients/text/show_scope.h"
 #include "clients/text/show_user.h"
+#include "protocol/auth/scram.h"
+#include "protocol/auth/scram_sha512.h"
 #include "protocol/base/limits.h"
+#include "server/api/users.h"
+#include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
-#include "server/http/routes.h"
 
 namespace andyx::server::http {
 namespace {
 
 using client::ScopeInfo;
+
+template <std::string (*text)(const ScopeInfo&)>
+std::string level_text(const LevelDescription& level) {
+  return text(client_value(client::scope_info, level));
+}
 
 // "tenant/product" has the level 2.
 cli::ScopeLevel level_of(const std::string& path) {
@@ -23,195 +32,196 @@ cli::ScopeLevel level_of(const std::string& path) {
 
 // ---- The levels themselves ----
 
-Response list_levels(Caller& caller, const Request& request) {
-  Input query = Input::query(request);
+void list_levels(AdminCall& call) {
+  Input query = Input::query(call.request);
   const Page page = Page::of(query);
-  if (auto good = query.finish(); !good) return problem(good.error());
-  const std::string parent = level_path(request);
-  auto levels = caller.admin().scopes().list(parent);
-  if (!levels) return problem(levels.error());
-  const std::string next = page.cut(*levels, [](const ScopeInfo& one) { return one.path; });
-  const auto level = parent.empty() ? cli::ScopeLevel::kTenant : level_of(parent + "/");
-  return json(with_next(cli::scopes_json(level, *levels), next));
+  if (call.failed(query.finish())) return;
+  const auto level = call.path.empty() ? cli::ScopeLevel::kTenant : level_of(call.path + "/");
+  const auto text = [page, level](std::vector<LevelDescription> levels) {
+    const std::string next = page.cut(levels, [](const auto& one) { return one.path.path; });
+    std::vector<ScopeInfo> infos;
+    for (const auto& one : levels) infos.push_back(client_value(client::scope_info, one));
+    return with_next(cli::scopes_json(level, infos), next);
+  };
+  call.run(server::list_levels, then_show(text), call.path, "", kUnlimited);
 }
 
-Response describe_level(Caller& caller, const Request& request) {
-  return shown(caller.admin().scopes().describe(level_path(request)), &cli::scope_json);
+void describe_level(AdminCall& call) {
+  call.run(server::describe_level, then_show(level_text<cli::scope_json>));
 }
 
 // Once more: it is as it was.
-Response create_level(Caller& caller, const Request& request) {
-  Input body = Input::body(request);
+void create_level(AdminCall& call) {
+  Input body = Input::body(call.request);
   const std::string description =
       body.text("description", limits::kMaxDescriptionBytes).value_or("");
-  if (auto good = body.finish(); !good) return problem(good.error());
-  const auto made = caller.admin().scopes().create(level_path(request), description);
-  if (!made && made.error().code == ErrorCode::kScopeExists) return describe_level(caller, request);
-  return shown(made, &cli::scope_json, 201);
+  if (call.failed(body.finish())) return;
+  const auto created = [](AdminCall& same, const Result<LevelDescription>& made) {
+    if (!made && made.error().code == ErrorCode::kScopeExists) return describe_level(same);
+    then_show(level_text<cli::scope_json>, 201)(same, made);
+  };
+  call.run(server::create_level, created, description);
 }
 
-Response delete_level(Caller& caller, const Request& request) {
-  return removed(caller.admin().scopes().remove(level_path(request)), ErrorCode::kUnknownScope);
+void delete_level(AdminCall& call) {
+  call.run(server::delete_level, then_removed(ErrorCode::kUnknownScope));
 }
 
 template <bool active>
-Response activate(Caller& caller, const Request& request) {
-  const auto done = caller.admin().scopes().activate(level_path(request), active);
-  return done ? describe_level(caller, request) : problem(done.error());
+void activate(AdminCall& call) {
+  call.run(activate_tenant, then_continue(describe_level), active);
 }
 
 // ---- Settings and retention, of topics, too ----
 
-Response show_settings(Caller& caller, const Request& request) {
-  return shown(caller.admin().scopes().settings(level_path(request)), &cli::settings_json);
+void show_settings(AdminCall& call) {
+  call.run(server::show_settings, then_show(level_text<cli::settings_json>));
 }
 
-Response set_settings(Caller& caller, const Request& request) {
-  Input body = Input::body(request);
-  const Fields settings = body.all();
-  if (auto good = body.finish(); !good) return problem(good.error());
-  return shown(caller.admin().scopes().set_settings(level_path(request), settings),
-               &cli::settings_json);
+void set_settings(AdminCall& call) {
+  Input body = Input::body(call.request);
+  call.settings = body.all();
+  if (call.failed(body.finish())) return;
+  call.run(change_settings, then_show(level_text<cli::settings_json>));
 }
 
-Response show_retention(Caller& caller, const Request& request) {
-  return shown(caller.admin().scopes().retention(level_path(request)), &cli::retention_json);
+void show_retention(AdminCall& call) {
+  call.run(server::show_retention, then_show(level_text<cli::retention_json>));
 }
 
-Response set_retention(Caller& caller, const Request& request) {
+void set_retention(AdminCall& call) {
   constexpr std::uint64_t kMost = std::uint64_t{1} << 62;
-  Input body = Input::body(request);
+  Input body = Input::body(call.request);
   const auto amount = [&body](const char* name) {
     const auto value = body.number(name, 0, kMost);
     return value ? static_cast<std::int64_t>(*value) : -1;
   };
-  const client::RetentionPolicy policy{.soft_ms = amount("soft_ms"),
-                                       .hard_ms = amount("hard_ms"),
-                                       .size_bytes = amount("size_bytes")};
-  if (auto good = body.finish(); !good) return problem(good.error());
-  return shown(caller.admin().scopes().set_retention(level_path(request), policy),
-               &cli::retention_json);
+  const RetentionPolicy policy{.soft_ms = amount("soft_ms"),
+                               .hard_ms = amount("hard_ms"),
+                               .size_bytes = amount("size_bytes")};
+  if (call.failed(body.finish())) return;
+  call.run(change_retention, then_show(level_text<cli::retention_json>), policy);
 }
 
-Response delete_retention(Caller& caller, const Request& request) {
-  return shown(caller.admin().scopes().delete_retention(level_path(request)), &cli::retention_json);
+void delete_retention(AdminCall& call) {
+  call.run(server::delete_retention, then_show(level_text<cli::retention_json>));
 }
 
 // ---- Tokens ----
 
-bool is_of(const client::UserInfo& token, const std::string& level) {
-  return std::ranges::find(token.grants, level, &client::Grant::place) != token.grants.end();
+using Tokens = std::vector<const Identity*>;
+
+bool is_of(const Identity& token, const std::string& level) {
+  return std::ranges::find(token.spec.grants, level, &Grant::place) != token.spec.grants.end();
 }
 
-Response list_tokens(Caller& caller, const Request& request) {
-  Input query = Input::query(request);
+// Checks that the level exists, and passes all tokens that the client may see to `then`.
+template <typename Then>
+void with_tokens(AdminCall& call, Then then) {
+  call.run(server::describe_level, then_continue([then](AdminCall& same) {
+             same.run(list_users, then, true, "", kUnlimited);
+           }));
+}
+
+void list_tokens(AdminCall& call) {
+  Input query = Input::query(call.request);
   const Page page = Page::of(query);
-  if (auto good = query.finish(); !good) return problem(good.error());
-  const std::string here = level_path(request);
-  if (auto there = caller.admin().scopes().describe(here); !there) return problem(there.error());
-  auto tokens = caller.admin().users().list_tokens();
-  if (!tokens) return problem(tokens.error());
-  std::erase_if(*tokens, [&](const auto& token) { return !is_of(token, here); });
-  const std::string next = page.cut(*tokens, [](const auto& token) { return token.name; });
-  return json(with_next(cli::users_json(*tokens, true), next));
+  if (call.failed(query.finish())) return;
+  with_tokens(call, [page](AdminCall& same, Tokens tokens) {
+    std::erase_if(tokens, [&](const Identity* token) { return !is_of(*token, same.path); });
+    const std::string next = page.cut(tokens, [](const auto* token) { return token->spec.name; });
+    std::vector<client::UserInfo> infos;
+    for (const Identity* token : tokens) infos.push_back(client_value(client::user_info, *token));
+    same.respond(json(with_next(cli::users_json(infos, true), next)));
+  });
 }
 
-Response create_token(Caller& caller, const Request& request) {
-  const std::string here = level_path(request);
-  if (auto there = caller.admin().scopes().describe(here); !there) return problem(there.error());
-  Input body = Input::body(request);
-  client::NewToken token{.grant = {.place = here},
-                         .description = body.text("description").value_or(""),
-                         .expires_us = body.time("expires").value_or(0),
-                         .producer = body.text("producer").value_or(""),
-                         .subscription = body.text("subscription").value_or("")};
-  for (const std::string& role : body.texts("roles")) {
-    if (role == "admin")
-      token.grant.administer = true;
-    else if (role == "produce")
-      token.grant.produce = true;
-    else if (role == "consume")
-      token.grant.consume = true;
-    else if (role == "monitor")
-      token.grant.monitor = true;
-    else
-      return problem({ErrorCode::kBadArgument,
-                      "body field 'roles' may contain only admin, produce, consume and monitor"});
-  }
-  if (auto good = body.finish(); !good) return problem(good.error());
-  if (!token.grant.administer && !token.grant.produce && !token.grant.consume &&
-      !token.grant.monitor)
-    return problem(
-        {ErrorCode::kBadArgument,
-         "body field 'roles' must contain at least one of admin, produce, consume and monitor"});
-  return shown(caller.admin().users().create_token(token), &cli::token_json, 201);
+// Hashes the secret only after admission, because that takes a few milliseconds.
+void create_with_secret(Admitted<Action::kUserCreate> admitted, IdentitySpec spec,
+                        const std::string& secret, Done<UserChange> done) {
+  spec.verifier = auth::make_verifier(secret);
+  spec.verifier_sha512 = auth::make_verifier_sha512(secret);
+  create_user(std::move(admitted), std::move(spec), {}, std::move(done));
 }
+
+void add_token(AdminCall& call) {
+  Input body = Input::body(call.request);
+  IdentitySpec spec{.token = true,
+                    .grants = {{.place = call.path}},
+                    .description = body.text("description").value_or(""),
+                    .expires_us = body.time("expires").value_or(0),
+                    .producer = body.text("producer").value_or(""),
+                    .subscription = body.text("subscription").value_or("")};
+  std::uint8_t& roles = spec.grants.front().roles;
+  for (const std::string& word : body.texts("roles")) {
+    if (word == "admin")
+      roles |= role::kAdmin;
+    else if (word == "produce")
+      roles |= role::kProduce;
+    else if (word == "consume")
+      roles |= role::kConsume;
+    else if (word == "monitor")
+      roles |= role::kMonitor;
+    else
+      return call.respond(
+          problem({ErrorCode::kBadArgument,
+                   "body field 'roles' may contain only admin, produce, consume and monitor"}));
+  }
+  if (call.failed(body.finish())) return;
+  if (roles == 0)
+    return call.respond(problem(
+        {ErrorCode::kBadArgument,
+         "body field 'roles' must contain at least one of admin, produce, consume and monitor"}));
+  const client::TokenParts token = client::random_token();
+  const auto text = [token](const UserChange& change) {
+    client::MadeToken made{.token = token.key + ':' + token.secret,
+                           .change = {.user = {.name = token.key}}};
+    if (change.identity) made.change.user = client_value(client::user_info, *change.identity);
+    return cli::token_json(made);
+  };
+  call.path = token.key;
+  call.run(create_with_secret, then_show(text, 201), spec, token.secret);
+}
+
+void create_token(AdminCall& call) { call.run(server::describe_level, then_continue(add_token)); }
 
 // Of this level.
-Response delete_token(Caller& caller, const Request& request) {
-  const std::string here = level_path(request);
+void delete_token(AdminCall& call) {
   // Who has the whole token, KEY:SECRET, may say all of it.
-  std::string key = name_in(request, "token");
+  std::string key = name_in(call.request, "token");
   key.resize(std::min(key.size(), key.find(':')));
-  if (auto there = caller.admin().scopes().describe(here); !there) return problem(there.error());
-  const auto tokens = caller.admin().users().list_tokens();
-  if (!tokens) return problem(tokens.error());
-  const auto found = std::ranges::find(*tokens, key, &client::UserInfo::name);
-  if (found == tokens->end()) return removed({}, ErrorCode::kUnknownIdentity);
-  if (!is_of(*found, here)) {
-    return problem({.code = ErrorCode::kUnknownIdentity,
-                    .message = "token " + key + " belongs to " + found->grants.front().place +
-                               ", not to " + here,
-                    .specific_remedy = "Use the path of the scope that the token belongs to."});
-  }
-  const auto done = caller.admin().users().remove(key);
-  return removed(done ? Status{} : std::unexpected(done.error()), ErrorCode::kUnknownIdentity);
+  with_tokens(call, [key](AdminCall& same, const Tokens& tokens) {
+    const auto removed = then_removed(ErrorCode::kUnknownIdentity);
+    const auto found =
+        std::ranges::find(tokens, key, [](const auto* one) { return one->spec.name; });
+    if (found == tokens.end()) return removed(same, Status{});
+    if (!is_of(**found, same.path)) {
+      return same.respond(
+          problem({.code = ErrorCode::kUnknownIdentity,
+                   .message = "token " + key + " belongs to " +
+                              (*found)->spec.grants.front().place + ", not to " + same.path,
+                   .specific_remedy = "Use the path of the scope that the token belongs to."}));
+    }
+    same.path = key;
+    same.run(delete_user, removed);
+  });
 }
 
 // `new_settings`: what can be set at this level.
 void add_settings(std::vector<Route>& routes, const std::string& path,
                   std::string_view new_settings) {
   const std::string settings = path + "/settings", retention = path + "/retentions";
-  routes.insert(routes.end(), {{"GET",
-                                settings,
-                                {},
-                                by_client<show_settings>,
-                                "Get the effective settings",
-                                "",
-                                "",
-                                "settings"},
-                               {"PUT",
-                                settings,
-                                {},
-                                by_client<set_settings>,
-                                "Change settings; a null value restores the inherited one",
-                                "",
-                                new_settings,
-                                "settings"},
-                               {"GET",
-                                retention,
-                                {},
-                                by_client<show_retention>,
-                                "Get the effective retention policy",
-                                "",
-                                "",
-                                "retention"},
-                               {"PUT",
-                                retention,
-                                {},
-                                by_client<set_retention>,
-                                "Set the retention policy",
-                                "",
-                                "new_retention",
-                                "retention"},
-                               {"DELETE",
-                                retention,
-                                {},
-                                by_client<delete_retention>,
-                                "Remove the retention policy, so that the parent's policy applies",
-                                "",
-                                "",
-                                "retention"}});
+  routes.insert(
+      routes.end(),
+      {{"GET", settings, by_api<show_settings>, "Get the effective settings", "", "", "settings"},
+       {"PUT", settings, by_api<set_settings>,
+        "Change settings; a null value restores the inherited one", "", new_settings, "settings"},
+       {"GET", retention, by_api<show_retention>, "Get the effective retention policy", "", "",
+        "retention"},
+       {"PUT", retention, by_api<set_retention>, "Set the retention policy", "", "new_retention",
+        "retention"},
+       {"DELETE", retention, by_api<delete_retention>,
+        "Remove the retention policy, so that the parent's policy applies", "", "", "retention"}});
 }
 
 }  // namespace
@@ -228,70 +238,28 @@ void add_levels(std::vector<Route>& routes) {
     const std::string tokens = one + "/tokens", token = one + "/tokens/{token}";
     routes.insert(
         routes.end(),
-        {{"GET",
-          list,
-          {},
-          by_client<list_levels>,
-          "List the tenants, products or components",
-          "limit after",
-          "",
-          "levels"},
-         {"GET",
-          one,
-          {},
-          by_client<describe_level>,
-          "Describe the tenant, product or component",
-          "",
-          "",
+        {{"GET", list, by_api<list_levels>, "List the tenants, products or components",
+          "limit after", "", "levels"},
+         {"GET", one, by_api<describe_level>, "Describe the tenant, product or component", "", "",
           "level"},
-         {"PUT",
-          one,
-          {},
-          by_client<create_level>,
-          "Create the tenant, product or component if it does not exist",
-          "",
-          "new_level",
-          "level"},
-         {"POST", one, {}, by_client<create_level>, "Same as PUT", "", "new_level", "level"},
-         {"DELETE",
-          one,
-          {},
-          by_client<delete_level>,
+         {"PUT", one, by_api<create_level>,
+          "Create the tenant, product or component if it does not exist", "", "new_level", "level"},
+         {"POST", one, by_api<create_level>, "Same as PUT", "", "new_level", "level"},
+         {"DELETE", one, by_api<delete_level>,
           "Delete the tenant, product or component, which must be empty"},
-         {"GET",
-          tokens,
-          {},
-          by_client<list_tokens>,
-          "List the tokens of this scope",
-          "limit after",
-          "",
+         {"GET", tokens, by_api<list_tokens>, "List the tokens of this scope", "limit after", "",
           "tokens"},
-         {"POST", tokens, {}, by_client<create_token>, "Create a token", "", "new_token", "token"},
-         {"DELETE", token, {}, by_client<delete_token>, "Revoke the token"},
-         {"POST",
-          token + "/revoke",
-          {},
-          by_client<delete_token>,
-          "Revoke the token (same as DELETE)"}});
+         {"POST", tokens, by_api<create_token>, "Create a token", "", "new_token", "token"},
+         {"DELETE", token, by_api<delete_token>, "Revoke the token"},
+         {"POST", token + "/revoke", by_api<delete_token>, "Revoke the token (same as DELETE)"}});
     add_settings(routes, one, new_settings);
   }
   add_settings(routes, std::string(kTopic), "new_settings_topic");
   for (const std::string_view method : {"PUT", "POST"}) {
-    routes.push_back({method,
-                      below(kTenant, "/activate"),
-                      {},
-                      by_client<activate<true>>,
-                      "Activate the tenant",
-                      "",
-                      "",
-                      "level"});
-    routes.push_back({method,
-                      below(kTenant, "/deactivate"),
-                      {},
-                      by_client<activate<false>>,
-                      "Deactivate the tenant, which stops all producing and consuming",
-                      "",
-                      "",
+    routes.push_back({method, below(kTenant, "/activate"), by_api<activate<true>>,
+                      "Activate the tenant", "", "", "level"});
+    routes.push_back({method, below(kTenant, "/deactivate"), by_api<activate<false>>,
+                      "Deactivate the tenant, which stops all producing and consuming", "", "",
                       "level"});
   }
 }

@@ -31,8 +31,10 @@ console_files = custom_target('console_files',
 console_lib = static_library('andyx_console', console_files, include_directories: server_inc)
 http_lib = static_library('andyx_http',
   files(
+    'admin_call.cc',
     'console.cc',
     'credentials.cc',
+    'dead_letters.cc',
     'fetch.cc',
     'gateway.cc',
     'health.cc',
@@ -64,9 +66,9 @@ http_lib = static_library('andyx_http',
   include_directories: server_inc,
   override_options: quickly_built,
   link_with: console_lib,
-  dependencies: [api_dep, shown_dep, json, boost, curl])
+  dependencies: [encoding_dep, shown_dep, json, boost, curl])
 http_dep = declare_dependency(
   link_with: http_lib,
   sources: server_schema_headers,
   include_directories: server_inc,
-  dependencies: [api_dep, shown_dep])
+  dependencies: [encoding_dep, shown_dep])

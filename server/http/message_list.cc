@@ -214,7 +214,8 @@ class MessagePacker {
     return {};
   }
 
-  // Orders the headers by name, with the binary ones last. If a name repeats, its last value counts.
+  // Orders the headers by name, with the binary ones last. If a name repeats, its last value
+  // counts.
   void order_headers() {
     auto& headers = message_.headers;
     if (headers.size() < 2) return;

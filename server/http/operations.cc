@@ -1,20 +1,20 @@
-// What operators do to the cluster.
+// The status of the cluster, and what operators do to it.
 #include <charconv>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "clients/text/dead_letters.h"
 #include "clients/text/show.h"
 #include "clients/text/show_text.h"
-#include "protocol/base/limits.h"
+#include "server/api/cluster_overview.h"
+#include "server/api/node_overview.h"
+#include "server/api/operate.h"
+#include "server/broker/over_mains.h"
+#include "server/http/admin_call.h"
 #include "server/http/input.h"
-#include "server/http/routes.h"
 
 namespace andyx::server::http {
 namespace {
-
-constexpr std::uint64_t kMostRedriven = 10'000;  // by one request
 
 // Of a place in the path; nothing: it is no number.
 std::optional<std::uint32_t> number_in(const Request& request, std::string_view place) {
@@ -29,147 +29,129 @@ Response no_number(std::string_view what) {
   return problem({ErrorCode::kBadArgument, std::string(what) + " in the path is not valid"});
 }
 
-Response show_cluster_after(Caller& caller, const Status& done) {
-  return done ? shown(caller.admin().cluster_status(), &cli::cluster_json) : problem(done.error());
+// Asks the controller, and gives `done` its response if that is another node.
+template <typename Body, typename Value, typename Decode>
+ToController to_controller(NodeLinks::Fill question, const std::shared_ptr<Done<Value>>& done,
+                           Decode decode) {
+  return {
+      .question = std::move(question), .answered = [done, decode](const NodeFrame& answer) {
+        if (const auto* body = answer.frame->body_as<Body>()) return (*done)(decode(*body));
+        (*done)(fail(ErrorCode::kInternal, "the controller sent a response of an unexpected type"));
+      }};
 }
 
-Response change_node(Caller& caller, const Request& request) {
-  const auto node = number_in(request, "node");
-  if (!node || *node == 0) return no_number("the node id");
-  Input body = Input::body(request);
+void cluster_status(Admitted<Action::kClusterStatus> admitted, Done<client::ClusterStatus> done) {
+  const auto owed = std::make_shared<Done<client::ClusterStatus>>(std::move(done));
+  const auto question = [](flatbuffers::FlatBufferBuilder& builder) {
+    return node_body(protocol::Body::ClusterStatus, protocol::CreateClusterStatus(builder));
+  };
+  look_at_cluster(
+      std::move(admitted),
+      to_controller<protocol::ClusterStatusReply>(question, owed, client::cluster_status_of),
+      [owed](const ClusterOverview& view) {
+        (*owed)(client_value(client::cluster_status_of, view));
+      });
+}
+
+void node_status(Admitted<Action::kNodeStatus> admitted, Done<client::NodeStatus> done) {
+  look_at_node(std::move(admitted), [done = std::move(done)](const NodeOverview& view) mutable {
+    done(client_value(client::node_status_of, view));
+  });
+}
+
+void stop_advice(Admitted<Action::kSafeToStop> admitted, NodeId node, Done<SafeToStop> done) {
+  if (!admitted.image().find_node(node))
+    return done(fail(ErrorCode::kUnknownNode, "the cluster has no node " + std::to_string(node)));
+  const auto owed = std::make_shared<Done<SafeToStop>>(std::move(done));
+  const auto question = [node](flatbuffers::FlatBufferBuilder& builder) {
+    return node_body(protocol::Body::SafeToStop, protocol::CreateSafeToStop(builder, node));
+  };
+  const auto decode = [](const protocol::SafeToStopReply& in) {
+    return SafeToStop{
+        .safe = in.safe(), .why = flatbuffers::GetString(in.why()), .permanent = in.permanent()};
+  };
+  server::advise_stop(std::move(admitted), node,
+                      to_controller<protocol::SafeToStopReply>(question, owed, decode),
+                      [owed](const SafeToStop& advice) { (*owed)(advice); });
+}
+
+void show_cluster(AdminCall& call) { call.run(cluster_status, then_show(cli::cluster_json)); }
+void show_nodes(AdminCall& call) { call.run(cluster_status, then_show(cli::cluster_nodes_json)); }
+void show_this_node(AdminCall& call) { call.run(node_status, then_show(cli::node_json)); }
+
+void change_node(AdminCall& call) {
+  const auto node = number_in(call.request, "node");
+  if (!node || *node == 0) return call.respond(no_number("the node id"));
+  Input body = Input::body(call.request);
   const auto draining = body.flag("draining");
-  if (auto good = body.finish(); !good) return problem(good.error());
-  if (!draining) return problem({ErrorCode::kBadArgument, "body field 'draining' is required"});
-  return show_cluster_after(caller, caller.admin().node_drain(*node, *draining));
+  if (call.failed(body.finish())) return;
+  if (!draining)
+    return call.respond(problem({ErrorCode::kBadArgument, "body field 'draining' is required"}));
+  call.run(drain_node, then_continue(show_cluster), *node, *draining);
 }
 
-Response remove_node(Caller& caller, const Request& request) {
-  const auto node = number_in(request, "node");
-  if (!node || *node == 0) return no_number("the node id");
-  return removed(caller.admin().node_remove(*node), ErrorCode::kUnknownNode);
+void remove_node(AdminCall& call) {
+  const auto node = number_in(call.request, "node");
+  if (!node || *node == 0) return call.respond(no_number("the node id"));
+  call.run(server::remove_node, then_removed(ErrorCode::kUnknownNode), *node);
 }
 
-Response advise_stop(Caller& caller, const Request& request) {
-  const auto node = number_in(request, "node");
-  if (!node || *node == 0) return no_number("the node id");
-  const auto advice = caller.admin().safe_to_stop(*node);
-  if (!advice) return problem(advice.error());
-  return json(cli::json_line(
-      {{"safe", advice->safe}, {"why", advice->why}, {"permanent", advice->permanent}}));
+void advise_stop(AdminCall& call) {
+  const auto node = number_in(call.request, "node");
+  if (!node || *node == 0) return call.respond(no_number("the node id"));
+  const auto text = [](const SafeToStop& advice) {
+    return cli::json_line(
+        {{"safe", advice.safe}, {"why", advice.why}, {"permanent", advice.permanent}});
+  };
+  call.run(stop_advice, then_show(text), *node);
 }
 
-Response change_balancing(Caller& caller, const Request& request) {
-  Input body = Input::body(request);
+void change_balancing(AdminCall& call) {
+  Input body = Input::body(call.request);
   const auto paused = body.flag("paused");
-  if (auto good = body.finish(); !good) return problem(good.error());
-  if (!paused) return problem({ErrorCode::kBadArgument, "body field 'paused' is required"});
-  return show_cluster_after(caller, caller.admin().balance_pause(*paused));
+  if (call.failed(body.finish())) return;
+  if (!paused)
+    return call.respond(problem({ErrorCode::kBadArgument, "body field 'paused' is required"}));
+  call.run(pause_balancing, then_continue(show_cluster), *paused);
 }
 
-Response move_partition(Caller& caller, const Request& request) {
-  const auto partition = number_in(request, "index");
-  if (!partition) return no_number("the partition number");
-  Input body = Input::body(request);
+void move_partition(AdminCall& call) {
+  const auto partition = number_in(call.request, "index");
+  if (!partition) return call.respond(no_number("the partition number"));
+  Input body = Input::body(call.request);
   const auto to = body.number("to", 1, ~std::uint32_t{0});
   const auto from = body.number("from", 0, ~std::uint32_t{0});
-  if (auto good = body.finish(); !good) return problem(good.error());
+  if (call.failed(body.finish())) return;
   if (!to)
-    return problem(
-        {ErrorCode::kBadArgument, "body field 'to' is required: the id of the destination node"});
-  const std::string topic = level_path(request);
-  const Status begun = caller.admin().partition_move(topic, *partition, static_cast<NodeId>(*to),
-                                                     static_cast<NodeId>(from.value_or(0)));
-  return begun ? shown(caller.admin().describe_topic(topic), &cli::topic_json)
-               : problem(begun.error());
-}
-
-// Where they are, and from where on: their topic is read like any other.
-Response show_dead_letters(Caller& caller, const Request& request) {
-  const std::string topic = level_path(request);
-  client::Admin admin = caller.admin();
-  const auto letters = cli::find_dead(admin, topic);
-  const bool none = !letters && letters.error().code == ErrorCode::kUnknownTopic;
-  if (!letters && !none) return problem(letters.error());
-  if (none) return json(cli::json_line({{"topic", nullptr}, {"waiting", 0}, {"next", ""}}));
-  std::string next;
-  for (const Offset first : letters->first)
-    next += (next.empty() ? "" : ",") + std::to_string(first);
-  return json(cli::json_line({{"topic", cli::topic_url(cli::dead_topic(topic))},
-                              {"waiting", letters->waiting},
-                              {"next", next}}));
-}
-
-Response send_back(Caller& caller, const Request& request) {
-  Input body = Input::body(request);
-  const auto subscription = body.text("subscription");
-  const auto count = body.number("count", 1, kMostRedriven);
-  if (auto good = body.finish(); !good) return problem(good.error());
-  const std::string topic = level_path(request);
-  if (auto there = caller.admin().describe_topic(topic); !there) return problem(there.error());
-  const cli::Redriven done = cli::redrive(
-      caller.client(),
-      {.topic = topic, .subscription = subscription, .count = count.value_or(kMostRedriven)});
-  if (!done.status && done.sent == 0) return problem(done.status.error());
-  return json(cli::json_line(
-      {{"redriven", done.sent}, {"note", done.status ? "" : done.status.error().message}}));
+    return call.respond(problem(
+        {ErrorCode::kBadArgument, "body field 'to' is required: the id of the destination node"}));
+  call.run(server::move_partition, then_continue(show_topic),
+           PartitionMove{.partition = *partition,
+                         .from = static_cast<NodeId>(from.value_or(0)),
+                         .to = static_cast<NodeId>(*to)});
 }
 
 }  // namespace
 
 void add_operations(std::vector<Route>& routes) {
   const std::string node = "/api/v3/clusters/nodes/{node}";
-  const std::string dead_letters = below(kTopic, "/dead-letters");
   routes.insert(
       routes.end(),
-      {{"PUT",
-        node,
-        {},
-        by_client<change_node>,
-        "Start or stop draining the node",
-        "",
-        "change_node",
+      {{"GET", "/api/v3/clusters", by_api<show_cluster>, "Get the status of the cluster", "", "",
         "cluster"},
-       {"DELETE", node, {}, by_client<remove_node>, "Remove the node from the cluster permanently"},
-       {"GET",
-        node + "/stop-advice",
-        {},
-        by_client<advise_stop>,
-        "Check whether it is safe to stop the node",
-        "",
-        "",
-        "stop_advice"},
-       {"PUT",
-        "/api/v3/clusters/balancing",
-        {},
-        by_client<change_balancing>,
-        "Pause or resume automatic balancing",
-        "",
-        "balancing",
+       {"GET", "/api/v3/clusters/nodes", by_api<show_nodes>, "List the nodes of the cluster", "",
+        "", "nodes"},
+       {"GET", "/api/v3/clusters/nodes/current", by_api<show_this_node>,
+        "Get the status of the node that serves this request", "", "", "node"},
+       {"PUT", node, by_api<change_node>, "Start or stop draining the node", "", "change_node",
         "cluster"},
-       {"POST",
-        below(kTopic, "/partitions/{index}/move"),
-        {},
-        by_client<move_partition>,
-        "Move a replica to another node",
-        "",
-        "move",
-        "topic"},
-       {"GET",
-        dead_letters,
-        {},
-        by_client<show_dead_letters>,
-        "Get the number and location of the topic's dead letters",
-        "",
-        "",
-        "dead_letters"},
-       {"POST",
-        dead_letters + "/redrive",
-        {},
-        by_client<send_back>,
-        "Redrive dead letters to their source topic",
-        "",
-        "redrive",
-        "redriven"}});
+       {"DELETE", node, by_api<remove_node>, "Remove the node from the cluster permanently"},
+       {"GET", node + "/stop-advice", by_api<advise_stop>,
+        "Check whether it is safe to stop the node", "", "", "stop_advice"},
+       {"PUT", "/api/v3/clusters/balancing", by_api<change_balancing>,
+        "Pause or resume automatic balancing", "", "balancing", "cluster"},
+       {"POST", below(kTopic, "/partitions/{index}/move"), by_api<move_partition>,
+        "Move a replica to another node", "", "move", "topic"}});
 }
 
 }  // namespace andyx::server::http

@@ -1,4 +1,4 @@
-// The cluster, this node, who asks, and how many of what there are.
+// This node, who asks, and how many of what there are.
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <ranges>
@@ -6,30 +6,17 @@
 #include <utility>
 #include <vector>
 
-#include "clients/text/show.h"
 #include "clients/text/show_text.h"
 #include "protocol/base/blocked_reason.h"
 #include "server/api/lagging.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/dead_letter_access.h"
+#include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
-#include "server/http/routes.h"
 
 namespace andyx::server::http {
 namespace {
-
-Response show_cluster(Caller& caller, const Request&) {
-  return shown(caller.admin().cluster_status(), &cli::cluster_json);
-}
-
-Response show_nodes(Caller& caller, const Request&) {
-  return shown(caller.admin().cluster_status(), &cli::cluster_nodes_json);
-}
-
-Response show_this_node(Caller& caller, const Request&) {
-  return shown(caller.admin().node_status(), &cli::node_json);
-}
 
 void show_version(const Asker&, Request, Respond respond) {
   respond(json(cli::json_line({{"version", ANDYX_VERSION}})));
@@ -48,8 +35,7 @@ void show_who_asks(const Asker& asker, Request, Respond respond) {
 }
 
 // Of what whoever asks gets to see, as this node knows it.
-void count(const Asker& asker, Request request, Respond respond) {
-  const Session& session = asker.session;
+Response count(const Session& session, const Request& request) {
   const Access& access = session.access();
   const std::string_view what = request.place("what");
   std::size_t levels = 0, topics = 0, producers = 0, subscriptions = 0;
@@ -66,15 +52,14 @@ void count(const Asker& asker, Request request, Respond respond) {
   }
   const bool is_level = what == "tenants" || what == "products" || what == "components";
   if (!is_level && what != "topics" && what != "producers" && what != "subscriptions") {
-    return respond(
-        problem(404, "not_found", "no count exists for '" + std::string(what) + "'",
-                "Use tenants, products, components, topics, producers or subscriptions."));
+    return problem(404, "not_found", "no count exists for '" + std::string(what) + "'",
+                   "Use tenants, products, components, topics, producers or subscriptions.");
   }
   const std::size_t number = is_level              ? levels
                              : what == "topics"    ? topics
                              : what == "producers" ? producers
                                                    : subscriptions;
-  respond(json(cli::json_line({{"count", number}})));
+  return json(cli::json_line({{"count", number}}));
 }
 
 // "web/OrDers" has "order", and "order web".
@@ -109,14 +94,13 @@ class Search {
   std::string text_;
 };
 
-void list_topics_of_all(const Asker& asker, const Request& request, Respond respond) {
+Response list_topics_of_all(const Session& session, const Request& request) {
   Input query = Input::query(request);
   const Page page = Page::of(query);
   Search search(query.text("match").value_or(""));
-  if (auto good = query.finish(); !good) return respond(problem(good.error()));
+  if (auto good = query.finish(); !good) return problem(good.error());
   const auto after = TopicName::parse(page.after);
-  if (!page.after.empty() && !after) return respond(problem(after.error()));
-  const Session& session = asker.session;
+  if (!page.after.empty() && !after) return problem(after.error());
   const auto& topics = session.image().topics;
   cli::Json list = cli::Json::array();
   std::string last, next;
@@ -134,50 +118,50 @@ void list_topics_of_all(const Asker& asker, const Request& request, Respond resp
     if (const auto source = dead_letter_source(session.image(), last))
       list.back()["source_topic"] = "andyx://" + *source;
   }
-  respond(json(with_next(cli::json_line({{"topics", std::move(list)}}), next)));
+  return json(with_next(cli::json_line({{"topics", std::move(list)}}), next));
 }
 
-void list_lagging(const Asker& asker, const Request& request, Respond respond) {
-  Input query = Input::query(request);
+void lagging_json(Admitted<Action::kOverview> admitted, std::uint64_t limit,
+                  Done<std::string> done) {
+  auto gathered = [&loop = admitted.loop(), id = admitted.session().id(), limit,
+                   done = std::move(done)](const Lagging& lagging) mutable {
+    Session* const still = loop.find_session(id);
+    if (still == nullptr) return;
+    cli::Json list = cli::Json::array();
+    for (const LaggingSubscription& one : lagging.subscriptions) {
+      if (list.size() == limit) break;
+      if (!still->access().shows(*still, *one.topic)) continue;
+      list.push_back({{"topic", one.topic->name.url()},
+                      {"subscription", one.name},
+                      {"lag_messages", one.lag_messages},
+                      {"lag_ms", one.lag_ms},
+                      {"in_flight", one.in_flight},
+                      {"blocked", one.blocked},
+                      {"blocked_code", blocked_reason(one.blocked).code}});
+    }
+    done(cli::json_line({{"subscriptions", std::move(list)}, {"silent_nodes", lagging.silent}}));
+  };
+  lagging_everywhere(std::move(admitted), std::move(gathered));
+}
+
+void list_lagging(AdminCall& call) {
+  Input query = Input::query(call.request);
   const std::uint64_t limit = query.number("limit", 1, kMostLagging).value_or(100);
-  if (auto good = query.finish(); !good) return respond(problem(good.error()));
-  auto admitted = admit<Action::kOverview>(asker.session);
-  if (!admitted) return respond(problem(admitted.error()));
-  lagging_everywhere(
-      std::move(*admitted), [&loop = asker.session.loop(), id = asker.session.id(), limit,
-                             respond = std::move(respond)](const Lagging& lagging) mutable {
-        Session* const still = loop.find_session(id);
-        if (still == nullptr) return;
-        cli::Json list = cli::Json::array();
-        for (const LaggingSubscription& one : lagging.subscriptions) {
-          if (list.size() == limit) break;
-          if (!still->access().shows(*still, *one.topic)) continue;
-          list.push_back({{"topic", one.topic->name.url()},
-                          {"subscription", one.name},
-                          {"lag_messages", one.lag_messages},
-                          {"lag_ms", one.lag_ms},
-                          {"in_flight", one.in_flight},
-                          {"blocked", one.blocked},
-                          {"blocked_code", blocked_reason(one.blocked).code}});
-        }
-        respond(json(cli::json_line(
-            {{"subscriptions", std::move(list)}, {"silent_nodes", lagging.silent}})));
-      });
+  if (!call.failed(query.finish())) call.run(lagging_json, then_show(std::identity{}), limit);
 }
 
 // Every one of `names` of all topics that whoever asks gets to see, in the order of the topics.
 template <typename Names>
-void list_all(const Asker& asker, const Request& request, const char* kind, Names Topic::* names,
-              Respond respond) {
+Response list_all(const Session& session, const Request& request, const char* kind,
+                  Names Topic::* names) {
   Input query = Input::query(request);
   const Page page = Page::of(query);
   Search search(query.text("match").value_or(""));
-  if (auto good = query.finish(); !good) return respond(problem(good.error()));
+  if (auto good = query.finish(); !good) return problem(good.error());
   const std::size_t slash = std::min(page.after.rfind('/'), page.after.size());
   const auto after = TopicName::parse(page.after.substr(0, slash));
-  if (!page.after.empty() && !after) return respond(problem(after.error()));
+  if (!page.after.empty() && !after) return problem(after.error());
   const std::string after_name = page.after.substr(std::min(slash + 1, page.after.size()));
-  const Session& session = asker.session;
   const auto& topics = session.image().topics;
   cli::Json list = cli::Json::array();
   std::string last, next;
@@ -198,15 +182,26 @@ void list_all(const Asker& asker, const Request& request, const char* kind, Name
       list.push_back({{"topic", topic.name.url()}, {kind, one->name}});
     }
   }
-  respond(json(with_next(cli::json_line({{std::string(kind) + 's', std::move(list)}}), next)));
+  return json(with_next(cli::json_line({{std::string(kind) + 's', std::move(list)}}), next));
 }
 
-void list_producers_of_all(const Asker& asker, const Request& request, Respond respond) {
-  list_all(asker, request, "producer", &Topic::producers, std::move(respond));
+Response list_producers_of_all(const Session& session, const Request& request) {
+  return list_all(session, request, "producer", &Topic::producers);
 }
 
-void list_subscriptions_of_all(const Asker& asker, const Request& request, Respond respond) {
-  list_all(asker, request, "subscription", &Topic::subscriptions, std::move(respond));
+Response list_subscriptions_of_all(const Session& session, const Request& request) {
+  return list_all(session, request, "subscription", &Topic::subscriptions);
+}
+
+// Serves an overview that needs only this node's metadata.
+template <Response (*show)(const Session& session, const Request& request)>
+void overview(AdminCall& call) {
+  const auto operation = [](Admitted<Action::kOverview> admitted, const Request* request) {
+    return show(admitted.session(), *request);
+  };
+  call.run(
+      +operation, [](AdminCall& same, Response response) { same.respond(std::move(response)); },
+      &call.request);
 }
 
 }  // namespace
@@ -215,57 +210,19 @@ void add_overviews(std::vector<Route>& routes) {
   const std::string api = "/api/v3";
   routes.insert(
       routes.end(),
-      {{"GET",
-        api + "/clusters",
-        {},
-        by_client<show_cluster>,
-        "Get the status of the cluster",
-        "",
-        "",
-        "cluster"},
-       {"GET",
-        api + "/clusters/nodes",
-        {},
-        by_client<show_nodes>,
-        "List the nodes of the cluster",
-        "",
-        "",
-        "nodes"},
-       {"GET",
-        api + "/clusters/nodes/current",
-        {},
-        by_client<show_this_node>,
-        "Get the status of the node that serves this request",
-        "",
-        "",
-        "node"},
-       {"GET",
-        api + "/node/version",
-        {},
-        show_version,
-        "Get the server version",
-        "",
-        "",
-        "version"},
-       {"GET",
-        api + "/node/users/role",
-        {},
-        show_who_asks,
-        "Get the authenticated user and the user's permissions",
-        "",
-        "",
-        "who"},
-       {"GET", api + "/activities/producers", Right::kDescribe, reading<list_producers_of_all>,
+      {{"GET", api + "/node/version", show_version, "Get the server version", "", "", "version"},
+       {"GET", api + "/node/users/role", show_who_asks,
+        "Get the authenticated user and the user's permissions", "", "", "who"},
+       {"GET", api + "/activities/producers", by_api<overview<list_producers_of_all>>,
         "List the named producers of all topics", "limit after match", "", "all_producers"},
-       {"GET", api + "/activities/subscriptions", Right::kDescribe,
-        reading<list_subscriptions_of_all>, "List the subscriptions of all topics",
-        "limit after match", "", "all_subscriptions"},
-       {"GET", api + "/activities/subscriptions/lagging", Right::kDescribe, reading<list_lagging>,
+       {"GET", api + "/activities/subscriptions", by_api<overview<list_subscriptions_of_all>>,
+        "List the subscriptions of all topics", "limit after match", "", "all_subscriptions"},
+       {"GET", api + "/activities/subscriptions/lagging", by_api<list_lagging>,
         "List the subscriptions that have lag, ordered by their oldest unacknowledged message",
         "limit", "", "lagging"},
-       {"GET", api + "/activities/topics", Right::kDescribe, reading<list_topics_of_all>,
+       {"GET", api + "/activities/topics", by_api<overview<list_topics_of_all>>,
         "List the topics of all tenants", "limit after match", "", "all_topics"},
-       {"GET", api + "/activities/{what}/count", Right::kDescribe, count,
+       {"GET", api + "/activities/{what}/count", by_api<overview<count>>,
         "Count the tenants, products, components, topics, producers or subscriptions", "", "",
         "count"}});
 }

@@ -10,6 +10,9 @@
 
 namespace andyx::server::http {
 
+// Pages are ordered by the text of their names, which the lists of server/api are not.
+inline constexpr std::size_t kUnlimited = ~std::size_t{0};
+
 struct Page {
   std::uint64_t limit = 1'000;
   std::string after{};

@@ -218,14 +218,9 @@ void publish(const std::shared_ptr<Caller>& caller, const Request& request, Resp
 }  // namespace
 
 void add_publishing(std::vector<Route>& routes) {
-  routes.push_back({"POST",
-                    below(kTopic, "/messages"),
-                    {},
-                    by_quick_client<publish>,
+  routes.push_back({"POST", below(kTopic, "/messages"), by_quick_client<publish>,
                     "Produce one message, or several with format=json or format=lines",
-                    "acks body_format",
-                    "messages",
-                    "stored"});
+                    "acks body_format", "messages", "stored"});
 }
 
 }  // namespace andyx::server::http

@@ -5,7 +5,6 @@
 #include <ranges>
 
 #include "protocol/base/limits.h"
-#include "server/broker/session.h"
 #include "server/http/health.h"
 
 namespace andyx::server::http {
@@ -16,11 +15,11 @@ constexpr std::size_t kMostMessagesBytes = 16 * limits::kMiB;
 
 std::vector<Route> make_routes() {
   std::vector<Route> routes{
-      {"GET", std::string(kLivenessPath), Right::kNone, answer_healthz},
-      {"GET", std::string(kReadinessPath), Right::kNone, answer_readyz},
-      {"GET", std::string(kInSyncPath), Right::kNone, answer_in_sync},
-      {"GET", "/metrics", Right::kDescribe, answer_metrics},
-      {"GET", "/api/v3/openapi.json", Right::kNone, answer_openapi},
+      {"GET", std::string(kLivenessPath), answer_healthz},
+      {"GET", std::string(kReadinessPath), answer_readyz},
+      {"GET", std::string(kInSyncPath), answer_in_sync},
+      {"GET", "/metrics", answer_metrics},
+      {"GET", "/api/v3/openapi.json", answer_openapi},
   };
   add_levels(routes);
   add_topics(routes);
@@ -28,6 +27,7 @@ std::vector<Route> make_routes() {
   add_subscribed(routes);
   add_overviews(routes);
   add_operations(routes);
+  add_dead_letters(routes);
   add_console(routes);
   return routes;
 }
@@ -97,7 +97,6 @@ std::size_t most_body_bytes(std::string_view method, std::string_view path) {
 }
 
 void handle(const Asker& asker, Request request, Respond respond) {
-  Session& session = asker.session;
   const std::string path = in_full(request.path, request.method);
   std::string allowed;
   for (const Route& route : all_routes()) {
@@ -109,10 +108,6 @@ void handle(const Asker& asker, Request request, Respond respond) {
       allowed += (allowed.empty() ? "" : ", ") + std::string(route.method);
       if (route.method == "GET") allowed += ", HEAD";
       continue;
-    }
-    if (route.right != Right::kNone && session.access().checks()) {
-      if (auto may = session.access().check(session, route.right, Place{}); !may)
-        return respond(problem(may.error()));
     }
     request.places = std::move(*places);
     return route.handle(asker, std::move(request), std::move(respond));

@@ -1,4 +1,4 @@
-// What can be asked by HTTP, once: method and path, what it needs, its handler, and what programs
+// What can be asked by HTTP, once: method and path, its handler, and what programs
 // are told of it (openapi.cc).
 #pragma once
 
@@ -7,7 +7,6 @@
 #include <string_view>
 #include <vector>
 
-#include "server/broker/access.h"
 #include "server/http/gateway.h"
 #include "server/http/message.h"
 
@@ -21,8 +20,6 @@ struct Asker {
 struct Route {
   std::string_view method;
   std::string path;  // "/api/v3/tenants/{tenant}"
-  // Checked here. What the gateway asks is checked where that is done.
-  Right right{};
   void (*handle)(const Asker& asker, Request request, Respond respond) = nullptr;  // on the loop
   // Of those under /api:
   std::string_view summary{};
@@ -34,7 +31,7 @@ const std::vector<Route>& all_routes();
 
 constexpr std::uint64_t kMostWaitMs = 60'000;  // for messages
 
-// Finds the handler, checks who asks, and calls it. On the session's loop.
+// Finds the handler and calls it. On the session's loop.
 void handle(const Asker& asker, Request request, Respond respond);
 // Of a request whose body has not come yet.
 std::size_t most_body_bytes(std::string_view method, std::string_view path);
@@ -44,6 +41,7 @@ void add_levels(std::vector<Route>& routes);
 void add_topics(std::vector<Route>& routes);
 void add_overviews(std::vector<Route>& routes);
 void add_operations(std::vector<Route>& routes);
+void add_dead_letters(std::vector<Route>& routes);
 void add_console(std::vector<Route>& routes);
 void add_publishing(std::vector<Route>& routes);
 void add_messages(std::vector<Route>& routes);
@@ -65,13 +63,7 @@ inline std::string name_in(const Request& request, std::string_view place) {
   return std::string(request.place(place));
 }
 
-// One that keeps nothing of the request.
-template <void (*handler)(const Asker& asker, const Request& request, Respond respond)>
-void reading(const Asker& asker, Request request, Respond respond) {  // NOLINT: as Route has it
-  handler(asker, request, std::move(respond));
-}
-
-// ---- Handlers that ask the cluster
+// ---- Handlers that use the embedded client. For administration, see admin_call.h.
 
 // That may wait: on a thread of their own.
 template <Response (*answer)(Caller& caller, const Request& request)>
@@ -92,15 +84,6 @@ void by_quick_client(const Asker& asker, Request request, Respond respond) {
 
 inline Response json(std::string text, int status = 200) {
   return {.status = status, .type = "application/json", .body = std::move(text)};
-}
-template <typename Value>
-Response shown(const Result<Value>& value, std::string (*text)(const Value&), int status = 200) {
-  return value ? json(text(*value), status) : problem(value.error());
-}
-// Nothing there is as good as done.
-inline Response removed(const Status& done, ErrorCode was_not_there) {
-  if (!done && done.error().code != was_not_there) return problem(done.error());
-  return {.status = 204, .type = {}, .body = {}};
 }
 
 // ---- Handlers of this node

@@ -84,22 +84,12 @@ Response answer_taken(Caller& caller, const Request& request) {
 void add_subscribed(std::vector<Route>& routes) {
   const std::string subscription = below(kTopic, "/subscriptions/{subscription}");
   routes.insert(routes.end(),
-                {{"POST",
-                  subscription + "/take",
-                  {},
-                  by_waiting_client<take>,
+                {{"POST", subscription + "/take", by_waiting_client<take>,
                   "Receive messages, which you must acknowledge within lease_ms",
-                  "count wait_ms lease_ms",
-                  "",
-                  "taken"},
-                 {"POST",
-                  subscription + "/answers",
-                  {},
-                  by_client<answer_taken>,
-                  "Acknowledge, skip or return received messages, or extend their lease",
-                  "",
-                  "answers",
-                  "settled"}});
+                  "count wait_ms lease_ms", "", "taken"},
+                 {"POST", subscription + "/answers", by_client<answer_taken>,
+                  "Acknowledge, skip or return received messages, or extend their lease", "",
+                  "answers", "settled"}});
 }
 
 }  // namespace andyx::server::http

@@ -6,9 +6,13 @@
 #include "clients/text/show.h"
 #include "clients/text/start_check.h"
 #include "protocol/base/limits.h"
+#include "server/api/named_producers.h"
+#include "server/api/subscriptions.h"
+#include "server/api/topics.h"
+#include "server/broker/subscription/subscription_start.h"
+#include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
-#include "server/http/routes.h"
 
 namespace andyx::server::http {
 namespace {
@@ -18,167 +22,218 @@ using client::TopicInfo;
 
 // ---- Topics ----
 
-Response list_topics(Caller& caller, const Request& request) {
-  Input query = Input::query(request);
-  const Page page = Page::of(query);
-  if (auto good = query.finish(); !good) return problem(good.error());
-  const std::string component = level_path(request);
-  // The default component is created with its first topic. Until then, its list is empty.
-  if (auto there = caller.admin().scopes().describe(component);
-      !there &&
-      (there.error().code != ErrorCode::kUnknownScope || component != "default/default/default"))
-    return problem(there.error());
-  auto topics = caller.admin().list_topics(component + "/");
-  if (!topics) return problem(topics.error());
-  const std::string next = page.cut(*topics, [](const TopicInfo& topic) { return topic.topic; });
-  return json(with_next(cli::topics_json(*topics), next));
+std::string topic_text(const TopicDescription& topic) {
+  return cli::topic_json(client_value(client::topic_info, topic));
 }
 
-Response describe_topic(Caller& caller, const Request& request) {
-  return shown(caller.admin().describe_topic(level_path(request)), &cli::topic_json);
+void list_topics(AdminCall& call) {
+  Input query = Input::query(call.request);
+  const Page page = Page::of(query);
+  if (call.failed(query.finish())) return;
+  const auto text = [page](std::vector<const Topic*> topics) {
+    const std::string next = page.cut(topics, [](const Topic* one) { return one->name.path(); });
+    std::vector<TopicInfo> infos;
+    for (const Topic* one : topics) infos.push_back(client_value(client::topic_info, *one));
+    return with_next(cli::topics_json(infos), next);
+  };
+  call.run(server::describe_level, [text](AdminCall& same, const Result<LevelDescription>& there) {
+    // The default component is created with its first topic. Until then, its list is empty.
+    const bool pending = !there && there.error().code == ErrorCode::kUnknownScope &&
+                         same.path == "default/default/default";
+    if (pending || !same.failed(there))
+      same.run(server::list_topics, then_show(text), same.path + "/", "", kUnlimited);
+  });
 }
 
 // Makes it, or makes it so: more partitions, another number of copies.
-Response put_topic(Caller& caller, const Request& request) {
-  Input body = Input::body(request);
-  const auto partitions = body.number("partitions", 1, limits::kMaxPartitionsPerTopic);
-  const auto copies = body.number("replication_factor", 1, limits::kMaxReplicationFactor);
+void put_topic(AdminCall& call) {
+  Input body = Input::body(call.request);
+  const auto partitions = static_cast<std::uint32_t>(
+      body.number("partitions", 1, limits::kMaxPartitionsPerTopic).value_or(0));
+  const auto copies = static_cast<std::uint32_t>(
+      body.number("replication_factor", 1, limits::kMaxReplicationFactor).value_or(0));
   const bool async = body.flag("async").value_or(false);
-  if (auto good = body.finish(); !good) return problem(good.error());
-  const std::string topic = level_path(request);
-  const auto made = caller.admin().create_topic(
-      topic, {.partitions = static_cast<std::uint32_t>(partitions.value_or(1)),
-              .replication_factor = static_cast<std::uint32_t>(copies.value_or(0)),
-              .async = async});
-  if (made || made.error().code != ErrorCode::kTopicExists)
-    return shown(made, &cli::topic_json, 201);
-  if (!partitions && !copies) return describe_topic(caller, request);
-  const auto changed = caller.admin().alter_topic(
-      topic,
-      client::TopicChange{.partitions = static_cast<std::uint32_t>(partitions.value_or(0)),
-                          .replication_factor = static_cast<std::uint32_t>(copies.value_or(0))});
-  return shown(changed, &cli::topic_json);
+  if (call.failed(body.finish())) return;
+  const auto created = [=](AdminCall& same, const Result<TopicDescription>& made) {
+    if (made || made.error().code != ErrorCode::kTopicExists)
+      return then_show(topic_text, 201)(same, made);
+    if (partitions == 0 && copies == 0) return show_topic(same);
+    same.run(alter_topic, then_show(topic_text),
+             TopicAlteration{.partitions = partitions, .replication_factor = copies});
+  };
+  call.run(
+      create_topic, created,
+      TopicProposal{
+          .partitions = std::max(partitions, 1U), .replication_factor = copies, .async = async});
 }
 
-Response delete_topic(Caller& caller, const Request& request) {
-  return removed(caller.admin().delete_topic(level_path(request)), ErrorCode::kUnknownTopic);
+void delete_topic(AdminCall& call) {
+  call.run(server::delete_topic, then_removed(ErrorCode::kUnknownTopic));
 }
 
-Response purge_topic(Caller& caller, const Request& request) {
-  Input body = Input::body(request);
+void purge_topic(AdminCall& call) {
+  Input body = Input::body(call.request);
   const client::Start before = body.start("before").value_or(client::Start::latest());
   const auto partition = body.number("partition", 0, limits::kMaxPartitionsPerTopic);
-  if (auto good = body.finish(); !good) return problem(good.error());
-  const auto purged = caller.admin().purge_topic(
-      level_path(request), before, partition ? static_cast<std::int32_t>(*partition) : -1);
-  return purged ? describe_topic(caller, request) : problem(purged.error());
+  if (call.failed(body.finish())) return;
+  call.run(server::purge_topic, then_continue(show_topic), client::start_of(before),
+           partition ? static_cast<std::int32_t>(*partition) : -1);
 }
 
 // ---- Producers ----
 
-Response list_producers(Caller& caller, const Request& request) {
-  Input query = Input::query(request);
+void append_producers(std::vector<client::ProducerInfo>& infos, const NamedProducers& producers) {
+  for (const NamedProducers::Entry& one : producers.entries) {
+    infos.push_back({one.name, static_cast<client::ProducerInstance>(one.instance), one.id,
+                     one.epoch, one.created_us, one.connected, producers.note});
+  }
+}
+
+// Continues after `known` until the page is full.
+void collect_producers(AdminCall& call, const Page& page,
+                       const std::vector<client::ProducerInfo>& known) {
+  const auto listed = [page, known](AdminCall& same, const Result<NamedProducers>& part) {
+    if (same.failed(part)) return;
+    auto infos = known;
+    append_producers(infos, *part);
+    if (part->more && infos.size() <= page.limit) return collect_producers(same, page, infos);
+    const std::string next = page.cut(infos, [](const auto& producer) { return producer.name; });
+    same.respond(json(with_next(cli::producers_json(infos), next)));
+  };
+  call.run(list_named_producers, listed, known.empty() ? page.after : known.back().name);
+}
+
+void list_producers(AdminCall& call) {
+  Input query = Input::query(call.request);
   const Page page = Page::of(query);
-  if (auto good = query.finish(); !good) return problem(good.error());
-  auto producers = caller.admin().list_producers(level_path(request));
-  if (!producers) return problem(producers.error());
-  const std::string next = page.cut(*producers, [](const auto& producer) { return producer.name; });
-  return json(with_next(cli::producers_json(*producers), next));
+  if (!call.failed(query.finish())) collect_producers(call, page, {});
 }
 
-Response put_producer(Caller& caller, const Request& request) {
-  Input body = Input::body(request);
-  const auto instance = body.choice("instance", tools::instance_choices());
-  if (auto good = body.finish(); !good) return problem(good.error());
-  return shown(
-      caller.admin().create_producer(level_path(request), name_in(request, "producer"),
-                                     instance.value_or(client::ProducerInstance::kMultiple)),
-      &cli::producer_json);
+void put_producer(AdminCall& call) {
+  Input body = Input::body(call.request);
+  const auto instance = body.choice("instance", tools::instance_choices())
+                            .value_or(client::ProducerInstance::kMultiple);
+  if (call.failed(body.finish())) return;
+  const auto text = [](const NamedProducers& created) {
+    std::vector<client::ProducerInfo> infos;
+    append_producers(infos, created);
+    return cli::producer_json(infos.at(0));
+  };
+  call.run(create_named_producer, then_show(text),
+           static_cast<protocol::ProducerInstance>(instance));
 }
 
-Response delete_producer(Caller& caller, const Request& request) {
-  return removed(caller.admin().delete_producer(level_path(request), name_in(request, "producer")),
-                 ErrorCode::kUnknownProducer);
+void delete_producer(AdminCall& call) {
+  call.run(delete_named_producer, then_removed(ErrorCode::kUnknownProducer));
 }
 
 // ---- Subscriptions ----
 
-Response list_subscriptions(Caller& caller, const Request& request) {
-  Input query = Input::query(request);
-  const Page page = Page::of(query);
-  if (auto good = query.finish(); !good) return problem(good.error());
-  auto subscriptions = caller.admin().list_subscriptions(level_path(request));
-  if (!subscriptions) return problem(subscriptions.error());
-  const std::string next =
-      page.cut(*subscriptions, [](const SubscriptionInfo& one) { return one.name; });
-  for (SubscriptionInfo& one : *subscriptions) {  // their lag is known to the mains
-    if (auto described = caller.admin().describe_subscription(one.topic, one.name))
-      one = std::move(*described);
-  }
-  return json(with_next(cli::subscriptions_json(*subscriptions), next));
+using Described = std::shared_ptr<const SubscriptionDescription>;
+
+std::string subscription_text(const Described& subscription) {
+  return cli::subscription_json(client_value(client::subscription_info, *subscription));
 }
 
-Response describe_subscription(Caller& caller, const Request& request) {
-  return shown(
-      caller.admin().describe_subscription(level_path(request), name_in(request, "subscription")),
-      &cli::subscription_json);
+// Describes the subscriptions from `index` on, because their lag is known to the mains.
+void describe_each(AdminCall& call, const std::shared_ptr<std::vector<SubscriptionInfo>>& infos,
+                   std::size_t index, const std::string& next) {
+  if (index == infos->size())
+    return call.respond(json(with_next(cli::subscriptions_json(*infos), next)));
+  call.name = (*infos)[index].name;
+  call.run(server::describe_subscription, [=](AdminCall& same, const Result<Described>& one) {
+    if (one) (*infos)[index] = client_value(client::subscription_info, **one);
+    describe_each(same, infos, index + 1, next);
+  });
+}
+
+void list_subscriptions(AdminCall& call) {
+  Input query = Input::query(call.request);
+  const Page page = Page::of(query);
+  if (call.failed(query.finish())) return;
+  call.run(server::list_subscriptions, [page](AdminCall& same, const auto& topic) {
+    if (same.failed(topic)) return;
+    const auto infos = std::make_shared<std::vector<SubscriptionInfo>>();
+    for (const SubscriptionRecord& record : (*topic)->subscriptions)
+      infos->push_back(client_value(client::subscription_info, **topic, record));
+    const std::string next = page.cut(*infos, [](const SubscriptionInfo& one) { return one.name; });
+    describe_each(same, infos, 0, next);
+  });
+}
+
+void describe_subscription(AdminCall& call) {
+  call.run(server::describe_subscription, then_show(subscription_text));
+}
+
+// Continues with `next`, unless `start` is an offset beyond the end of the topic.
+template <typename Next>
+void check_start(AdminCall& call, client::Start start, std::optional<std::uint32_t> partition,
+                 Next next) {
+  if (start.kind != client::Start::Kind::kOffset) return next(call);
+  call.run(describe_topic, [=](AdminCall& same, const Result<TopicDescription>& topic) {
+    if (!same.failed(topic) &&
+        !same.failed(cli::check_start(client_value(client::topic_info, *topic), start, partition)))
+      next(same);
+  });
 }
 
 // Once more: it is as it was, where that is what is asked for.
-Response put_subscription(Caller& caller, const Request& request) {
-  Input body = Input::body(request);
+void put_subscription(AdminCall& call) {
+  Input body = Input::body(call.request);
   const auto type = body.choice("type", tools::type_choices());
   const auto mode = body.choice("mode", tools::mode_choices());
-  const auto from = body.start("from");
+  const auto from = body.start("from").value_or(client::Start::latest());
   const auto key_ordered = body.flag("key_ordered");
-  if (auto good = body.finish(); !good) return problem(good.error());
-  const std::string topic = level_path(request), name = name_in(request, "subscription");
-  if (from) {
-    if (auto there = cli::check_start(caller.admin(), topic, *from); !there)
-      return problem(there.error());
-  }
-  const auto made = caller.admin().create_subscription(
-      topic, name,
-      {.type = type.value_or(client::SubscriptionType::kUnique),
-       .mode = mode.value_or(client::SubscriptionMode::kResilient),
-       .start = from.value_or(client::Start::latest()),
-       .key_ordered = key_ordered.value_or(false)});
-  const bool is_there = !made && (made.error().code == ErrorCode::kSubscriptionExists ||
-                                  made.error().code == ErrorCode::kSubscriptionConflict);
-  if (!made && !is_there) return problem(made.error());
-  const auto now = caller.admin().describe_subscription(topic, name);
-  if (now && is_there &&
-      (type.value_or(now->type) != now->type || mode.value_or(now->mode) != now->mode ||
-       key_ordered.value_or(now->key_ordered) != now->key_ordered))
-    return problem(made.error());
-  return shown(now, &cli::subscription_json, is_there ? 200 : 201);
+  if (call.failed(body.finish())) return;
+  const auto start = client::start_of(from);
+  const auto spec = subscription_spec(
+      call.name,
+      static_cast<protocol::SubscriptionType>(type.value_or(client::SubscriptionType::kUnique)),
+      static_cast<protocol::SubscriptionMode>(mode.value_or(client::SubscriptionMode::kResilient)),
+      &start, key_ordered.value_or(false));
+  if (call.failed(spec)) return;
+  const auto created = [=](AdminCall& same, const Result<Described>& made) {
+    if (made || (made.error().code != ErrorCode::kSubscriptionExists &&
+                 made.error().code != ErrorCode::kSubscriptionConflict))
+      return then_show(subscription_text, 201)(same, made);
+    same.run(server::describe_subscription,
+             [=](AdminCall& again, const Result<Described>& existing) {
+               if (again.failed(existing)) return;
+               const SubscriptionInfo now = client_value(client::subscription_info, **existing);
+               const bool matches = type.value_or(now.type) == now.type &&
+                                    mode.value_or(now.mode) == now.mode &&
+                                    key_ordered.value_or(now.key_ordered) == now.key_ordered;
+               again.respond(matches ? json(cli::subscription_json(now)) : problem(made.error()));
+             });
+  };
+  check_start(call, from, std::nullopt,
+              [=](AdminCall& same) { same.run(create_subscription, created, *spec); });
 }
 
-Response delete_subscription(Caller& caller, const Request& request) {
-  return removed(
-      caller.admin().delete_subscription(level_path(request), name_in(request, "subscription")),
-      ErrorCode::kUnknownSubscription);
+void delete_subscription(AdminCall& call) {
+  call.run(server::delete_subscription, then_removed(ErrorCode::kUnknownSubscription));
 }
 
-Response reset_subscription(Caller& caller, const Request& request) {
-  Input body = Input::body(request);
+void reset_subscription(AdminCall& call) {
+  Input body = Input::body(call.request);
   const auto to = body.start("to");
   const auto partition = body.number("partition", 0, limits::kMaxPartitionsPerTopic);
-  if (auto good = body.finish(); !good) return problem(good.error());
+  if (call.failed(body.finish())) return;
   if (!to)
-    return problem({ErrorCode::kBadArgument,
-                    "body field 'to' is required: earliest, latest, offset:N or a time"});
-  const std::string topic = level_path(request);
+    return call.respond(
+        problem({ErrorCode::kBadArgument,
+                 "body field 'to' is required: earliest, latest, offset:N or a time"}));
   const auto only =
       partition ? std::optional(static_cast<std::uint32_t>(*partition)) : std::nullopt;
-  if (auto there = cli::check_start(caller.admin(), topic, *to, only); !there)
-    return problem(there.error());
-  const auto reset = caller.admin().reset_subscription(
-      topic, name_in(request, "subscription"), *to, only ? static_cast<std::int32_t>(*only) : -1);
-  return reset ? describe_subscription(caller, request) : problem(reset.error());
+  check_start(call, *to, only, [=](AdminCall& same) {
+    same.run(server::reset_subscription, then_continue(describe_subscription),
+             client::start_of(*to), only ? static_cast<std::int32_t>(*only) : -1);
+  });
 }
 
 }  // namespace
+
+void show_topic(AdminCall& call) { call.run(describe_topic, then_show(topic_text)); }
 
 void add_topics(std::vector<Route>& routes) {
   const std::string topics = below(kComponent, "/topics"), topic(kTopic);
@@ -187,96 +242,34 @@ void add_topics(std::vector<Route>& routes) {
                     subscription = subscriptions + "/{subscription}";
   routes.insert(
       routes.end(),
-      {{"GET", topics, {}, by_client<list_topics>, "List topics", "limit after", "", "topics"},
-       {"GET", topic, {}, by_client<describe_topic>, "Describe the topic", "", "", "topic"},
-       {"PUT",
-        topic,
-        {},
-        by_client<put_topic>,
-        "Create the topic, or change its partition count or replication factor",
-        "",
-        "new_topic",
+      {{"GET", topics, by_api<list_topics>, "List topics", "limit after", "", "topics"},
+       {"GET", topic, by_api<show_topic>, "Describe the topic", "", "", "topic"},
+       {"PUT", topic, by_api<put_topic>,
+        "Create the topic, or change its partition count or replication factor", "", "new_topic",
         "topic"},
-       {"POST", topic, {}, by_client<put_topic>, "Same as PUT", "", "new_topic", "topic"},
-       {"DELETE", topic, {}, by_client<delete_topic>, "Delete the topic and its messages"},
-       {"POST",
-        topic + "/purge",
-        {},
-        by_client<purge_topic>,
-        "Delete messages but keep the topic",
-        "",
-        "purge",
-        "topic"},
-       {"GET",
-        producers,
-        {},
-        by_client<list_producers>,
-        "List named producers",
-        "limit after",
-        "",
+       {"POST", topic, by_api<put_topic>, "Same as PUT", "", "new_topic", "topic"},
+       {"DELETE", topic, by_api<delete_topic>, "Delete the topic and its messages"},
+       {"POST", topic + "/purge", by_api<purge_topic>, "Delete messages but keep the topic", "",
+        "purge", "topic"},
+       {"GET", producers, by_api<list_producers>, "List named producers", "limit after", "",
         "producers"},
-       {"PUT",
-        producer,
-        {},
-        by_client<put_producer>,
-        "Create a named producer",
-        "",
-        "new_producer",
+       {"PUT", producer, by_api<put_producer>, "Create a named producer", "", "new_producer",
         "producer"},
-       {"POST",
-        producer,
-        {},
-        by_client<put_producer>,
-        "Same as PUT",
-        "",
-        "new_producer",
-        "producer"},
-       {"DELETE",
-        producer,
-        {},
-        by_client<delete_producer>,
+       {"POST", producer, by_api<put_producer>, "Same as PUT", "", "new_producer", "producer"},
+       {"DELETE", producer, by_api<delete_producer>,
         "Delete the named producer and disconnect its instances"},
-       {"GET",
-        subscriptions,
-        {},
-        by_client<list_subscriptions>,
-        "List subscriptions",
-        "limit after",
-        "",
+       {"GET", subscriptions, by_api<list_subscriptions>, "List subscriptions", "limit after", "",
         "subscriptions"},
-       {"GET",
-        subscription,
-        {},
-        by_client<describe_subscription>,
-        "Describe the subscription, including its position, lag and consumers",
-        "",
-        "",
+       {"GET", subscription, by_api<describe_subscription>,
+        "Describe the subscription, including its position, lag and consumers", "", "",
         "subscription"},
-       {"PUT",
-        subscription,
-        {},
-        by_client<put_subscription>,
-        "Create the subscription",
-        "",
-        "new_subscription",
+       {"PUT", subscription, by_api<put_subscription>, "Create the subscription", "",
+        "new_subscription", "subscription"},
+       {"POST", subscription, by_api<put_subscription>, "Same as PUT", "", "new_subscription",
         "subscription"},
-       {"POST",
-        subscription,
-        {},
-        by_client<put_subscription>,
-        "Same as PUT",
-        "",
-        "new_subscription",
-        "subscription"},
-       {"DELETE", subscription, {}, by_client<delete_subscription>, "Delete the subscription"},
-       {"POST",
-        subscription + "/reset",
-        {},
-        by_client<reset_subscription>,
-        "Reset the subscription to another position",
-        "",
-        "reset",
-        "subscription"}});
+       {"DELETE", subscription, by_api<delete_subscription>, "Delete the subscription"},
+       {"POST", subscription + "/reset", by_api<reset_subscription>,
+        "Reset the subscription to another position", "", "reset", "subscription"}});
 }
 
 }  // namespace andyx::server::http

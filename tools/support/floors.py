@@ -44,6 +44,11 @@ CLIENT = [*ANSWERS, *PROTOCOL]
 # These folders and server/broker call each other, so they form one layer.
 BROKER_PARTS = ["server/broker/partition", "server/broker/replication", "server/broker/subscription"]
 
+# The only server files that may use the embedded client, which is how HTTP reaches the messages on other nodes.
+# Everything else calls server/api, and may use only the client's values and their text.
+EMBEDDED_CLIENT_USERS = ["dead_letters", "fetch", "gateway", "live_messages", "positions", "publish", "subscribed", "taken_messages", "topic_tail"]
+EMBEDDED_CLIENT = re.compile(r'\b(InnerClient|Caller|client::(Client|Admin|Producer|Consumer))\b|\bby_(\w+_)?client<')
+
 INCLUDE = re.compile(r'^\s*#\s*include "([^"]+)"', re.MULTILINE)
 
 
@@ -65,6 +70,19 @@ def faults_of(path: pathlib.Path, floors: list[str]) -> list[str]:
     ]
 
 
+def client_faults_of(path: pathlib.Path) -> list[str]:
+    if path.parts[0] != "server":
+        return []
+    text = path.read_text(encoding="utf-8")
+    if str(path.parent) != "server/http":
+        uses = [include for include in INCLUDE.findall(text) if folder_of(include) in ANSWERS]
+    elif path.stem in EMBEDDED_CLIENT_USERS or path.name == "routes.h":
+        uses = []
+    else:
+        uses = [use.group() for use in EMBEDDED_CLIENT.finditer(text)]
+    return [f"{path}: uses {use}, but must call server/api instead (see tools/support/floors.py)" for use in uses]
+
+
 def main() -> int:
     depfile, stamp = pathlib.Path(sys.argv[2]).absolute(), pathlib.Path(sys.argv[3])
     target = f"{stamp}: "
@@ -79,7 +97,7 @@ def main() -> int:
                 if path.suffix not in (".h", ".cc"):
                     continue
                 seen.append(str(path))
-                faults += faults_of(path, tower)
+                faults += faults_of(path, tower) + client_faults_of(path)
     if faults:
         print("\n".join(dict.fromkeys(faults)), file=sys.stderr)
         return 1

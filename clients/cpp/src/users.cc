@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "clients/cpp/src/ask.h"
+#include "clients/cpp/src/user_values.h"
 #include "protocol/auth/crypto.h"
 #include "protocol/auth/scram.h"
 #include "protocol/auth/scram_sha512.h"
@@ -91,19 +92,6 @@ std::pair<std::string, std::string> quota_of(const protocol::Setting& in) {
   return {in.key()->str(), in.value()->str()};
 }
 
-UserInfo user_info(const protocol::IdentityInfo& in) {
-  return {.name = in.name()->str(),
-          .token = in.token(),
-          .has_secret = in.has_secret(),
-          .grants = values(in.grants(), grant_of),
-          .description = text_of(in.description()),
-          .created_us = in.created_us(),
-          .expires_us = in.expires_us(),
-          .producer = text_of(in.producer()),
-          .subscription = text_of(in.subscription()),
-          .quotas = values(in.quotas(), quota_of)};
-}
-
 Result<Page<UserInfo>> users_of(const ReplyFrame& reply) {
   return page_of(reply.frame->body_as_IdentityReply(), &protocol::IdentityReply::identities,
                  user_info);
@@ -134,6 +122,23 @@ Result<std::vector<UserInfo>> ask_list(ClientImpl& client, bool tokens) {
 
 }  // namespace
 
+UserInfo user_info(const protocol::IdentityInfo& in) {
+  return {.name = in.name()->str(),
+          .token = in.token(),
+          .has_secret = in.has_secret(),
+          .grants = values(in.grants(), grant_of),
+          .description = text_of(in.description()),
+          .created_us = in.created_us(),
+          .expires_us = in.expires_us(),
+          .producer = text_of(in.producer()),
+          .subscription = text_of(in.subscription()),
+          .quotas = values(in.quotas(), quota_of)};
+}
+
+TokenParts random_token() {
+  return {"token-" + auth::random_text(kKeyLetters), auth::random_text(kSecretLetters)};
+}
+
 Result<UserChange> Users::create(const NewUser& user) {
   warn_if_short(*impl_, user.name, user.password);
   const Verifiers verifiers = verifiers_of(user.password);
@@ -152,8 +157,8 @@ Result<UserChange> Users::create(const NewUser& user) {
 }
 
 Result<MadeToken> Users::create_token(const NewToken& token) {
-  const std::string key = "token-" + auth::random_text(kKeyLetters);
-  const std::string told = auth::random_text(kSecretLetters);
+  const TokenParts parts = random_token();
+  const std::string &key = parts.key, &told = parts.secret;
   const auto fill = [token, key,
                      verifiers = verifiers_of(told)](flatbuffers::FlatBufferBuilder& builder) {
     const auto name = builder.CreateString(key);
