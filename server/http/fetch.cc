@@ -37,6 +37,11 @@ struct Wanted {
 struct Found {
   std::string text;  // objects, joined by commas or each on a line
   std::uint64_t count = 0;
+  std::size_t searched_bytes = 0;  // after decompression
+
+  bool is_enough(const Wanted& wanted) const {
+    return count >= wanted.count || text.size() >= kMaxResponseBytes || searched_bytes >= kMostSearchedBytes;
+  }
 };
 
 // `line`: JSON and LF.
@@ -64,14 +69,25 @@ std::string text_of(client::Message message, std::size_t preview) {
   return line;
 }
 
+// Includes the framing of each record and header, so that empty messages count too.
+std::size_t searched_size(const client::Message& message) {
+  constexpr std::size_t kFramingBytes = 8;
+  std::size_t bytes = kFramingBytes + message.payload.size() + message.key.value_or("").size();
+  for (const auto& [name, value] : message.headers) bytes += kFramingBytes + name.size() + value.size();
+  return bytes;
+}
+
 // As many as are wanted; `next` behind the last one.
-Status add_all(Found& found, client::ReadResult& read, const Wanted& wanted, Offset& next) {
+Status add_all(Found& found, client::ReadResult& read, const Wanted& wanted, Offset& next, HttpMemory& memory) {
+  MemoryCharge decompressed = memory.charge(MemoryKind::kDecompressed);
   client::Message message;
-  while (found.count < wanted.count) {
+  while (!found.is_enough(wanted)) {
     if (!read.messages.next(message)) {
       if (read.messages.status()) next = read.next_offset;
       return read.messages.status();
     }
+    decompressed.resize(read.messages.decompressed_bytes());
+    found.searched_bytes += searched_size(message);
     if (!wanted.key || message.key == *wanted.key)
       add(found, text_of(message, wanted.preview), wanted.lines);
     next = message.offset + 1;
@@ -117,6 +133,8 @@ class Awaited final : public TopicTail::Follower, public std::enable_shared_from
     if (chunk.error && chunk.error->retriable()) return;  // others may have something
     if (chunk.error) return std::exchange(respond_, nullptr)(problem(*chunk.error));
     if (chunk.messages.empty()) return ask(index);
+    // Many requests may wait for this chunk. The next request of each waits for memory in turn.
+    if (tail_->memory().limits_responses()) return finish({});
     Found found;
     for (const auto& [offset, line] : chunk.messages) {
       if (found.count == wanted_.count) break;
@@ -182,12 +200,10 @@ void fetch(const std::shared_ptr<Caller>& caller, const Request& request, Respon
   auto positions = positions_of(caller->admin(), wanted.topic, query, wanted.partial);
   if (!positions) return respond(problem(positions.error()));
   Found found;
-  std::size_t searched_bytes = 0;
   for (std::size_t i = 0; i < positions->next.size(); ++i) {
     if (positions->offline.contains(i)) continue;
     Offset& next = positions->next[i];
-    while (found.count < wanted.count && found.text.size() < kBytesAtOnce &&
-           searched_bytes < kMostSearchedBytes) {
+    while (!found.is_enough(wanted)) {
       auto read = caller->admin().read(wanted.topic, positions->first + i, next, kBytesAtOnce);
       if (!read && read.error().code == ErrorCode::kOffsetOutOfRange) {
         // Retention or a purge has removed what came next.
@@ -205,8 +221,7 @@ void fetch(const std::shared_ptr<Caller>& caller, const Request& request, Respon
       if (!read && found.count > 0) break;  // first what is there
       if (!read) return respond(problem(with_way_on(read.error(), *positions, i)));
       if (read->messages.empty()) break;
-      searched_bytes += read->messages.size_bytes();
-      if (auto added = add_all(found, *read, wanted, next); !added)
+      if (auto added = add_all(found, *read, wanted, next, caller->workers().memory); !added)
         return respond(problem(added.error()));
     }
   }
@@ -248,6 +263,7 @@ Response fetch_one(Caller& caller, const Request& request) {
     return problem({ErrorCode::kOffsetOutOfRange,
                     "no message has been stored yet at offset " + std::to_string(offset)});
   }
+  const MemoryCharge decompressed = caller.workers().memory.charge(MemoryKind::kDecompressed, read->messages.decompressed_bytes());
   Response response{.type = "application/octet-stream", .body = std::string(message.payload)};
   if (message.key) add_field(response.fields, "Andyx-Key", *message.key);
   for (const client::Header& header : message.headers) {
@@ -280,11 +296,11 @@ void add_messages(std::vector<Route>& routes) {
   const std::string messages = below(kTopic, "/messages");
   routes.insert(
       routes.end(),
-      {{"GET", messages, by_waiting_client<fetch>, "Read stored messages without a subscription",
+      {{"GET", messages, by_async_client<fetch, Gateway::Kind::kReading>, "Read stored messages without a subscription",
         "from next partition count wait_ms format key preview partial", "", "messages"},
-       {"GET", messages + "/stream", by_waiting_client<follow>,
+       {"GET", messages + "/stream", by_async_client<follow>,
         "Stream messages as server-sent events", "from next partition", "", "events"},
-       {"GET", messages + "/{index}/{offset}", by_client<fetch_one>,
+       {"GET", messages + "/{index}/{offset}", by_client<fetch_one, Gateway::Kind::kReading>,
         "Get the raw payload of one message", "", "", "bytes"}});
 }
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <iterator>
+#include <tuple>
 #include <utility>
 
 #include "clients/cpp/src/inner_client.h"
@@ -15,9 +16,9 @@
 namespace andyx::server::http {
 namespace {
 
-constexpr unsigned kWaitingWorkers = 16, kQuickWorkers = 2;
+constexpr unsigned kWaitingWorkers = 16, kQuickWorkers = 2, kOwnWorkers = 4;
 constexpr std::size_t kMostQueued = 10'000;
-constexpr std::size_t kMostCallers = 100, kMostProducers = 1'000, kMostTaken = 1'000;
+constexpr std::size_t kMostCallers = 256, kMostProducers = 1'000, kMostTaken = 1'000;
 constexpr std::size_t kMostFollowed = 500;  // partitions: each is a request that waits
 constexpr std::uint64_t kUnusedMs = 60'000;
 constexpr std::uint32_t kConnectMs = 2'000;
@@ -27,6 +28,11 @@ std::string key_of(const std::string& topic, client::Acks acks) {
 }
 
 }  // namespace
+
+bool tenant_has_quotas(const Image& image, std::string_view tenant) {
+  const auto found = image.scopes.find(LevelPath{Level::kTenant, std::string(tenant)});
+  return found && quotas_of(found->own.values) != Quotas{};
+}
 
 void come_later() { setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), 10); }
 
@@ -48,6 +54,20 @@ std::string name_of(const Session& session) {
 void Caller::speaks_as(const Speaker& speaker) {
   const std::lock_guard lock(speaking_);
   speaker_ = speaker;
+  user_has_quotas_ = speaker.identity && speaker.identity->spec.quotas != Quotas{};
+}
+
+bool Caller::has_consumers() {
+  const std::lock_guard lock(mutex_);
+  return !taken_.empty();
+}
+
+bool Caller::submit(ReadPool::Job job) {
+  if (!has_quotas()) return workers_.waiting.submit(std::move(job));
+  const std::lock_guard lock(mutex_);
+  if (closed_) return false;
+  if (!own_threads_) own_threads_ = std::make_unique<ReadPool>(kOwnWorkers, kMostQueued);
+  return own_threads_->submit(std::move(job));
 }
 
 Status Caller::connect() {
@@ -71,11 +91,13 @@ Status Caller::connect() {
 }
 
 void Caller::close() {
+  std::unique_ptr<ReadPool> threads;  // joined last, when their jobs have nothing to wait for
   std::map<std::string, Producing> producers;
   std::map<std::string, std::shared_ptr<TakenMessages>> taken;
   {
     const std::lock_guard lock(mutex_);
     closed_ = true;
+    threads = std::move(own_threads_);
     producers = std::exchange(producers_, {});
     taken = std::exchange(taken_, {});
   }
@@ -209,6 +231,7 @@ void Caller::close_unused(std::uint64_t now) {
 Gateway::Gateway(Node& node, CoreLoop& loop)
     : workers_(new Workers{.node = node,
                            .loop = loop,
+.memory = {node.memory, *node.governor},
                            .waiting = {kWaitingWorkers, kMostQueued},
                            .quick = {kQuickWorkers, kMostQueued}}) {}
 
@@ -224,14 +247,15 @@ void Gateway::close() {
   workers_->waiting.stop();
 }
 
-std::shared_ptr<Caller> Gateway::caller_of(const Session& session) {
-  const std::string name = name_of(session);
+std::shared_ptr<Caller> Gateway::caller_of(const Session& session, std::string_view tenant) {
+  const bool of_tenant = session.access().tenants_have_quotas() && tenant_has_quotas(session.image(), tenant);
+  const std::string name = std::string(of_tenant ? tenant : "") + '/' + name_of(session);
   const std::lock_guard lock(mutex_);
   if (closed_) return nullptr;
   auto found = callers_.find(name);
   if (found == callers_.end()) {
     if (callers_.size() >= kMostCallers && !make_room()) return nullptr;
-    found = callers_.emplace(name, Known{std::make_shared<Caller>(*workers_)}).first;
+    found = callers_.emplace(name, Known{std::make_shared<Caller>(*workers_, of_tenant)}).first;
   }
   found->second.used_ms = now_ms();
   found->second.caller->speaks_as(session.speaker());
@@ -239,11 +263,15 @@ std::shared_ptr<Caller> Gateway::caller_of(const Session& session) {
 }
 
 // Of those for whom nothing is under way, the one that has asked for nothing for longest goes.
+// One with consumers goes last, because its leases end with it.
 bool Gateway::make_room() {
+  const auto rank = [](const Known& known) {
+    return std::tuple(known.caller->has_consumers(), known.used_ms);
+  };
   auto oldest = callers_.end();
   for (auto at = callers_.begin(); at != callers_.end(); ++at) {
     if (at->second.caller.use_count() > 1) continue;
-    if (oldest == callers_.end() || at->second.used_ms < oldest->second.used_ms) oldest = at;
+    if (oldest == callers_.end() || rank(at->second) < rank(oldest->second)) oldest = at;
   }
   if (oldest == callers_.end()) return false;
   workers_->waiting.submit([caller = std::move(oldest->second.caller)] { caller->close(); });
@@ -251,19 +279,63 @@ bool Gateway::make_room() {
   return true;
 }
 
-void Gateway::ask(const Session& session, Request request, Respond respond,
-                  ReadPool Workers::* pool, Work work) {
-  const auto owed = std::make_shared<Respond>(std::move(respond));
-  const auto caller = caller_of(session);
-  const auto job = [caller, request = std::move(request), owed, work] {
+struct Gateway::Job {
+  std::shared_ptr<Caller> caller;
+  Request request;
+  Respond respond;
+  Kind kind{};
+  Work work = nullptr;
+  HttpMemory::RequestCharge body;
+  MemoryCharge reserved{};  // for what it reads
+  bool has_waited = false;
+
+  void reject() { respond(problem({ErrorCode::kOverloaded, "too many HTTP requests are in progress"})); }
+};
+
+void Gateway::ask(const Session& session, Request request, Respond respond, Kind kind, Work work) {
+  auto caller = caller_of(session, request.place("tenant"));
+  auto body = memory().charge_request(request.body.size());
+  submit(std::make_shared<Job>(Job{std::move(caller), std::move(request), std::move(respond), kind, work, std::move(body)}));
+}
+
+void Gateway::submit(const std::shared_ptr<Job>& job) {
+  if (!job->caller) return job->reject();
+  const auto run = [this, job] {
     thread_local const bool later = (come_later(), true);  // clients inherit it
     (void)later;
-    if (const auto connected = caller->connect(); !connected)
-      return (*owed)(problem(connected.error()));
-    work(caller, request, std::move(*owed));
+    if (const auto connected = job->caller->connect(); !connected)
+      return job->respond(problem(connected.error()));
+    if (job->kind == Kind::kReading && !reserve_for_reading(job)) return;
+    job->work(job->caller, job->request, std::move(job->respond));
   };
-  if (!caller || !((*workers_).*pool).submit(job))
-    (*owed)(problem({ErrorCode::kOverloaded, "too many HTTP requests are in progress"}));
+  if (!(job->kind == Kind::kQuick ? workers_->quick.submit(run) : job->caller->submit(run)))
+    job->reject();
+}
+
+// Returns false if the job has to wait, and submits it again when memory is available. A job that a
+// quota may hold up keeps no reservation, because other clients would have to wait for it.
+bool Gateway::reserve_for_reading(const std::shared_ptr<Job>& job) {
+  constexpr std::size_t kBytes = limits::kMaxBatchBytes;
+  MemoryGate& gate = memory().send_gate();
+  if (job->reserved.bytes() > 0) return true;
+  if (job->has_waited ? gate.has_room(kBytes) : gate.is_open(kBytes)) {
+    if (!job->caller->has_quotas()) job->reserved = gate.charge(kBytes);
+    return true;
+  }
+  if (waiting_for_memory_ >= kMostQueued) {
+    job->reject();
+    return false;
+  }
+  ++waiting_for_memory_;
+  job->has_waited = true;
+  workers_->loop.net_loop().post([this, job, &gate] {
+    gate.wait(kBytes, workers_->loop.net_loop().now_ms(), [this, job](MemoryCharge room) {
+      --waiting_for_memory_;
+      if (!job->caller->has_quotas()) job->reserved = std::move(room);
+      submit(job);
+    });
+  });
+  return false;
 }
 
 void Gateway::every_second() {

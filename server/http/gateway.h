@@ -1,8 +1,10 @@
 // HTTP requests for messages go through an embedded client, which finds the nodes that have the
 // partitions and follows them after a failover. There is one client for each identity, with the
-// permissions and quotas of that identity.
+// permissions and quotas of that identity. A quota throttles a client as a whole, so an identity has
+// another client for each tenant that has quotas.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -13,6 +15,7 @@
 
 #include "andyx/client.h"
 #include "server/broker/session.h"
+#include "server/http/http_memory.h"
 #include "server/http/message.h"
 #include "server/runtime/read_pool.h"
 
@@ -26,6 +29,11 @@ inline constexpr std::uint32_t kAnswerMs = 15'000;  // less than clients by HTTP
 
 inline std::uint64_t now_ms() { return net::boottime_ns() / 1'000'000; }
 
+// A response takes no more messages once its text has this size.
+inline constexpr std::size_t kMaxResponseBytes = 1'048'576;
+
+bool tenant_has_quotas(const Image& image, std::string_view tenant);
+
 // This thread: those who speak the native protocol come first.
 void come_later();
 
@@ -36,6 +44,7 @@ class TopicTail;
 struct Workers {
   Node& node;
   CoreLoop& loop;    // which answers by HTTP
+  HttpMemory memory;
   ReadPool waiting;  // for what waits for the cluster
   ReadPool quick;    // for what waits for nothing
 };
@@ -43,7 +52,8 @@ struct Workers {
 // Who asks, with what is open for him. Any thread but the loop's.
 class Caller {
  public:
-  explicit Caller(Workers& workers) : workers_(workers) {}
+  // `of_tenant`: it serves only one tenant, which has quotas.
+  Caller(Workers& workers, bool of_tenant) : workers_(workers), of_tenant_(of_tenant) {}
   ~Caller() { close(); }
   Caller(const Caller&) = delete;
   Caller& operator=(const Caller&) = delete;
@@ -51,6 +61,13 @@ class Caller {
   void speaks_as(const Speaker& speaker);  // as it is known now; the loop's thread, too
   Status connect();                        // where it is not yet
   void close();                            // for good; what is under way ends
+
+  bool of_tenant() const { return of_tenant_; }
+  bool has_quotas() const { return of_tenant_ || user_has_quotas_; }
+  bool has_consumers();  // the loop's thread, too
+  // Runs a job that waits for this client. If a quota can throttle the client, the job gets threads
+  // that no other client needs. Returns false if there are too many jobs. The loop's thread, too.
+  bool submit(ReadPool::Job job);
 
   Workers& workers() const { return workers_; }
   client::Client& client() { return *client_; }
@@ -83,12 +100,15 @@ class Caller {
   std::shared_ptr<client::Producer> release_unused_producer();  // `mutex_` is held
 
   Workers& workers_;
+  const bool of_tenant_;
+  std::atomic<bool> user_has_quotas_{false};
   std::mutex speaking_;
   Speaker speaker_;
   std::mutex connecting_;
   std::unique_ptr<client::Client> client_;
   std::mutex mutex_;  // never held while waiting
   bool closed_ = false;
+  std::unique_ptr<ReadPool> own_threads_;
   std::map<std::string, Producing> producers_;                   // by acks and topic
   std::map<std::string, std::shared_ptr<TakenMessages>> taken_;  // by topic and subscription
   std::map<std::string, Followed> followed_;                     // by topic
@@ -102,9 +122,14 @@ class Gateway {
   // On a thread of one of the pools.
   using Work = void (*)(const std::shared_ptr<Caller>& caller, const Request& request,
                         Respond respond);
+  enum class Kind : std::uint8_t {
+    kQuick,    // never waits
+    kWaiting,  // waits for the cluster
+    kReading,  // also needs memory for messages
+  };
+  HttpMemory& memory() { return workers_->memory; }
   // Both on the loop.
-  void ask(const Session& session, Request request, Respond respond, ReadPool Workers::* pool,
-           Work work);
+  void ask(const Session& session, Request request, Respond respond, Kind kind, Work work);
   void every_second();
 
  private:
@@ -112,7 +137,11 @@ class Gateway {
     std::shared_ptr<Caller> caller;
     std::uint64_t used_ms = 0;
   };
-  std::shared_ptr<Caller> caller_of(const Session& session);  // null: there are too many
+  struct Job;
+  void submit(const std::shared_ptr<Job>& job);
+  bool reserve_for_reading(const std::shared_ptr<Job>& job);
+  // Returns null if there are too many.
+  std::shared_ptr<Caller> caller_of(const Session& session, std::string_view tenant);
   bool make_room();                                           // with the mutex
 
   // Ends after the callers, and those who still hold one: connections of the loop do.
@@ -120,6 +149,7 @@ class Gateway {
   std::mutex mutex_;
   bool closed_ = false;
   std::map<std::string, Known> callers_;
+  std::atomic<std::size_t> waiting_for_memory_{0};
 };
 
 }  // namespace andyx::server::http

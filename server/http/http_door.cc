@@ -18,7 +18,6 @@ constexpr std::size_t kLeastBytesPerMs = 64;  // of a large one
 constexpr std::uint64_t kCongestedMs = 60'000;
 constexpr std::size_t kMostUnreadBytes = 256 * limits::kKiB;
 constexpr std::size_t kMostUnsentBytes = 512 * limits::kKiB;  // then nothing more is made for it
-constexpr std::size_t kMostUnfinishedBytes = 256 * limits::kMiB;  // of all requests together
 
 // What reaches a connection from elsewhere. There are no consumers here.
 class HttpEvents final : public SessionEvents {
@@ -55,8 +54,6 @@ void HttpConnection::close(const Error& why) {
   connection_->close(kLingerMs, why);
 }
 
-HttpConnection::~HttpConnection() { hold(0); }
-
 void HttpConnection::close_with_error(const Error& why) {
   if (closing_) return;
   session_.set_speaker({.encrypted = session_.encrypted()});
@@ -83,31 +80,72 @@ void HttpConnection::on_closed(net::Connection&, const Error&) { door_.remove(se
 
 std::span<std::uint8_t> HttpConnection::receive_buffer(net::Connection&) { return door_.room(); }
 
-void HttpConnection::look_at_queue() {
+void HttpConnection::check_memory() {
   const std::size_t queued = connection_->queued_bytes();
+  memory_.set_queued(queued);
   if (std::exchange(queued_bytes_, queued) != queued)
     congested_ms_ = door_.loop().net_loop().now_ms();  // it reads, if slowly
-  if (!congested_ || queued > kMostUnsentBytes / 2) return;
-  congested_ = false;
-  if (live_) return live_->writable();
+  if (congested_ && queued > kMostUnsentBytes / 2) return door_.look_at(session_.id());
+  if (std::exchange(congested_, false) && live_) return live_->writable();
   turn();
 }
 
-// What of a request has come and is not answered yet counts for all of them.
-bool HttpConnection::hold(std::size_t bytes) {
-  door_.unfinished_bytes += bytes - std::exchange(held_bytes_, bytes);
-  return door_.unfinished_bytes <= kMostUnfinishedBytes || bytes <= kMostUnreadBytes;
+void HttpConnection::evict(const Error& reason, bool can_send) {
+  static_cast<void>(parser_.release());
+  unread_.clear();
+  unread_.shrink_to_fit();
+  request_.keep_alive = false;
+  if (can_send && !answering_) return respond(problem(reason));
+  closing_ = true;
+  connection_->close(0, reason);
+}
+
+// A large body needs a reservation while it arrives. It must not keep that reservation while it
+// waits for earlier requests, because the embedded client needs one to produce their messages.
+bool HttpConnection::may_receive_body() {
+  constexpr std::size_t kSmallBytes = ConnectionMemory::kSmallRequestBytes;
+  const std::size_t bytes = parser_.expected_body_bytes(kSmallBytes);
+  if (bytes <= kSmallBytes || body_reserved_) return true;
+  if (door_.gateway().memory().limits_bodies()) {
+    memory_.started();
+    door_.look_at(session_.id());
+  } else {
+    body_reserved_ = memory_.reserve(bytes);
+  }
+  body_waits_ = !body_reserved_;
+  begun_ms_ = door_.loop().net_loop().now_ms();  // the client is not to blame for the wait
+  return body_reserved_;
+}
+
+void HttpConnection::release_body() {
+  if (std::exchange(body_reserved_, false)) memory_.started();
+}
+
+// Reports the buffers, and stops reading if they are full of what cannot be served yet.
+void HttpConnection::report_input() {
+  if (unread_.empty() && unread_.capacity() > ConnectionMemory::kSmallRequestBytes)
+    unread_.shrink_to_fit();
+  const bool busy = answering_ || congested_ || body_waits_;
+  const std::size_t received = unread_.size() + parser_.body_bytes();
+  memory_.set_received(unread_.capacity() + parser_.body_bytes() + request_.body.size(), busy ? 0 : received);
+  const std::size_t allowance = busy ? memory_.receive_allowance() : 0;
+  if (body_waits_ || unread_.size() >= (allowance == 0 ? kMostUnreadBytes : allowance))
+    connection_->pause_reading();
+  else
+    connection_->resume_reading();
 }
 
 void HttpConnection::on_received(net::Connection&, std::size_t n) {
+  if (closing_) return;
   unread_.append(reinterpret_cast<const char*>(door_.room().data()), n);
-  if (unread_.size() > kMostUnreadBytes) connection_->pause_reading();
   turn();
 }
 
 // Requests are taken one at a time, and none while the client does not read what it gets.
 void HttpConnection::turn() {
-  while (!answering_ && !closing_ && !congested_ && !unread_.empty()) {
+  while (!answering_ && !closing_ && !congested_ && may_receive_body()) {
+    if (parser_.wants_go_ahead()) send("HTTP/1.1 100 Continue\r\n\r\n");
+    if (unread_.empty()) break;
     if (!parser_.begun()) begun_ms_ = door_.loop().net_loop().now_ms();
     auto used = parser_.take(unread_);
     if (!used) {
@@ -115,24 +153,12 @@ void HttpConnection::turn() {
       return respond(used.error());
     }
     unread_.erase(0, *used);
-    if (!hold(parser_.body_bytes())) {
-      request_ = {.keep_alive = false};
-      return respond(problem({ErrorCode::kOverloaded, "too many large requests are in progress"}));
-    }
-    if (parser_.wants_go_ahead()) {
-      constexpr std::string_view kGoAhead = "HTTP/1.1 100 Continue\r\n\r\n";
-      connection_->send(
-          {.head = SharedBytes::copy_of(
-               {reinterpret_cast<const std::uint8_t*>(kGoAhead.data()), kGoAhead.size()}),
-           .body = {},
-           .tail = {}});
-    }
     if (parser_.done())
       take(parser_.release());
     else if (*used == 0)
       break;
   }
-  if (!closing_ && unread_.size() < kMostUnreadBytes) connection_->resume_reading();
+  if (!closing_) report_input();
 }
 
 void HttpConnection::take(Request request) {
@@ -182,9 +208,11 @@ void HttpConnection::answer() {
   const bool keep_alive = request_.keep_alive;
   Request request = std::exchange(request_, {.keep_alive = keep_alive});
   if (head_only) request_.method = "HEAD";
+  release_body();
   handle({session_, door_.gateway()}, std::move(request),
          [&door = door_, id = session_.id()](Response response) {
-           door.loop().run_or_post([&door, id, response = std::move(response)]() mutable {
+           MemoryCharge memory = door.loop().node().memory.charge(MemoryKind::kResponses, response.body.size());
+door.loop().run_or_post([&door, id, response = std::move(response), memory = std::move(memory)]() mutable {
              if (auto* found = door.find(id))
                found->respond(std::move(response));
              else if (response.not_taken)
@@ -193,12 +221,14 @@ void HttpConnection::answer() {
          });
 }
 
-bool HttpConnection::send(const std::string& text, const std::string& more) {
-  const auto bytes = [](const std::string& piece) {
+bool HttpConnection::send(const std::string& text, std::string_view more) {
+  const auto bytes = [](std::string_view piece) {
     return SharedBytes::copy_of(
         {reinterpret_cast<const std::uint8_t*>(piece.data()), piece.size()});
   };
+  memory_.set_queued(connection_->queued_bytes());
   connection_->send({.head = bytes(text), .body = {}, .tail = bytes(more)});
+  memory_.set_queued(connection_->queued_bytes());
   if (connection_->queued_bytes() <= kMostUnsentBytes) return true;
   if (!std::exchange(congested_, true)) congested_ms_ = door_.loop().net_loop().now_ms();
   door_.look_at(session_.id());
@@ -218,14 +248,15 @@ void HttpConnection::respond(Response told) {
   const bool head_only = request_.method == "HEAD";
   const bool goes_on = told.live && !head_only;
   const bool stays = request_.keep_alive && !told.live && !door_.loop().draining();
-  send(head_of(told, stays), head_only || goes_on ? std::string() : told.body);
+  send(head_of(told, stays), head_only || goes_on ? std::string_view() : told.body);
   if (goes_on) {
     live_ = told.live;
     return live_->begin(*this);
   }
   answering_ = false;
   answered_ms_ = door_.loop().net_loop().now_ms();
-  hold(0);
+  std::string().swap(request_.body);
+  release_body();
   if (!stays) return close({ErrorCode::kConnectionLost, "the last response was sent"});
   door_.loop().net_loop().post([&door = door_, id = session_.id()] {
     if (auto* found = door.find(id)) found->turn();
@@ -237,7 +268,7 @@ void HttpConnection::check_idle(std::uint64_t now_ms, std::uint32_t idle_timeout
   if (congested_ && now_ms >= congested_ms_ + kCongestedMs)
     return close({ErrorCode::kTimedOut, "the client did not read the response"});
   if (live_) return live_->every_second();
-  if (answering_) return;
+  if (answering_ || body_waits_) return;
   if (parser_.begun() &&
       now_ms >= begun_ms_ + kRequestMs + parser_.body_bytes() / kLeastBytesPerMs) {
     request_ = {.keep_alive = false};

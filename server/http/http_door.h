@@ -6,11 +6,12 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "server/api/listening_door.h"
+#include "server/broker/memory/connection_memory.h"
 #include "server/http/gateway.h"
 #include "server/http/message.h"
 #include "server/http/password_hasher.h"
@@ -22,15 +23,13 @@ namespace andyx::server::http {
 class HttpDoor;
 
 // Answers one request after the other.
-class HttpConnection final : public net::ConnectionHandler, private LiveBody::Out {
+class HttpConnection final : public net::ConnectionHandler, private LiveBody::Out, private ConnectionMemory::Owner {
  public:
   HttpConnection(HttpDoor& door, std::uint64_t id, std::unique_ptr<net::Connection> connection);
 
-  ~HttpConnection() override;
-
   Session& session() { return session_; }
-  bool congested() const { return congested_; }
-  void look_at_queue();  // the client may have read some of it
+  // Continues with whatever waits for memory, or for the client to read.
+  void check_memory() override;
   void close(const Error& why);
   void close_with_error(const Error& why);
   // Handles the expiry or revocation of the credentials that this connection last used.
@@ -49,14 +48,18 @@ class HttpConnection final : public net::ConnectionHandler, private LiveBody::Ou
   void take(Request request);
   void check_who_asks();
   void answer();
-  bool hold(std::size_t bytes);
-  bool send(const std::string& text, const std::string& more = {});
+  bool may_receive_body();
+  void release_body();
+  void report_input();
+  void evict(const Error& reason, bool can_send) override;
+  bool send(const std::string& text, std::string_view more = {});
   bool write(const std::string& text) override { return send(text); }
   void end() override;
 
   HttpDoor& door_;
   std::unique_ptr<net::Connection> connection_;
   Session session_;
+  ConnectionMemory memory_{session_, *this};
   std::string unread_;
   RequestParser parser_{most_body_bytes};
   Request request_;                 // that is being answered
@@ -68,7 +71,8 @@ class HttpConnection final : public net::ConnectionHandler, private LiveBody::Ou
   bool must_sign_in_again_ = false;
   bool congested_ = false;  // the client does not read what it gets
   std::uint64_t congested_ms_ = 0, answered_ms_ = 0;
-  std::size_t held_bytes_ = 0, queued_bytes_ = 0;
+  bool body_reserved_ = false, body_waits_ = false;  // for memory
+  std::size_t queued_bytes_ = 0;
 };
 
 class HttpDoor final : public ListeningDoor<HttpConnection> {
@@ -91,16 +95,12 @@ class HttpDoor final : public ListeningDoor<HttpConnection> {
     gateway_.every_second();
   }
   // Once, at the next short tick.
-  void look_at(std::uint64_t id) { congested_.push_back(id); }
+  void look_at(std::uint64_t id) { waiting_.insert(id); }
   void short_tick() override {
-    for (const std::uint64_t id : std::exchange(congested_, {})) {
-      auto* const connection = find(id);
-      if (connection == nullptr) continue;
-      connection->look_at_queue();
-      if (connection->congested()) look_at(id);
+    for (const std::uint64_t id : std::exchange(waiting_, {})) {
+      if (auto* const connection = find(id)) connection->check_memory();
     }
   }
-  std::size_t unfinished_bytes = 0;  // of all requests that are not answered
   // What comes is copied from there at once.
   std::span<std::uint8_t> room() { return room_; }
 
@@ -115,7 +115,7 @@ class HttpDoor final : public ListeningDoor<HttpConnection> {
   Gateway& gateway_;
   const bool only_local_;
   PasswordHasher hasher_;
-  std::vector<std::uint64_t> congested_;  // connections
+  std::set<std::uint64_t> waiting_;  // connections
   std::array<std::uint8_t, 16'384> room_;
 };
 

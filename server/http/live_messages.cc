@@ -38,7 +38,11 @@ class LiveMessages final : public LiveBody,
   }
   void every_second() override {
     if (++seconds_ % kSecondsBetweenSigns == 0 && takes_) takes_ = out_->write(":\n\n");
-    const auto topic = caller_->workers().loop.image().topic_named(tail_->topic());
+    const Image& image = caller_->workers().loop.image();
+    const auto topic = image.topic_named(tail_->topic());
+    // A new quota would throttle the other tenants of this client. The client reconnects.
+    if (topic && !caller_->of_tenant() && tenant_has_quotas(image, (*topic)->name.tenant))
+      return out_->end();
     if (topic && !positions_.only) {  // it may have grown
       positions_.next.resize(std::max(positions_.next.size(), (*topic)->partitions().size()), 0);
       rests_.resize(positions_.next.size(), true);
@@ -49,7 +53,7 @@ class LiveMessages final : public LiveBody,
   void came(const TopicTail::Chunk& chunk) override {
     const std::size_t index = chunk.partition - positions_.first;
     rests_[index] = true;
-    if (!takes_) return;  // asked for again when there is room
+    if (!takes_ || tail_->memory().limits_responses()) return;  // asked for again when there is room
     std::string text;
     for (const auto& [offset, line] : chunk.messages) {
       positions_.next[index] = offset + 1;
@@ -82,7 +86,7 @@ class LiveMessages final : public LiveBody,
     rests_[index] = false;
     Workers& workers = caller_->workers();
     const auto partition = positions_.first + static_cast<std::uint32_t>(index);
-    workers.waiting.submit([weak = weak_from_this(), &loop = workers.loop, admin = caller_->admin(),
+    caller_->submit([weak = weak_from_this(), &loop = workers.loop, admin = caller_->admin(),
                             topic = tail_->topic(), partition, index, error]() mutable {
       const auto start = admin.lookup_offset(topic, partition, client::Start::earliest());
       loop.net_loop().post([weak, start, index, error] {
@@ -99,7 +103,7 @@ class LiveMessages final : public LiveBody,
   }
 
   void ask(std::size_t index) {
-    if (!takes_ || !rests_[index]) return;
+    if (!takes_ || !rests_[index] || tail_->memory().limits_responses()) return;
     rests_[index] = false;
     tail_->ask(positions_.first + static_cast<std::uint32_t>(index), positions_.next[index],
                weak_from_this());

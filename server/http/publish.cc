@@ -14,6 +14,7 @@
 #include "protocol/batch/key_hash.h"
 #include "protocol/net/loop.h"
 #include "server/api/append.h"
+#include "server/broker/memory/connection_memory.h"
 #include "server/broker/node.h"
 #include "server/http/input.h"
 #include "server/http/message_list.h"
@@ -71,8 +72,7 @@ class Publishing : public std::enable_shared_from_this<Publishing> {
         respond_(std::move(respond)),
         outcomes_(wanted_.messages.count()),
         // The producer keeps a second copy of the messages.
-        memory_(caller_->workers().node.memory.charge(
-            MemoryKind::kHttp,
+        memory_(caller_->workers().memory.charge_request(
             2 * wanted_.messages.size_bytes() + outcomes_.size() * kBytesPerOutcome)) {}
 
   void begin() {
@@ -155,7 +155,7 @@ class Publishing : public std::enable_shared_from_this<Publishing> {
   std::size_t left_ = 0;
   bool again_ = false;
   std::shared_ptr<client::Producer> producer_;
-  const MemoryCharge memory_;
+  const HttpMemory::RequestCharge memory_;
 };
 
 std::size_t size_of(const client::OutMessage& message) {
@@ -201,6 +201,10 @@ void publish(const std::shared_ptr<Caller>& caller, const Request& request, Resp
   if (many && format != "json" && format != "lines")
     return respond(problem(
         {ErrorCode::kBadArgument, "query parameter 'format' must be one of raw|json|lines"}));
+  if (caller->has_quotas() && request.body.size() > ConnectionMemory::kSmallRequestBytes &&
+      caller->workers().memory.limits_throttled_bodies(request.body.size())) {
+    return respond(problem({ErrorCode::kOverloaded, "too many large requests are in progress"}));
+  }
   const auto json_format = format == "lines" ? JsonFormat::kValuePerLine : JsonFormat::kOneValue;
   auto messages =
       many ? MessageList::from_json(request, json_format) : MessageList::from_raw(request);
@@ -218,7 +222,7 @@ void publish(const std::shared_ptr<Caller>& caller, const Request& request, Resp
 }  // namespace
 
 void add_publishing(std::vector<Route>& routes) {
-  routes.push_back({"POST", below(kTopic, "/messages"), by_quick_client<publish>,
+  routes.push_back({"POST", below(kTopic, "/messages"), by_async_client<publish, Gateway::Kind::kQuick>,
                     "Produce one message, or several with format=json or format=lines",
                     "acks body_format", "messages", "stored"});
 }

@@ -168,6 +168,11 @@ std::expected<void, Response> RequestParser::take_header() {
 
 std::size_t RequestParser::body_bytes() const { return parser_->beast.get().body().size(); }
 
+std::size_t RequestParser::expected_body_bytes(std::size_t small_bytes) const {
+  if (!header_) return 0;
+  return parser_->beast.content_length().value_or(body_bytes() > small_bytes ? most_bytes_ : 0);
+}
+
 bool RequestParser::done() const { return parser_->beast.is_done(); }
 
 bool RequestParser::wants_go_ahead() {

@@ -24,6 +24,9 @@ class RequestParser {
   bool begun() const { return begun_; }
   bool done() const;
   std::size_t body_bytes() const;  // that have come
+  // Returns the size that the body can reach, or 0 before the header is complete. The size of a
+  // chunked body is not known, so it counts as 0 until more than `small_bytes` have arrived.
+  std::size_t expected_body_bytes(std::size_t small_bytes) const;
   // Once, where the client sends the body only after "100 Continue".
   bool wants_go_ahead();
   Request release();  // when it is done; the next one begins

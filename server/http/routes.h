@@ -65,21 +65,15 @@ inline std::string name_in(const Request& request, std::string_view place) {
 
 // ---- Handlers that use the embedded client. For administration, see admin_call.h.
 
-// That may wait: on a thread of their own.
-template <Response (*answer)(Caller& caller, const Request& request)>
+template <Gateway::Work work, Gateway::Kind kind = Gateway::Kind::kWaiting>
+void by_async_client(const Asker& asker, Request request, Respond respond) {
+  asker.gateway.ask(asker.session, std::move(request), std::move(respond), kind, work);
+}
+template <Response (*answer)(Caller& caller, const Request& request), Gateway::Kind kind = Gateway::Kind::kWaiting>
 void by_client(const Asker& asker, Request request, Respond respond) {
-  asker.gateway.ask(asker.session, std::move(request), std::move(respond), &Workers::waiting,
+  asker.gateway.ask(asker.session, std::move(request), std::move(respond), kind,
                     [](const std::shared_ptr<Caller>& caller, const Request& asked,
                        Respond answered) { answered(answer(*caller, asked)); });
-}
-template <Gateway::Work work>
-void by_waiting_client(const Asker& asker, Request request, Respond respond) {
-  asker.gateway.ask(asker.session, std::move(request), std::move(respond), &Workers::waiting, work);
-}
-// That never wait.
-template <Gateway::Work work>
-void by_quick_client(const Asker& asker, Request request, Respond respond) {
-  asker.gateway.ask(asker.session, std::move(request), std::move(respond), &Workers::quick, work);
 }
 
 inline Response json(std::string text, int status = 200) {

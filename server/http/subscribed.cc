@@ -35,6 +35,8 @@ void take(const std::shared_ptr<Caller>& caller, const Request& request, Respond
                  "too many subscriptions are being consumed over HTTP at the same time"}));
   }
   if (!taken->is_open()) {
+    if (caller->workers().memory.limits_new_consumers())
+      return respond(problem({ErrorCode::kOverloaded, "the node is short of memory"}));
     const auto known = caller->admin().describe_subscription(topic, name);
     if (!known) return respond(problem(known.error()));
     taken->open(caller->client(), {.topic = topic,
@@ -44,7 +46,8 @@ void take(const std::shared_ptr<Caller>& caller, const Request& request, Respond
                                    .create = false,
                                    .key_ordered = known->key_ordered,
                                    .ack_timeout_ms = static_cast<std::uint32_t>(lease_ms),
-                                   .credit_messages = kMostAhead});
+                                   .credit_bytes = kMaxResponseBytes,
+.credit_messages = kMostAhead});
   }
   taken->take(count, wait_ms, std::move(respond));
 }
@@ -84,7 +87,7 @@ Response answer_taken(Caller& caller, const Request& request) {
 void add_subscribed(std::vector<Route>& routes) {
   const std::string subscription = below(kTopic, "/subscriptions/{subscription}");
   routes.insert(routes.end(),
-                {{"POST", subscription + "/take", by_waiting_client<take>,
+                {{"POST", subscription + "/take", by_async_client<take>,
                   "Receive messages, which you must acknowledge within lease_ms",
                   "count wait_ms lease_ms", "", "taken"},
                  {"POST", subscription + "/answers", by_client<answer_taken>,

@@ -11,7 +11,6 @@
 namespace andyx::server::http {
 namespace {
 
-constexpr std::size_t kMostBytes = 1'048'576;  // of an answer, about; one message may be larger
 constexpr std::uint64_t kSpareMs = 5'000;      // after which others may have the subscription
 constexpr std::uint64_t kRestMs = 100;         // and what nobody has taken yet
 
@@ -138,6 +137,8 @@ void TakenMessages::serve() {
         break;
       }
     }
+    if (consumer_) prefetched_.resize(consumer_->stats().buffered_bytes + batch_.size_bytes());
+    decompressed_.resize(batch_.decompressed_bytes());
   }
   for (auto& [wish, taken] : served) respond(wish, std::move(taken));
   if (failed) return fail_all(*failed);
@@ -158,13 +159,19 @@ void TakenMessages::rest_soon() {
 
 void TakenMessages::rest() {
   const std::lock_guard lock(mutex_);
+  // No event follows if requests have waited for memory.
+  if (std::exchange(short_of_memory_, false) && !wishes_.empty()) return serve_soon();
   if (!consumer_ || !wishes_.empty() || now_ms() < used_ms_ + kRestMs) return;
   client::InnerClient::leave_to_others(*consumer_);
 }
 
 Result<TakenMessages::Taken> TakenMessages::next(const Wish& wish) {
   Taken taken;
-  while (consumer_ && taken.to_return.size() < wish.count && taken.lines.size() < kMostBytes) {
+  while (consumer_ && taken.to_return.size() < wish.count && taken.lines.size() < kMaxResponseBytes) {
+if (workers_.memory.limits_responses()) {
+short_of_memory_ = true;
+break;
+}
     client::Message message;
     if (batch_.next(message)) {
       const Id id{message.partition, message.offset, wish.id};
@@ -178,11 +185,17 @@ Result<TakenMessages::Taken> TakenMessages::next(const Wish& wish) {
       continue;
     }
     if (!batch_.status()) return std::unexpected(batch_.status().error());
+    if (workers_.memory.limits_decompression(decompressed_.bytes())) {
+      short_of_memory_ = true;
+      batch_ = {};
+      break;
+    }
     auto more = consumer_->poll(0);
     if (!more) return std::unexpected(more.error());
-    if (more->empty()) break;
     batch_ = std::move(*more);
+    if (batch_.empty()) break;
   }
+  taken.memory = workers_.memory.charge(MemoryKind::kResponses, taken.lines.size());
   if (!taken.to_return.empty()) used_ms_ = now_ms();
   return taken;
 }

@@ -68,6 +68,7 @@ class TakenMessages : public std::enable_shared_from_this<TakenMessages> {
   struct Taken {
     std::string lines;  // JSON, joined by commas
     std::vector<Answer> to_return;
+    MemoryCharge memory;
   };
   struct Given {
     std::uint64_t take = 0;
@@ -94,6 +95,9 @@ class TakenMessages : public std::enable_shared_from_this<TakenMessages> {
   bool opening_ = false;
   std::shared_ptr<client::Consumer> consumer_;
   client::MessageBatch batch_;  // what is left of it is next
+  MemoryCharge prefetched_ = workers_.memory.charge(MemoryKind::kHttp);
+  MemoryCharge decompressed_ = workers_.memory.charge(MemoryKind::kDecompressed);  // of `batch_`
+  bool short_of_memory_ = false;
   std::optional<Error> ended_;
   std::deque<Wish> wishes_;
   std::uint64_t next_id_ = 1;

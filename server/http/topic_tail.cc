@@ -7,20 +7,26 @@ namespace andyx::server::http {
 namespace {
 
 constexpr std::uint32_t kWaitMs = 10'000;
-constexpr std::uint32_t kChunkBytes = 65'536;  // what each slow reader may keep
+constexpr std::uint32_t kChunkBytes = 65'536;  // as stored, but at least one batch
 
 TopicTail::Chunk chunk_of(std::uint32_t partition, Offset offset,
-                          Result<client::ReadResult>& read) {
+                          Result<client::ReadResult>& read, HttpMemory& memory) {
   TopicTail::Chunk chunk{.partition = partition, .next = offset, .messages = {}, .error = {}};
   if (!read) {
     chunk.error = read.error();
     return chunk;
   }
+  MemoryCharge decompressed = memory.charge(MemoryKind::kDecompressed);
+  chunk.memory = memory.charge(MemoryKind::kResponses);
   client::Message message;
   while (read->messages.next(message)) {
+    decompressed.resize(read->messages.decompressed_bytes());
     std::string line;
     cli::append_message(line, cli::Print::kJson, message);
+    chunk.memory.resize(chunk.memory.bytes() + line.size());
     chunk.messages.emplace_back(message.offset, std::move(line));
+    chunk.next = message.offset + 1;
+    if (chunk.memory.bytes() >= kMaxResponseBytes) return chunk;
   }
   if (!read->messages.status())
     chunk.error = read->messages.status().error();
@@ -33,10 +39,10 @@ TopicTail::Chunk chunk_of(std::uint32_t partition, Offset offset,
 
 void TopicTail::read(std::uint32_t partition, Offset offset, std::uint32_t wait_ms, Came came) {
   admin_.read(topic_, partition, offset, kChunkBytes, wait_ms,
-              [weak = weak_from_this(), &loop = workers_.loop, partition, offset,
+              [weak = weak_from_this(), &workers = workers_, partition, offset,
                came = std::move(came)](Result<client::ReadResult> read) {
-                loop.net_loop().post([weak, came, chunk = chunk_of(partition, offset, read)] {
-                  if (const auto self = weak.lock()) came(*self, chunk);
+workers.loop.net_loop().post([weak, came, chunk = chunk_of(partition, offset, read, workers.memory)]() mutable {
+                  if (const auto self = weak.lock()) came(*self, std::move(chunk));
                 });
               });
 }

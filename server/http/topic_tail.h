@@ -22,6 +22,7 @@ class TopicTail : public std::enable_shared_from_this<TopicTail> {
     Offset next = 0;                                       // behind it
     std::vector<std::pair<Offset, std::string>> messages;  // as JSON
     std::optional<Error> error;
+    MemoryCharge memory{};
   };
   class Follower {
    public:
@@ -35,6 +36,7 @@ class TopicTail : public std::enable_shared_from_this<TopicTail> {
       : workers_(workers), admin_(std::move(admin)), topic_(std::move(topic)) {}
 
   const std::string& topic() const { return topic_; }
+  HttpMemory& memory() const { return workers_.memory; }
   // Tells once: what comes from `offset` on.
   void ask(std::uint32_t partition, Offset offset, std::weak_ptr<Follower> follower);
 
