@@ -29,19 +29,49 @@ Response show_dead_letters(Caller& caller, const Request& request) {
                               {"next", next}}));
 }
 
+// Returns nothing if the field is missing.
+Result<std::optional<std::vector<client::DeadLetterId>>> ids_in(Input& body) {
+  if (!body.has("ids")) return std::nullopt;
+  std::vector<client::DeadLetterId> ids;
+  for (const std::string& text : body.texts("ids")) {
+    const auto id = cli::parse_dead_letter_id(text);
+    if (!id) return std::unexpected(id.error());
+    ids.push_back(*id);
+  }
+  return ids;
+}
+
+// An error after some progress is only a note, so that the client learns the count.
+Response handled(const char* name, std::uint64_t count, const Status& status) {
+  if (!status && count == 0) return problem(status.error());
+  return json(cli::json_line({{name, count}, {"note", status ? "" : status.error().message}}));
+}
+
 Response send_back(Caller& caller, const Request& request) {
   Input body = Input::body(request);
-  const auto subscription = body.text("subscription");
-  const auto count = body.number("count", 1, kMostRedriven);
+  const auto ids = ids_in(body);
+  if (!ids) return problem(ids.error());
+  const cli::Redrive wanted{
+      .topic = level_path(request),
+      .subscription = body.text("subscription"),
+      .count = body.number("count", 1, kMostRedriven).value_or(kMostRedriven),
+      .ids = *ids,
+      .only_failed_subscription = body.flag("only_failed_subscription").value_or(false)};
   if (auto good = body.finish(); !good) return problem(good.error());
-  const std::string topic = level_path(request);
-  if (auto there = caller.admin().describe_topic(topic); !there) return problem(there.error());
-  const cli::Redriven done = cli::redrive(
-      caller.client(),
-      {.topic = topic, .subscription = subscription, .count = count.value_or(kMostRedriven)});
-  if (!done.status && done.sent == 0) return problem(done.status.error());
-  return json(cli::json_line(
-      {{"redriven", done.sent}, {"note", done.status ? "" : done.status.error().message}}));
+  if (auto there = caller.admin().describe_topic(wanted.topic); !there)
+    return problem(there.error());
+  const cli::Redriven done = cli::redrive(caller.client(), wanted);
+  return handled("redriven", done.sent, done.status);
+}
+
+Response discard(Caller& caller, const Request& request) {
+  Input body = Input::body(request);
+  const auto ids = ids_in(body);
+  if (!ids) return problem(ids.error());
+  if (auto good = body.finish(); !good) return problem(good.error());
+  if (!*ids) return problem({ErrorCode::kBadArgument, "body field 'ids' is required"});
+  const auto done = caller.client().dead_letters(level_path(request)).discard(**ids);
+  return handled("discarded", done.count, done.status);
 }
 
 }  // namespace
@@ -53,7 +83,9 @@ void add_dead_letters(std::vector<Route>& routes) {
       {{"GET", dead_letters, by_client<show_dead_letters>,
         "Get the number and location of the topic's dead letters", "", "", "dead_letters"},
        {"POST", dead_letters + "/redrive", by_client<send_back>,
-        "Redrive dead letters to their source topic", "", "redrive", "redriven"}});
+        "Redrive dead letters to their source topic", "", "redrive", "redriven"},
+       {"POST", dead_letters + "/discard", by_client<discard>,
+        "Mark dead letters as handled without redriving them", "", "discard", "discarded"}});
 }
 
 }  // namespace andyx::server::http

@@ -40,7 +40,8 @@ struct Found {
   std::size_t searched_bytes = 0;  // after decompression
 
   bool is_enough(const Wanted& wanted) const {
-    return count >= wanted.count || text.size() >= kMaxResponseBytes || searched_bytes >= kMostSearchedBytes;
+    return count >= wanted.count || text.size() >= kMaxResponseBytes ||
+           searched_bytes >= kMostSearchedBytes;
   }
 };
 
@@ -73,12 +74,14 @@ std::string text_of(client::Message message, std::size_t preview) {
 std::size_t searched_size(const client::Message& message) {
   constexpr std::size_t kFramingBytes = 8;
   std::size_t bytes = kFramingBytes + message.payload.size() + message.key.value_or("").size();
-  for (const auto& [name, value] : message.headers) bytes += kFramingBytes + name.size() + value.size();
+  for (const auto& [name, value] : message.headers)
+    bytes += kFramingBytes + name.size() + value.size();
   return bytes;
 }
 
 // As many as are wanted; `next` behind the last one.
-Status add_all(Found& found, client::ReadResult& read, const Wanted& wanted, Offset& next, HttpMemory& memory) {
+Status add_all(Found& found, client::ReadResult& read, const Wanted& wanted, Offset& next,
+               HttpMemory& memory) {
   MemoryCharge decompressed = memory.charge(MemoryKind::kDecompressed);
   client::Message message;
   while (!found.is_enough(wanted)) {
@@ -263,7 +266,8 @@ Response fetch_one(Caller& caller, const Request& request) {
     return problem({ErrorCode::kOffsetOutOfRange,
                     "no message has been stored yet at offset " + std::to_string(offset)});
   }
-  const MemoryCharge decompressed = caller.workers().memory.charge(MemoryKind::kDecompressed, read->messages.decompressed_bytes());
+  const MemoryCharge decompressed = caller.workers().memory.charge(
+      MemoryKind::kDecompressed, read->messages.decompressed_bytes());
   Response response{.type = "application/octet-stream", .body = std::string(message.payload)};
   if (message.key) add_field(response.fields, "Andyx-Key", *message.key);
   for (const client::Header& header : message.headers) {
@@ -296,7 +300,8 @@ void add_messages(std::vector<Route>& routes) {
   const std::string messages = below(kTopic, "/messages");
   routes.insert(
       routes.end(),
-      {{"GET", messages, by_async_client<fetch, Gateway::Kind::kReading>, "Read stored messages without a subscription",
+      {{"GET", messages, by_async_client<fetch, Gateway::Kind::kReading>,
+        "Read stored messages without a subscription",
         "from next partition count wait_ms format key preview partial", "", "messages"},
        {"GET", messages + "/stream", by_async_client<follow>,
         "Stream messages as server-sent events", "from next partition", "", "events"},

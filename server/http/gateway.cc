@@ -231,7 +231,7 @@ void Caller::close_unused(std::uint64_t now) {
 Gateway::Gateway(Node& node, CoreLoop& loop)
     : workers_(new Workers{.node = node,
                            .loop = loop,
-.memory = {node.memory, *node.governor},
+                           .memory = {node.memory, *node.governor},
                            .waiting = {kWaitingWorkers, kMostQueued},
                            .quick = {kQuickWorkers, kMostQueued}}) {}
 
@@ -248,7 +248,8 @@ void Gateway::close() {
 }
 
 std::shared_ptr<Caller> Gateway::caller_of(const Session& session, std::string_view tenant) {
-  const bool of_tenant = session.access().tenants_have_quotas() && tenant_has_quotas(session.image(), tenant);
+  const bool of_tenant =
+      session.access().tenants_have_quotas() && tenant_has_quotas(session.image(), tenant);
   const std::string name = std::string(of_tenant ? tenant : "") + '/' + name_of(session);
   const std::lock_guard lock(mutex_);
   if (closed_) return nullptr;
@@ -289,13 +290,16 @@ struct Gateway::Job {
   MemoryCharge reserved{};  // for what it reads
   bool has_waited = false;
 
-  void reject() { respond(problem({ErrorCode::kOverloaded, "too many HTTP requests are in progress"})); }
+  void reject() {
+    respond(problem({ErrorCode::kOverloaded, "too many HTTP requests are in progress"}));
+  }
 };
 
 void Gateway::ask(const Session& session, Request request, Respond respond, Kind kind, Work work) {
   auto caller = caller_of(session, request.place("tenant"));
   auto body = memory().charge_request(request.body.size());
-  submit(std::make_shared<Job>(Job{std::move(caller), std::move(request), std::move(respond), kind, work, std::move(body)}));
+  submit(std::make_shared<Job>(
+      Job{std::move(caller), std::move(request), std::move(respond), kind, work, std::move(body)}));
 }
 
 void Gateway::submit(const std::shared_ptr<Job>& job) {

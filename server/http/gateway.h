@@ -1,7 +1,7 @@
 // HTTP requests for messages go through an embedded client, which finds the nodes that have the
 // partitions and follows them after a failover. There is one client for each identity, with the
-// permissions and quotas of that identity. A quota throttles a client as a whole, so an identity has
-// another client for each tenant that has quotas.
+// permissions and quotas of that identity. A quota throttles a client as a whole, so an identity
+// has another client for each tenant that has quotas.
 #pragma once
 
 #include <atomic>
@@ -43,7 +43,7 @@ class TopicTail;
 // What the callers of a node share.
 struct Workers {
   Node& node;
-  CoreLoop& loop;    // which answers by HTTP
+  CoreLoop& loop;  // which answers by HTTP
   HttpMemory memory;
   ReadPool waiting;  // for what waits for the cluster
   ReadPool quick;    // for what waits for nothing
@@ -142,7 +142,7 @@ class Gateway {
   bool reserve_for_reading(const std::shared_ptr<Job>& job);
   // Returns null if there are too many.
   std::shared_ptr<Caller> caller_of(const Session& session, std::string_view tenant);
-  bool make_room();                                           // with the mutex
+  bool make_room();  // with the mutex
 
   // Ends after the callers, and those who still hold one: connections of the loop do.
   const std::unique_ptr<Workers> workers_;

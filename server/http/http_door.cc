@@ -127,7 +127,8 @@ void HttpConnection::report_input() {
     unread_.shrink_to_fit();
   const bool busy = answering_ || congested_ || body_waits_;
   const std::size_t received = unread_.size() + parser_.body_bytes();
-  memory_.set_received(unread_.capacity() + parser_.body_bytes() + request_.body.size(), busy ? 0 : received);
+  memory_.set_received(unread_.capacity() + parser_.body_bytes() + request_.body.size(),
+                       busy ? 0 : received);
   const std::size_t allowance = busy ? memory_.receive_allowance() : 0;
   if (body_waits_ || unread_.size() >= (allowance == 0 ? kMostUnreadBytes : allowance))
     connection_->pause_reading();
@@ -211,13 +212,15 @@ void HttpConnection::answer() {
   release_body();
   handle({session_, door_.gateway()}, std::move(request),
          [&door = door_, id = session_.id()](Response response) {
-           MemoryCharge memory = door.loop().node().memory.charge(MemoryKind::kResponses, response.body.size());
-door.loop().run_or_post([&door, id, response = std::move(response), memory = std::move(memory)]() mutable {
-             if (auto* found = door.find(id))
-               found->respond(std::move(response));
-             else if (response.not_taken)
-               response.not_taken();
-           });
+           MemoryCharge memory =
+               door.loop().node().memory.charge(MemoryKind::kResponses, response.body.size());
+           door.loop().run_or_post(
+               [&door, id, response = std::move(response), memory = std::move(memory)]() mutable {
+                 if (auto* found = door.find(id))
+                   found->respond(std::move(response));
+                 else if (response.not_taken)
+                   response.not_taken();
+               });
          });
 }
 

@@ -23,7 +23,9 @@ namespace andyx::server::http {
 class HttpDoor;
 
 // Answers one request after the other.
-class HttpConnection final : public net::ConnectionHandler, private LiveBody::Out, private ConnectionMemory::Owner {
+class HttpConnection final : public net::ConnectionHandler,
+                             private LiveBody::Out,
+                             private ConnectionMemory::Owner {
  public:
   HttpConnection(HttpDoor& door, std::uint64_t id, std::unique_ptr<net::Connection> connection);
 

@@ -35,6 +35,7 @@ class Input {
     if (!value) refuse(name, "must be one of " + choices.words());
     return value;
   }
+  bool has(const std::string& name) { return find(name) != nullptr; }
   std::vector<std::string> texts(const std::string& name);
   // Of an object whose names are not known here: each with its value as text, "" for null.
   Fields all();

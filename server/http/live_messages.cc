@@ -53,7 +53,8 @@ class LiveMessages final : public LiveBody,
   void came(const TopicTail::Chunk& chunk) override {
     const std::size_t index = chunk.partition - positions_.first;
     rests_[index] = true;
-    if (!takes_ || tail_->memory().limits_responses()) return;  // asked for again when there is room
+    if (!takes_ || tail_->memory().limits_responses())
+      return;  // asked for again when there is room
     std::string text;
     for (const auto& [offset, line] : chunk.messages) {
       positions_.next[index] = offset + 1;
@@ -87,7 +88,7 @@ class LiveMessages final : public LiveBody,
     Workers& workers = caller_->workers();
     const auto partition = positions_.first + static_cast<std::uint32_t>(index);
     caller_->submit([weak = weak_from_this(), &loop = workers.loop, admin = caller_->admin(),
-                            topic = tail_->topic(), partition, index, error]() mutable {
+                     topic = tail_->topic(), partition, index, error]() mutable {
       const auto start = admin.lookup_offset(topic, partition, client::Start::earliest());
       loop.net_loop().post([weak, start, index, error] {
         const auto self = weak.lock();

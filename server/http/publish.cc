@@ -72,8 +72,8 @@ class Publishing : public std::enable_shared_from_this<Publishing> {
         respond_(std::move(respond)),
         outcomes_(wanted_.messages.count()),
         // The producer keeps a second copy of the messages.
-        memory_(caller_->workers().memory.charge_request(
-            2 * wanted_.messages.size_bytes() + outcomes_.size() * kBytesPerOutcome)) {}
+        memory_(caller_->workers().memory.charge_request(2 * wanted_.messages.size_bytes() +
+                                                         outcomes_.size() * kBytesPerOutcome)) {}
 
   void begin() {
     left_ = outcomes_.size();
@@ -222,7 +222,8 @@ void publish(const std::shared_ptr<Caller>& caller, const Request& request, Resp
 }  // namespace
 
 void add_publishing(std::vector<Route>& routes) {
-  routes.push_back({"POST", below(kTopic, "/messages"), by_async_client<publish, Gateway::Kind::kQuick>,
+  routes.push_back({"POST", below(kTopic, "/messages"),
+                    by_async_client<publish, Gateway::Kind::kQuick>,
                     "Produce one message, or several with format=json or format=lines",
                     "acks body_format", "messages", "stored"});
 }

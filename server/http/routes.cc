@@ -23,6 +23,7 @@ std::vector<Route> make_routes() {
   };
   add_levels(routes);
   add_topics(routes);
+  add_subscriptions(routes);
   add_messages(routes);
   add_subscribed(routes);
   add_overviews(routes);

@@ -39,6 +39,7 @@ std::size_t most_body_bytes(std::string_view method, std::string_view path);
 // ---- What the routes of one kind add to the table
 void add_levels(std::vector<Route>& routes);
 void add_topics(std::vector<Route>& routes);
+void add_subscriptions(std::vector<Route>& routes);
 void add_overviews(std::vector<Route>& routes);
 void add_operations(std::vector<Route>& routes);
 void add_dead_letters(std::vector<Route>& routes);
@@ -69,7 +70,8 @@ template <Gateway::Work work, Gateway::Kind kind = Gateway::Kind::kWaiting>
 void by_async_client(const Asker& asker, Request request, Respond respond) {
   asker.gateway.ask(asker.session, std::move(request), std::move(respond), kind, work);
 }
-template <Response (*answer)(Caller& caller, const Request& request), Gateway::Kind kind = Gateway::Kind::kWaiting>
+template <Response (*answer)(Caller& caller, const Request& request),
+          Gateway::Kind kind = Gateway::Kind::kWaiting>
 void by_client(const Asker& asker, Request request, Respond respond) {
   asker.gateway.ask(asker.session, std::move(request), std::move(respond), kind,
                     [](const std::shared_ptr<Caller>& caller, const Request& asked,

@@ -7,6 +7,7 @@
 
 #include "clients/text/show_text.h"
 #include "protocol/base/limits.h"
+#include "server/broker/node.h"
 #include "server/http/input.h"
 #include "server/http/routes.h"
 #include "server/http/taken_messages.h"
@@ -23,8 +24,7 @@ void take(const std::shared_ptr<Caller>& caller, const Request& request, Respond
   const auto count = static_cast<std::uint32_t>(query.number("count", 1, 1'000).value_or(10));
   const auto wait_ms = static_cast<std::uint32_t>(
       std::max(kLeastWaitMs, query.number("wait_ms", 0, kMostWaitMs).value_or(0)));
-  const auto lease_ms =
-      query.number("lease_ms", 1'000, limits::kMaxAckTimeoutMs).value_or(kLeaseMs);
+  const auto lease_ms = query.number("lease_ms", 1'000, limits::kMaxAckTimeoutMs);
   if (auto good = query.finish(); !good) return respond(problem(good.error()));
   if (auto good = Input::body(request).finish(); !good) return respond(problem(good.error()));
   const std::string topic = level_path(request), name = name_in(request, "subscription");
@@ -39,15 +39,24 @@ void take(const std::shared_ptr<Caller>& caller, const Request& request, Respond
       return respond(problem({ErrorCode::kOverloaded, "the node is short of memory"}));
     const auto known = caller->admin().describe_subscription(topic, name);
     if (!known) return respond(problem(known.error()));
-    taken->open(caller->client(), {.topic = topic,
-                                   .subscription = name,
-                                   .type = known->type,
-                                   .mode = known->mode,
-                                   .create = false,
-                                   .key_ordered = known->key_ordered,
-                                   .ack_timeout_ms = static_cast<std::uint32_t>(lease_ms),
-                                   .credit_bytes = kMaxResponseBytes,
-.credit_messages = kMostAhead});
+    const bool inherits_lease = known->delivery.ack_timeout_ms.value_or(0) > 0;
+    client::ConsumerOptions options{
+        .topic = topic,
+        .subscription = name,
+        .create = false,
+        .ack_timeout_ms =
+            static_cast<std::uint32_t>(lease_ms.value_or(inherits_lease ? 0 : kLeaseMs)),
+        .credit_bytes = kMaxResponseBytes,
+        .credit_messages = kMostAhead,
+        // The response to an acknowledgement promises that it is durable, so nothing is gained.
+        .max_unconfirmed_acks = 0};
+    // Otherwise, the consumer adopts these, and so follows a change of the subscription.
+    if (caller->workers().node.controller->image()->feature_level < FeatureLevel::kSafeDefaults) {
+      options.type = known->type;
+      options.mode = known->mode;
+      options.key_ordered = known->key_ordered;
+    }
+    taken->open(caller->client(), std::move(options));
   }
   taken->take(count, wait_ms, std::move(respond));
 }
@@ -55,11 +64,13 @@ void take(const std::shared_ptr<Caller>& caller, const Request& request, Respond
 Response answer_taken(Caller& caller, const Request& request) {
   Input body = Input::body(request);
   const auto delay_ms = body.number("delay_ms", 0, limits::kMaxRedeliveryDelayMs).value_or(0);
+  const std::string reason = body.text("reason").value_or("");
   const std::pair<const char*, client::AnswerKind> kinds[] = {
       {"acknowledge", client::AnswerKind::kAcknowledge},
       {"skip", client::AnswerKind::kSkip},
       {"return", client::AnswerKind::kUnacknowledge},
-      {"extend", client::AnswerKind::kExtend}};
+      {"extend", client::AnswerKind::kExtend},
+      {"dead_letter", client::AnswerKind::kDeadLetter}};
   std::vector<TakenMessages::Answer> answers;
   for (const auto& [name, kind] : kinds) {
     for (const std::string& id : body.texts(name)) {
@@ -76,8 +87,8 @@ Response answer_taken(Caller& caller, const Request& request) {
   }
   if (auto good = body.finish(); !good) return problem(good.error());
   const auto taken = caller.taken(level_path(request), name_in(request, "subscription"));
-  const auto settled =
-      taken ? taken->answer(answers) : fail(ErrorCode::kShuttingDown, "the node is shutting down");
+  const auto settled = taken ? taken->answer(answers, reason)
+                             : fail(ErrorCode::kShuttingDown, "the node is shutting down");
   if (!settled) return problem(settled.error());
   return json(cli::json_line({{"confirmed", settled->confirmed}, {"late", settled->late}}));
 }
@@ -86,13 +97,14 @@ Response answer_taken(Caller& caller, const Request& request) {
 
 void add_subscribed(std::vector<Route>& routes) {
   const std::string subscription = below(kTopic, "/subscriptions/{subscription}");
-  routes.insert(routes.end(),
-                {{"POST", subscription + "/take", by_async_client<take>,
-                  "Receive messages, which you must acknowledge within lease_ms",
-                  "count wait_ms lease_ms", "", "taken"},
-                 {"POST", subscription + "/answers", by_client<answer_taken>,
-                  "Acknowledge, skip or return received messages, or extend their lease", "",
-                  "answers", "settled"}});
+  routes.insert(
+      routes.end(),
+      {{"POST", subscription + "/take", by_async_client<take>,
+        "Receive messages, which you must acknowledge within lease_ms", "count wait_ms lease_ms",
+        "", "taken"},
+       {"POST", subscription + "/answers", by_client<answer_taken>,
+        "Acknowledge, skip, return or dead-letter received messages, or extend their lease", "",
+        "answers", "settled"}});
 }
 
 }  // namespace andyx::server::http

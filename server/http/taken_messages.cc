@@ -11,8 +11,8 @@
 namespace andyx::server::http {
 namespace {
 
-constexpr std::uint64_t kSpareMs = 5'000;      // after which others may have the subscription
-constexpr std::uint64_t kRestMs = 100;         // and what nobody has taken yet
+constexpr std::uint64_t kSpareMs = 5'000;  // after which others may have the subscription
+constexpr std::uint64_t kRestMs = 100;     // and what nobody has taken yet
 
 }  // namespace
 
@@ -31,7 +31,6 @@ void TakenMessages::open(const client::Client& client, client::ConsumerOptions o
   {
     const std::lock_guard lock(mutex_);
     if (std::exchange(opening_, true) || consumer_) return;
-    lease_ms_ = options.ack_timeout_ms;
     used_ms_ = now_ms();
   }
   // The consumer's mutex is held meanwhile: nothing of it may end there.
@@ -167,13 +166,19 @@ void TakenMessages::rest() {
 
 Result<TakenMessages::Taken> TakenMessages::next(const Wish& wish) {
   Taken taken;
-  while (consumer_ && taken.to_return.size() < wish.count && taken.lines.size() < kMaxResponseBytes) {
-if (workers_.memory.limits_responses()) {
-short_of_memory_ = true;
-break;
-}
+  while (consumer_ && taken.to_return.size() < wish.count &&
+         taken.lines.size() < kMaxResponseBytes) {
+    if (workers_.memory.limits_responses()) {
+      short_of_memory_ = true;
+      break;
+    }
     client::Message message;
     if (batch_.next(message)) {
+      const std::uint32_t lease_ms = consumer_->ack_timeout_ms();
+      // The next consumer has the default lease.
+      if (lease_ms == 0)
+        return fail(ErrorCode::kOverloaded, "the subscription's ack timeout has been turned off",
+                    "Send the request again.");
       const Id id{message.partition, message.offset, wish.id};
       std::string line;
       cli::append_message(line, cli::Print::kJson, message);
@@ -181,7 +186,7 @@ break;
       taken.lines += taken.lines.empty() ? "" : ",";
       taken.lines += "{\"id\":\"" + id.text() + "\"," + line.substr(1);
       taken.to_return.push_back({.kind = client::AnswerKind::kGiveBack, .id = id});
-      given_[{id.partition, id.offset}] = {wish.id, now_ms() + lease_ms_};
+      given_[{id.partition, id.offset}] = {wish.id, now_ms() + lease_ms};
       continue;
     }
     if (!batch_.status()) return std::unexpected(batch_.status().error());
@@ -235,7 +240,8 @@ std::optional<TakenMessages::Id> TakenMessages::Id::parse(std::string_view text)
   return id;
 }
 
-Result<TakenMessages::Settled> TakenMessages::answer(const std::vector<Answer>& answers) {
+Result<TakenMessages::Settled> TakenMessages::answer(const std::vector<Answer>& answers,
+                                                     std::string_view reason) {
   const std::lock_guard answering(answering_);
   std::shared_ptr<client::Consumer> consumer;
   std::vector<Answer> ours;
@@ -248,7 +254,7 @@ Result<TakenMessages::Settled> TakenMessages::answer(const std::vector<Answer>& 
       if (given == given_.end() || given->second.take != one.id.take) continue;
       ours.push_back(one);
       if (one.kind == client::AnswerKind::kExtend)
-        given->second.until_ms = now_ms() + lease_ms_;
+        given->second.until_ms = now_ms() + consumer->ack_timeout_ms();
       else
         given_.erase(given);
     }
@@ -262,8 +268,13 @@ Result<TakenMessages::Settled> TakenMessages::answer(const std::vector<Answer>& 
         "whose lease has expired are redelivered.");
   }
   const client::ConsumerStats before = consumer->stats();
-  for (const Answer& one : ours)
-    consumer->answer(one.kind, one.id.partition, {one.id.offset, one.id.offset}, one.delay_ms);
+  for (const Answer& one : ours) {
+    const client::OffsetRange range{one.id.offset, one.id.offset};
+    if (one.kind == client::AnswerKind::kDeadLetter)
+      consumer->dead_letter(one.id.partition, range, reason);
+    else
+      consumer->answer(one.kind, one.id.partition, range, one.delay_ms);
+  }
   // Late acknowledgements are counted below; they do not fail the request.
   if (const auto flushed = consumer->flush_answers();
       !flushed && flushed.error().code != ErrorCode::kNotYours)

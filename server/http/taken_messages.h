@@ -52,8 +52,9 @@ class TakenMessages : public std::enable_shared_from_this<TakenMessages> {
     std::uint64_t confirmed = 0;
     std::uint64_t late = 0;  // they are delivered again, or were answered by somebody else
   };
-  // Waits until they are durable. kStaleAttach: nothing is taken here.
-  Result<Settled> answer(const std::vector<Answer>& answers);
+  // Waits until they are durable. kStaleAttach: nothing is taken here. `reason` is stored with
+  // dead letters.
+  Result<Settled> answer(const std::vector<Answer>& answers, std::string_view reason = {});
 
   bool ended();
   bool unused(std::uint64_t now_ms);
@@ -101,7 +102,6 @@ class TakenMessages : public std::enable_shared_from_this<TakenMessages> {
   std::optional<Error> ended_;
   std::deque<Wish> wishes_;
   std::uint64_t next_id_ = 1;
-  std::uint32_t lease_ms_ = 0;
   std::map<std::pair<std::uint32_t, Offset>, Given> given_;  // and not answered
   std::uint64_t used_ms_ = 0;
 };

@@ -9,8 +9,8 @@ namespace {
 constexpr std::uint32_t kWaitMs = 10'000;
 constexpr std::uint32_t kChunkBytes = 65'536;  // as stored, but at least one batch
 
-TopicTail::Chunk chunk_of(std::uint32_t partition, Offset offset,
-                          Result<client::ReadResult>& read, HttpMemory& memory) {
+TopicTail::Chunk chunk_of(std::uint32_t partition, Offset offset, Result<client::ReadResult>& read,
+                          HttpMemory& memory) {
   TopicTail::Chunk chunk{.partition = partition, .next = offset, .messages = {}, .error = {}};
   if (!read) {
     chunk.error = read.error();
@@ -38,13 +38,15 @@ TopicTail::Chunk chunk_of(std::uint32_t partition, Offset offset,
 }  // namespace
 
 void TopicTail::read(std::uint32_t partition, Offset offset, std::uint32_t wait_ms, Came came) {
-  admin_.read(topic_, partition, offset, kChunkBytes, wait_ms,
-              [weak = weak_from_this(), &workers = workers_, partition, offset,
-               came = std::move(came)](Result<client::ReadResult> read) {
-workers.loop.net_loop().post([weak, came, chunk = chunk_of(partition, offset, read, workers.memory)]() mutable {
-                  if (const auto self = weak.lock()) came(*self, std::move(chunk));
-                });
-              });
+  admin_.read(
+      topic_, partition, offset, kChunkBytes, wait_ms,
+      [weak = weak_from_this(), &workers = workers_, partition, offset,
+       came = std::move(came)](Result<client::ReadResult> read) {
+        workers.loop.net_loop().post(
+            [weak, came, chunk = chunk_of(partition, offset, read, workers.memory)]() mutable {
+              if (const auto self = weak.lock()) came(*self, std::move(chunk));
+            });
+      });
 }
 
 void TopicTail::ask(std::uint32_t partition, Offset offset, std::weak_ptr<Follower> follower) {

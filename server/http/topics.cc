@@ -1,15 +1,12 @@
-// Topics, their named producers and subscriptions.
+// Topics and their named producers.
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "clients/text/show.h"
-#include "clients/text/start_check.h"
 #include "protocol/base/limits.h"
 #include "server/api/named_producers.h"
-#include "server/api/subscriptions.h"
 #include "server/api/topics.h"
-#include "server/broker/subscription/subscription_start.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
@@ -17,7 +14,6 @@
 namespace andyx::server::http {
 namespace {
 
-using client::SubscriptionInfo;
 using client::TopicInfo;
 
 // ---- Topics ----
@@ -127,110 +123,6 @@ void delete_producer(AdminCall& call) {
   call.run(delete_named_producer, then_removed(ErrorCode::kUnknownProducer));
 }
 
-// ---- Subscriptions ----
-
-using Described = std::shared_ptr<const SubscriptionDescription>;
-
-std::string subscription_text(const Described& subscription) {
-  return cli::subscription_json(client_value(client::subscription_info, *subscription));
-}
-
-// Describes the subscriptions from `index` on, because their lag is known to the mains.
-void describe_each(AdminCall& call, const std::shared_ptr<std::vector<SubscriptionInfo>>& infos,
-                   std::size_t index, const std::string& next) {
-  if (index == infos->size())
-    return call.respond(json(with_next(cli::subscriptions_json(*infos), next)));
-  call.name = (*infos)[index].name;
-  call.run(server::describe_subscription, [=](AdminCall& same, const Result<Described>& one) {
-    if (one) (*infos)[index] = client_value(client::subscription_info, **one);
-    describe_each(same, infos, index + 1, next);
-  });
-}
-
-void list_subscriptions(AdminCall& call) {
-  Input query = Input::query(call.request);
-  const Page page = Page::of(query);
-  if (call.failed(query.finish())) return;
-  call.run(server::list_subscriptions, [page](AdminCall& same, const auto& topic) {
-    if (same.failed(topic)) return;
-    const auto infos = std::make_shared<std::vector<SubscriptionInfo>>();
-    for (const SubscriptionRecord& record : (*topic)->subscriptions)
-      infos->push_back(client_value(client::subscription_info, **topic, record));
-    const std::string next = page.cut(*infos, [](const SubscriptionInfo& one) { return one.name; });
-    describe_each(same, infos, 0, next);
-  });
-}
-
-void describe_subscription(AdminCall& call) {
-  call.run(server::describe_subscription, then_show(subscription_text));
-}
-
-// Continues with `next`, unless `start` is an offset beyond the end of the topic.
-template <typename Next>
-void check_start(AdminCall& call, client::Start start, std::optional<std::uint32_t> partition,
-                 Next next) {
-  if (start.kind != client::Start::Kind::kOffset) return next(call);
-  call.run(describe_topic, [=](AdminCall& same, const Result<TopicDescription>& topic) {
-    if (!same.failed(topic) &&
-        !same.failed(cli::check_start(client_value(client::topic_info, *topic), start, partition)))
-      next(same);
-  });
-}
-
-// Once more: it is as it was, where that is what is asked for.
-void put_subscription(AdminCall& call) {
-  Input body = Input::body(call.request);
-  const auto type = body.choice("type", tools::type_choices());
-  const auto mode = body.choice("mode", tools::mode_choices());
-  const auto from = body.start("from").value_or(client::Start::latest());
-  const auto key_ordered = body.flag("key_ordered");
-  if (call.failed(body.finish())) return;
-  const auto start = client::start_of(from);
-  const auto spec = subscription_spec(
-      call.name,
-      static_cast<protocol::SubscriptionType>(type.value_or(client::SubscriptionType::kUnique)),
-      static_cast<protocol::SubscriptionMode>(mode.value_or(client::SubscriptionMode::kResilient)),
-      &start, key_ordered.value_or(false));
-  if (call.failed(spec)) return;
-  const auto created = [=](AdminCall& same, const Result<Described>& made) {
-    if (made || (made.error().code != ErrorCode::kSubscriptionExists &&
-                 made.error().code != ErrorCode::kSubscriptionConflict))
-      return then_show(subscription_text, 201)(same, made);
-    same.run(server::describe_subscription,
-             [=](AdminCall& again, const Result<Described>& existing) {
-               if (again.failed(existing)) return;
-               const SubscriptionInfo now = client_value(client::subscription_info, **existing);
-               const bool matches = type.value_or(now.type) == now.type &&
-                                    mode.value_or(now.mode) == now.mode &&
-                                    key_ordered.value_or(now.key_ordered) == now.key_ordered;
-               again.respond(matches ? json(cli::subscription_json(now)) : problem(made.error()));
-             });
-  };
-  check_start(call, from, std::nullopt,
-              [=](AdminCall& same) { same.run(create_subscription, created, *spec); });
-}
-
-void delete_subscription(AdminCall& call) {
-  call.run(server::delete_subscription, then_removed(ErrorCode::kUnknownSubscription));
-}
-
-void reset_subscription(AdminCall& call) {
-  Input body = Input::body(call.request);
-  const auto to = body.start("to");
-  const auto partition = body.number("partition", 0, limits::kMaxPartitionsPerTopic);
-  if (call.failed(body.finish())) return;
-  if (!to)
-    return call.respond(
-        problem({ErrorCode::kBadArgument,
-                 "body field 'to' is required: earliest, latest, offset:N or a time"}));
-  const auto only =
-      partition ? std::optional(static_cast<std::uint32_t>(*partition)) : std::nullopt;
-  check_start(call, *to, only, [=](AdminCall& same) {
-    same.run(server::reset_subscription, then_continue(describe_subscription),
-             client::start_of(*to), only ? static_cast<std::int32_t>(*only) : -1);
-  });
-}
-
 }  // namespace
 
 void show_topic(AdminCall& call) { call.run(describe_topic, then_show(topic_text)); }
@@ -238,8 +130,6 @@ void show_topic(AdminCall& call) { call.run(describe_topic, then_show(topic_text
 void add_topics(std::vector<Route>& routes) {
   const std::string topics = below(kComponent, "/topics"), topic(kTopic);
   const std::string producers = topic + "/producers", producer = producers + "/{producer}";
-  const std::string subscriptions = topic + "/subscriptions",
-                    subscription = subscriptions + "/{subscription}";
   routes.insert(
       routes.end(),
       {{"GET", topics, by_api<list_topics>, "List topics", "limit after", "", "topics"},
@@ -257,19 +147,7 @@ void add_topics(std::vector<Route>& routes) {
         "producer"},
        {"POST", producer, by_api<put_producer>, "Same as PUT", "", "new_producer", "producer"},
        {"DELETE", producer, by_api<delete_producer>,
-        "Delete the named producer and disconnect its instances"},
-       {"GET", subscriptions, by_api<list_subscriptions>, "List subscriptions", "limit after", "",
-        "subscriptions"},
-       {"GET", subscription, by_api<describe_subscription>,
-        "Describe the subscription, including its position, lag and consumers", "", "",
-        "subscription"},
-       {"PUT", subscription, by_api<put_subscription>, "Create the subscription", "",
-        "new_subscription", "subscription"},
-       {"POST", subscription, by_api<put_subscription>, "Same as PUT", "", "new_subscription",
-        "subscription"},
-       {"DELETE", subscription, by_api<delete_subscription>, "Delete the subscription"},
-       {"POST", subscription + "/reset", by_api<reset_subscription>,
-        "Reset the subscription to another position", "", "reset", "subscription"}});
+        "Delete the named producer and disconnect its instances"}});
 }
 
 }  // namespace andyx::server::http

@@ -212,6 +212,17 @@ def test_a_subscription_says_why_it_stands_still_and_moves(server, look, topic):
     expect(page.get_by_role("row", name="billing")).to_contain_text("12")
 
 
+def test_a_queue_is_created_and_shown_with_its_settings(server, look, topic):
+    page = look(server.url, f"{AT}/{topic}/subscriptions")
+    press(page, "New subscription")
+    dialog(page).get_by_label("Name").fill("workers")
+    dialog(page).get_by_label("Type").first.select_option("queue")
+    submit(page, "Create")
+    expect(page.get_by_role("row", name="workers")).to_contain_text("queue")
+    page.get_by_role("link", name="workers").click()
+    expect(page.locator(".about")).to_contain_text("queue; ack timeout 1 min")
+
+
 def test_a_subscription_in_normal_operation_is_not_shown_as_blocked(server, look, topic):
     subscription = f"{TOPIC}/{topic}/subscriptions/s"
     server.ask("PUT", subscription, {"type": "shared", "mode": "nonresilient", "from": "earliest"})

@@ -1,7 +1,7 @@
 // Who consumes what, how far behind, and what nobody could consume.
 import { Problem, ask, partsOf, pathOf } from "./ask.js";
 import { askUser, button, chart, goTo, link, paged, problemBox, record, refreshed, stateOf, table } from "./parts.js";
-import { count, counted, duration, shortName, time } from "./text.js";
+import { count, counted, duration, kindOf, retriesOf, shortName, time } from "./text.js";
 
 const kMostLagging = 500; // that the server lists
 
@@ -120,7 +120,7 @@ export const Subscription = {
     const order = one.key_ordered ? ", key-ordered" : "";
     return h("div", [
       head,
-      h("p", { class: "about" }, `${one.type}, ${one.mode}${order}; created ${time(one.created)}`),
+      h("p", { class: "about" }, `${kindOf(one)}${order}${retriesOf(one)}; created ${time(one.created)}`),
       problemBox(h, this.problem),
       ...this.blocked(h),
       chart(h, this.lag, { label: "Lag", text: counted(one.lag_messages, "message") }),

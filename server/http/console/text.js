@@ -122,3 +122,18 @@ export function hexDump(data) {
 export function fromBase64(text) {
   return Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0));
 }
+
+// A queue has only one mode, so its mode is not shown.
+export function kindOf(subscription) {
+  return subscription.type === "queue" ? "queue" : `${subscription.type}, ${subscription.mode}`;
+}
+
+// Returns the delivery settings that are turned on, each after a semicolon.
+export function retriesOf({ ack_timeout_ms, backoff_ms, max_deliveries }) {
+  const parts = [
+    ack_timeout_ms && `ack timeout ${duration(ack_timeout_ms)}`,
+    backoff_ms && `back-off from ${duration(backoff_ms)}`,
+    max_deliveries && `dead letter after ${counted(max_deliveries, "failure")}`,
+  ];
+  return parts.filter(Boolean).map((part) => `; ${part}`).join("");
+}

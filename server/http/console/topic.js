@@ -3,7 +3,7 @@ import { ask, pathOf } from "./ask.js";
 import { Settings } from "./levels.js";
 import { Messages } from "./messages.js";
 import { askUser, button, goTo, link, problemBox, refreshed, stateOf, table } from "./parts.js";
-import { bytes, count, counted, duration, shortName, subject } from "./text.js";
+import { bytes, count, counted, duration, kindOf, shortName, subject } from "./text.js";
 
 const tabs = { "": "Messages", partitions: "Partitions", subscriptions: "Subscriptions", producers: "Producers", settings: "Settings" };
 
@@ -92,12 +92,13 @@ export const Topic = {
     createSubscription() {
       const fields = [
         { name: "name", label: "Name" },
-        { name: "type", label: "Type", options: ["unique", "failover", "shared"], hint: "unique: a single consumer; failover: one active consumer with others on standby; shared: all consumers share the messages" },
-        { name: "mode", label: "Mode", options: ["resilient", "nonresilient"], hint: "resilient: one message in flight per partition; nonresilient: many messages in flight" },
+        { name: "type", label: "Type", options: ["unique", "failover", "shared", "queue"], hint: "unique: a single consumer; failover: one active consumer with others on standby; shared: all consumers share the messages; queue: shared, with retries and dead letters" },
+        { name: "mode", label: "Mode", options: ["resilient", "nonresilient"], hint: "resilient: one message in flight per partition; nonresilient: many messages in flight. A queue is always nonresilient." },
         { name: "from", label: "From", options: ["latest", "earliest"] },
       ];
       const run = async ({ name, ...rest }) => {
         const body = Object.fromEntries(Object.entries(rest).filter(([, value]) => value));
+        if (body.type === "queue") delete body.mode;
         await ask("PUT", `${this.path}/subscriptions/${encodeURIComponent(name)}`, { body });
       };
       askUser({ title: "New subscription", fields, action: "Create", run });
@@ -127,7 +128,7 @@ export const Topic = {
     subscriptionsTab(h) {
       const columns = [
         { title: "Subscription", cell: (one) => link(h, one.subscription, "subscriptions", ...this.parts, one.subscription) },
-        { title: "Type", wide: true, cell: (one) => `${one.type}, ${one.mode}` },
+        { title: "Type", wide: true, cell: (one) => kindOf(one) },
         { title: "Lag", right: true, cell: (one) => count(one.lag_messages) },
         { title: "Oldest", right: true, cell: (one) => (one.lag_ms ? duration(one.lag_ms) : "–") },
         { title: "Consumers", right: true, cell: (one) => one.consumers.length },

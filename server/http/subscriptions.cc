@@ -1,0 +1,187 @@
+// The administration of subscriptions. Their messages are in subscribed.cc.
+#include "server/api/subscriptions.h"
+
+#include <limits>
+#include <string>
+#include <vector>
+
+#include "clients/text/show.h"
+#include "clients/text/start_check.h"
+#include "protocol/base/limits.h"
+#include "server/api/topics.h"
+#include "server/broker/subscription/subscription_start.h"
+#include "server/core/metadata/subscription_rules.h"
+#include "server/http/admin_call.h"
+#include "server/http/input.h"
+#include "server/http/page.h"
+
+namespace andyx::server::http {
+namespace {
+
+using client::SubscriptionInfo;
+using Described = std::shared_ptr<const SubscriptionDescription>;
+
+std::string subscription_text(const Described& subscription) {
+  return cli::subscription_json(client_value(client::subscription_info, *subscription));
+}
+
+// Describes the subscriptions from `index` on, because their lag is known to the mains.
+void describe_each(AdminCall& call, const std::shared_ptr<std::vector<SubscriptionInfo>>& infos,
+                   std::size_t index, const std::string& next) {
+  if (index == infos->size())
+    return call.respond(json(with_next(cli::subscriptions_json(*infos), next)));
+  call.name = (*infos)[index].name;
+  call.run(server::describe_subscription, [=](AdminCall& same, const Result<Described>& one) {
+    if (one) (*infos)[index] = client_value(client::subscription_info, **one);
+    describe_each(same, infos, index + 1, next);
+  });
+}
+
+void list_subscriptions(AdminCall& call) {
+  Input query = Input::query(call.request);
+  const Page page = Page::of(query);
+  if (call.failed(query.finish())) return;
+  call.run(server::list_subscriptions, [page](AdminCall& same, const auto& topic) {
+    if (same.failed(topic)) return;
+    const auto infos = std::make_shared<std::vector<SubscriptionInfo>>();
+    for (const SubscriptionRecord& record : (*topic)->subscriptions)
+      infos->push_back(client_value(client::subscription_info, **topic, record));
+    const std::string next = page.cut(*infos, [](const SubscriptionInfo& one) { return one.name; });
+    describe_each(same, infos, 0, next);
+  });
+}
+
+void describe_subscription(AdminCall& call) {
+  call.run(server::describe_subscription, then_show(subscription_text));
+}
+
+// Continues with `next`, unless `start` is an offset beyond the end of the topic.
+template <typename Next>
+void check_start(AdminCall& call, client::Start start, std::optional<std::uint32_t> partition,
+                 Next next) {
+  if (start.kind != client::Start::Kind::kOffset) return next(call);
+  call.run(describe_topic, [=](AdminCall& same, const Result<TopicDescription>& topic) {
+    if (!same.failed(topic) &&
+        !same.failed(cli::check_start(client_value(client::topic_info, *topic), start, partition)))
+      next(same);
+  });
+}
+
+// Reads the properties that a body specifies.
+SubscriptionAlteration properties_in(Input& body) {
+  const auto type = body.choice("type", tools::type_choices());
+  const auto mode = body.choice("mode", tools::mode_choices());
+  const auto key_ordered = body.flag("key_ordered");
+  const auto setting = [&body](const char* name, std::uint64_t max) {
+    const auto value = body.number(name, 0, max);
+    return value ? static_cast<std::int64_t>(*value) : -1;
+  };
+  const bool queue = type == client::SubscriptionType::kQueue;
+  const auto default_mode =
+      queue ? client::SubscriptionMode::kNonresilient : client::SubscriptionMode::kResilient;
+  return {.set_type = type.has_value(),
+          .type = queue ? protocol::SubscriptionType::shared
+                        : static_cast<protocol::SubscriptionType>(
+                              type.value_or(client::SubscriptionType::kUnique)),
+          .queue = queue,
+          .set_mode = mode.has_value(),
+          .mode = static_cast<protocol::SubscriptionMode>(mode.value_or(default_mode)),
+          .set_key_ordered = key_ordered.has_value(),
+          .key_ordered = key_ordered.value_or(false),
+          .delivery = {.ack_timeout_ms = setting("ack_timeout_ms", limits::kMaxAckTimeoutMs),
+                       .backoff_ms = setting("backoff_ms", limits::kMaxRedeliveryDelayMs),
+                       .max_backoff_ms = setting("max_backoff_ms", limits::kMaxRedeliveryDelayMs),
+                       .max_deliveries =
+                           setting("max_deliveries", std::numeric_limits<std::uint32_t>::max())}};
+}
+
+// Returns whether `existing` has every property that is specified. A queue counts as shared.
+bool has_properties(const SubscriptionRecord& existing, const SubscriptionAlteration& wanted) {
+  return (!wanted.set_type || wanted.type == existing.type) &&
+         (!wanted.queue || existing.delivery.queue) &&
+         (!wanted.set_mode || wanted.mode == existing.mode) &&
+         (!wanted.set_key_ordered || wanted.key_ordered == existing.key_ordered) &&
+         changed_policy(existing.delivery, wanted.delivery).value_or(DeliveryPolicy{}) ==
+             existing.delivery;
+}
+
+// Once more: it is as it was, where that is what is asked for.
+void put_subscription(AdminCall& call) {
+  Input body = Input::body(call.request);
+  const SubscriptionAlteration wanted = properties_in(body);
+  const auto from = body.start("from").value_or(client::Start::latest());
+  if (call.failed(body.finish())) return;
+  const auto start = client::start_of(from);
+  const auto spec =
+      subscription_spec(call.name, wanted.type, wanted.mode, &start, wanted.key_ordered);
+  if (call.failed(spec)) return;
+  const auto created = [wanted](AdminCall& same, const Result<Described>& made) {
+    if (made || (made.error().code != ErrorCode::kSubscriptionExists &&
+                 made.error().code != ErrorCode::kSubscriptionConflict))
+      return then_show(subscription_text, 201)(same, made);
+    Error conflict = made.error();
+    conflict.specific_remedy =
+        "Omit the fields that differ, or change the subscription with PATCH.";
+    same.run(server::describe_subscription, [=](AdminCall& again, const Result<Described>& now) {
+      if (again.failed(now)) return;
+      again.respond(has_properties(*(*now)->record, wanted) ? json(subscription_text(*now))
+                                                            : problem(conflict));
+    });
+  };
+  check_start(call, from, std::nullopt, [=](AdminCall& same) {
+    same.run(create_subscription, created, *spec, wanted.queue, wanted.delivery);
+  });
+}
+
+void patch_subscription(AdminCall& call) {
+  Input body = Input::body(call.request);
+  const SubscriptionAlteration change = properties_in(body);
+  if (!call.failed(body.finish()))
+    call.run(alter_subscription, then_show(subscription_text), change);
+}
+
+void delete_subscription(AdminCall& call) {
+  call.run(server::delete_subscription, then_removed(ErrorCode::kUnknownSubscription));
+}
+
+void reset_subscription(AdminCall& call) {
+  Input body = Input::body(call.request);
+  const auto to = body.start("to");
+  const auto partition = body.number("partition", 0, limits::kMaxPartitionsPerTopic);
+  if (call.failed(body.finish())) return;
+  if (!to)
+    return call.respond(
+        problem({ErrorCode::kBadArgument,
+                 "body field 'to' is required: earliest, latest, offset:N or a time"}));
+  const auto only =
+      partition ? std::optional(static_cast<std::uint32_t>(*partition)) : std::nullopt;
+  check_start(call, *to, only, [=](AdminCall& same) {
+    same.run(server::reset_subscription, then_continue(describe_subscription),
+             client::start_of(*to), only ? static_cast<std::int32_t>(*only) : -1);
+  });
+}
+
+}  // namespace
+
+void add_subscriptions(std::vector<Route>& routes) {
+  const std::string subscriptions = below(kTopic, "/subscriptions"),
+                    subscription = subscriptions + "/{subscription}";
+  routes.insert(routes.end(),
+                {{"GET", subscriptions, by_api<list_subscriptions>, "List subscriptions",
+                  "limit after", "", "subscriptions"},
+                 {"GET", subscription, by_api<describe_subscription>,
+                  "Describe the subscription, including its position, lag and consumers", "", "",
+                  "subscription"},
+                 {"PUT", subscription, by_api<put_subscription>, "Create the subscription", "",
+                  "new_subscription", "subscription"},
+                 {"POST", subscription, by_api<put_subscription>, "Same as PUT", "",
+                  "new_subscription", "subscription"},
+                 {"PATCH", subscription, by_api<patch_subscription>,
+                  "Change the type, mode or delivery settings, and keep the position", "",
+                  "change_subscription", "subscription"},
+                 {"DELETE", subscription, by_api<delete_subscription>, "Delete the subscription"},
+                 {"POST", subscription + "/reset", by_api<reset_subscription>,
+                  "Reset the subscription to another position", "", "reset", "subscription"}});
+}
+
+}  // namespace andyx::server::http
