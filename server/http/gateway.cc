@@ -287,8 +287,7 @@ struct Gateway::Job {
   Kind kind{};
   Work work = nullptr;
   HttpMemory::RequestCharge body;
-  MemoryCharge reserved{};  // for what it reads
-  bool has_waited = false;
+  std::uint64_t session = 0;
 
   void reject() {
     respond(problem({ErrorCode::kOverloaded, "too many HTTP requests are in progress"}));
@@ -298,48 +297,50 @@ struct Gateway::Job {
 void Gateway::ask(const Session& session, Request request, Respond respond, Kind kind, Work work) {
   auto caller = caller_of(session, request.place("tenant"));
   auto body = memory().charge_request(request.body.size());
-  submit(std::make_shared<Job>(
-      Job{std::move(caller), std::move(request), std::move(respond), kind, work, std::move(body)}));
+  const auto job =
+      std::make_shared<Job>(Job{std::move(caller), std::move(request), std::move(respond), kind,
+                                work, std::move(body), session.id()});
+  if (!job->caller || (kind == Kind::kReading && waiting_reads_.size() >= kMostQueued))
+    return job->reject();
+  if (kind != Kind::kReading) return static_cast<void>(submit(job));
+  waiting_reads_.push_back(job);
+  start_reads();
 }
 
-void Gateway::submit(const std::shared_ptr<Job>& job) {
-  if (!job->caller) return job->reject();
-  const auto run = [this, job] {
+bool Gateway::submit(const std::shared_ptr<Job>& job, bool counted) {
+  const auto run = [this, job, counted] {
     thread_local const bool later = (come_later(), true);  // clients inherit it
     (void)later;
-    if (const auto connected = job->caller->connect(); !connected)
-      return job->respond(problem(connected.error()));
-    if (job->kind == Kind::kReading && !reserve_for_reading(job)) return;
-    job->work(job->caller, job->request, std::move(job->respond));
+    const bool postponed = job->kind == Kind::kReading && memory().limits_responses();
+    if (const auto connected = postponed ? Status{} : job->caller->connect(); !connected)
+      job->respond(problem(connected.error()));
+    else if (!postponed)
+      job->work(job->caller, job->request, std::move(job->respond));
+    if (!counted && !postponed) return;
+    workers_->loop.net_loop().post([this, counted, again = postponed ? job : nullptr] {
+      if (counted) --running_reads_;
+      if (again) waiting_reads_.push_front(again);
+      start_reads();
+    });
   };
-  if (!(job->kind == Kind::kQuick ? workers_->quick.submit(run) : job->caller->submit(run)))
-    job->reject();
+  const bool taken =
+      job->kind == Kind::kQuick ? workers_->quick.submit(run) : job->caller->submit(run);
+  if (!taken) job->reject();
+  return taken;
 }
 
-// Returns false if the job has to wait, and submits it again when memory is available. A job that a
-// quota may hold up keeps no reservation, because other clients would have to wait for it.
-bool Gateway::reserve_for_reading(const std::shared_ptr<Job>& job) {
-  constexpr std::size_t kBytes = limits::kMaxBatchBytes;
-  MemoryGate& gate = memory().send_gate();
-  if (job->reserved.bytes() > 0) return true;
-  if (job->has_waited ? gate.has_room(kBytes) : gate.is_open(kBytes)) {
-    if (!job->caller->has_quotas()) job->reserved = gate.charge(kBytes);
-    return true;
+// Reads reserve nothing from the node's share for responses, because the partition needs that share
+// to serve them. A read that a quota may hold up does not count, so that others need not wait for
+// it.
+void Gateway::start_reads() {
+  while (!waiting_reads_.empty() && !memory().limits_responses() &&
+         running_reads_ < memory().max_reads()) {
+    const auto job = std::move(waiting_reads_.front());
+    waiting_reads_.pop_front();
+    if (workers_->loop.find_session(job->session) == nullptr) continue;
+    const bool counted = !job->caller->has_quotas();
+    if (submit(job, counted) && counted) ++running_reads_;
   }
-  if (waiting_for_memory_ >= kMostQueued) {
-    job->reject();
-    return false;
-  }
-  ++waiting_for_memory_;
-  job->has_waited = true;
-  workers_->loop.net_loop().post([this, job, &gate] {
-    gate.wait(kBytes, workers_->loop.net_loop().now_ms(), [this, job](MemoryCharge room) {
-      --waiting_for_memory_;
-      if (!job->caller->has_quotas()) job->reserved = std::move(room);
-      submit(job);
-    });
-  });
-  return false;
 }
 
 void Gateway::every_second() {

@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -128,9 +129,11 @@ class Gateway {
     kReading,  // also needs memory for messages
   };
   HttpMemory& memory() { return workers_->memory; }
-  // Both on the loop.
+  // All three on the loop.
   void ask(const Session& session, Request request, Respond respond, Kind kind, Work work);
   void every_second();
+  // Starts the reads for which there is memory now. Call it periodically.
+  void start_reads();
 
  private:
   struct Known {
@@ -138,8 +141,8 @@ class Gateway {
     std::uint64_t used_ms = 0;
   };
   struct Job;
-  void submit(const std::shared_ptr<Job>& job);
-  bool reserve_for_reading(const std::shared_ptr<Job>& job);
+  // Returns false if the job was rejected. `counted`: it is one of `running_reads_`.
+  bool submit(const std::shared_ptr<Job>& job, bool counted = false);
   // Returns null if there are too many.
   std::shared_ptr<Caller> caller_of(const Session& session, std::string_view tenant);
   bool make_room();  // with the mutex
@@ -149,7 +152,9 @@ class Gateway {
   std::mutex mutex_;
   bool closed_ = false;
   std::map<std::string, Known> callers_;
-  std::atomic<std::size_t> waiting_for_memory_{0};
+  // These two belong to the loop.
+  std::deque<std::shared_ptr<Job>> waiting_reads_;
+  std::size_t running_reads_ = 0;
 };
 
 }  // namespace andyx::server::http

@@ -99,6 +99,7 @@ class HttpDoor final : public ListeningDoor<HttpConnection> {
   // Once, at the next short tick.
   void look_at(std::uint64_t id) { waiting_.insert(id); }
   void short_tick() override {
+    gateway_.start_reads();
     for (const std::uint64_t id : std::exchange(waiting_, {})) {
       if (auto* const connection = find(id)) connection->check_memory();
     }
