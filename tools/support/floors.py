@@ -42,7 +42,7 @@ SERVER = [
 ]
 CLIENT = [*ANSWERS, *PROTOCOL]
 # These folders and server/broker call each other, so they form one layer.
-BROKER_PARTS = ["server/broker/partition", "server/broker/replication", "server/broker/subscription"]
+BROKER_PARTS = ["server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/subscription"]
 
 # The only server files that may use the embedded client, which is how HTTP reaches the messages on other nodes.
 # Everything else calls server/api, and may use only the client's values and their text.
