@@ -23,7 +23,7 @@ enum class Rule : std::uint8_t {
   kNotStoredAppears,  // answered not_stored, and there
   kForeignBytes,      // never sent so
   kNotDelivered,      // stored, and some subscription never got it
-  kDeliveryOrder,     // first deliveries of an ordered subscription leave some out
+  kDeliveryOrder,     // first deliveries of an ordered subscription leave some out, or overtake
   kConfirmedAgain,    // delivered again although its answer was confirmed
   kNotRecovered,      // after healing, not everything was writable with full sets in time
   kObserverLeads,     // became main, and nobody forced it or made a whole copy of it first

@@ -24,9 +24,10 @@ Record record_of(MessageId id, Offset offset, std::uint32_t partition = 0) {
 
 // Builds a history by hand.
 struct Scene {
-  History history{Cast{.partitions = 2,
-                       .subscriptions = {{"ordered", Order::kPartition}, {"shared", Order::kNone}},
-                       .readers = {{"one"}, {"two"}, {"last", true}, {"last too", true}}}};
+  History history{
+      Cast{.partitions = 2,
+           .subscriptions = {{"ordered", Order::kPartition, true}, {"shared", Order::kNone}},
+           .readers = {{"one"}, {"two"}, {"last", true}, {"last too", true}}}};
 
   void send(MessageId id) { history.add(Sent{.id = id, .content = record_of(id, 0).content}); }
   void send_committed(MessageId id, Offset offset, std::uint32_t partition = 0) {
@@ -263,6 +264,22 @@ TEST_CASE("first deliveries that leave one out are caught where order is promise
   }
   scene.read_at_the_end({record_of(id_of(0), 0), record_of(id_of(1), 1)});
   scene.expect(Rule::kDeliveryOrder, 2);  // 1 before 0, and 0 after 1
+}
+
+TEST_CASE("a message that overtakes a failed one in a resilient subscription is caught") {
+  Scene scene;
+  const std::vector log{record_of(id_of(0), 0), record_of(id_of(1), 1)};
+  for (const Record& record : log) scene.send_committed(record.id, record.offset);
+  scene.history.add(Delivered{.subscription = kOrdered, .record = log[0], .fails = true});
+  SUBCASE("it overtakes") {
+    scene.deliver(kOrdered, log[1], 0);
+    scene.end(log);
+    scene.expect(Rule::kDeliveryOrder);
+  }
+  SUBCASE("it follows the retry") {
+    scene.end(log);
+    scene.expect_nothing();
+  }
 }
 
 TEST_CASE("a delivery after its answer was confirmed is caught") {

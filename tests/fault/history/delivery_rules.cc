@@ -33,6 +33,7 @@ void DeliveryRules::delivered(const Delivered& event) {
   Places& of_partition = places(event.subscription, partition);
   if (of_partition.size() <= offset) of_partition.resize(offset + 1);
   Place& place = of_partition[offset];
+  place.succeeded |= !event.fails;
   if (place.delivered) {
     judge_again(event, place);
     return;
@@ -44,6 +45,10 @@ void DeliveryRules::delivered(const Delivered& event) {
     findings_.add(Rule::kDeliveryOrder,
                   subscription.name + " gets " + place_text(partition, offset) +
                       " for the first time, and " + std::to_string(end) + " never came");
+  } else if (subscription.resilient && offset > 0 && !of_partition[offset - 1].succeeded) {
+    findings_.add(Rule::kDeliveryOrder, subscription.name + " gets " +
+                                            place_text(partition, offset) +
+                                            " while the message before it waits for a retry");
   }
   end = std::max(end, offset + 1);
 }

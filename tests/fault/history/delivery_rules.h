@@ -22,6 +22,7 @@ class DeliveryRules {
  private:
   struct Place {  // an offset of a partition, for one subscription
     bool delivered = false;
+    bool succeeded = false;          // an application has acknowledged or skipped it
     std::uint64_t confirmed_at = 0;  // 1 + its place in the history; 0: never
   };
   using Places = std::vector<Place>;

@@ -62,6 +62,7 @@ class Line {
     out_ << "delivered to " << cast_.subscriptions[e.subscription].name << " consumer "
          << e.consumer;
     record(e.record);
+    if (e.fails) out_ << " (nack)";
   }
   void operator()(const PollEmpty& e) {
     out_ << "nothing for consumer " << e.consumer << " since event " << e.events_before;

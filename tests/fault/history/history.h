@@ -69,6 +69,7 @@ struct Delivered {
   SubscriptionIndex subscription = 0;
   ConsumerId consumer = 0;
   Record record;
+  bool fails = false;  // the application responds with a nack
 };
 // A poll that began when `events_before` were recorded had nothing to give: whatever this consumer
 // gets later came in later.
@@ -128,6 +129,7 @@ struct Cast {
   struct Subscription {
     std::string name;
     Order order = Order::kNone;  // kNone or kPartition
+    bool resilient = false;      // a message is received only after the one before it has succeeded
   };
   struct Reader {
     std::string name;

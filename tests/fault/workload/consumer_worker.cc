@@ -94,7 +94,8 @@ bool ConsumerWorker::attach() {
                                       .mode = plan_.mode,
                                       .start = client::Start::earliest(),
                                       .key_ordered = plan_.key_ordered,
-                                      .answer_timeout_ms = kConfirmMs});
+                                      .answer_timeout_ms = kConfirmMs,
+                                      .max_unconfirmed_acks = plan_.max_unconfirmed_acks});
   if (!consumer) {
     stage_.history.add(
         Note{"cannot attach to " + plan_.subscription + ": " + consumer.error().message});
@@ -105,16 +106,26 @@ bool ConsumerWorker::attach() {
   return true;
 }
 
+client::AnswerKind ConsumerWorker::draw_answer() {
+  const std::uint64_t dice = random_() % 100;
+  if (dice < plan_.unacknowledge_percent) return client::AnswerKind::kUnacknowledge;
+  return dice < plan_.unacknowledge_percent + plan_.skip_percent ? client::AnswerKind::kSkip
+                                                                 : client::AnswerKind::kAcknowledge;
+}
+
 void ConsumerWorker::take(client::MessageBatch& batch) {
   std::vector<Event> events;
   client::Message message;
+  answers_.clear();
   while (batch.next(message)) {
+    answers_.push_back(draw_answer());
     events.push_back(
         Delivered{subscription_, id_,
                   Record{.partition = message.partition,
                          .offset = message.offset,
                          .id = id_in(message.payload).value_or(kNobody),
-                         .content = content_of(message.payload, message.key.value_or(""))}});
+                         .content = content_of(message.payload, message.key.value_or(""))},
+                  answers_.back() == client::AnswerKind::kUnacknowledge});
     progress_.note(message.partition, message.offset);
   }
   if (!batch.status()) {  // nothing of it was ever sent
@@ -128,24 +139,23 @@ void ConsumerWorker::take(client::MessageBatch& batch) {
 
 void ConsumerWorker::answer(const client::MessageBatch& batch) {
   const bool one_by_one = plan_.skip_percent + plan_.unacknowledge_percent > 0;
+  auto next = answers_.begin();
   for (const client::OffsetRange& range : batch.ranges()) {
     if (!one_by_one) {
       consumer_->answer(client::AnswerKind::kAcknowledge, batch.partition(), range);
       unconfirmed_.push_back({batch.partition(), range});
       continue;
     }
-    for (Offset offset = range.first; offset <= range.last; ++offset) {
-      const std::uint64_t dice = random_() % 100;
-      if (dice < plan_.unacknowledge_percent) {
+    for (Offset offset = range.first; offset <= range.last && next != answers_.end(); ++offset) {
+      const client::AnswerKind kind = *next++;
+      if (kind == client::AnswerKind::kUnacknowledge) {
         const auto delay_ms =
             random_() % 2 == 0 ? 0u : static_cast<std::uint32_t>(random_() % kLongestDelayMs);
         consumer_->answer(client::AnswerKind::kUnacknowledge, batch.partition(), {offset, offset},
                           delay_ms);
         continue;
       }
-      const bool skip = dice < plan_.unacknowledge_percent + plan_.skip_percent;
-      consumer_->answer(skip ? client::AnswerKind::kSkip : client::AnswerKind::kAcknowledge,
-                        batch.partition(), {offset, offset});
+      consumer_->answer(kind, batch.partition(), {offset, offset});
       unconfirmed_.push_back({batch.partition(), {offset, offset}});
     }
   }

@@ -24,6 +24,7 @@ struct ConsumerPlan {
   bool key_ordered = false;
   // Of 100 messages so many are skipped, and unacknowledged (with a delay, every second one).
   std::uint32_t skip_percent = 0, unacknowledge_percent = 0;
+  std::uint32_t max_unconfirmed_acks = client::ConsumerOptions{}.max_unconfirmed_acks;
 };
 
 // How far the consumers of one subscription have come. Any thread.
@@ -56,6 +57,7 @@ class ConsumerWorker {
   void run();
   bool attach();
   void take(client::MessageBatch& batch);
+  client::AnswerKind draw_answer();
   void answer(const client::MessageBatch& batch);
   void confirm();
 
@@ -67,6 +69,7 @@ class ConsumerWorker {
   std::mt19937_64 random_;
   std::optional<client::Client> client_;
   std::optional<client::Consumer> consumer_;
+  std::vector<client::AnswerKind> answers_;  // for the messages of the current batch
   std::vector<Settled> unconfirmed_;
   std::uint64_t refused_ = 0;  // messages, of ConsumerStats
   std::atomic<bool> stopping_{false};

@@ -26,8 +26,18 @@ std::vector<SubscriptionPlan> subscription_plans(bool light) {
       {.plan = {.subscription = "strict",
                 .mode = client::SubscriptionMode::kResilient,
                 .skip_percent = 10,
-                .unacknowledge_percent = 2},
+                .unacknowledge_percent = 2,
+                .max_unconfirmed_acks = 0},
        .order = Order::kPartition},
+      {.plan = {.subscription = "prefetching",
+                .type = Type::kFailover,
+                .mode = client::SubscriptionMode::kResilient,
+                .skip_percent = 10,
+                .unacknowledge_percent = 2},
+       .consumers = 2,
+       .order = Order::kPartition},
+      {.plan = {.subscription = "jobs", .type = Type::kQueue, .unacknowledge_percent = 2},
+       .consumers = 3},
       {.plan = {.subscription = "spare", .type = Type::kFailover},
        .consumers = 2,
        .order = Order::kPartition},
@@ -81,7 +91,8 @@ std::vector<ProducerPlan> producer_plans(const WorkloadOptions& options) {
 Cast cast_of(const WorkloadOptions& options) {
   Cast cast{.partitions = options.partitions, .subscriptions = {}, .readers = {}};
   for (const SubscriptionPlan& plan : subscription_plans(options.light)) {
-    cast.subscriptions.push_back({plan.plan.subscription, plan.order});
+    cast.subscriptions.push_back({plan.plan.subscription, plan.order,
+                                  plan.plan.mode == client::SubscriptionMode::kResilient});
   }
   for (const bool final : {false, true}) {
     for (std::size_t node = 1; node <= options.servers.size(); ++node) {
