@@ -9,6 +9,7 @@
 #include "protocol/batch/batch_slice.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/partition.h"
 #include "server/core/base/redrive_producer.h"
 #include "server/core/metadata/subscription_rules.h"
@@ -382,6 +383,11 @@ void Subscription::pump() {
     else
       sent += std::max(kTakeBytes, deliver(*want, batch));
   }
+  // If no consumer can take the rest now, it is cheaper to read it again than to hold it.
+  const bool holds_memory = read_ahead_[0].memory.bytes() + read_ahead_[1].memory.bytes() > 0;
+  if (holds_memory && sent < kPumpBytes &&
+      (streams_.empty() || partition_.loop().node().governor->limits_read_ahead()))
+    read_ahead_ = {};
   flush_all();
   end_outdated();
   mature();
@@ -392,13 +398,14 @@ void Subscription::pump() {
 
 SharedBytes Subscription::find_batch(const SubscriptionCore::Want& want) {
   if (const CachedBatch* cached = partition_.reader().cached(want.from)) return cached->bytes;
-  auto& ahead = read_ahead_[want.redelivery];
+  auto& [ahead, memory] = read_ahead_[want.redelivery];
   while (!ahead.empty()) {
     auto header = batch::read_header(ahead.front().span());
     if (header && header->base_offset <= want.from && want.from < header->end_offset())
       return ahead.front();
     ahead.pop_front();
   }
+  memory.resize(0);
   return {};
 }
 
@@ -527,8 +534,11 @@ void Subscription::fetch(const SubscriptionCore::Want& want) {
 void Subscription::fetched(const SubscriptionCore::Want& want,
                            Result<std::vector<SharedBytes>> read) {
   if (read && !read->empty()) {
-    read_ahead_[want.redelivery].assign(std::make_move_iterator(read->begin()),
-                                        std::make_move_iterator(read->end()));
+    std::size_t bytes = 0;
+    for (const SharedBytes& batch : *read) bytes += batch.size();
+    read_ahead_[want.redelivery] = {
+        {std::make_move_iterator(read->begin()), std::make_move_iterator(read->end())},
+        partition_.loop().node().memory.charge(MemoryKind::kReads, bytes)};
     core_.fetch_failed(want);  // wanted again at once, and found in the read-ahead
     pump();
     return;

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "protocol/batch/batch_reader.h"
+#include "server/base/memory_budget.h"
 #include "server/broker/session_events.h"
 #include "server/broker/subscription/dead_letters.h"
 #include "server/broker/subscription/stream_opened.h"
@@ -153,7 +154,11 @@ class Subscription {
   std::vector<StreamId> paused_;
   std::vector<Drain> drains_;
   // Batches from storage, ascending, one read's worth; of fresh messages, and of redeliveries.
-  std::array<std::deque<SharedBytes>, 2> read_ahead_;
+  struct ReadAhead {
+    std::deque<SharedBytes> batches;
+    MemoryCharge memory;
+  };
+  std::array<ReadAhead, 2> read_ahead_;
   std::vector<SubscriptionCore::DeliveredRange> taken_;         // reused
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // reads under way look at it
   std::uint64_t wake_at_ms_ = ~std::uint64_t{0};                // the earliest entry of Deadlines
