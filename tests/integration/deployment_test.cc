@@ -16,6 +16,7 @@
 
 #include "protocol/base/system_ca.h"
 #include "tests/integration/support/cli.h"
+#include "tests/skip.h"
 
 namespace andyx::test::deployment_test {
 namespace {
@@ -101,7 +102,7 @@ TEST_CASE_FIXTURE(NotifySocket, "the watchdog is not fed while an event loop is 
     CAPTURE(name);
     const pid_t thread = thread_named(server.process().pid(), name);
     if (::ptrace(PTRACE_SEIZE, thread, nullptr, nullptr) != 0) {
-      MESSAGE("skipped: ptrace is not permitted");
+      andyx::test::skip_case("ptrace is not permitted");
       return;
     }
     REQUIRE(::ptrace(PTRACE_INTERRUPT, thread, nullptr, nullptr) == 0);
