@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <iterator>
 #include <tuple>
 #include <utility>
@@ -22,6 +23,12 @@ constexpr std::size_t kMostCallers = 256, kMostProducers = 1'000, kMostTaken = 1
 constexpr std::size_t kMostFollowed = 500;  // partitions: each is a request that waits
 constexpr std::uint64_t kUnusedMs = 60'000;
 constexpr std::uint32_t kConnectMs = 2'000;
+
+// Each read can need the largest batch, and its thread's allocator keeps about as much afterwards.
+unsigned reading_threads(const MemoryGovernor& governor) {
+  const std::size_t batches = governor.gate(Share::kSend).limit_bytes() / limits::kMaxBatchBytes;
+  return static_cast<unsigned>(std::clamp<std::size_t>(batches, 2, kWaitingWorkers));
+}
 
 std::string key_of(const std::string& topic, client::Acks acks) {
   return std::string(tools::acks_choices().word_of(acks)) + ' ' + topic;
@@ -233,6 +240,7 @@ Gateway::Gateway(Node& node, CoreLoop& loop)
                            .loop = loop,
                            .memory = {node.memory, *node.governor},
                            .waiting = {kWaitingWorkers, kMostQueued},
+                           .reading = {reading_threads(*node.governor), kMostQueued},
                            .quick = {kQuickWorkers, kMostQueued}}) {}
 
 void Gateway::close() {
@@ -244,6 +252,7 @@ void Gateway::close() {
   }
   for (const auto& caller : callers) caller->close();
   workers_->quick.stop();
+  workers_->reading.stop();
   workers_->waiting.stop();
 }
 
@@ -302,44 +311,36 @@ void Gateway::ask(const Session& session, Request request, Respond respond, Kind
                                 work, std::move(body), session.id()});
   if (!job->caller || (kind == Kind::kReading && waiting_reads_.size() >= kMostQueued))
     return job->reject();
-  if (kind != Kind::kReading) return static_cast<void>(submit(job));
+  if (kind != Kind::kReading) return submit(job);
   waiting_reads_.push_back(job);
   start_reads();
 }
 
-bool Gateway::submit(const std::shared_ptr<Job>& job, bool counted) {
-  const auto run = [this, job, counted] {
+void Gateway::submit(const std::shared_ptr<Job>& job) {
+  const auto run = [this, job] {
     thread_local const bool later = (come_later(), true);  // clients inherit it
     (void)later;
-    const bool postponed = job->kind == Kind::kReading && memory().limits_responses();
-    if (const auto connected = postponed ? Status{} : job->caller->connect(); !connected)
+    if (job->kind == Kind::kReading && memory().limits_responses()) {
+      workers_->loop.net_loop().post([this, job] { waiting_reads_.push_back(job); });
+    } else if (const auto connected = job->caller->connect(); !connected) {
       job->respond(problem(connected.error()));
-    else if (!postponed)
+    } else {
       job->work(job->caller, job->request, std::move(job->respond));
-    if (!counted && !postponed) return;
-    workers_->loop.net_loop().post([this, counted, again = postponed ? job : nullptr] {
-      if (counted) --running_reads_;
-      if (again) waiting_reads_.push_front(again);
-      start_reads();
-    });
+    }
   };
-  const bool taken =
-      job->kind == Kind::kQuick ? workers_->quick.submit(run) : job->caller->submit(run);
+  const bool taken = job->kind == Kind::kQuick ? workers_->quick.submit(run)
+                     : job->kind == Kind::kReading && !job->caller->has_quotas()
+                         ? workers_->reading.submit(run)
+                         : job->caller->submit(run);
   if (!taken) job->reject();
-  return taken;
 }
 
 // Reads reserve nothing from the node's share for responses, because the partition needs that share
-// to serve them. A read that a quota may hold up does not count, so that others need not wait for
-// it.
+// to serve them. The number of their threads bounds their memory instead.
 void Gateway::start_reads() {
-  while (!waiting_reads_.empty() && !memory().limits_responses() &&
-         running_reads_ < memory().max_reads()) {
-    const auto job = std::move(waiting_reads_.front());
-    waiting_reads_.pop_front();
-    if (workers_->loop.find_session(job->session) == nullptr) continue;
-    const bool counted = !job->caller->has_quotas();
-    if (submit(job, counted) && counted) ++running_reads_;
+  if (waiting_reads_.empty() || memory().limits_responses()) return;
+  for (const auto& job : std::exchange(waiting_reads_, {})) {
+    if (workers_->loop.find_session(job->session) != nullptr) submit(job);
   }
 }
 

@@ -6,7 +6,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -47,6 +46,7 @@ struct Workers {
   CoreLoop& loop;  // which answers by HTTP
   HttpMemory memory;
   ReadPool waiting;  // for what waits for the cluster
+  ReadPool reading;  // for reads of stored messages
   ReadPool quick;    // for what waits for nothing
 };
 
@@ -141,8 +141,7 @@ class Gateway {
     std::uint64_t used_ms = 0;
   };
   struct Job;
-  // Returns false if the job was rejected. `counted`: it is one of `running_reads_`.
-  bool submit(const std::shared_ptr<Job>& job, bool counted = false);
+  void submit(const std::shared_ptr<Job>& job);
   // Returns null if there are too many.
   std::shared_ptr<Caller> caller_of(const Session& session, std::string_view tenant);
   bool make_room();  // with the mutex
@@ -152,9 +151,7 @@ class Gateway {
   std::mutex mutex_;
   bool closed_ = false;
   std::map<std::string, Known> callers_;
-  // These two belong to the loop.
-  std::deque<std::shared_ptr<Job>> waiting_reads_;
-  std::size_t running_reads_ = 0;
+  std::vector<std::shared_ptr<Job>> waiting_reads_;  // for memory; used only on the loop
 };
 
 }  // namespace andyx::server::http

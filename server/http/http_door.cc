@@ -17,6 +17,7 @@ constexpr std::uint64_t kRequestMs = 30'000;  // from its first byte to its last
 constexpr std::size_t kLeastBytesPerMs = 64;  // of a large one
 constexpr std::uint64_t kCongestedMs = 60'000;
 constexpr std::size_t kMostUnreadBytes = 256 * limits::kKiB;
+constexpr std::size_t kSendBytes = 512 * limits::kKiB;
 constexpr std::size_t kMostUnsentBytes = 512 * limits::kKiB;  // then nothing more is made for it
 
 // What reaches a connection from elsewhere. There are no consumers here.
@@ -230,7 +231,10 @@ bool HttpConnection::send(const std::string& text, std::string_view more) {
         {reinterpret_cast<const std::uint8_t*>(piece.data()), piece.size()});
   };
   memory_.set_queued(connection_->queued_bytes());
-  connection_->send({.head = bytes(text), .body = {}, .tail = bytes(more)});
+  // A buffer is freed only when all of it has been sent, so a large one would exceed its charge.
+  connection_->send({.head = bytes(text), .body = {}, .tail = bytes(more.substr(0, kSendBytes))});
+  for (std::size_t at = kSendBytes; at < more.size(); at += kSendBytes)
+    connection_->send({.head = bytes(more.substr(at, kSendBytes)), .body = {}, .tail = {}});
   memory_.set_queued(connection_->queued_bytes());
   if (connection_->queued_bytes() <= kMostUnsentBytes) return true;
   if (!std::exchange(congested_, true)) congested_ms_ = door_.loop().net_loop().now_ms();

@@ -2,10 +2,8 @@
 // Thread-safe. It must outlive its charges.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 
-#include "protocol/base/limits.h"
 #include "server/base/memory_budget.h"
 #include "server/broker/memory/memory_governor.h"
 
@@ -35,10 +33,6 @@ class HttpMemory {
   // ---- Messages for clients
 
   MemoryCharge charge(MemoryKind kind, std::size_t bytes = 0) { return node_.charge(kind, bytes); }
-  // Returns how many reads may run concurrently, each of which can need the largest batch.
-  std::size_t max_reads() const {
-    return std::max<std::size_t>(send_gate_.limit_bytes() / limits::kMaxBatchBytes, 1);
-  }
   // Returns whether no more messages may be turned into responses.
   bool limits_responses() const { return send_gate_.used_bytes() >= send_gate_.limit_bytes(); }
   // Returns whether a consumer that holds `own_bytes` must not decompress another batch.
