@@ -9,16 +9,14 @@
 namespace andyx::batch {
 namespace {
 
-Result<SharedBytes> stamped_slice(ByteSpan batch, std::uint32_t first, std::uint32_t count,
-                                  const ProducerStamp& stamp) {
-  auto reader = BatchReader::open(batch);
-  if (!reader) return std::unexpected(reader.error());
-  const Header& header = reader->header();
+Result<SharedBytes> stamped_slice(const BatchReader& reader, std::uint32_t first,
+                                  std::uint32_t count, const ProducerStamp& stamp) {
+  const Header& header = reader.header();
   assert(count > 0 && first < header.count && count <= header.count - first);
   BatchBuilder builder;
   Record record;
   for (std::uint32_t index = first; index < first + count; ++index) {
-    if (auto read = reader->read(index, record); !read) return std::unexpected(read.error());
+    if (auto read = reader.read(index, record); !read) return std::unexpected(read.error());
     const RecordInput copy{.key = record.key,
                            .payload = record.payload,
                            .headers = record.headers,
@@ -36,7 +34,13 @@ Result<SharedBytes> stamped_slice(ByteSpan batch, std::uint32_t first, std::uint
 }  // namespace
 
 Result<SharedBytes> slice_batch(ByteSpan batch, std::uint32_t first, std::uint32_t count) {
-  return stamped_slice(batch, first, count, {});
+  const auto reader = BatchReader::open(batch);
+  return reader ? slice_batch(*reader, first, count) : std::unexpected(reader.error());
+}
+
+Result<SharedBytes> slice_batch(const BatchReader& reader, std::uint32_t first,
+                                std::uint32_t count) {
+  return stamped_slice(reader, first, count, {});
 }
 
 Result<SharedBytes> batch_from(ByteSpan batch, Offset from) {
@@ -49,11 +53,13 @@ Result<SharedBytes> batch_from(ByteSpan batch, Offset from) {
   }
   const auto first = static_cast<std::uint32_t>(from - header->base_offset);
   std::uint32_t count = header->count - first;
-  auto slice = stamped_slice(batch, first, count,
+  const auto reader = BatchReader::open(batch);
+  if (!reader) return std::unexpected(reader.error());
+  auto slice = stamped_slice(*reader, first, count,
                              {header->producer_id, header->producer_epoch, header->sequence});
   while (!slice && slice.error().code == ErrorCode::kLimitReached && count > 1) {
     count /= 2;
-    slice = slice_batch(batch, first, count);
+    slice = slice_batch(*reader, first, count);
   }
   return slice;
 }

@@ -50,24 +50,21 @@ void PartitionSubscriptions::pass_lost(Subscription& subscription) const {
 }
 
 void PartitionSubscriptions::sync(bool lost_starts) {
-  const auto& of_topic = partition_.topic().subscriptions;
-  for (auto it = subscriptions_.begin(); it != subscriptions_.end();) {
-    if (auto record = of_topic.find(it->second->record().name); record && record->id == it->first) {
-      it->second->update(std::move(record));
-      ++it;
-      continue;
-    }
-    it->second->end({ErrorCode::kUnknownSubscription,
-                     partition_.describe() + ": the subscription was deleted"});
-    partition_.cursor_log().deleted(it->first);
-    it = subscriptions_.erase(it);
-  }
-  for (auto it = of_topic.begin(); it != of_topic.end(); ++it) {
-    if (subscriptions_.contains(it->id)) continue;
-    auto added =
-        subscriptions_.emplace(it->id, std::make_unique<Subscription>(partition_, it.item()));
+  const Records before = std::exchange(synced_, partition_.topic().subscriptions);
+  Records::each_difference(before, Records(synced_), [&](const auto& was, const auto& is) {
+    if (was && (!is || is->id != was->id)) remove(was->id);
+    if (!is) return;
+    if (Subscription* known = find(is->id)) return known->update(is);
+    auto added = subscriptions_.emplace(is->id, std::make_unique<Subscription>(partition_, is));
     start(*added.first->second, lost_starts);
-  }
+  });
+}
+
+void PartitionSubscriptions::remove(SubscriptionId id) {
+  subscriptions_.at(id)->end(
+      {ErrorCode::kUnknownSubscription, partition_.describe() + ": the subscription was deleted"});
+  partition_.cursor_log().deleted(id);
+  subscriptions_.erase(id);
 }
 
 void PartitionSubscriptions::start(const Subscription& subscription, bool lost_start) {
@@ -79,7 +76,10 @@ void PartitionSubscriptions::start(const Subscription& subscription, bool lost_s
     if (!start) return found->start_failed(start.error());
     found->start_at(*start);
     pass_lost(*found);
-    count_delayed();
+    if (partition_.due_index().oldest_delayed() != kNoOffset) return count_delayed();
+    // There is nothing to count, and count_delayed() would visit every other subscription.
+    found->core().begin_recount(partition_.core().committed_offset());
+    found->core().end_recount();
   };
   // Added to the topic after the subscription: all of it is the subscription's, however late this
   // is asked.
@@ -108,6 +108,7 @@ void PartitionSubscriptions::close(const Error& reason) {
   for (auto& [id, ready] : std::exchange(when_serving_, {})) ready(std::unexpected(reason));
   for (auto& [id, subscription] : subscriptions_) subscription->end(reason);
   subscriptions_.clear();
+  synced_ = {};
   delayed_.reset();
 }
 

@@ -59,12 +59,16 @@ class PartitionSubscriptions {
   std::optional<DueKey> first_uncounted_row() const;
 
  private:
+  using Records = decltype(Topic::subscriptions);
+
+  void remove(SubscriptionId id);
   std::vector<SubscriptionCore*> started_cores() const;
   void scan_delayed();
   void restore(const CursorLog::Content& cursors);
   void pass_lost(Subscription& subscription) const;
 
   Partition& partition_;
+  Records synced_;                         // as of the last sync()
   std::optional<DelayedCounter> delayed_;  // while the partition is served
   bool count_scheduled_ = false;
   std::vector<std::pair<SubscriptionId, std::move_only_function<void(Status)>>> when_serving_;

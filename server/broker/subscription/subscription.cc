@@ -339,6 +339,15 @@ namespace {
 constexpr std::size_t kPumpBytes = 1 * limits::kMiB;  // in one turn of the loop
 constexpr std::size_t kTakeBytes = 4 * limits::kKiB;  // what a batch counts for at least
 constexpr std::size_t kSmallFrameBytes = 256 * limits::kKiB;
+// Returns whether to send `messages` of a batch as `pieces` new batches. Delayed messages that
+// become due one by one would otherwise send their whole batch again and again.
+bool is_worth_slicing(const batch::Header& header, std::uint64_t messages, std::size_t pieces) {
+  constexpr std::size_t kPieceBytes = 128;  // the header and record table of a piece
+  if (pieces == 1) return 2 * messages <= header.count;
+  return 2 * (messages * header.body_bytes / header.count + pieces * kPieceBytes) <=
+         header.size_bytes;
+}
+
 constexpr std::size_t kReadAheadBytes = 1 * limits::kMiB;
 
 }  // namespace
@@ -457,8 +466,8 @@ std::size_t Subscription::deliver(const SubscriptionCore::Want& want, const Shar
   return bytes;
 }
 
-// The stream's share of a batch that has been divided: the whole batch, or less where it is a small
-// part, in one piece.
+// The stream's share of a batch that has been divided: the whole batch, or only its ranges if they
+// are a small part of it.
 Status Subscription::hand_over(Stream& stream, const batch::Header& header,
                                const SharedBytes& batch) {
   const TimeUs took_us = net::wall_time_us() - header.append_time_us;
@@ -467,16 +476,22 @@ Status Subscription::hand_over(Stream& stream, const batch::Header& header,
   Outgoing& out = stream.out;
   const std::uint64_t messages = std::exchange(out.messages, 0);
   out.charged_bytes += credit_charge(header.size_bytes, header.count, messages);
-  SharedBytes part = batch;
-  if (out.ranges.size() == out.first_range + 1 && 2 * messages <= header.count) {
-    auto slice = batch::slice_batch(
-        batch.span(), static_cast<std::uint32_t>(out.ranges.back().first() - header.base_offset),
-        static_cast<std::uint32_t>(messages));
-    if (!slice) return std::unexpected(slice.error());
-    part = std::move(*slice);
+  const auto ranges = std::span(out.ranges).subspan(out.first_range);
+  if (!is_worth_slicing(header, messages, ranges.size())) {
+    out.bytes += batch.size();
+    out.batches.push_back(batch);
+    return {};
   }
-  out.bytes += part.size();
-  out.batches.push_back(std::move(part));
+  const auto reader = batch::BatchReader::open(batch.span());
+  if (!reader) return std::unexpected(reader.error());
+  for (const protocol::OffsetRange& range : ranges) {
+    auto slice =
+        batch::slice_batch(*reader, static_cast<std::uint32_t>(range.first() - header.base_offset),
+                           static_cast<std::uint32_t>(range.last() - range.first() + 1));
+    if (!slice) return std::unexpected(slice.error());
+    out.bytes += slice->size();
+    out.batches.push_back(std::move(*slice));
+  }
   return {};
 }
 

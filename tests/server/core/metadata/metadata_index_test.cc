@@ -2,6 +2,7 @@
 
 #include <map>
 #include <random>
+#include <set>
 #include <vector>
 
 #include "server/core/metadata/shared_index.h"
@@ -34,6 +35,34 @@ void check_same(const Index& index, const std::map<int, std::uint64_t>& model) {
   }
   CHECK(expected == model.end());
   CHECK(index.content_hash() == sum);
+}
+
+TEST_CASE("the difference of two indexes names exactly the keys that changed, in order") {
+  const auto seed = std::random_device{}();
+  CAPTURE(seed);
+  std::mt19937 random(seed);
+  Index index;
+  for (int round = 0; round < 200; ++round) {
+    const Index before = index;
+    std::set<int> touched;
+    for (auto changes = random() % (round % 10 == 0 ? 400 : 4); changes > 0; --changes) {
+      const int key = static_cast<int>(random() % 2'000);
+      if (random() % 3 != 0)
+        index.put(std::make_shared<const Item>(Item{key, random()}));
+      else
+        index.erase(key);
+      touched.insert(key);
+    }
+    std::erase_if(touched, [&](int key) { return before.find(key) == index.find(key); });
+    std::vector<int> visited;
+    Index::each_difference(before, index, [&](const auto& was, const auto& is) {
+      const int key = (was ? was : is)->key;
+      CHECK(was == before.find(key));
+      CHECK(is == index.find(key));
+      visited.push_back(key);
+    });
+    REQUIRE(visited == std::vector<int>(touched.begin(), touched.end()));
+  }
 }
 
 TEST_CASE(
