@@ -8,11 +8,13 @@
 #include <cstdio>
 #include <cstdlib>
 #include <iostream>
+#include <limits>
 #include <memory>
 #include <string_view>
 #include <vector>
 
 #include "protocol/base/standard_files.h"
+#include "protocol/net/descriptor_reserve.h"
 #include "server/app/certs_command.h"
 #include "server/app/health_command.h"
 #include "server/app/metadata_command.h"
@@ -42,6 +44,17 @@ void mask_termination_signals(int how) {
   sigaddset(&signals, SIGTERM);
   sigaddset(&signals, SIGINT);
   pthread_sigmask(how, &signals, nullptr);
+}
+
+// Reserves descriptors for storage, and keeps max-connections low enough that a client normally
+// gets an error message before the listeners have to close connections without one.
+void divide_open_files(std::uint64_t files, andyx::server::Config& config) {
+  constexpr std::uint64_t kStorageFiles = 448;  // the tables and log files that it keeps open
+  files = std::min<std::uint64_t>(files, std::numeric_limits<int>::max());
+  const std::uint64_t usable = files - std::min(kStorageFiles, files * 3 / 8);
+  andyx::net::first_reserved_descriptor = static_cast<int>(usable);
+  config.max_connections = static_cast<std::uint32_t>(
+      std::min<std::uint64_t>(config.max_connections, usable - files / 8));
 }
 
 int report_failed_start(const andyx::Error& error) {
@@ -75,11 +88,7 @@ int main(int argc, char** argv) {
     return *parsed.exit_code;
   }
   auto files = net::prepare_process();
-  // Some files are for what is not a client: the database, other nodes.
-  if (files > 0) {
-    parsed.config.max_connections = static_cast<std::uint32_t>(
-        std::min<std::uint64_t>(parsed.config.max_connections, files - files / 8));
-  }
+  if (files > 0) divide_open_files(files, parsed.config);
   server::log::info("starting", {{"version", ANDYX_VERSION},
                                  {"cores", parsed.config.cores},
                                  {"open_files", files},

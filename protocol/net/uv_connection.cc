@@ -7,6 +7,7 @@
 #include <cstring>
 #include <utility>
 
+#include "protocol/net/descriptor_reserve.h"
 #include "protocol/net/duplicate_descriptor.h"
 
 namespace andyx::net {
@@ -346,9 +347,10 @@ std::optional<LooseConnection> UvConnection::let_go() {
   if (uv_fileno(reinterpret_cast<uv_handle_t*>(&tcp_), &fd) != 0) return std::nullopt;
   const int own = duplicate_descriptor(fd);
   if (own < 0) return std::nullopt;
+  LooseConnection loose(own);
+  if (is_reserved_descriptor(own)) return std::nullopt;
   handler_ = nullptr;
   abort(Error{ErrorCode::kConnectionLost, "the connection moved to another event loop"});
-  LooseConnection loose(own);
   loose.unread = std::move(unread_);
   return loose;
 }

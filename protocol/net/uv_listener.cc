@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "protocol/net/descriptor_reserve.h"
 #include "protocol/net/duplicate_descriptor.h"
 #include "protocol/net/uv_address.h"
 #include "protocol/net/uv_connection.h"
@@ -185,6 +186,12 @@ void ListenerState::called(int status) {
   if (core == nullptr) return;
   if (uv_accept(reinterpret_cast<uv_stream_t*>(&handle_), core->stream()) != 0) {
     core->abort(Error{ErrorCode::kConnectionLost, "the connection closed before it was accepted"});
+    return;
+  }
+  if (uv_os_fd_t fd = -1; uv_fileno(reinterpret_cast<uv_handle_t*>(core->tcp()), &fd) == 0 &&
+                          is_reserved_descriptor(fd)) {
+    core->abort(
+        Error{ErrorCode::kTooManyConnections, "the remaining file descriptors are reserved"});
     return;
   }
   auto connection = core->established();

@@ -202,9 +202,9 @@ void add_node_options(CLI::App& app, Config& config, RawOptions& raw) {
                "The value 0 means half of the machine's memory or three quarters of the cgroup's "
                "limit, whichever is less.",
                &kInBytes);
-  group.number("--max-connections", config.max_connections, 1, 1'000'000,
-               "Maximum number of concurrent client connections. It is capped at 7/8 of the hard "
-               "limit on open files (ulimit -Hn).");
+  group.number(
+      "--max-connections", config.max_connections, 1, 1'000'000,
+      "Maximum number of concurrent client connections. It is capped at 7/8 of the hard limit on open files, less up to 448 files that are reserved for storage.");
   group.number("--idle-timeout-ms", config.idle_timeout_ms, 1'000, 86'400'000,
                "Time after which a connection is closed if nothing is received on it.",
                &kInMilliseconds);

@@ -1,4 +1,4 @@
-log_lib = static_library('andyx_log', files('audit_log.cc', 'log.cc'),
+log_lib = static_library('andyx_log', files('audit_log.cc', 'log.cc', 'log_output.cc'),
   include_directories: server_inc, override_options: quickly_built, dependencies: [protocol_dep, spdlog, json])
 log_dep = declare_dependency(link_with: log_lib, include_directories: server_inc)
 

@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "server/base/log.h"
+#include "server/base/log_upkeep.h"
 #include "server/broker/mains.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/log_ids.h"
@@ -152,6 +153,7 @@ void CoreLoop::every_second() {
   if (!image_->identities.empty() || node_.jwt)
     for_each_session([now_us = net::wall_time_us(), fresh = check_metadata_age(node_)](
                          Session& session) { session.check_expiry(now_us, fresh); });
+  if (index_ == 0) log::catch_up();
   if (index_ == 0 && node_.audit) {
     if (const std::size_t lost = node_.audit->take_lost(); lost > 0)
       log::warn(

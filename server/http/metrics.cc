@@ -6,6 +6,7 @@
 
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/api/measures.h"
+#include "server/base/log_upkeep.h"
 #include "server/base/process_info.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
@@ -39,6 +40,9 @@ void write_node(MetricText& text, const Node& node) {
   text.family("andyx_connections", kGauge,
               "Number of open connections from clients and other nodes.");
   text.add(node.connections.load(std::memory_order_relaxed));
+  text.family("andyx_log_lines_dropped", kCounter,
+              "Number of log lines that were dropped because standard error did not accept them.");
+  text.add(number(log::dropped_lines()));
   text.family("andyx_controller", kGauge,
               "1 if this node is the cluster's controller, otherwise 0.");
   text.add(node.controller->leading() ? 1 : 0);
