@@ -34,6 +34,7 @@ class Server {
   // Stops at once where stop() was not called: nothing acknowledged is lost.
   ~Server();
 
+  Node& node() { return node_; }  // for adding a frontend
   const net::Address& address() const { return node_.address; }
   // Drains, syncs, closes: everything accepted is answered. Blocks for at most about 5 s.
   // Idempotent.

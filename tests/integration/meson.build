@@ -39,6 +39,10 @@ holding_consumer = executable('holding_consumer', files('support/holding_consume
   override_options: test_options,
   dependencies: clients_dep)
 
+line_server = executable('line_server', files('support/line_server.cc', '../server/api/line_protocol.cc'),
+  override_options: test_options,
+  dependencies: server_dep)
+
 clock_shim = shared_module('clock_shim', files('support/clock_shim.cc'))
 crash_shim = shared_module('crash_shim', files('support/crash_shim.cc'),
   include_directories: root_inc)
@@ -82,7 +86,8 @@ suites = {
   'access': 300,
   'cluster_access': 300,
   'quota': 300,
-  'request_matrix': 120,
+  'access_matrix': 300,
+  'isolation': 120,
   'failed_disk': 300,
   'file_damage': 900,
   'front_door': 300,
@@ -133,6 +138,13 @@ suites = {
   'http_proxy': 300,
   'http_syntax': 300,
   'jwt': 300,
+  # Queues, limits and installations.
+  'queue': 300,
+  'delivery_protocol': 300,
+  'http_queue': 300,
+  'http_limits': 300,
+  'memory': 300,
+  'deployment': 300,
 }
 suite_sources = []
 foreach suite, seconds : suites
@@ -147,7 +159,7 @@ foreach suite, seconds : suites
   test(suite, integration_tests,
     args: '--source-file=*/' + suite + '_test.cc',
     suite: 'integration', env: programs,
-    depends: [andyx_server, andyx_cli, andyx_bench, holding_consumer, clock_shim, crash_shim, failing_disk_shim, names_shim],
+    depends: [andyx_server, andyx_cli, andyx_bench, holding_consumer, line_server, clock_shim, crash_shim, failing_disk_shim, names_shim],
     timeout: seconds,
     priority: seconds)  # the longest first: several run at a time
 endforeach

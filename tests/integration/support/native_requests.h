@@ -1,5 +1,7 @@
-// Every request of the table, sent by everybody: who may not is refused, who may is not. A new
-// request is missing among the examples until somebody says what it looks like.
+// An example of every native request, and a connection that sends them. The examples change nothing
+// that another one depends on.
+#pragma once
+
 #include <doctest/doctest.h>
 
 #include <future>
@@ -12,18 +14,15 @@
 #include "clients/cpp/src/request.h"
 #include "protocol/batch/batch_builder.h"
 #include "protocol/link/proof.h"
-#include "server/native/requests.h"
 #include "tests/integration/support/cli.h"
 
-namespace andyx::test::request_matrix_test {
-namespace {
+namespace andyx::test::native_requests {
 
 using client::request;
 using protocol::Body;
-using server::Right;
 
-const std::string placed = "shop/orders/eu/placed";
-constexpr std::uint32_t kTopicId = 1;
+inline const std::string placed = "shop/orders/eu/placed";
+inline constexpr std::uint32_t kTopicId = 1;
 
 // One connection, on a loop of its own.
 class Asker final : client::LinkUser {
@@ -46,7 +45,7 @@ class Asker final : client::LinkUser {
   }
 
   // kOk: it was answered by something that is no error.
-  ErrorCode ask(const client::Fill& fill) {
+  std::future<ErrorCode> send(const client::Fill& fill) {
     auto answer = std::make_shared<std::promise<ErrorCode>>();
     auto code = answer->get_future();
     loop_->post([this, fill, answer] {
@@ -54,6 +53,10 @@ class Asker final : client::LinkUser {
         answer->set_value(reply ? ErrorCode::kOk : reply.error().code);
       });
     });
+    return code;
+  }
+  ErrorCode ask(const client::Fill& fill) {
+    auto code = send(fill);
     REQUIRE(code.wait_for(kGenerous) == std::future_status::ready);
     return code.get();
   }
@@ -84,7 +87,7 @@ client::Fill made(const Write& write) {
   return [write](Builder& builder) { return body_of(write(builder)); };
 }
 
-client::Fill produce_as(ProducerId producer) {
+inline client::Fill produce_as(ProducerId producer) {
   return made([producer](Builder& b) {
     batch::BatchBuilder records;
     REQUIRE(records.add({.payload = "x"}));
@@ -94,7 +97,7 @@ client::Fill produce_as(ProducerId producer) {
   });
 }
 
-std::map<Body, client::Fill> make_examples() {
+inline std::map<Body, client::Fill> make_examples() {
   const std::string shop = "shop", level = "shop/orders";
   const protocol::Start earliest(protocol::StartKind::earliest, 0);
   const auto partition = [](Builder& builder) {
@@ -213,95 +216,4 @@ std::map<Body, client::Fill> make_examples() {
   return all;
 }
 
-enum class Who { kNobody, kOtherTenant, kReader, kAdministrator };
-
-bool may(Who who, const server::RequestKind& kind, bool in_a_place) {
-  switch (server::rule_of(kind.action).right) {
-    case Right::kNone:
-      return true;
-    case Right::kNode:
-      return false;
-    case Right::kOwn:
-      return who != Who::kNobody;
-    case Right::kDescribe:
-      return who == Who::kOtherTenant ? !in_a_place : who != Who::kNobody;
-    case Right::kConsume:
-      return who == Who::kReader || who == Who::kAdministrator;
-    default:
-      return who == Who::kAdministrator;
-  }
-}
-
-TEST_CASE("every request: refused to those who may not send it, and to nobody else") {
-  ServerProcess server({.flags = {"--require-auth"}, .environment = {}, .data_dir = {}, .port = 0});
-  server.start();
-  const Cli local(server.data_dir() + "/admin.sock");
-  local.ok({"topic", "create", placed});
-  const std::map<Who, std::pair<std::string, std::string>> users{
-      {Who::kOtherTenant, {"other", "--admin=lab"}},
-      {Who::kReader, {"reader", "--consume=shop"}},
-      {Who::kAdministrator, {"admin", "--admin=*"}}};
-  for (const auto& [who, user] : users)
-    local.ok({"user", "create", user.first, user.second}, "pw\n");
-  local.ok({"user", "create", "victim", "--consume=shop"}, "pw\n");
-
-  const auto examples = make_examples();
-  for (const Who who : {Who::kNobody, Who::kOtherTenant, Who::kReader, Who::kAdministrator}) {
-    std::shared_ptr<const link::Credentials> credentials;
-    if (const auto user = users.find(who); user != users.end()) {
-      credentials = std::make_shared<link::Credentials>(link::Credentials{
-          .mechanism = "SCRAM-SHA-256", .name = user->second.first, .secret = "pw"});
-    }
-    Asker asker(server, credentials);
-    for (const server::RequestKind& kind : server::all_requests()) {
-      if (kind.body == Body::Credit) continue;  // which is never answered
-      INFO(std::string(kind.name), " by ", static_cast<int>(who));
-      REQUIRE(examples.contains(kind.body));
-      const client::Fill& fill = examples.at(kind.body);
-      frame::FrameWriter writer;
-      const auto frame = writer.write(1, fill);
-      const auto* root = flatbuffers::GetSizePrefixedRoot<protocol::Frame>(frame.head.data());
-      const bool in_a_place = !kind.resource(*root).path.empty() &&
-                              server::rule_of(kind.action).target != server::Target::kUser;
-      const ErrorCode code = asker.ask(fill);
-      CHECK(code != ErrorCode::kConnectionLost);
-      const bool refused = code == ErrorCode::kUnauthorized && kind.body != Body::Authenticate;
-      CHECK(refused == !may(who, kind, in_a_place));
-    }
-  }
-}
-
-TEST_CASE("a token for one producer writes as no other, whatever stands in its batches") {
-  ServerProcess server({.flags = {"--require-auth"}, .environment = {}, .data_dir = {}, .port = 0});
-  server.start();
-  const Cli local(server.data_dir() + "/admin.sock");
-  local.ok({"topic", "create", placed});
-  // The ids with which it may write, of those that a new server has given.
-  constexpr ProducerId kGiven = limits::kProducerIdsKept + 10;
-  const auto own_ids = [&](const std::string& producer, const std::string& instance) {
-    std::string token = local.ok({"token", "create", "shop", "--produce", "--producer", producer});
-    token.pop_back();
-    Cli(server).ok(
-        {"--token", token, "produce", placed, "--producer", producer, "--instance", instance},
-        "1\n");
-    const std::size_t colon = token.find(':');
-    Asker asker(server, std::make_shared<link::Credentials>(
-                            link::Credentials{.mechanism = "SCRAM-SHA-256",
-                                              .name = token.substr(0, colon),
-                                              .secret = token.substr(colon + 1)}));
-    std::vector<ProducerId> ids;
-    for (ProducerId id = 0; id < kGiven; ++id)
-      if (asker.ask(produce_as(id)) != ErrorCode::kUnauthorized) ids.push_back(id);
-    return ids;
-  };
-  const auto of_till = own_ids("till", "single");
-  REQUIRE(of_till.size() == 1);
-  CHECK(of_till.front() != 0);
-  const auto of_web = own_ids("web", "multiple");
-  CHECK(of_web.size() == kGiven - 2);  // all but 0 and the till's
-  CHECK(std::ranges::count(of_web, 0) == 0);
-  CHECK(std::ranges::count(of_web, of_till.front()) == 0);
-}
-
-}  // namespace
-}  // namespace andyx::test::request_matrix_test
+}  // namespace andyx::test::native_requests
