@@ -16,6 +16,7 @@
 #include "protocol/base/standard_files.h"
 #include "protocol/net/descriptor_reserve.h"
 #include "server/app/certs_command.h"
+#include "server/app/check_command.h"
 #include "server/app/health_command.h"
 #include "server/app/metadata_command.h"
 #include "server/app/server.h"
@@ -72,6 +73,8 @@ int main(int argc, char** argv) {
     return server::run_metadata_command(argc - 1, argv + 1);
   if (argc > 1 && std::string_view(argv[1]) == "certs")
     return server::run_certs_command(argc - 1, argv + 1);
+  if (argc > 1 && std::string_view(argv[1]) == "check")
+    return server::run_check_command(argc - 1, argv + 1);
   if (argc > 1 && std::string_view(argv[1]) == "health")
     return server::run_health_command(argc - 1, argv + 1);
   std::signal(SIGHUP, SIG_IGN);  // until it is watched

@@ -61,6 +61,7 @@ Result<std::shared_ptr<ShardCore>> ShardCore::open(const ShardOptions& options,
                    .fsync = set.fsync,
                    .reserve = reserve,
                    .on_full = [&reclaimer = *core->reclaimer_] { reclaimer.something_died(); }});
+  if (!set.reclaims_space) core->reclaimer_->stop();
   core->guard_->check_free_space();
   core->start_threads();
   return core;

@@ -203,7 +203,8 @@ struct ShardOptions {
   // In which all that is stored is read through once, to find damage.
   std::uint64_t scrub_period_ms = 7ull * 24 * 3'600 * 1'000;
   std::uint64_t hung_sync_ms = 10'000;  // a write or sync under way for longer fences the shard
-  bool direct_io = false;  // large rounds may go past the page cache; ask suits_direct_io()
+  bool direct_io = false;      // large rounds may go past the page cache; ask suits_direct_io()
+  bool reclaims_space = true;  // false: no segment is changed or deleted
 };
 
 std::unique_ptr<StorageShard> open_memory_shard(const ShardOptions& options);

@@ -133,7 +133,8 @@ Status check_client(Session& session, const ActionRule& rule, const Resource& re
 
 bool is_write(const ActionRule& rule) {
   return rule.right == Right::kProduce || rule.right == Right::kAdminister ||
-         (rule.right == Right::kOperate && rule.action != Action::kMetadataBackup);
+         (rule.right == Right::kOperate && rule.action != Action::kMetadataBackup &&
+          rule.action != Action::kDiagnostics);
 }
 
 }  // namespace

@@ -25,4 +25,8 @@ void look_at_node(Admitted<Action::kNodeStatus> admitted,
   }
 }
 
+std::string show_configuration(Admitted<Action::kDiagnostics> admitted) {
+  return admitted.loop().node().config.as_toml;
+}
+
 }  // namespace andyx::server

@@ -25,5 +25,7 @@ struct NodeOverview {
 };
 void look_at_node(Admitted<Action::kNodeStatus> admitted,
                   std::move_only_function<void(const NodeOverview&)> done);
+// Returns the options of this node in TOML, with passwords masked.
+std::string show_configuration(Admitted<Action::kDiagnostics> admitted);
 
 }  // namespace andyx::server

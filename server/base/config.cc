@@ -283,8 +283,9 @@ ParsedConfig parse_config(int argc, const char* const* argv) {
   log::setup(config.log_level, config.log_format);
   for (const std::string& warning : warnings) log::warn(warning);
   if (config.cores == 0) config.cores = std::min(available_cpus(), kMaxCores);
+  config.as_toml = as_file(app, file_settings(app));
   if (raw.print_config) {
-    parsed.printed = as_file(app, file_settings(app));
+    parsed.printed = config.as_toml;
     parsed.exit_code = 0;
   }
   return parsed;

@@ -98,6 +98,7 @@ struct Config {
   AccessConfig access;
   std::string log_level = "info";
   std::string log_format = "text";  // or json
+  std::string as_toml;              // the options as --print-config shows them
 
   net::Address peer_address() const;
 };

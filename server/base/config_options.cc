@@ -423,6 +423,7 @@ void add_server_options(CLI::App& app, Config& config, RawOptions& raw) {
   app.footer(
       "Other commands (each has its own --help):\n"
       "  andyx-server metadata    Restore, recover or migrate the metadata of a stopped node.\n"
+      "  andyx-server check       Verify the data directory of a stopped node.\n"
       "  andyx-server health      Check whether a running node is ready.\n"
       "  andyx-server certs       Create TLS certificates for testing.");
   app.formatter(std::make_shared<HelpFormatter>());

@@ -16,6 +16,7 @@
 #include "server/core/cluster/zones.h"
 #include "server/http/input.h"
 #include "server/http/metric_text.h"
+#include "server/http/metrics.h"
 #include "server/http/routes.h"
 
 namespace andyx::server::http {
@@ -337,16 +338,10 @@ void write_partitions(MetricText& text, const std::vector<Shown>& topics) {
 
 }  // namespace
 
-void answer_metrics(const Asker& asker, Request request, Respond respond) {
-  Session& session = asker.session;
-  const bool open_metrics = request.field("accept").contains("application/openmetrics-text");
-  // Other parameters are ignored, because a scrape configuration may add its own.
-  const auto partitions = Input::query(request).text("partitions");
-  const bool each_partition = partitions == "yes" || partitions == "true";
-  auto admitted = admit<Action::kMetrics>(session);
-  if (!admitted) return respond(problem(admitted.error()));
-  measure(std::move(*admitted), each_partition,
-          [&loop = session.loop(), id = session.id(), open_metrics, each_partition,
+void render_metrics(Admitted<Action::kMetrics> admitted, MetricsFormat format, Respond respond) {
+  const Session& session = admitted.session();
+  measure(std::move(admitted), format.each_partition,
+          [&loop = session.loop(), id = session.id(), format,
            respond = std::move(respond)](const NodeMeasures& measures) mutable {
             Session* const still = loop.find_session(id);
             if (still == nullptr) return;
@@ -355,7 +350,7 @@ void answer_metrics(const Asker& asker, Request request, Respond respond) {
               if (still->access().shows(*still, *one.topic))
                 topics.push_back({one.topic->name.path(), &one});
             }
-            MetricText text(open_metrics);
+            MetricText text(format.open_metrics);
             write_node(text, loop.node());
             write_cluster(text, loop.node(), loop.image());
             write_loops(text, loop.node(), measures);
@@ -366,10 +361,20 @@ void answer_metrics(const Asker& asker, Request request, Respond respond) {
             write_topics(text, topics);
             write_subscriptions(text, topics);
             write_subscription_counters(text, topics);
-            if (each_partition) write_partitions(text, topics);
+            if (format.each_partition) write_partitions(text, topics);
             const std::string type(text.content_type());
             respond({.type = type, .body = text.finish()});
           });
+}
+
+void answer_metrics(const Asker& asker, Request request, Respond respond) {
+  const bool open_metrics = request.field("accept").contains("application/openmetrics-text");
+  // Other parameters are ignored, because a scrape configuration may add its own.
+  const auto partitions = Input::query(request).text("partitions");
+  const bool each_partition = partitions == "yes" || partitions == "true";
+  auto admitted = admit<Action::kMetrics>(asker.session);
+  if (!admitted) return respond(problem(admitted.error()));
+  render_metrics(std::move(*admitted), {open_metrics, each_partition}, std::move(respond));
 }
 
 }  // namespace andyx::server::http

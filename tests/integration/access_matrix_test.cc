@@ -96,8 +96,9 @@ constexpr Row kRows[] = {
     {Action::kMetrics, kKnown, "GET /metrics"},
     {Action::kNodeRequest, 0},
 };
-// Authentication precedes every identity, and credit has no response.
-constexpr Action kWithoutRow[] = {Action::kAuthenticate, Action::kCredit};
+// Authentication precedes every identity, and credit has no response. Diagnostics are a variant of
+// the node status, which support_test.cc covers.
+constexpr Action kWithoutRow[] = {Action::kAuthenticate, Action::kCredit, Action::kDiagnostics};
 constexpr Action kNeverThrottled[] = {
     Action::kPing,        Action::kSubscribe, Action::kUnsubscribe, Action::kStreamOpen,
     Action::kStreamClose, Action::kAnswer,    Action::kMetrics,     Action::kNodeRequest};

@@ -145,6 +145,7 @@ suites = {
   'http_limits': 300,
   'memory': 300,
   'deployment': 300,
+  'support': 300,
 }
 suite_sources = []
 foreach suite, seconds : suites

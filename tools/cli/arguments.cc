@@ -13,6 +13,7 @@
 #include "tools/cli/mistyped.h"
 #include "tools/cli/profiles.h"
 #include "tools/cli/scope_options.h"
+#include "tools/cli/support_options.h"
 #include "tools/cli/user_options.h"
 #include "tools/common/options.h"
 
@@ -379,6 +380,7 @@ std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char*
   add_cluster_commands(app, values.cluster, values.chosen);
   add_user_commands(app, values.chosen);
   add_metadata_commands(app, values.metadata, values.chosen);
+  add_support_commands(app, values.chosen);
   add_yes_flags(app, arguments.global.yes);
   Profiles profiles;
   profiles.add_to(app);

@@ -62,8 +62,9 @@ Error with_login_remedy(Error error, bool anonymous) {
 
 tools::ExitStatus wrong_usage(const Error&) { return tools::kWrongUsage; }
 
-tools::ExitStatus run_connected(const Arguments& arguments, client::Client client, bool anonymous) {
-  Session session{arguments.global, std::move(client), anonymous};
+tools::ExitStatus run_connected(const Arguments& arguments, client::Client client, bool anonymous,
+                                client::ClientOptions connected_with) {
+  Session session{arguments.global, std::move(client), anonymous, std::move(connected_with)};
   const Outcome outcome = std::visit(
       [&session](const auto& command) -> Outcome {
         using C = std::decay_t<decltype(command)>;
@@ -107,13 +108,13 @@ tools::ExitStatus run(const Arguments& arguments) {
   client_options.on_warning = print_warning;
   client_options.connect_timeout_ms = std::min(kConnectTimeoutMs, options.timeout_ms);
   client_options.request_timeout_ms = options.timeout_ms;
-  Result<client::Client> client = client::Client::connect(std::move(client_options));
+  Result<client::Client> client = client::Client::connect(client_options);
   if (!client) {
     tools::print_error("andyx-cli",
                        with_login_remedy(with_read_only_remedy(client.error()), anonymous));
     return tools::exit_status_of_start(client.error());
   }
-  return run_connected(arguments, std::move(*client), anonymous);
+  return run_connected(arguments, std::move(*client), anonymous, std::move(client_options));
 }
 
 }  // namespace andyx::cli

@@ -10,6 +10,7 @@ struct Session {
   GlobalOptions options;
   client::Client client;
   bool anonymous = false;  // no credentials were given
+  client::ClientOptions connected_with{};
 
   bool json() const { return options.output == OutputFormat::kJson; }
 };

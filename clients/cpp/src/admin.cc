@@ -358,6 +358,21 @@ Result<NodeStatus> Admin::node_status() {
   return ask<NodeStatus>(*impl_, 0, request(protocol::CreateNodeStatus), Repeat::kYes, convert);
 }
 
+Result<NodeDiagnostics> Admin::node_diagnostics() {
+  const auto convert = [](const ReplyFrame& reply) -> Result<NodeDiagnostics> {
+    const auto* body = reply.frame->body_as_NodeStatusReply();
+    if (body == nullptr) return unexpected_response("a node status request");
+    if (body->configuration() == nullptr || body->metrics() == nullptr) {
+      return fail(ErrorCode::kUnsupportedVersion,
+                  "the node is too old to report its configuration and metrics",
+                  "Upgrade the node to version 0.3.0 or later.");
+    }
+    return NodeDiagnostics{body->configuration()->str(), body->metrics()->str()};
+  };
+  return ask<NodeDiagnostics>(*impl_, 0, request(protocol::CreateNodeStatus, true), Repeat::kYes,
+                              convert);
+}
+
 // ---- The cluster: any node answers, or passes the request on to the controller ----
 
 Result<std::vector<std::uint8_t>> Admin::metadata_backup() {

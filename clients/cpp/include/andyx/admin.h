@@ -180,6 +180,11 @@ struct NodeStatus {
   std::vector<StorageStatus> storage;
 };
 
+struct NodeDiagnostics {
+  std::string configuration;  // in TOML, with passwords masked
+  std::string metrics;        // in the Prometheus text format
+};
+
 class Admin {
  public:
   Result<TopicInfo> create_topic(const std::string& topic, const TopicSpec& spec);
@@ -231,6 +236,8 @@ class Admin {
   Result<OffsetInfo> lookup_offset(const std::string& topic, std::uint32_t partition, Start at);
 
   Result<NodeStatus> node_status();  // of the node that this client asks
+  // Of the same node. Requires a cluster administrator, and a server of version 0.3.0 or later.
+  Result<NodeDiagnostics> node_diagnostics();
 
   // ---- The cluster ----
   Result<ClusterStatus> cluster_status();

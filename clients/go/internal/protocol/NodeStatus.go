@@ -33,8 +33,23 @@ func (rcv *NodeStatus) Table() flatbuffers.Table {
 	return rcv._tab
 }
 
+func (rcv *NodeStatus) Diagnostics() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(4))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *NodeStatus) MutateDiagnostics(n bool) bool {
+	return rcv._tab.MutateBoolSlot(4, n)
+}
+
 func NodeStatusStart(builder *flatbuffers.Builder) {
-	builder.StartObject(0)
+	builder.StartObject(1)
+}
+func NodeStatusAddDiagnostics(builder *flatbuffers.Builder, diagnostics bool) {
+	builder.PrependBoolSlot(0, diagnostics, false)
 }
 func NodeStatusEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -213,8 +213,24 @@ func (rcv *NodeStatusReply) MutateCpuUs(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(32, n)
 }
 
+func (rcv *NodeStatusReply) Configuration() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(34))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *NodeStatusReply) Metrics() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(36))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func NodeStatusReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(15)
+	builder.StartObject(17)
 }
 func NodeStatusReplyAddNodeId(builder *flatbuffers.Builder, nodeId uint32) {
 	builder.PrependUint32Slot(0, nodeId, 0)
@@ -266,6 +282,12 @@ func NodeStatusReplyStartStorageVector(builder *flatbuffers.Builder, numElems in
 }
 func NodeStatusReplyAddCpuUs(builder *flatbuffers.Builder, cpuUs uint64) {
 	builder.PrependUint64Slot(14, cpuUs, 0)
+}
+func NodeStatusReplyAddConfiguration(builder *flatbuffers.Builder, configuration flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(15, flatbuffers.UOffsetT(configuration), 0)
+}
+func NodeStatusReplyAddMetrics(builder *flatbuffers.Builder, metrics flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(16, flatbuffers.UOffsetT(metrics), 0)
 }
 func NodeStatusReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

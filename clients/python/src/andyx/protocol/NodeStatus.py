@@ -24,9 +24,19 @@ class NodeStatus(object):
     def Init(self, buf, pos):
         self._tab = flatbuffers.table.Table(buf, pos)
 
-def NodeStatusStart(builder): builder.StartObject(0)
+    # NodeStatus
+    def Diagnostics(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(4))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def NodeStatusStart(builder): builder.StartObject(1)
 def Start(builder):
     return NodeStatusStart(builder)
+def NodeStatusAddDiagnostics(builder, diagnostics): builder.PrependBoolSlot(0, diagnostics, 0)
+def AddDiagnostics(builder, diagnostics):
+    return NodeStatusAddDiagnostics(builder, diagnostics)
 def NodeStatusEnd(builder): return builder.EndObject()
 def End(builder):
     return NodeStatusEnd(builder)

@@ -165,7 +165,21 @@ class NodeStatusReply(object):
             return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
         return 0
 
-def NodeStatusReplyStart(builder): builder.StartObject(15)
+    # NodeStatusReply
+    def Configuration(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(34))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+    # NodeStatusReply
+    def Metrics(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(36))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+def NodeStatusReplyStart(builder): builder.StartObject(17)
 def Start(builder):
     return NodeStatusReplyStart(builder)
 def NodeStatusReplyAddNodeId(builder, nodeId): builder.PrependUint32Slot(0, nodeId, 0)
@@ -219,6 +233,12 @@ def StartStorageVector(builder, numElems):
 def NodeStatusReplyAddCpuUs(builder, cpuUs): builder.PrependUint64Slot(14, cpuUs, 0)
 def AddCpuUs(builder, cpuUs):
     return NodeStatusReplyAddCpuUs(builder, cpuUs)
+def NodeStatusReplyAddConfiguration(builder, configuration): builder.PrependUOffsetTRelativeSlot(15, flatbuffers.number_types.UOffsetTFlags.py_type(configuration), 0)
+def AddConfiguration(builder, configuration):
+    return NodeStatusReplyAddConfiguration(builder, configuration)
+def NodeStatusReplyAddMetrics(builder, metrics): builder.PrependUOffsetTRelativeSlot(16, flatbuffers.number_types.UOffsetTFlags.py_type(metrics), 0)
+def AddMetrics(builder, metrics):
+    return NodeStatusReplyAddMetrics(builder, metrics)
 def NodeStatusReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return NodeStatusReplyEnd(builder)
