@@ -20,7 +20,11 @@ Status fill_shadow(const std::filesystem::path& original, const std::filesystem:
       if (name == "LOCK" || name == "reserve" || name == "cut" || name == "lost+found") {
         it.disable_recursion_pending();
       } else if (it->is_directory()) {
-        fs::create_directory(shadow / name);
+        // If TMPDIR is inside the original, the shadow must not be copied into itself.
+        if (fs::equivalent(it->path(), shadow))
+          it.disable_recursion_pending();
+        else
+          fs::create_directory(shadow / name);
       } else if (name.parent_path() == "segments") {
         fs::create_symlink(it->path(), shadow / name);
       } else if (it->is_regular_file()) {

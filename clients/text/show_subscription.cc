@@ -26,16 +26,21 @@ Json summary(const client::SubscriptionInfo& subscription) {
               {"max_backoff_ms", subscription.delivery.max_backoff_ms.value_or(0)}};
 }
 
+// Shows short settings in milliseconds, because 30 ms would otherwise be rounded to "0.0 s".
+std::string setting_duration(std::uint32_t ms) {
+  return ms < 1000 ? std::to_string(ms) + " ms" : tools::format_duration_ms(ms);
+}
+
 // Returns a line with the settings that are turned on, or an empty string.
 std::string delivery_line(const client::DeliverySettings& settings) {
   std::string text;
   const auto add = [&text](const std::string& part) { text += (text.empty() ? "" : ", ") + part; };
   if (const std::uint32_t ms = settings.ack_timeout_ms.value_or(0); ms > 0)
-    add("ack timeout " + tools::format_duration_ms(ms));
+    add("ack timeout " + setting_duration(ms));
   if (const std::uint32_t ms = settings.backoff_ms.value_or(0); ms > 0) {
     const std::uint32_t max_ms = settings.max_backoff_ms.value_or(0);
-    add("back-off " + tools::format_duration_ms(ms) +
-        (max_ms > ms ? " to " + tools::format_duration_ms(max_ms) : ""));
+    add("back-off " + setting_duration(ms) +
+        (max_ms > ms ? " to " + setting_duration(max_ms) : ""));
   }
   if (const std::uint32_t limit = settings.max_deliveries.value_or(0); limit > 0)
     add("dead letter after " + counted(limit, "failure"));

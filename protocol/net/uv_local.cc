@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "protocol/net/descriptor_reserve.h"
 #include "protocol/net/local.h"
 #include "protocol/net/uv_owned_handle.h"
 
@@ -185,7 +186,16 @@ Result<std::pair<LooseConnection, LooseConnection>> loose_pair() {
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0)
     return fail(ErrorCode::kIo,
                 std::string("cannot create an in-process connection: ") + std::strerror(errno));
-  return std::pair(LooseConnection(ends[0]), LooseConnection(ends[1]));
+  std::pair<LooseConnection, LooseConnection> pair{LooseConnection(ends[0]),
+                                                   LooseConnection(ends[1])};
+  // These connections are made for clients, so they must not use the descriptors of storage.
+  if (is_reserved_descriptor(ends[0]) || is_reserved_descriptor(ends[1])) {
+    return fail(ErrorCode::kTooManyConnections,
+                "the server is full: it has no file descriptors left for connections",
+                "Close unused connections or try again later. An administrator can raise the "
+                "server's limit on open files.");
+  }
+  return pair;
 }
 
 Result<ConnectedPair> connected_pair(Loop& loop) {

@@ -5,7 +5,9 @@
 #include "frame_generated.h"
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/api/redrive.h"
+#include "server/broker/core_loop.h"
 #include "server/broker/over_mains.h"
+#include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/metadata/apply_commands.h"
 
@@ -36,7 +38,12 @@ Status check_permissions(Session& session, TopicId source, const std::string& de
   if (!consume) return std::unexpected(consume.error());
   if (action != DeadLetterAction::redrive) return {};
   const auto produce = admit<Action::kProduce>(session, {.topic = source});
-  return produce ? Status{} : std::unexpected(produce.error());
+  if (produce) return {};
+  if (produce.error().code != ErrorCode::kOverloaded) return std::unexpected(produce.error());
+  // The request is authorized and has already waited for the quotas. Its own charge may have
+  // exhausted them again, as it would on every retry, so only the session's next request waits.
+  if (auto held = session.loop().node().hold.reason()) return std::unexpected(std::move(*held));
+  return {};
 }
 
 void forward(CoreLoop& here, NodeId main, std::string source, DeadLetterRequest request,

@@ -13,8 +13,9 @@ namespace andyx::server::http {
 namespace {
 
 constexpr std::uint32_t kLingerMs = 1'000;
-constexpr std::uint64_t kRequestMs = 30'000;  // from its first byte to its last
-constexpr std::size_t kLeastBytesPerMs = 64;  // of a large one
+constexpr std::size_t kShortResponseBytes = 32 * limits::kKiB;  // can be sent within kLingerMs
+constexpr std::uint64_t kRequestMs = 30'000;                    // from its first byte to its last
+constexpr std::size_t kLeastBytesPerMs = 64;                    // of a large one
 constexpr std::uint64_t kCongestedMs = 60'000;
 constexpr std::size_t kMostUnreadBytes = 256 * limits::kKiB;
 constexpr std::size_t kSendBytes = 512 * limits::kKiB;
@@ -52,7 +53,17 @@ HttpConnection::HttpConnection(HttpDoor& door, std::uint64_t id,
 
 void HttpConnection::close(const Error& why) {
   closing_ = true;
+  closes_when_sent_ = false;
   connection_->close(kLingerMs, why);
+}
+
+// close() discards whatever is still queued after kLingerMs, which would truncate a large response.
+void HttpConnection::close_when_sent() {
+  if (connection_->queued_bytes() <= (closes_when_sent_ ? 0 : kShortResponseBytes))
+    return close({ErrorCode::kConnectionLost, "the last response was sent"});
+  closing_ = true;
+  if (!std::exchange(closes_when_sent_, true)) congested_ms_ = door_.loop().net_loop().now_ms();
+  door_.look_at(session_.id());
 }
 
 void HttpConnection::close_with_error(const Error& why) {
@@ -86,6 +97,7 @@ void HttpConnection::check_memory() {
   memory_.set_queued(queued);
   if (std::exchange(queued_bytes_, queued) != queued)
     congested_ms_ = door_.loop().net_loop().now_ms();  // it reads, if slowly
+  if (closes_when_sent_) return close_when_sent();
   if (congested_ && queued > kMostUnsentBytes / 2) return door_.look_at(session_.id());
   if (std::exchange(congested_, false) && live_) return live_->writable();
   turn();
@@ -264,18 +276,18 @@ void HttpConnection::respond(Response told) {
   answered_ms_ = door_.loop().net_loop().now_ms();
   std::string().swap(request_.body);
   release_body();
-  if (!stays) return close({ErrorCode::kConnectionLost, "the last response was sent"});
+  if (!stays) return close_when_sent();
   door_.loop().net_loop().post([&door = door_, id = session_.id()] {
     if (auto* found = door.find(id)) found->turn();
   });
 }
 
 void HttpConnection::check_idle(std::uint64_t now_ms, std::uint32_t idle_timeout_ms) {
-  if (closing_) return;
-  if (congested_ && now_ms >= congested_ms_ + kCongestedMs)
+  if (closing_ && !closes_when_sent_) return;
+  if ((congested_ || closes_when_sent_) && now_ms >= congested_ms_ + kCongestedMs)
     return close({ErrorCode::kTimedOut, "the client did not read the response"});
   if (live_) return live_->every_second();
-  if (answering_ || body_waits_) return;
+  if (answering_ || body_waits_ || closes_when_sent_) return;
   if (parser_.begun() &&
       now_ms >= begun_ms_ + kRequestMs + parser_.body_bytes() / kLeastBytesPerMs) {
     request_ = {.keep_alive = false};
@@ -284,8 +296,10 @@ void HttpConnection::check_idle(std::uint64_t now_ms, std::uint32_t idle_timeout
                 "Send the request within 30 seconds, plus 1 second for every 64 KB of its body. "
                 "Check that Content-Length matches the body."));
   }
-  if (!parser_.begun() &&
-      now_ms >= std::max(connection_->last_received_ms(), answered_ms_) + idle_timeout_ms)
+  // A client that is still reading a response is not idle.
+  const std::uint64_t active_ms =
+      std::max({connection_->last_received_ms(), answered_ms_, congested_ms_});
+  if (!parser_.begun() && now_ms >= active_ms + idle_timeout_ms)
     close({ErrorCode::kTimedOut, "the connection was idle for too long"});
 }
 

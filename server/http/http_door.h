@@ -43,6 +43,7 @@ class HttpConnection final : public net::ConnectionHandler,
   void on_received(net::Connection&, std::size_t n) override;
   void on_resumed(net::Connection&) override { turn(); }
   void on_writable(net::Connection&) override {}
+  bool on_peer_ended(net::Connection&) override { return closes_when_sent_; }
   void on_closed(net::Connection&, const Error&) override;
 
  private:
@@ -50,6 +51,7 @@ class HttpConnection final : public net::ConnectionHandler,
   void take(Request request);
   void check_who_asks();
   void answer();
+  void close_when_sent();
   bool may_receive_body();
   void release_body();
   void report_input();
@@ -69,6 +71,7 @@ class HttpConnection final : public net::ConnectionHandler,
   std::shared_ptr<LiveBody> live_;  // what is being sent until the client leaves; else null
   std::uint64_t begun_ms_ = 0;
   bool answering_ = false, closing_ = false;
+  bool closes_when_sent_ = false;  // the last response is still queued
   bool asked_by_console_ = false;
   bool must_sign_in_again_ = false;
   bool congested_ = false;  // the client does not read what it gets

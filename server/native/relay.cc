@@ -21,6 +21,8 @@ namespace {
 constexpr std::uint32_t kConnectTimeoutMs = 1'000;
 constexpr std::uint32_t kUpstreamHelloMs = 2'000;  // before the client gives this node up
 constexpr std::uint64_t kRespondsWithinMs = 1'000;
+// Together with a consumer's lease and the time between two pings, this is less than its session.
+constexpr std::uint64_t kPingTimeoutMs = 3'000;
 
 frame::OutFrame whole(SharedBytes bytes) { return {.head = std::move(bytes)}; }
 
@@ -61,7 +63,15 @@ class Relay::Upstream final : public link::FrameHandler {
     if (!connection_->send(whole(std::move(frame)))) relay_.set_congested(*this, true);
   }
 
+  // Records a ping. Returns false if the node has sent nothing since a ping `timeout_ms` ago.
+  bool note_ping(std::uint64_t now_ms, std::uint64_t timeout_ms) {
+    if (!up_ || waits_for_memory_ || !relay_.client_takes_) return true;  // it is not read from
+    if (!pinged_ms_) pinged_ms_ = now_ms;
+    return now_ms - *pinged_ms_ < timeout_ms;
+  }
+
   void pause(bool paused) {
+    pinged_ms_.reset();
     if (!connection_) return;
     if (paused || waits_for_memory_)
       connection_->pause_reading();
@@ -88,6 +98,7 @@ class Relay::Upstream final : public link::FrameHandler {
   void on_frame(link::FrameConnection&, SharedBytes frame) override {
     if (ended_) return;
     reserved_bytes_ = 0;
+    pinged_ms_.reset();
     const auto verified = frame::verify_frame(frame.span());
     if (!verified) return end(verified.error());
     const protocol::Frame& root = **verified;
@@ -101,6 +112,7 @@ class Relay::Upstream final : public link::FrameHandler {
   }
   void on_read_end(link::FrameConnection& connection) override {
     if (ended_) return;
+    pinged_ms_.reset();
     if (relay_.client_takes_ && !waits_for_memory_) reserve(connection.reader().frame_bytes());
     if (reserved_bytes_ == 0 && governor_.limits_read_ahead()) connection.shrink_buffer();
     buffer_.resize(std::max(reserved_bytes_, connection.reader().charged_bytes()));
@@ -246,6 +258,7 @@ class Relay::Upstream final : public link::FrameHandler {
   std::unique_ptr<net::Loop::Timer> hello_timer_;
   std::deque<Waiting> waiting_;
   std::unordered_set<std::uint64_t> swallowed_;
+  std::optional<std::uint64_t> pinged_ms_;  // the first ping since the node was last heard
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::optional<link::Proof> proof_;  // of whom this node speaks for
   bool up_ = false;                   // hello done
@@ -315,6 +328,18 @@ void Relay::to_node(NodeId node, const protocol::Frame& root, SharedBytes frame)
 
 // The answer is that of the node which any frame goes to.
 void Relay::to_all(const protocol::Frame& root, SharedBytes frame) {
+  // A consumer renews its lease with the response to a ping, so one node must not go on responding
+  // for another that has become silent.
+  if (root.body_type() == protocol::Body::Ping && !streams_.empty()) {
+    const std::uint64_t now_ms = client_.session().loop().net_loop().now_ms();
+    for (const auto& [node, there] : upstreams_) {
+      const auto known = client_.session().loop().image().find_node(node);
+      const bool replaced = !known || !known->alive;  // its partitions may have other consumers
+      if (there->note_ping(now_ms, replaced ? kRespondsWithinMs : kPingTimeoutMs)) continue;
+      return lost(*there, {ErrorCode::kConnectionLost,
+                           "node " + std::to_string(node) + " does not respond to the proxy"});
+    }
+  }
   const NodeId control = any_broker();
   for (const auto& [node, there] : upstreams_) {
     if (node != control) there->send(frame, root.correlation_id(), true);

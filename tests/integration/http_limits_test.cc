@@ -75,6 +75,19 @@ class PeakMemory {
   const std::size_t before_;
 };
 
+TEST_CASE("a slow client receives all of a large response before the connection is closed") {
+  const Served served;
+  const std::string payload(8 * kMegabyte, 'x');
+  REQUIRE(post(served, messages_path, payload).status == 200);
+  RawConnection connection(served.port());
+  const std::string request = "GET " + messages_path + "/0/0 HTTP/1.0\r\n\r\n";
+  REQUIRE(connection.send(bytes_of(request)));
+  std::this_thread::sleep_for(Millis(2'000));  // longer than a closing connection lingers
+  const bool complete = connection.receive_text().ends_with(payload);
+  CHECK(complete);
+  CHECK(connection.closed());
+}
+
 // ---- JSON
 
 TEST_CASE("a bad JSON body is rejected within twice its size in memory") {

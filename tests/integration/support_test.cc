@@ -90,6 +90,19 @@ TEST_CASE("check verifies a stopped node, names what is damaged, and changes not
   CHECK((fingerprint(directory) == before));
 }
 
+TEST_CASE("check does not copy its own copy if TMPDIR is inside the data directory") {
+  ServerProcess server({.flags = {"--generation-bytes", "1MiB"}});
+  server.start();
+  REQUIRE(server.terminate() == 0);
+  const std::string temporary = server.data_dir() + "/tmp";
+  fs::create_directory(temporary);
+  const CommandResult result = run_command({.argv = {server_binary(), "check", server.data_dir()},
+                                            .environment = {"TMPDIR=" + temporary}});
+  INFO(result.out, result.err);
+  CHECK(result.exit_code == 0);
+  CHECK(fs::is_empty(temporary));
+}
+
 TEST_CASE("check rejects a directory that no node has used, and does not create one") {
   const TempDir directory;
   CHECK(check(directory.file("none")).exit_code == 1);
@@ -109,7 +122,7 @@ TEST_CASE("a support bundle has the configuration and metrics of every node that
   const Json bundle = Json::parse(text);
   CHECK(bundle.at("topics").size() == 1);
   CHECK(bundle.at("nodes").size() == 2);
-  CHECK(bundle.at("nodes").at("2").at("configuration").dump().contains("node-id = 2"));
+  CHECK(bundle.at("nodes").at("2").at("configuration").dump().contains("node-id=2"));
   CHECK(bundle.at("nodes").at("2").at("metrics").dump().contains("andyx_uptime_seconds"));
   CHECK(bundle.at("missing").dump().contains("node 3"));
   CHECK_FALSE(text.contains("confidential"));
@@ -128,6 +141,7 @@ TEST_CASE(
   local.ok({"user", "create", "owner", "--admin=shop"}, "password-of-user\n");
 
   const std::string file = directory.file("bundle.json");
+  CHECK(Cli(server).run({"support", "bundle", file}).exit_code == kRefused);
   local.ok({"support", "bundle", file});
   CHECK(read_file(file).contains("cluster-secret-file"));
   CHECK_FALSE(read_file(file).contains(secret));

@@ -201,6 +201,7 @@ Outcome run_command(Session& session, const Produce& command) {
   options.instance = command.instance;
   options.acks = command.acks;
   options.compression = command.compression;
+  options.linger_ms = 2;  // so that the first line of a file does not become a batch of its own
   options.delivery_timeout_ms = session.options.timeout_ms;
   options.on_batch = [outcomes](const client::BatchOutcome& outcome) { outcomes->add(outcome); };
   const bool missing = is_missing(session, command.topic);

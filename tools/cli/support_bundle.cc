@@ -27,11 +27,13 @@ class Bundle {
  public:
   explicit Bundle(Session& session) : session_(session) {}
 
-  Json collect() {
+  Result<Json> collect() {
     client::Admin admin = session_.client.admin();
     Json bundle{{"created", tools::format_time(net::wall_time_us())},
                 {"cli_version", ANDYX_VERSION}};
     const auto cluster = admin.cluster_status();
+    if (!cluster && cluster.error().code == ErrorCode::kUnauthorized)
+      return std::unexpected(cluster.error());
     if (available("the cluster status", cluster))
       bundle["cluster"] = Json::parse(cluster_json(*cluster));
     if (const auto topics = admin.list_topics(); available("the topics", topics))
@@ -86,7 +88,9 @@ class Bundle {
 }  // namespace
 
 Outcome write_support_bundle(Session& session, std::string file) {
-  const Json bundle = Bundle(session).collect();
+  const auto collected = Bundle(session).collect();
+  if (!collected) return std::unexpected(collected.error());
+  const Json& bundle = *collected;
   if (file.empty()) {
     std::string time =
         bundle.at("created").get<std::string>().substr(0, sizeof "2030-01-31T12:00:00" - 1);

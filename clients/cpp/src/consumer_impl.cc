@@ -324,9 +324,6 @@ void ConsumerImpl::assigned(Attachment::Assignment partitions) {
 
 void ConsumerImpl::apply_assignment() {
   if (ended_ || attachment_.coordinator() == nullptr) return;
-  if (!assignment_.empty() && assignment_.rbegin()->first >= routes_.size())
-    return learn_partitions();
-  buffer_.grow(routes_.size());
   for (const auto& [partition, stream] : auto(streams_)) {  // which changes
     const auto found = assignment_.find(partition);
     if (found == assignment_.end()) {
@@ -336,6 +333,9 @@ void ConsumerImpl::apply_assignment() {
       stream->close(Answers::kKeep);
     }
   }
+  if (!assignment_.empty() && assignment_.rbegin()->first >= routes_.size())
+    return learn_partitions();
+  buffer_.grow(routes_.size());
   open_missing();
 }
 

@@ -77,3 +77,16 @@ def test_many_dead_letters_of_a_topic_with_a_long_name(server: Server) -> None:
         assert raised.value.code == "offset_out_of_range"
         assert letters.redrive(count=1_100) == 1_100
         assert [one.id for one in letters.list()] == [one.id for one in found[1_101:]]
+
+
+@coroutine
+async def test_a_new_ack_timeout_makes_no_acknowledgement_late(server: Server, topic: str) -> None:
+    async with connect(server) as client:
+        await fill(client, topic, 1)
+        await client.admin.create_subscription(topic, "s", type="queue", start="earliest")
+        async with client.subscribe(topic, "s") as worker:
+            job = await worker.poll()
+            await client.admin.alter_subscription(topic, "s", ack_timeout_ms=30_000)
+            await asyncio.sleep(0.2)
+            worker.acknowledge(job)
+            await worker.flush_answers()

@@ -638,10 +638,22 @@ void Subscription::end_retired() {
   if (streams_.empty()) read_ahead_ = {};
 }
 
+// The consumer is told only after its answers are confirmed, or it would report them as too late.
 void Subscription::end_outdated() {
-  for (const StreamId id : core_.end_outdated())
-    end_stream(id, {ErrorCode::kStaleAttach,
-                    "the ack timeout of subscription " + record_->name + " was changed"});
+  for (const StreamId id : core_.end_outdated()) {
+    const auto found = streams_.find(id);
+    if (found == streams_.end()) continue;
+    const StreamKey key = found->second.key;
+    auto to = std::move(found->second.to);
+    streams_.erase(found);
+    stream_ids_.erase(key);
+    streams_changed();
+    const Error reason{ErrorCode::kStaleAttach,
+                       "the ack timeout of subscription " + record_->name + " was changed"};
+    partition_.cursor_log().changed(core_.id(), [to = std::move(to), key, reason](const Status&) {
+      to->stream_ended(key.stream, reason);
+    });
+  }
 }
 
 // Delayed messages whose time has come: found in the partition's index, noted durably, then

@@ -17,10 +17,9 @@ Result<SubscriptionSpec> subscription_spec(std::string_view name, protocol::Subs
                 "Use the type unique, failover or shared, and the mode resilient or nonresilient.");
   }
   if (key_ordered && type != protocol::SubscriptionType::shared)
-    return fail(
-        ErrorCode::kBadArgument, "only a shared subscription can be key-ordered",
-        "Use the type shared, or turn key order off. The other types deliver each partition to "
-        "one consumer at a time.");
+    return fail(ErrorCode::kBadArgument, "only a shared subscription or a queue can be key-ordered",
+                "Use the type shared or queue, or turn key order off. The other types deliver each "
+                "partition to one consumer at a time.");
   SubscriptionSpec spec{.name = std::string(name),
                         .type = type,
                         .mode = mode,

@@ -30,8 +30,8 @@ Status check_values(const SubscriptionSpec& spec) {
                 "Specify an offset or a time of 0 or more.");
   }
   if (spec.key_ordered && spec.type != protocol::SubscriptionType::shared) {
-    return fail(ErrorCode::kBadArgument, "only a shared subscription can be key-ordered",
-                "Specify the type shared, or omit key ordering. The other types already "
+    return fail(ErrorCode::kBadArgument, "only a shared subscription or a queue can be key-ordered",
+                "Specify the type shared or queue, or omit key ordering. The other types already "
                 "deliver each partition in order.");
   }
   return {};
