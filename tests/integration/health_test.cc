@@ -39,9 +39,11 @@ Json first_partition(const Cli& cli) {
   return cli.json({"topic", "describe", "orders"}).at("partitions").at(0);
 }
 
+// Nothing is prefetched, so that each message is sent exactly once.
 void reject_messages(const Cli& cli, int count) {
   cli.ok({"consume", "orders", "-s", "billing", "--from", "earliest", "--answer", "unack",
-          "--max-deliveries", "1", "--count", std::to_string(count)});
+          "--max-unconfirmed-acks", "0", "--max-deliveries", "1", "--count",
+          std::to_string(count)});
 }
 
 // ---- Health checks ----
