@@ -23,6 +23,13 @@ Resource AdminCall::resource() const {
   return {.path = path, .name = name, .settings = settings, .bytes = request.body.size()};
 }
 
+void AdminCall::reject(const Error& error) {
+  auto& errors = loop_.node().errors;
+  if (const auto code = static_cast<std::size_t>(error.code); code < errors.size())
+    errors[code].fetch_add(1, std::memory_order_relaxed);
+  respond(problem(error));
+}
+
 void AdminCall::respond(Response response) {
   if (!respond_) return;
   if (Session* const session = loop_.find_session(session_id_))

@@ -39,7 +39,7 @@ class AdminCall : public std::enable_shared_from_this<AdminCall> {
       if (session == nullptr) return;
       auto admitted = admit<action>(*session, call.resource());
       if (!admitted) {
-        if (!call.retry(admitted.error())) call.respond(problem(admitted.error()));
+        if (!call.retry(admitted.error())) call.reject(admitted.error());
       } else if constexpr (std::is_void_v<Returned>) {
         operation(std::move(*admitted), arguments..., call.on_loop(then));
       } else {
@@ -52,7 +52,7 @@ class AdminCall : public std::enable_shared_from_this<AdminCall> {
   // Returns true, after responding with the error, if `result` is one.
   template <typename T>
   bool failed(const Result<T>& result) {
-    if (!result) respond(problem(result.error()));
+    if (!result) reject(result.error());
     return !result;
   }
 
@@ -69,6 +69,7 @@ class AdminCall : public std::enable_shared_from_this<AdminCall> {
     };
   }
 
+  void reject(const Error& error);  // responds with it, and counts it in the metrics
   Resource resource() const;
   void start(Attempt attempt);
   // Returns null if the operation cannot run now. It is attempted again if it has to wait.

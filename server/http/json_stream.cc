@@ -202,7 +202,8 @@ class ValueParser final : public nlohmann::json::json_sax_t {
   }
 
   bool reject(const std::string& why) {
-    const std::string_view before(body_.data(), text_.data() + input_.last_read());
+    const std::string_view before =
+        body_.substr(0, static_cast<std::size_t>(text_.data() - body_.data()) + input_.last_read());
     const std::size_t line_begin = before.rfind('\n') + 1;  // 0 in the first line
     status_ = fail(ErrorCode::kBadArgument,
                    "the body is not valid JSON: line " +

@@ -111,8 +111,8 @@ class Peer {
   RawConnection connection;
 
  private:
-  static inline std::uint64_t next_session_ = 1;
-  std::uint64_t session_ = next_session_++;
+  static inline std::uint64_t next_session = 1;
+  std::uint64_t session_ = next_session++;
   std::deque<Received> pushed_;
 };
 
@@ -244,7 +244,7 @@ TEST_CASE("any node of a cluster redrives each dead letter to its key's partitio
   Peer watcher(nodes.node(1));
   REQUIRE(wait_until([&] { return watcher.resolved(DeadLetterAction::list).size() == 9; }));
   for (int id = 1; id <= 3; ++id) {
-    const auto first = static_cast<Offset>(3 * (id - 1));
+    const auto first = 3 * static_cast<Offset>(id - 1);
     CHECK(Peer(nodes.node(id)).resolved(DeadLetterAction::redrive, 0, first + 2) ==
           Offsets{first, first + 1, first + 2});
   }

@@ -193,7 +193,7 @@ TEST_CASE("response limits count decompressed bytes on every route") {
 
   std::size_t read = 0;
   for (std::string next = "0"; read < kCount;) {
-    const Answer answer = served.ask(messages_path + "?count=1000&next=" + next);
+    const Answer answer = served.ask((messages_path + "?count=1000&next=").append(next));
     REQUIRE(count_in(answer) > 0);
     CHECK(answer.json().at("messages").at(0).at("offset") == read);
     read += count_in(answer);
@@ -224,6 +224,7 @@ TEST_CASE("clients that stop sending their bodies are disconnected, and others a
   const std::string half =
       head("POST", messages_path, 8 * kMegabyte) + std::string(4 * kMegabyte, 'x');
   std::vector<std::jthread> senders;
+  senders.reserve(60);
   for (int i = 0; i < 60; ++i) {
     senders.emplace_back(
         [&half, connection = RawConnection(served.port())](const std::stop_token& stop) mutable {
