@@ -58,6 +58,17 @@ func (b *receiveBuffer) answerPipelined(partition uint32, given answer, r wire.R
 		}
 		return
 	}
+	if given.kind.retries() {
+		// Any other message is being redelivered already, such as one whose ack timeout has expired. To send this
+		// answer for it would count a second failure.
+		slot.inHand.Remove(r)
+		if !coversCurrent {
+			b.countRefused(given.kind, r.Count())
+			return
+		}
+		b.countRefused(given.kind, r.Count()-1)
+		r = wire.Range{First: slot.current, Last: slot.current}
+	}
 	// Other messages may be in the queue or in transit, such as one that is redelivered after a timeout.
 	if !coversCurrent || r.First != r.Last {
 		b.dropUnseen(partition, []wire.Range{r})

@@ -172,3 +172,31 @@ func TestDeadLetterFallsBackOnAnOlderServer(t *testing.T) {
 		t.Errorf("FlushAnswers returned %v", err)
 	}
 }
+
+func TestAnUnacknowledgementAfterTheAckTimeoutIsNoSecondFailure(t *testing.T) {
+	c, clock := newPipelinedConsumer(t, ConsumerOptions{AckTimeout: time.Second})
+	first := expectNext(t, c, 0)
+	*clock = time.Second
+	c.impl.buffer.failOverdue()
+	expectAnswers(t, c, AnswerUnacknowledge, "[{0 0}]")
+	c.Unacknowledge(first, 0)
+	if group, some := c.impl.buffer.takeAnswers(0); some {
+		t.Errorf("%+v is sent", group)
+	}
+}
+
+func TestADeadLetterIsNotRepeatedToAnOlderServer(t *testing.T) {
+	c, _ := newPipelinedConsumer(t, ConsumerOptions{})
+	buffer := &c.impl.buffer
+	c.DeadLetter(expectNext(t, c, 0), "invalid")
+	buffer.streamEnded(0, []answerGroup{expectAnswers(t, c, AnswerDeadLetter, "[{0 0}]")}, true)
+	buffer.streamOpened(0, streamRules{}, testLease)
+	if group, some := buffer.takeAnswers(0); some {
+		t.Fatalf("%+v is sent", group)
+	}
+	if err := c.FlushAnswers(context.Background()); !errors.Is(err, ErrUnsupportedVersion) {
+		t.Errorf("FlushAnswers returned %v", err)
+	}
+	c.deliver(t, 0)
+	expectNext(t, c, 0)
+}

@@ -6,7 +6,7 @@ import time
 from typing import Any
 
 import pytest
-from conftest import Server, connect, coroutine
+from conftest import Server, condition, connect, coroutine
 from test_consumer import fill
 
 import andyx
@@ -87,6 +87,7 @@ async def test_a_new_ack_timeout_makes_no_acknowledgement_late(server: Server, t
         async with client.subscribe(topic, "s") as worker:
             job = await worker.poll()
             await client.admin.alter_subscription(topic, "s", ack_timeout_ms=30_000)
-            await asyncio.sleep(0.2)
+            async with client.subscribe(topic, "s") as other:
+                await condition(lambda: other.ack_timeout_ms == 30_000)  # the partition has it
             worker.acknowledge(job)
             await worker.flush_answers()

@@ -490,8 +490,7 @@ class Consumer:
                 inbox.deadline = time.monotonic() + inbox.ack_timeout_ms / 1000
             return
         if kind is AnswerKind.DEAD_LETTER and not inbox.dead_letters:
-            self._unsupported = needs_newer_server("dead_letter()")
-            self._unsupported.message += "; the message was unacknowledged instead"
+            self._report_no_dead_letters()
             kind, reason = AnswerKind.UNACKNOWLEDGE, ""
         inbox.answer(kind, ranges, delay_ms, reason)
         self._offer(inbox)
@@ -499,6 +498,10 @@ class Consumer:
             self._paused.add(inbox)
             self._unpause()  # if the answer came too late, there is nothing to wait for
         self.work_due(inbox)
+
+    def _report_no_dead_letters(self) -> None:
+        self._unsupported = needs_newer_server("dead_letter()")
+        self._unsupported.message += "; the message was unacknowledged instead"
 
     def _unpause(self) -> None:
         """Hands out messages again from the partitions whose unacknowledgements have settled."""
@@ -1190,6 +1193,9 @@ class Consumer:
         inbox = self._inboxes[partition]
         inbox.ack_timeout_ms = inbox.ack_timeout_ms or self._options.ack_timeout_ms
         inbox.one_at_a_time = inbox.pipelined or self._type is SubscriptionType.QUEUE
+        if not inbox.dead_letters and inbox.drop_dead_letters():
+            self._report_no_dead_letters()
+            self.answers_settled()
         self._watch_ack_timeout(inbox)
         self._refused.pop(partition, None)
         self._retries.pop(partition, None)

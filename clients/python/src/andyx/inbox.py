@@ -459,6 +459,8 @@ class Inbox:
         """All answers but those."""
         self.note()
         if self.pipelined:
+            if kind in RETRY_KINDS:
+                ranges = self._only_current(kind, ranges)
             self._release_current(kind, ranges)
         self._give(kind, delay_ms, ranges, reason)
         if kind in RETRY_KINDS and self.key_ordered:
@@ -468,6 +470,19 @@ class Inbox:
         """Returns whether the ranges contain the current message of a pipelined stream."""
         current = self.current
         return current is not None and any(first <= current <= last for first, last in ranges)
+
+    def _only_current(self, kind: AnswerKind, ranges: list[Range]) -> list[Range]:
+        """Returns the part of an unacknowledgement that is sent on a pipelined stream.
+
+        Any other message is being redelivered already, such as one whose ack timeout has expired.
+        To unacknowledge it again would count a second failure.
+        """
+        for first, last in ranges:
+            self.in_hand.remove(first, last)
+        current = self.current
+        ours = [(current, current)] if current is not None and self.covers_current(ranges) else []
+        self.count_refused(kind, count_of(ranges) - len(ours))
+        return ours
 
     def _release_current(self, kind: AnswerKind, ranges: list[Range]) -> None:
         # Other messages may be waiting or in transit, such as one that is redelivered after a
@@ -614,6 +629,18 @@ class Inbox:
         """Whether the application has answered all that it got."""
         self.note()
         return not self.in_hand and not self.answers
+
+    def drop_dead_letters(self) -> bool:
+        """Removes the unsent dead letters, and returns whether there were any.
+
+        A server that does not support them redelivers their messages.
+        """
+        dropped = [one for one in self.answers if one.kind is AnswerKind.DEAD_LETTER]
+        for answers in dropped:
+            self.answers.remove(answers)
+            self._forget_answered(answers)
+            self._settle(answers.kind, answers.given)
+        return bool(dropped)
 
     def stream_opened(self) -> None:
         """What is answered and not confirmed may come once more."""

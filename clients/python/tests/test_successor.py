@@ -1,0 +1,92 @@
+"""A consumer hands out none of its prefetched messages once a successor has taken its place."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import signal
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from conftest import Server, connect, coroutine
+from test_consumer import fill
+
+import andyx
+from andyx import blocking
+
+
+class Node(Server):
+    """A node of a cluster, on a port that the other nodes know in advance."""
+
+    def __init__(self, directory: Path, port: int, *flags: str) -> None:
+        self.directory, self.port, self.flags = directory, port, flags
+        self.start()
+
+
+@pytest.fixture
+def nodes(tmp_path: Path) -> Iterator[list[Node]]:
+    with contextlib.ExitStack() as stack:
+        held = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
+        ports = [one.getsockname()[1] for one in held]
+    join = ",".join(f"127.0.0.1:{port}" for port in ports)
+
+    def start(node_id: int) -> Node:
+        flags = "--node-id", str(node_id), "--join", join, "--cores", "1"
+        return Node(tmp_path / str(node_id), ports[node_id - 1], *flags)
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        started = list(pool.map(start, (1, 2, 3)))
+    yield started
+    for node in started:
+        node.kill()
+
+
+def take_over(server: Server, topic: str) -> None:
+    with blocking.connect(server.address) as client:
+        with client.subscribe(topic, "s", take_over=True) as successor:
+            assert successor.receive().offset == 0
+
+
+async def offsets_handed_out(consumer: andyx.Consumer, current: andyx.Message) -> list[int]:
+    """Acknowledges the current message, and returns the offsets that the consumer then offers."""
+    try:
+        consumer.acknowledge(current)
+        return (await consumer.poll(0)).offsets
+    except andyx.Error:
+        return []
+
+
+@coroutine
+async def test_a_consumer_that_blocks_its_loop_notices_a_take_over(
+    server: Server, topic: str
+) -> None:
+    async with connect(server) as client:
+        await fill(client, topic, 100)
+        consumer = await client.subscribe(topic, "s", start="earliest")
+        first = await consumer.receive()
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            pool.submit(take_over, server, topic).result()
+        assert await offsets_handed_out(consumer, first) == []
+
+
+@coroutine
+async def test_a_proxy_does_not_renew_the_lease_of_a_silent_node(nodes: list[Node]) -> None:
+    async with connect(nodes[0]) as client:
+        await client.admin.create_topic("t", replication_factor=3)
+        await fill(client, "t", 100)
+        main = (await client.admin.describe_topic("t")).partitions[0].main
+    other = nodes[main % 3]
+    async with connect(other, front_door=True) as proxied, connect(other) as direct:
+        consumer = await proxied.subscribe("t", "s", start="earliest")
+        first = await consumer.receive()
+        nodes[main - 1].process.send_signal(signal.SIGSTOP)
+        successor = await attach_successor(direct)
+        assert (await successor.receive()).offset == 0
+        assert await offsets_handed_out(consumer, first) == []
+
+
+async def attach_successor(client: andyx.Client) -> andyx.Consumer:
+    while True:
+        with contextlib.suppress(andyx.Unavailable):
+            return await client.subscribe("t", "s", take_over=True)
