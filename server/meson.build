@@ -23,6 +23,7 @@ subdir('broker')
 subdir('api')
 subdir('encoding')
 subdir('native')
+subdir('kafka')
 subdir('http')
 subdir('app')
 

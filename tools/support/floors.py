@@ -17,6 +17,12 @@ SERVER = [
     "server",  # main.cc
     "server/app",
     "server/native",
+    "server/kafka/listener",
+    "server/kafka/data",
+    "server/kafka/groups",
+    "server/kafka/admin",
+    "server/kafka",
+    "server/kafka/wire",
     "server/http",
     *ANSWERS,
     "server/encoding",
@@ -27,6 +33,7 @@ SERVER = [
     "server/metadata",
     "server/runtime",
     "server/base",
+    "server/core/group",
     "server/core/cluster",
     "server/core/metadata",
     "server/core/subscription",
@@ -42,7 +49,7 @@ SERVER = [
 ]
 CLIENT = [*ANSWERS, *PROTOCOL]
 # These folders and server/broker call each other, so they form one layer.
-BROKER_PARTS = ["server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/subscription"]
+BROKER_PARTS = ["server/broker/group", "server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/subscription"]
 
 # The only server files that may use the embedded client, which is how HTTP reaches the messages on other nodes.
 # Everything else calls server/api, and may use only the client's values and their text.

@@ -1,0 +1,16 @@
+# The Kafka frontend. `kafka_dep` is what the handlers in data, groups and admin build on. Each of
+# those folders defines kafka_FOLDER_dep, and the listener calls them.
+subdir('wire')
+
+kafka_lib = static_library('andyx_kafka',
+  files(
+    'errors.cc',
+    'names.cc',
+  ),
+  dependencies: [api_dep, kafka_wire_dep])
+kafka_dep = declare_dependency(link_with: kafka_lib, dependencies: [api_dep, kafka_wire_dep])
+
+subdir('admin')
+subdir('data')
+subdir('groups')
+subdir('listener')
