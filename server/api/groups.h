@@ -1,0 +1,28 @@
+// Kafka groups with their state, members and committed offsets, for lists, lag and metrics. Code
+// without a session uses server/broker/group/group_listing.h, which also describes the cost.
+//
+// Called on the session's loop, where `done` is called too, possibly before the call returns.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "server/api/admission.h"
+#include "server/core/group/group_view.h"
+#include "server/runtime/done.h"
+
+namespace andyx::server {
+
+// Returns the groups that match `query`, from any node and in the order of their keys, or an error
+// if a coordinator is unavailable. The result contains only the groups that the session may see,
+// and only their offsets on topics that it may see.
+//
+// The token can be that of any action, so that the groups can be added to the result of another
+// operation, such as a list of subscriptions.
+void list_groups(const Admission& admitted, GroupQuery query, Done<std::vector<GroupView>> done);
+
+// Returns the groups after `after` in one partition of the group topic whose main is this node.
+void list_groups_here(FromNode admitted, std::uint32_t partition, GroupQuery query, GroupKey after,
+                      Done<GroupPage> done);
+
+}  // namespace andyx::server

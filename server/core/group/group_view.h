@@ -1,0 +1,101 @@
+// What identifies a Kafka group, and what its coordinator reports about it. Values; any thread.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "protocol/base/ids.h"
+
+namespace andyx::server {
+
+struct GroupKey {
+  std::string name_space;  // the path of a component, such as default/default/default
+  std::string id;          // as the client has specified it: any bytes
+
+  auto operator<=>(const GroupKey&) const = default;
+};
+
+// Returns the partition of the group topic that stores the group. Stored data depends on it.
+std::uint32_t group_partition(const GroupKey& key, std::uint32_t partitions);
+
+// The values are stored.
+enum class GroupState : std::uint8_t {
+  kEmpty = 0,
+  kPreparingRebalance = 1,
+  kCompletingRebalance = 2,
+  kStable = 3,
+  kDead = 4,  // the group does not exist
+};
+
+// Returns Kafka's name of the state, such as "PreparingRebalance".
+std::string_view group_state_name(GroupState state);
+
+struct TopicPartition {
+  TopicId topic = 0;
+  std::uint32_t partition = 0;
+
+  auto operator<=>(const TopicPartition&) const = default;
+};
+
+struct CommittedOffset {
+  TopicPartition of;
+  // The next offset that the group reads. Clients can commit any number, so it may be negative,
+  // below the start of the log or beyond its end.
+  std::int64_t offset = -1;
+  std::int32_t leader_epoch = -1;
+  std::string metadata{};
+  TimeUs committed_us = 0;
+
+  bool operator==(const CommittedOffset&) const = default;
+};
+
+// The partitions of one topic that a consumer is assigned.
+struct AssignedTopic {
+  std::string topic;  // its Kafka name, relative to the group's namespace
+  std::vector<std::int32_t> partitions;
+
+  bool operator==(const AssignedTopic&) const = default;
+};
+
+struct GroupMemberView {
+  std::string member_id;
+  std::string instance_id;  // of a static member; otherwise empty
+  std::string client_id;
+  std::string client_host;              // an IP address
+  std::vector<AssignedTopic> assigned;  // empty unless the protocol type is "consumer"
+
+  bool operator==(const GroupMemberView&) const = default;
+};
+
+struct GroupView {
+  GroupKey key;
+  GroupState state = GroupState::kDead;
+  std::string protocol_type{};  // "consumer", "connect", ...; empty if it only stores offsets
+  std::string protocol{};       // the assignor, such as "range"
+  std::int32_t generation = 0;
+  std::uint32_t member_count = 0;
+  std::vector<GroupMemberView> members{};  // if the query includes them
+  // If the query includes them: in ascending order, without their metadata, and without those of
+  // deleted topics.
+  std::vector<CommittedOffset> offsets{};
+
+  bool operator==(const GroupView&) const = default;
+};
+
+struct GroupQuery {
+  TopicId topic = 0;         // only groups with offsets on this topic, and only those; 0: all
+  std::string name_space{};  // only the groups of this namespace; empty: all
+  bool members = true;
+  bool offsets = true;
+};
+
+// A part of a coordinator's result that fits into one frame.
+struct GroupPage {
+  std::vector<GroupView> groups;
+  bool more = false;
+};
+
+}  // namespace andyx::server
