@@ -2,6 +2,7 @@
 // speak.
 //   1  what was released first
 //   2  Authenticate
+//   3  batches with null payloads and null header values
 #pragma once
 
 #include <cstdint>
@@ -9,6 +10,7 @@
 namespace andyx::frame {
 
 inline constexpr std::uint16_t kOldestProtocolVersion = 1;
-inline constexpr std::uint16_t kProtocolVersion = 2;
+inline constexpr std::uint16_t kNullsProtocolVersion = 3;
+inline constexpr std::uint16_t kProtocolVersion = 3;
 
 }  // namespace andyx::frame

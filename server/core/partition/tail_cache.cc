@@ -5,6 +5,15 @@
 #include <utility>
 
 namespace andyx::server {
+namespace {
+
+std::size_t view_charge(const std::vector<SharedBytes>& view) {
+  std::size_t bytes = 0;
+  for (const SharedBytes& piece : view) bytes += piece.size() + TailCache::kOverheadBytes;
+  return bytes;
+}
+
+}  // namespace
 
 void TailCache::append(Offset base_offset, std::uint32_t count, SharedBytes bytes) {
   assert(count > 0);
@@ -14,19 +23,40 @@ void TailCache::append(Offset base_offset, std::uint32_t count, SharedBytes byte
     clear();
     return;
   }
-  while (budget_.used_bytes_ + charge > budget_.capacity_bytes_)
-    budget_.by_age_.front().owner->pop_oldest();
+  evict_until_fits(charge);
   budget_.used_bytes_ += charge;
   index_.push_back(budget_.by_age_.insert(
       budget_.by_age_.end(), {this, {base_offset, base_offset + count, std::move(bytes)}}));
 }
 
+void TailCache::set_view(const SharedBytes& stored, Offset base_offset,
+                         std::vector<SharedBytes> view) {
+  TailCacheBudget::Entry* const entry = find_entry(base_offset);
+  if (entry == nullptr || entry->batch.bytes.data() != stored.data() || !entry->batch.view.empty())
+    return;
+  const std::size_t charge = view_charge(view);
+  if (stored.size() + kOverheadBytes + charge > budget_.capacity_bytes_) return;
+  entry->batch.view = std::move(view);
+  budget_.used_bytes_ += charge;
+  evict_until_fits(0);
+}
+
+void TailCache::evict_until_fits(std::size_t bytes) {
+  while (budget_.used_bytes_ + bytes > budget_.capacity_bytes_)
+    budget_.by_age_.front().owner->pop_oldest();
+}
+
 const CachedBatch* TailCache::find(Offset offset) const {
+  const TailCacheBudget::Entry* const entry = find_entry(offset);
+  return entry == nullptr ? nullptr : &entry->batch;
+}
+
+TailCacheBudget::Entry* TailCache::find_entry(Offset offset) const {
   const auto found = std::partition_point(index_.begin(), index_.end(), [&](const auto& entry) {
     return entry->batch.end_offset <= offset;
   });
   if (found == index_.end() || (*found)->batch.base_offset > offset) return nullptr;
-  return &(*found)->batch;
+  return &**found;
 }
 
 void TailCache::drop_below(Offset start) {
@@ -48,7 +78,8 @@ void TailCache::pop_newest() {
 }
 
 void TailCache::release(TailCacheBudget::Entries::iterator entry) {
-  budget_.used_bytes_ -= entry->batch.bytes.size() + kOverheadBytes;
+  budget_.used_bytes_ -=
+      entry->batch.bytes.size() + kOverheadBytes + view_charge(entry->batch.view);
   budget_.by_age_.erase(entry);
 }
 

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <deque>
 #include <list>
+#include <vector>
 
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
@@ -23,6 +24,8 @@ struct CachedBatch {
   Offset base_offset = 0;
   Offset end_offset = 0;
   SharedBytes bytes;
+  // The batch in the other protocol's format. Empty until a reader has converted it.
+  std::vector<SharedBytes> view{};
 };
 
 class TailCache;
@@ -63,9 +66,15 @@ class TailCache {
   // the whole budget is not kept. May evict batches of any cache of the budget.
   void append(Offset base_offset, std::uint32_t count, SharedBytes bytes);
 
-  // The batch that holds `offset`; null when it is not here. Valid until the next append to any
-  // cache of the budget, truncate or clear. The next one is find(batch->end_offset).
+  // The batch that holds `offset`; null when it is not here. Valid until the next append or
+  // set_view on any cache of the budget, truncate or clear. The next one is
+  // find(batch->end_offset).
   const CachedBatch* find(Offset offset) const;
+
+  // Keeps `view` with the batch `stored`, which starts at `base_offset`, and charges it to the
+  // budget. Does nothing if that batch is no longer cached or already has a view, or if the two
+  // exceed the budget. Like append(), it may evict batches of any cache, including this batch.
+  void set_view(const SharedBytes& stored, Offset base_offset, std::vector<SharedBytes> view);
 
   void drop_below(Offset start);  // drops batches that end there or below
   void truncate(Offset from);     // drops batches that end above `from`
@@ -76,6 +85,8 @@ class TailCache {
   Offset first_offset() const { return empty() ? kNoOffset : index_.front()->batch.base_offset; }
 
  private:
+  TailCacheBudget::Entry* find_entry(Offset offset) const;
+  void evict_until_fits(std::size_t bytes);
   void pop_oldest();
   void pop_newest();
   void release(TailCacheBudget::Entries::iterator entry);
