@@ -103,9 +103,14 @@ Status BatchBuilder::add(const RecordInput& record) {
 
   std::uint8_t* const begin = reserve(most_bytes);
   std::uint8_t* out = put_time_and_key(begin, record.time_us, first_time_us, record.key);
-  out = put_varint(out, record.headers.size());
+  const bool null_payload = is_null(record.payload);
+  has_nulls_ |= null_payload;
+  out = put_varint(out, record.headers.size() + (null_payload ? kNullPayloadBit : 0));
   for (const auto& header : record.headers) {
-    out = put_bytes(put_varint(out, header.name.size()), header.name);
+    const bool null_value = is_null(header.value);
+    has_nulls_ |= null_value;
+    out = put_varint(out, header.name.size() + (null_value ? kNullValueBit : 0));
+    out = put_bytes(out, header.name);
     out = put_bytes(put_varint(out, header.value.size()), header.value);
   }
   out = put_bytes(out, record.payload);
@@ -131,7 +136,7 @@ std::size_t BatchBuilder::add_plain(const std::optional<std::string_view>& key,
   const bool keyed = key.has_value();
   const std::size_t most_bytes = (keyed ? key->size() : 0) + payload.size() + 3 * kMaxVarintBytes;
   if (at + most_bytes > plain_until_ || keyed == key_hashes_.empty() ||
-      positions_.size() == limits::kMaxBatchRecords) {
+      positions_.size() == limits::kMaxBatchRecords || is_null(payload)) {
     return 0;
   }
   positions_.push_back(static_cast<std::uint32_t>(at));
@@ -184,7 +189,8 @@ SharedBytes BatchBuilder::build(const ProducerStamp& stamp) {
   store(out + at::kCompression, static_cast<std::uint8_t>(used));
   store(out + at::kFlags, static_cast<std::uint8_t>((deliver_at_.empty() ? 0 : kFlagDeliverAt) |
                                                     (message_ids_.empty() ? 0 : kFlagMessageIds) |
-                                                    (key_hashes_.empty() ? kFlagNoKeys : 0)));
+                                                    (key_hashes_.empty() ? kFlagNoKeys : 0) |
+                                                    (has_nulls_ ? kFlagNulls : 0)));
   store(out + at::kBodyBytes, static_cast<std::uint32_t>(plain.size()));
   store(out + at::kProducerId, stamp.producer_id);
   store(out + at::kSequence, stamp.sequence);
@@ -205,6 +211,7 @@ SharedBytes BatchBuilder::build(const ProducerStamp& stamp) {
 void BatchBuilder::restart() {
   body_used_ = plain_until_ = 0;
   head_bytes_ = kHeaderBytes;
+  has_nulls_ = false;
   positions_.clear();
   key_hashes_.clear();
   deliver_at_.clear();

@@ -17,7 +17,7 @@ namespace andyx::batch {
 
 struct RecordInput {
   std::optional<std::string_view> key;
-  std::string_view payload;
+  std::string_view payload;  // may be kNull, as may the values of headers
   std::span<const RecordHeader> headers;
   TimeUs time_us = 0;
   TimeUs deliver_at_us = 0;           // 0: at once
@@ -70,6 +70,7 @@ class BatchBuilder {
   std::vector<TimeUs> deliver_at_;          // empty until one record has a time
   std::vector<std::uint64_t> message_ids_;  // empty until one record has an id
   TimeUs first_time_us_ = 0, last_time_us_ = 0;
+  bool has_nulls_ = false;
 };
 
 }  // namespace andyx::batch

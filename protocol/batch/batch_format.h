@@ -1,4 +1,4 @@
-// Record batch v1: the byte layout. The same bytes on the wire, in the WAL, in memory, to replicas
+// Record batches: the byte layout. The same bytes on the wire, in the WAL, in memory, to replicas
 // and to consumers. docs/protocol.md says the same in prose; tests/protocol holds golden files. All
 // integers are little-endian; read with memcpy (alignment is not promised).
 //
@@ -14,8 +14,10 @@
 //   36  u32  count            records, 1..kMaxBatchRecords
 //   40  u8   compression      0 none, 1 LZ4 block, 2 Zstd frame
 //   41  u8   flags            bit 0: the table has a deliver-at column, bit 1: one of message ids,
-//                             bit 2: no record has a key, bit 3: lost, alone; the rest zero
-//   42  u16  zero
+//                             bit 2: no record has a key, bit 3: lost, alone,
+//                             bit 4: records may contain nulls; bit 5 (transactional) is reserved
+//   42  u8   kind             0 in version 1
+//   43  u8   zero
 //   44  u32  body_bytes       of the body once decompressed
 //   48  u64  producer_id      0: not idempotent
 //   56  u64  sequence         of this batch: per producer, epoch and partition, from 0, no gaps
@@ -36,6 +38,15 @@
 //
 // A batch with flag bit 3 stands for `count` messages that are gone from every copy: a header
 // alone, written by servers only (lost_batch.h). Its offsets stay theirs; nobody is given them.
+//
+// With flag bit 4, a record adds 1024 to its number of headers if its payload is null, and a header
+// adds 2048 to the length of its name if its value is null. A null has no bytes.
+//
+// Version 2 has the same header, and a kind that says what follows it. It exists only in servers,
+// which convert it for native clients (server/core/batch/views.h). In the kind "kafka", a Kafka
+// record batch follows from its magic byte on. `count` is the number of offsets, `compression` is
+// 0, `body_bytes` is the size of the decompressed records, `sequence` is Kafka's base sequence, and
+// the only flag is bit 6: the timestamp of every record is the append time.
 #pragma once
 
 #include <cstddef>
@@ -44,6 +55,7 @@
 namespace andyx::batch {
 
 inline constexpr std::uint8_t kVersion = 1;
+inline constexpr std::uint8_t kVersionWithKind = 2;
 inline constexpr std::size_t kHeaderBytes = 88;
 
 // Where each field of the header begins.
@@ -57,7 +69,8 @@ inline constexpr std::size_t kSize = 32;
 inline constexpr std::size_t kCount = 36;
 inline constexpr std::size_t kCompression = 40;
 inline constexpr std::size_t kFlags = 41;
-inline constexpr std::size_t kZeros = 42;
+inline constexpr std::size_t kKind = 42;
+inline constexpr std::size_t kZeros = 43;
 inline constexpr std::size_t kBodyBytes = 44;
 inline constexpr std::size_t kProducerId = 48;
 inline constexpr std::size_t kSequence = 56;
@@ -76,8 +89,19 @@ inline constexpr std::uint8_t kFlagDeliverAt = 1;
 inline constexpr std::uint8_t kFlagMessageIds = 2;
 inline constexpr std::uint8_t kFlagNoKeys = 4;
 inline constexpr std::uint8_t kFlagLost = 8;
-inline constexpr std::uint8_t kKnownFlags =
-    kFlagDeliverAt | kFlagMessageIds | kFlagNoKeys | kFlagLost;
+inline constexpr std::uint8_t kFlagNulls = 16;
+inline constexpr std::uint8_t kFlagTransactional = 32;  // reserved, and rejected
+inline constexpr std::uint8_t kFlagLogAppendTime = 64;  // only in version 2
+inline constexpr std::uint8_t kKnownFlags =             // of version 1
+    kFlagDeliverAt | kFlagMessageIds | kFlagNoKeys | kFlagLost | kFlagNulls;
+
+inline constexpr std::uint64_t kNullPayloadBit = 1024;  // in a record's number of headers
+inline constexpr std::uint64_t kNullValueBit = 2048;    // in the length of a header's name
+
+// The fixed fields of a Kafka record batch, from its magic byte to its first record.
+inline constexpr std::size_t kKafkaFieldsBytes = 45;
+// The limit for the records of a Kafka batch after decompression.
+inline constexpr std::size_t kMaxKafkaRecordsBytes = std::size_t{32} * 1024 * 1024;
 
 constexpr std::size_t entry_bytes(std::uint8_t flags) {
   return (flags & kFlagNoKeys) != 0 ? kKeylessEntryBytes : kTableEntryBytes;
@@ -90,5 +114,8 @@ constexpr std::size_t table_bytes_each(std::uint8_t flags) {
 }
 
 enum class Compression : std::uint8_t { kNone = 0, kLz4 = 1, kZstd = 2 };
+
+// The kinds after kKafka are reserved for compaction and transactions, and are rejected.
+enum class Kind : std::uint8_t { kNative = 0, kKafka = 1, kSparse = 2, kGap = 3, kMarker = 4 };
 
 }  // namespace andyx::batch

@@ -18,7 +18,9 @@ std::unexpected<Error> bad_batch(const std::string& what) {
 }
 
 Status check_sizes(const Header& header, std::size_t available) {
-  if (header.size_bytes > limits::kMaxBatchBytes || header.body_bytes > limits::kMaxBatchBytes) {
+  const std::size_t max_body_bytes =
+      header.is_kafka() ? kMaxKafkaRecordsBytes : limits::kMaxBatchBytes;
+  if (header.size_bytes > limits::kMaxBatchBytes || header.body_bytes > max_body_bytes) {
     return bad_batch("size_bytes " + std::to_string(header.size_bytes) + " or body_bytes " +
                      std::to_string(header.body_bytes) + " exceeds the limit of " +
                      std::to_string(limits::kMaxBatchBytes));
@@ -30,6 +32,11 @@ Status check_sizes(const Header& header, std::size_t available) {
   if (header.count == 0 || header.count > limits::kMaxBatchRecords) {
     return bad_batch("count is " + std::to_string(header.count) + ", but must be 1 to " +
                      std::to_string(limits::kMaxBatchRecords));
+  }
+  if (header.is_kafka()) {
+    const bool has_records =
+        header.size_bytes > kHeaderBytes + kKafkaFieldsBytes && header.body_bytes != 0;
+    return has_records ? Status{} : bad_batch("the Kafka batch has no records");
   }
   if (header.lost()) {
     const bool alone = header.flags == kFlagLost && header.size_bytes == kHeaderBytes &&
@@ -64,18 +71,24 @@ Result<Header> read_header(ByteSpan bytes) {
     return bad_batch(count_text(bytes.size(), "byte") + " cannot hold a batch header");
   }
   const std::uint8_t* const in = bytes.data();
-  if (in[at::kVersion] != kVersion) {
+  const bool native = in[at::kVersion] == kVersion;
+  if (!native && in[at::kVersion] != kVersionWithKind) {
     return bad_batch("version " + std::to_string(in[at::kVersion]) + " is unknown");
   }
-  if ((load<std::uint32_t>(in) >> 8) != 0 || load<std::uint16_t>(in + at::kZeros) != 0 ||
+  const auto kind = static_cast<Kind>(in[at::kKind]);
+  if (kind != (native ? Kind::kNative : Kind::kKafka)) {
+    return bad_batch("kind " + std::to_string(in[at::kKind]) + " is not supported in version " +
+                     std::to_string(in[at::kVersion]));
+  }
+  if ((load<std::uint32_t>(in) >> 8) != 0 || in[at::kZeros] != 0 ||
       load<std::uint32_t>(in + at::kZeros2) != 0) {
     return bad_batch("a reserved field of the header is not zero");
   }
   const std::uint8_t compression = in[at::kCompression];
-  if (compression > static_cast<std::uint8_t>(Compression::kZstd)) {
+  if (compression > static_cast<std::uint8_t>(native ? Compression::kZstd : Compression::kNone)) {
     return bad_batch("compression " + std::to_string(compression) + " is unknown");
   }
-  if ((in[at::kFlags] & ~kKnownFlags) != 0) {
+  if ((in[at::kFlags] & ~(native ? kKnownFlags : kFlagLogAppendTime)) != 0) {
     return bad_batch("flags value " + std::to_string(in[at::kFlags]) + " contains unknown flags");
   }
   const Header header{.main_epoch = load<std::uint32_t>(in + at::kMainEpoch),
@@ -86,6 +99,7 @@ Result<Header> read_header(ByteSpan bytes) {
                       .count = load<std::uint32_t>(in + at::kCount),
                       .compression = static_cast<Compression>(compression),
                       .flags = in[at::kFlags],
+                      .kind = kind,
                       .body_bytes = load<std::uint32_t>(in + at::kBodyBytes),
                       .producer_id = load<std::uint64_t>(in + at::kProducerId),
                       .sequence = load<std::uint64_t>(in + at::kSequence),
@@ -152,6 +166,8 @@ Result<BatchReader> BatchReader::open_packed(ByteSpan batch) {
   if (!header) return std::unexpected(header.error());
   if (auto status = verify_checksum(batch, *header); !status)
     return std::unexpected(status.error());
+  if (header->kind != Kind::kNative)
+    return bad_batch("version 2 must be converted before it is read");
 
   BatchReader reader;
   reader.header_ = *header;

@@ -13,6 +13,15 @@
 
 namespace andyx::batch {
 
+namespace detail {
+inline constexpr char kNullMark[2] = {};
+}  // namespace detail
+
+// A null payload or header value, as Kafka has them. It is an empty view that is recognized by its
+// address, so it stays null when the view is copied, and is empty for code that does not ask.
+inline constexpr std::string_view kNull{&detail::kNullMark[1], 0};
+inline bool is_null(std::string_view bytes) { return bytes.data() == kNull.data(); }
+
 struct Header {
   MainEpoch main_epoch = 0;
   Offset base_offset = 0;
@@ -22,6 +31,7 @@ struct Header {
   std::uint32_t count = 0;
   Compression compression = Compression::kNone;
   std::uint8_t flags = 0;
+  Kind kind = Kind::kNative;
   std::uint32_t body_bytes = 0;
   ProducerId producer_id = 0;
   std::uint64_t sequence = 0;
@@ -31,12 +41,17 @@ struct Header {
 
   // Its messages are gone: it has neither table nor body.
   bool lost() const { return (flags & kFlagLost) != 0; }
+  bool is_kafka() const { return kind == Kind::kKafka; }
+  bool has_nulls() const { return (flags & kFlagNulls) != 0; }
+  // Returns true if servers and clients before version 0.3.0 cannot read the batch.
+  bool is_extended() const { return kind != Kind::kNative || has_nulls(); }
   Offset last_offset() const { return base_offset + count - 1; }
   Offset end_offset() const { return base_offset + count; }
 };
 
 // Reads the header and checks the cheap things: version, sizes against bytes.size() (which must be
 // at least size_bytes; more may follow), zeros, count, table inside the batch. kBadBatch otherwise.
+// Accepts both versions; everything below that looks at records accepts only version 1.
 Result<Header> read_header(ByteSpan bytes);
 
 // Checksum of a whole batch (bytes.size() == size_bytes) against its header. kBadChecksum
@@ -66,7 +81,7 @@ TimeUs deliver_at_us(ByteSpan batch, std::uint32_t index);    // likewise; 0: at
 std::uint64_t message_id_hash(ByteSpan batch, std::uint32_t index);  // likewise; 0: none
 
 struct RecordHeader {
-  std::string_view name, value;
+  std::string_view name, value;  // the value may be kNull
 };
 
 // One decoded message: views into the batch, or into the reader's decompressed body.
@@ -77,7 +92,7 @@ struct Record {
   TimeUs deliver_at_us = 0;
   std::uint64_t message_id_hash = 0;  // 0: without an id
   std::optional<std::string_view> key;
-  std::string_view payload;
+  std::string_view payload;           // may be kNull
   std::vector<RecordHeader> headers;  // reused between calls of BatchReader::next
 };
 

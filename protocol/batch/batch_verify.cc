@@ -53,11 +53,10 @@ Fault check_records(const std::uint8_t* table, const Header& header, ByteSpan bo
 
     RecordParts parts;
     std::size_t header_bytes = 0;
-    const char* const what =
-        decode_record(body.data() + begin, body.data() + end, header.first_time_us, parts,
-                      [&](std::string_view name, std::string_view value) {
-                        header_bytes += name.size() + value.size();
-                      });
+    const char* const what = decode_record(body.data() + begin, body.data() + end, header, parts,
+                                           [&](std::string_view name, std::string_view value) {
+                                             header_bytes += name.size() + value.size();
+                                           });
     if (what != nullptr) return {what, ErrorCode::kBadBatch, i};
     if (parts.key.size() + header_bytes + parts.payload.size() > limits::kMaxMessageBytes) {
       return {"the message exceeds the limit of 8 MiB", ErrorCode::kMessageTooLarge, i};
@@ -94,6 +93,8 @@ Result<Header> verify_batch(ByteSpan batch) {
   if (auto status = verify_checksum(batch, *header); !status)
     return std::unexpected(status.error());
 
+  if (header->kind != Kind::kNative)
+    return fail(ErrorCode::kBadBatch, "record batch: version 2 is reserved for servers");
   if (header->lost()) {
     return fail(ErrorCode::kBadBatch,
                 "record batch: flag bit 3 (lost messages) is reserved for servers");
@@ -109,6 +110,7 @@ Result<Header> verify_batch(ByteSpan batch) {
 }
 
 std::size_t largest_message_bytes(ByteSpan batch, const Header& header) {
+  assert(header.kind == Kind::kNative);
   const auto body = plain_body(batch, header);
   assert(body);
   std::size_t largest = 0;
@@ -120,11 +122,10 @@ std::size_t largest_message_bytes(ByteSpan batch, const Header& header) {
     if (end - begin <= largest) continue;
     RecordParts parts;
     std::size_t header_bytes = 0;
-    const char* const fault =
-        decode_record(body->data() + begin, body->data() + end, header.first_time_us, parts,
-                      [&](std::string_view name, std::string_view value) {
-                        header_bytes += name.size() + value.size();
-                      });
+    const char* const fault = decode_record(body->data() + begin, body->data() + end, header, parts,
+                                            [&](std::string_view name, std::string_view value) {
+                                              header_bytes += name.size() + value.size();
+                                            });
     assert(fault == nullptr);
     largest = std::max(largest, parts.key.size() + header_bytes + parts.payload.size());
   }

@@ -14,6 +14,9 @@
 
 namespace andyx::batch {
 
+static_assert(limits::kMaxHeadersPerMessage < kNullPayloadBit &&
+              limits::kMaxHeaderNameBytes < kNullValueBit);
+
 struct RecordParts {
   TimeUs time_us;
   bool has_key;
@@ -36,15 +39,15 @@ inline bool take(const std::uint8_t*& at, const std::uint8_t* end, std::uint64_t
 }
 
 // Decodes [at, end). Calls `on_header(name, value)` for each header. Gives nullptr, or what is
-// wrong.
+// wrong. `batch` is the header of the record's batch.
 template <typename OnHeader>
 [[gnu::always_inline]] inline const char* decode_record(const std::uint8_t* at,
                                                         const std::uint8_t* end,
-                                                        TimeUs first_time_us, RecordParts& parts,
+                                                        const Header& batch, RecordParts& parts,
                                                         OnHeader&& on_header) {
   std::uint64_t number = 0;
   if ((at = get_varint(at, end, number)) == nullptr) return "its time is truncated";
-  parts.time_us = static_cast<TimeUs>(static_cast<std::uint64_t>(first_time_us) +
+  parts.time_us = static_cast<TimeUs>(static_cast<std::uint64_t>(batch.first_time_us) +
                                       static_cast<std::uint64_t>(unzigzag(number)));
 
   if ((at = get_varint(at, end, number)) == nullptr) return "its key length is truncated";
@@ -55,19 +58,32 @@ template <typename OnHeader>
 
   std::uint64_t headers = 0;
   if ((at = get_varint(at, end, headers)) == nullptr) return "its header count is truncated";
-  if (headers > limits::kMaxHeadersPerMessage) return "it exceeds the limit of 1000 headers";
+  bool null_payload = false;
+  if (headers > limits::kMaxHeadersPerMessage) [[unlikely]] {
+    headers -= kNullPayloadBit;  // wraps around if the bit is not set
+    if (!batch.has_nulls() || headers > limits::kMaxHeadersPerMessage)
+      return "it exceeds the limit of 1000 headers";
+    null_payload = true;
+  }
   for (; headers != 0; --headers) {
     std::string_view name, value;
     if ((at = get_varint(at, end, number)) == nullptr) return "a header name length is truncated";
+    const bool null_value = number >= kNullValueBit && batch.has_nulls();
+    if (null_value) number -= kNullValueBit;
     if (number == 0) return "a header has an empty name";
     if (number > limits::kMaxHeaderNameBytes)
       return "a header name exceeds the limit of 1024 bytes";
     if (!take(at, end, number, name)) return "a header name is longer than the record";
     if ((at = get_varint(at, end, number)) == nullptr) return "a header value length is truncated";
     if (!take(at, end, number, value)) return "a header value is longer than the record";
-    on_header(name, value);
+    if (null_value && !value.empty()) return "a null header value has bytes";
+    on_header(name, null_value ? kNull : value);
   }
   parts.payload = {reinterpret_cast<const char*>(at), static_cast<std::size_t>(end - at)};
+  if (null_payload) [[unlikely]] {
+    if (at != end) return "a null payload has bytes";
+    parts.payload = kNull;
+  }
   return nullptr;
 }
 
@@ -110,7 +126,7 @@ template <typename OnHeader>
   if (begin >= end || end > body.size()) return "its position is outside the body";
   headers.clear();
   return decode_record(
-      body.data() + begin, body.data() + end, header.first_time_us, parts,
+      body.data() + begin, body.data() + end, header, parts,
       [&](std::string_view name, std::string_view value) { headers.push_back({name, value}); });
 }
 

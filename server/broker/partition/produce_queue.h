@@ -23,9 +23,12 @@ class ProduceQueue {
       : partition_(partition), core_(core), log_(log) {}
 
   // `batch` is verified and is the caller's only use of those bytes: they are patched in place.
-  // `epoch`: as the client knows it; 0: any.
+  // `epoch`: as the client knows it; 0: any. `may_overtake` applies to Kafka batches: an earlier
+  // batch of this producer is under way or was rejected, so an unknown producer must begin at
+  // sequence 0 (kOutOfSequence otherwise). Extended batches need the feature level of 0.3.0.
   void produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch, protocol::Acks acks,
-               AppendDone done, Acknowledged newest_ack = {}, MemoryCharge memory = {});
+               AppendDone done, Acknowledged newest_ack = {}, MemoryCharge memory = {},
+               bool may_overtake = false);
   // A batch of the server's own (producer id from kInternalProducers on); `stored` on this loop
   // when it is committed, also when it was stored before.
   void append_internal(SharedBytes batch, StatusDone stored);

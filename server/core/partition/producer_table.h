@@ -34,6 +34,16 @@ struct ProducerBatch {
   bool operator==(const ProducerBatch&) const = default;
 };
 
+// What DescribeProducers reports about a Kafka producer.
+struct KafkaProducerState {
+  ProducerId id = 0;
+  std::uint32_t epoch = 0;
+  std::int32_t last_sequence = 0;  // of its last record
+  TimeUs last_append_time_us = 0;
+
+  bool operator==(const KafkaProducerState&) const = default;
+};
+
 class ProducerTable {
  public:
   ProducerTable() = default;
@@ -52,7 +62,17 @@ class ProducerTable {
   //   kOutOfSequence     a gap, or a new epoch that does not start at 0
   //   kSequenceReused    stored before with other bytes
   //   kDuplicateUnknown  stored before, older than what is remembered
+  // A Kafka batch numbers its records, modulo 2^31, and an unknown producer may begin at any
+  // sequence. It is a duplicate if its epoch, sequence and count match a remembered batch. The only
+  // errors are kProducerFenced and kOutOfSequence, which includes batches that are too old.
   Result<Verdict> check(const batch::Header& header) const;
+
+  // Returns true if this batch would be the first of an unknown Kafka producer, although its
+  // sequence is not 0.
+  bool begins_midway(const batch::Header& header) const;
+
+  // Returns the Kafka producers that have a stored batch, the least recently used first.
+  std::vector<KafkaProducerState> kafka_producers() const;
 
   // Remembers a batch that check() called new, with its base offset and append time assigned.
   void record(const batch::Header& header);
@@ -94,6 +114,7 @@ class ProducerTable {
     std::list<ProducerId>::iterator position;
   };
 
+  Result<Verdict> check_kafka(const batch::Header& header) const;
   Producer& touch(ProducerId id);
   void trim(Producer& producer) const;
 

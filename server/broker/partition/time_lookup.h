@@ -1,0 +1,29 @@
+// Finds the committed messages of a partition by the time that their producers gave them, as
+// Kafka's ListOffsets does. Lost messages are skipped.
+//
+// Thread: the partition's loop. The search runs on the read pool, and `done` is called on the
+// partition's loop, possibly immediately. The error is kNotMain unless the partition is serving.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "protocol/base/error.h"
+#include "server/core/batch/views.h"
+
+namespace andyx::server {
+
+class Partition;
+
+// The value is empty if there is no such message.
+using TimeLookupDone =
+    std::move_only_function<void(Result<std::optional<batch::TimestampedOffset>>)>;
+
+// Finds the first message whose timestamp is at least `timestamp_ms`.
+void find_timestamp(Partition& partition, std::int64_t timestamp_ms, TimeLookupDone done);
+
+// Finds the first message that has the largest timestamp.
+void find_max_timestamp(Partition& partition, TimeLookupDone done);
+
+}  // namespace andyx::server

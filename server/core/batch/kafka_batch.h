@@ -1,0 +1,59 @@
+// Turns the record batches of Kafka producers into stored batches (version 2, kind "kafka" in
+// protocol/batch/batch_format.h), without recompressing them. Pure functions; any thread.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+
+#include "protocol/base/limits.h"
+#include "protocol/base/shared_bytes.h"
+#include "protocol/batch/batch_reader.h"
+
+namespace andyx::batch {
+
+// Each fault corresponds to one of Kafka's error codes.
+enum class KafkaFault : std::uint8_t {
+  kCorrupt,                 // CORRUPT_MESSAGE: truncated, a wrong CRC, or invalid compressed data
+  kInvalidRecord,           // INVALID_RECORD: intact, but malformed or not supported
+  kTooLarge,                // MESSAGE_TOO_LARGE
+  kUnsupportedCompression,  // UNSUPPORTED_COMPRESSION_TYPE
+};
+
+struct KafkaRejection {
+  KafkaFault fault = KafkaFault::kCorrupt;
+  std::string message;
+  std::optional<std::uint32_t> record;  // the index of the record at fault, if there is one
+};
+
+// What the topic and the version of the request permit. Larger values than the defaults have no
+// effect.
+struct KafkaRules {
+  std::size_t max_message_bytes = limits::kMaxMessageBytes;  // key, headers and value of a record
+  std::size_t max_batch_bytes = limits::kMaxBatchBytes;      // as sent
+  bool allow_zstd = true;
+  bool log_append_time = false;  // the partition will replace the timestamps with the append time
+};
+
+struct WrappedBatch {
+  Header header;  // producer_id is 0 unless the producer is idempotent
+  SharedBytes bytes;
+};
+
+// Verifies the records field of one partition in a Produce request, which must hold exactly one
+// batch with magic 2, and copies it into a stored batch. Checks the CRC and every record, corrects
+// the maximum timestamp, and rejects control and transactional batches.
+std::expected<WrappedBatch, KafkaRejection> wrap_kafka_batch(ByteSpan produced,
+                                                             const KafkaRules& rules = {});
+
+// Sets the timestamps of a wrapped batch with kFlagLogAppendTime to `header.append_time_us`, and
+// updates both checksums and `header`. The caller must be the only user of the bytes.
+void stamp_log_append_time(SharedBytes& batch, Header& header);
+
+// Converts a Kafka timestamp to microseconds; saturates instead of overflowing.
+TimeUs time_of_timestamp(std::int64_t timestamp_ms);
+// Converts microseconds to a Kafka timestamp; rounds down.
+std::int64_t timestamp_of_time(TimeUs time_us);
+
+}  // namespace andyx::batch

@@ -1,0 +1,84 @@
+// Presents stored batches of any kind in the format of the protocol that reads them. Offsets, main
+// epochs and append times are preserved. Pure functions; any thread.
+//
+// The batches must come from a log or from wrap_kafka_batch(). If one is damaged nevertheless, the
+// error is kBadBatch, kBadChecksum or kDecompressionFailed.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "protocol/base/error.h"
+#include "protocol/base/shared_bytes.h"
+#include "protocol/batch/batch_reader.h"
+
+namespace andyx::batch {
+
+// ---- For native readers ----
+
+struct NativeViewOptions {
+  bool nulls = true;  // false for clients that do not know kFlagNulls: null becomes empty
+  Offset from = 0;    // batches that end at or below this offset are left out
+  // No further batch is added once the result has this size.
+  std::size_t max_bytes = std::numeric_limits<std::size_t>::max();
+};
+
+// Returns false if a native reader can be given the stored batch as it is.
+inline bool needs_native_view(const Header& header, bool nulls = true) {
+  return header.kind != Kind::kNative || (!nulls && header.has_nulls());
+}
+
+// Returns the records of `stored` as consecutive version 1 batches within the native limits. There
+// is one batch, unless the records take more than about 4 MiB; the boundaries do not depend on the
+// options. Converted batches are not compressed and have no producer. A batch that needs no
+// conversion, including a lost one, is returned itself. `options.from` must be below its end.
+Result<std::vector<SharedBytes>> native_view(const SharedBytes& stored,
+                                             const NativeViewOptions& options = {});
+
+// ---- For Kafka consumers ----
+
+// Returns `stored` as one complete Kafka record batch. A native batch becomes an uncompressed batch
+// without a producer, with times in whole milliseconds. A lost batch becomes a batch that covers
+// its offsets and has no records.
+Result<SharedBytes> kafka_view(ByteSpan stored);
+
+// Returns pieces that, one after the other, are the kafka_view() of each batch. The records of
+// Kafka batches are shared and not copied, unless they are so small that a copy is cheaper. This is
+// fast enough for a loop if every batch is_kafka().
+Result<std::vector<SharedBytes>> fetch_pieces(std::span<const SharedBytes> stored);
+
+// Returns the size of a batch's kafka_view(): exactly for Kafka batches and lost batches, and as an
+// estimate for native ones.
+std::size_t kafka_view_bytes(const Header& header);
+
+// Returns true if the kafka_view() is compressed with Zstd, which needs Fetch version 10.
+bool kafka_view_uses_zstd(ByteSpan stored, const Header& header);
+
+// ---- For replicas ----
+
+// Returns the records [from, to) of `stored` as a batch of the same kind, or only the first of them
+// if they do not fit into one uncompressed batch. The range must be within the batch and not empty.
+// A replica that stores the parts up to the batch's end expects the producer's next sequence.
+Result<SharedBytes> stored_part(ByteSpan stored, Offset from, Offset to);
+
+// ---- For look-ups by timestamp ----
+
+struct TimestampedOffset {
+  Offset offset = 0;
+  std::int64_t timestamp_ms = 0;  // as a Kafka consumer sees it
+  MainEpoch epoch = 0;
+
+  bool operator==(const TimestampedOffset&) const = default;
+};
+
+// Returns the first record of `stored` from offset `from` on whose timestamp is at least
+// `timestamp_ms`.
+Result<std::optional<TimestampedOffset>> first_at_or_after(ByteSpan stored, Offset from,
+                                                           std::int64_t timestamp_ms);
+// Returns the first record with the largest timestamp among those from offset `from` on.
+Result<std::optional<TimestampedOffset>> first_with_max_timestamp(ByteSpan stored, Offset from);
+
+}  // namespace andyx::batch
