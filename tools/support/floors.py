@@ -39,6 +39,7 @@ SERVER = [
     "server/core/subscription",
     "server/core/replication",
     "server/core/partition",
+    "server/core/batch",
     "server/core/base",
     "raft/host",
     "raft/store",
