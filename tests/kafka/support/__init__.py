@@ -1,0 +1,1 @@
+"""What the tests of the Kafka listener share. conftest.py has the fixtures."""

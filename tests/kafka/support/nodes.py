@@ -1,0 +1,241 @@
+"""Starts real servers on free loopback ports."""
+
+import json
+import os
+import random
+import socket
+import subprocess
+import urllib.request
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import andyx.blocking
+
+from support.packages import CLI, SERVER
+from support.raw import Connection
+from support.waiting import PATIENCE_S, wait_for
+
+HOST = "127.0.0.1"
+# Below the ports that Linux gives to outgoing connections, so a port stays free while its node is down.
+PORTS = range(12_000, 32_000)
+# The server and andyx-cli read their options from these variables too.
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("ANDYX_")}
+
+_reservations: list[socket.socket] = []
+
+
+def free_address() -> str:
+    """Returns a loopback address that is unused, and that no concurrent run of these tests gets."""
+    for port in random.SystemRandom().sample(PORTS, 100):
+        reservation = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        try:
+            reservation.bind((HOST, port))
+            with socket.socket() as probe:
+                probe.bind((HOST, port))
+        except OSError:
+            reservation.close()
+            continue
+        _reservations.append(reservation)
+        return f"{HOST}:{port}"
+    raise AssertionError("found no free port")
+
+
+class Node:
+    """One server process. It keeps its addresses and its data when it is restarted.
+
+    `options` are added to the command line, and may be changed before a restart. If they contain
+    --kafka-listen, the default listener is left out: set `kafka` to the address that the helpers shall use.
+    """
+
+    def __init__(self, directory: Path, options: Sequence[str | Path] = (), node_id: int = 1) -> None:
+        self.id = node_id
+        self.options = [str(option) for option in options]
+        self.program = SERVER
+        self.environment = dict(ENVIRONMENT)
+        self.kafka = free_address()
+        self.native = free_address()
+        self.http_address = free_address()
+        self.data = directory / f"node-{node_id}"
+        self.process: subprocess.Popen[bytes] | None = None
+        self._peer_address = free_address()
+        self._log_file = directory / f"node-{node_id}.log"
+        self._log_file.touch()
+        self._log_start = 0
+
+    def start(self) -> None:
+        """Starts the process and waits until it serves clients."""
+        self.launch()
+        self.wait_until_ready()
+
+    def launch(self) -> None:
+        assert not self.is_running()
+        defaults = {
+            "--node-id": str(self.id),
+            "--data-dir": str(self.data),
+            "--listen": self.native,
+            "--peer-listen": self._peer_address,
+            "--http-listen": self.http_address,
+            "--kafka-listen": self.kafka,
+        }
+        words = [word for option in defaults.items() if option[0] not in self.options for word in option]
+        self._log_start = len(self.log())
+        with self._log_file.open("ab") as log:
+            self.process = subprocess.Popen(
+                [self.program, *words, *self.options],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env=self.environment,
+            )
+
+    def wait_until_ready(self) -> None:
+        def is_ready() -> bool:
+            assert self.is_running(), f"node {self.id} exited:\n{self.log()[self._log_start :]}"
+            return "andyx-server ready on " in self.log()[self._log_start :]
+
+        wait_for(is_ready, f"node {self.id} to be ready")
+
+    def is_running(self) -> bool:
+        return self.process is not None and self.process.poll() is None
+
+    def has_crashed(self) -> bool:
+        """Returns whether the process has exited without kill() or stop()."""
+        return self.process is not None and self.process.poll() is not None
+
+    def kill(self) -> None:
+        """Ends the process with SIGKILL."""
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+            self.process = None
+
+    def stop(self) -> None:
+        """Ends the process with SIGTERM, and checks its exit status."""
+        assert self.process
+        self.process.terminate()
+        status = self.process.wait(PATIENCE_S)
+        self.process = None
+        assert status == 0
+
+    def restart(self) -> None:
+        """Ends the process with SIGKILL and starts it again."""
+        self.kill()
+        self.start()
+
+    def log(self) -> str:
+        return self._log_file.read_text(errors="replace")
+
+    def connect(self, client_id: str | None = "raw") -> Connection:
+        """Opens a raw connection to the Kafka listener."""
+        return Connection(self.kafka, client_id)
+
+    def request(self, request: Any, version: int) -> Any:
+        """Sends one Kafka request on a new connection, and returns the response."""
+        with self.connect() as connection:
+            return connection.request(request, version)
+
+    def client(self, **options: Any) -> andyx.blocking.Client:
+        """Connects the native Python client. Use the result in a `with` statement."""
+        return andyx.blocking.connect(self.native, **options)
+
+    def try_cli(self, *words: str | Path, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        """Runs andyx-cli on the admin socket, which has every permission."""
+        command = [CLI, "--server", self.data / "admin.sock", *words]
+        return subprocess.run(
+            command, input=stdin, capture_output=True, text=True, timeout=PATIENCE_S, env=ENVIRONMENT, check=False
+        )
+
+    def cli(self, *words: str | Path, stdin: str = "") -> str:
+        """Runs andyx-cli, which must succeed, and returns its output."""
+        result = self.try_cli(*words, stdin=stdin)
+        assert result.returncode == 0, result.stderr
+        return result.stdout
+
+    def cli_json(self, *words: str | Path) -> Any:
+        return json.loads(self.cli("--output", "json", *words))
+
+    def http(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None) -> Any:
+        """Requests a path such as /api/v3/topics or /metrics, and returns JSON parsed and anything else as text.
+
+        A body that is not bytes is sent as JSON. Raises urllib.error.HTTPError for an error status.
+        """
+        data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
+        request = urllib.request.Request(f"http://{self.http_address}{path}", data, headers or {}, method=method)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S) as response:
+            text = response.read().decode()
+            return json.loads(text) if response.headers.get_content_type() == "application/json" else text
+
+    def create_topic(self, topic: str, partitions: int = 1, *options: str) -> None:
+        """Creates a topic with andyx-cli, and waits until every partition has a main."""
+        self.cli("topic", "create", topic, "--partitions", str(partitions), *options)
+        wait_for(lambda: all(each["main"] for each in self.partitions(topic)), f"the mains of {topic}")
+
+    def partitions(self, topic: str) -> list[dict[str, Any]]:
+        """Returns the partitions as `andyx-cli topic describe` prints them: main, in_sync, committed_offset, ..."""
+        return list(self.cli_json("topic", "describe", topic)["partitions"])
+
+
+class Cluster:
+    """Several nodes with the ids 1, 2, 3, ...; `cluster[2]` is node 2."""
+
+    def __init__(self, directory: Path, options: Sequence[str | Path] = (), size: int = 3) -> None:
+        self.nodes = [Node(directory, options, node_id) for node_id in range(1, size + 1)]
+        for node in self.nodes[1:]:
+            node.options += ["--join", self.nodes[0].native]
+
+    def __getitem__(self, node_id: int) -> Node:
+        return self.nodes[node_id - 1]
+
+    def __iter__(self) -> Iterator[Node]:
+        return iter(self.nodes)
+
+    @property
+    def kafka(self) -> str:
+        """The value for bootstrap.servers."""
+        return ",".join(node.kafka for node in self.nodes)
+
+    def start(self) -> None:
+        """Starts the nodes that are not running, and waits until the cluster can lose any one of them."""
+        if not self.nodes[0].data.exists():
+            self.nodes[0].start()
+        stopped = [node for node in self.nodes if not node.is_running()]
+        for node in stopped:
+            node.launch()
+        for node in stopped:
+            node.wait_until_ready()
+        wait_for(self._is_complete, "all nodes to be online")
+
+    def running(self) -> Node:
+        """Returns a node that is running."""
+        return next(node for node in self.nodes if node.is_running())
+
+    def create_topic(self, topic: str, partitions: int = 1, *options: str) -> None:
+        """Creates a topic, and waits until all its replicas are in sync."""
+        self.running().create_topic(topic, partitions, *options)
+        self.wait_until_in_sync(topic)
+
+    def wait_until_in_sync(self, topic: str) -> None:
+        wait_for(
+            lambda: all(set(each["in_sync"]) == set(each["replicas"]) for each in self.running().partitions(topic)),
+            f"the replicas of {topic} to be in sync",
+        )
+
+    def main_of(self, topic: str, partition: int = 0) -> Node:
+        """Waits until a running node is the main of the partition, and returns it."""
+
+        def running_main() -> Node | None:
+            result = self.running().try_cli("--output", "json", "topic", "describe", topic)
+            main = json.loads(result.stdout)["partitions"][partition]["main"] if result.returncode == 0 else 0
+            return self[main] if main and self[main].is_running() else None
+
+        return wait_for(running_main, f"a main of {topic}/{partition}")
+
+    def _is_complete(self) -> bool:
+        result = self.running().try_cli("--timeout", "3000", "--output", "json", "cluster", "status")
+        if result.returncode != 0:
+            return False
+        status = json.loads(result.stdout)
+        alive = sum(node["alive"] for node in status["nodes"])
+        voters = 3 if len(self.nodes) >= 3 else 1
+        return bool(status["status"] == "online" and alive == len(self.nodes) and len(status["voters"]) >= voters)

@@ -1,0 +1,46 @@
+"""Finds the programs under test, and the Kafka clients that `tools/setup --kafka-clients` installs."""
+
+import functools
+import os
+import shutil
+import subprocess
+from pathlib import Path
+from typing import NoReturn
+
+import pytest
+
+REPOSITORY = Path(__file__).resolve().parents[3]
+BUILD = Path(os.environ.get("ANDYX_BUILD_DIR", REPOSITORY / "build")).resolve()
+SERVER = Path(os.environ.get("ANDYX_SERVER_BIN", BUILD / "server/andyx-server"))
+CLI = Path(os.environ.get("ANDYX_CLI_BIN", BUILD / "tools/andyx-cli"))
+
+
+def missing(what: str) -> NoReturn:
+    """Skips the test, or fails it if ANDYX_REQUIRE_CLIENTS is set, as it is in CI."""
+    reason = f"{what} is not installed; tools/setup --kafka-clients installs it"
+    if os.environ.get("ANDYX_REQUIRE_CLIENTS"):
+        pytest.fail(reason, pytrace=False)
+    pytest.skip(reason)
+
+
+@functools.cache
+def location(option: str) -> Path:
+    """Returns the path that an option of tools/setup prints."""
+    return Path(subprocess.check_output([REPOSITORY / "tools/setup", option], text=True).strip())
+
+
+def program(name: str | Path) -> str:
+    """Returns the path of an installed program."""
+    return shutil.which(name) or missing(str(name))
+
+
+def java_jars() -> Path:
+    """Returns the folder with kafka-clients, kafka-tools and their dependencies."""
+    folder = location("--kafka-java")
+    return folder if folder.is_dir() else missing("kafka-tools")
+
+
+def node_modules() -> Path:
+    """Returns the folder with KafkaJS."""
+    folder = location("--kafka-node") / "node_modules"
+    return folder if folder.is_dir() else missing("KafkaJS")
