@@ -76,6 +76,9 @@ foreach name, more : fault_runs
     env: fault_programs + {'ANDYX_FAULTS': '5', 'ANDYX_NODES': '3', 'ANDYX_MINUTES': '5'} + more,
     depends: [andyx_server, andyx_cli, disk_shim])
 endforeach
+test('kafka', find_program('kafka/run'), suite: 'kafka', timeout: 900, is_parallel: false,
+  env: {'ANDYX_SERVER_BIN': andyx_server.full_path(), 'ANDYX_CLI_BIN': andyx_cli.full_path()},
+  depends: [andyx_server, andyx_cli])
 if get_option('fuzzers')
   subdir('fuzz')
 endif

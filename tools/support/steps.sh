@@ -12,6 +12,7 @@ skip_status=77 # as in meson
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_IGNOREOPTIONS='-fmacro-prefix-map=*'
 
 # begin SCRIPT 'PART...' ARGUMENT...: sets `parts` and `nightly` from the arguments, and starts counting.
+# Without --only, `parts` is `default_parts` if that is set, and otherwise all parts.
 begin() {
   local script=$1 known=$2
   shift 2
@@ -37,7 +38,7 @@ begin() {
     esac
     shift
   done
-  [ ${#parts[@]} -gt 0 ] || read -ra parts <<<"$known"
+  [ ${#parts[@]} -gt 0 ] || read -ra parts <<<"${default_parts:-$known}"
   mkdir -p "$logs"
   # The counts are in a file, so that steps in the background can add to them.
   counts=$logs/${script##*/}.counts
