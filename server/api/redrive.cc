@@ -7,7 +7,7 @@
 
 #include "frame_generated.h"
 #include "protocol/batch/batch_builder.h"
-#include "protocol/batch/key_hash.h"
+#include "protocol/batch/partitioner.h"
 #include "server/broker/over_mains.h"
 #include "server/core/base/redrive_producer.h"
 
@@ -223,8 +223,10 @@ Result<bool> Resolving::select(const batch::Record& record) {
                   "Redrive it to all subscriptions, or discard it.");
     }
     const auto partitions = static_cast<std::uint32_t>(source_->partitions().size());
+    const auto partitioner = static_cast<batch::Partitioner>(source_->effective.partitioner);
     const std::uint32_t partition =
-        record.key ? batch::partition_of_key(*record.key, partitions) : dead_->index() % partitions;
+        record.key ? batch::partition_of_key(*record.key, partitions, partitioner)
+                   : dead_->index() % partitions;
     Group& group = groups_[{partition, only ? only->id : 0}];
     if (auto added = add_redriven(group.builder, record, only ? failed_in : ""); !added) {
       if (!group.letters.empty()) return false;

@@ -48,9 +48,10 @@ ClientConnection::ClientConnection(NativeDoor& door, std::uint64_t id,
 
 ClientConnection::~ClientConnection() = default;
 
-void ClientConnection::hello_done(std::string client_name, NodeId node_id,
+void ClientConnection::hello_done(std::string client_name, std::uint16_t version, NodeId node_id,
                                   std::uint64_t incarnation) {
   hello_done_ = true;
+  pushed_->set_version(version);
   client_name_ = std::move(client_name);
   session_.speaks_for(node_id, incarnation);
   bound_frames();
@@ -190,17 +191,18 @@ void ClientConnection::move_to(CoreLoop& owner) {
   if (closing_) return;
   SharedBytes frame = std::exchange(first_elsewhere_, {});
   if (auto socket = connection_->let_go()) {
-    return door_.give_away(
-        session_.id(), owner,
-        {std::move(*socket), std::move(client_name_), session_.speaker(), std::move(frame)});
+    return door_.give_away(session_.id(), owner,
+                           {std::move(*socket), std::move(client_name_), pushed_->version(),
+                            session_.speaker(), std::move(frame)});
   }
   in_a_row_ = 0;
   connection_->resume_reading();
   on_frame(*connection_, std::move(frame));
 }
 
-void ClientConnection::arrived(std::string client_name, Speaker speaker, SharedBytes frame) {
-  hello_done(std::move(client_name), 0, 0);
+void ClientConnection::arrived(std::string client_name, std::uint16_t version, Speaker speaker,
+                               SharedBytes frame) {
+  hello_done(std::move(client_name), version, 0, 0);
   session_.set_speaker(std::move(speaker));
   session_.access_changed();  // of which it has heard nothing on its way
   if (closing_) return;

@@ -26,6 +26,7 @@ namespace andyx::server {
 struct MovingConnection {
   net::LooseConnection socket;
   std::string client_name;
+  std::uint16_t version = 0;  // of the protocol
   Speaker speaker;
   SharedBytes frame;
 };
@@ -39,7 +40,8 @@ class ClientConnection final : public link::FrameHandler, private ConnectionMemo
   NativeDoor& door() { return door_; }
 
   // `node_id` 0: a client. The incarnation is that of the node.
-  void hello_done(std::string client_name, NodeId node_id, std::uint64_t incarnation);
+  void hello_done(std::string client_name, std::uint16_t version, NodeId node_id,
+                  std::uint64_t incarnation);
   // Who speaks may have become known.
   void bound_frames();
   // To another replica's node, whose pulls come over this connection.
@@ -62,7 +64,7 @@ class ClientConnection final : public link::FrameHandler, private ConnectionMemo
   // To where the partition is that it produces to. It is destroyed by that, unless it could not go.
   void move_to(CoreLoop& owner);
   // As it came from another loop.
-  void arrived(std::string client_name, Speaker speaker, SharedBytes frame);
+  void arrived(std::string client_name, std::uint16_t version, Speaker speaker, SharedBytes frame);
   bool encrypted() const { return connection_->encrypted(); }
   std::vector<net::CertifiedName> certified_names() const { return connection_->certified_names(); }
 

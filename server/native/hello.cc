@@ -129,7 +129,9 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
         !checked)
       return refuse(checked.error());
   }
-  client.hello_done(text_of(body.client_name()), body.node_id(), body.incarnation());
+  const std::uint16_t protocol_version = std::min(frame::kProtocolVersion, body.max_version());
+  client.hello_done(text_of(body.client_name()), protocol_version, body.node_id(),
+                    body.incarnation());
   if (auto known = know_node(client, body); !known) return refuse(known.error());
   know_speaker(client, body);
   const bool relayed = relays(client.session().loop(), body);
@@ -139,10 +141,9 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
     auto cluster_id = builder.CreateString(cluster);
     const std::uint64_t takes_secret = node.config.access.cluster_secret.empty() ? 0 : kTakesSecret;
     return protocol::CreateHelloReply(
-        builder, std::min(frame::kProtocolVersion, body.max_version()), version, cluster_id,
-        node.config.node_id, node.incarnation, limits::kMaxFrameBytes,
-        static_cast<std::uint32_t>(node.config.max_message_bytes), node.config.idle_timeout_ms,
-        relayed,
+        builder, protocol_version, version, cluster_id, node.config.node_id, node.incarnation,
+        limits::kMaxFrameBytes, static_cast<std::uint32_t>(node.config.max_message_bytes),
+        node.config.idle_timeout_ms, relayed,
         kReadsCopies | kKnowsIdentities | kGivesTails | kTellsLagging | kAnswersProbes |
             kKnowsQueues | takes_secret);
   });

@@ -19,6 +19,7 @@ void send_metadata(const Image& image, std::uint64_t max_of_node, const WantedTo
   reply.body(protocol::Body::MetadataReply, [&](flatbuffers::FlatBufferBuilder& builder) {
     ListPage page(builder);
     std::vector<flatbuffers::Offset<protocol::TopicMetadata>> topics;
+    const bool accepts_nulls = image.feature_level >= FeatureLevel::kSafeDefaults;
     for (const WantedTopic& one : wanted) {
       if (!page.takes(one.topic ? 2 + (*one.topic)->partitions().size() : 2)) break;
       auto requested = builder.CreateString(one.name);
@@ -33,8 +34,11 @@ void send_metadata(const Image& image, std::uint64_t max_of_node, const WantedTo
           one.topic ? static_cast<std::uint32_t>(max_message_bytes(**one.topic, max_of_node)) : 0;
       const std::int64_t dedup_window_ms =
           one.topic ? std::int64_t{(*one.topic)->effective.dedup_window_ms} : -1;
-      topics.push_back(
-          protocol::CreateTopicMetadata(builder, info, requested, error, limit, dedup_window_ms));
+      const auto partitioner =
+          one.topic ? static_cast<protocol::Partitioner>((*one.topic)->effective.partitioner)
+                    : protocol::Partitioner::xxh3;
+      topics.push_back(protocol::CreateTopicMetadata(builder, info, requested, error, limit,
+                                                     dedup_window_ms, partitioner, accepts_nulls));
     }
     std::vector<flatbuffers::Offset<protocol::NodeInfo>> nodes;
     // Those first that can serve a client now.

@@ -54,7 +54,8 @@ void NativeDoor::take_over(MovingConnection moving) {
   auto& placed = add(std::move(*connection));
   log::debug("connection moved to the event loop of the partition that it produces to",
              {{"peer", placed.session().peer()}, {"loop", loop_.index()}});
-  placed.arrived(std::move(moving.client_name), std::move(moving.speaker), std::move(moving.frame));
+  placed.arrived(std::move(moving.client_name), moving.version, std::move(moving.speaker),
+                 std::move(moving.frame));
 }
 
 void NativeDoor::answer(std::uint64_t connection, std::optional<frame::OutFrame> frame,

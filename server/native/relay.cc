@@ -183,7 +183,8 @@ class Relay::Upstream final : public link::FrameHandler {
       auto from = builder.CreateString(relay_.client_.session().peer());
       protocol::HelloBuilder hello(builder);
       hello.add_min_version(frame::kOldestProtocolVersion);
-      hello.add_max_version(frame::kProtocolVersion);
+      // Batches pass through unchanged, so the upstream node must send what the client can read.
+      hello.add_max_version(relay_.client_.pushed_frames()->version());
       hello.add_client_name(name);
       hello.add_client_version(version);
       hello.add_cluster_id(cluster);

@@ -1,6 +1,7 @@
 #include "server/broker/partition/partition_reader.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "frame_generated.h"
@@ -17,6 +18,18 @@ namespace {
 constexpr std::uint64_t kReadHealsWithinMs = 2'000;
 constexpr std::uint64_t kReadAgainMs = 1'000;
 constexpr std::size_t kShortOfMemoryReadBytes = 128 * limits::kKiB;
+
+// Keeps the batches from the one that holds `offset` that fit into `max_bytes`, but at least one.
+// A conversion can yield more than a response may carry.
+void trim_to_request(std::vector<SharedBytes>& batches, Offset offset, std::size_t max_bytes) {
+  std::size_t bytes = 0;
+  std::erase_if(batches, [&](const SharedBytes& batch) {
+    if (batch::read_header(batch.span())->end_offset() <= offset) return true;
+    const bool is_first = bytes == 0;
+    bytes += batch.size();
+    return !is_first && bytes > max_bytes;
+  });
+}
 
 }  // namespace
 
@@ -92,18 +105,32 @@ std::vector<SharedBytes> PartitionReader::cached_batches(Offset offset,
   return batches;
 }
 
+std::vector<SharedBytes> PartitionReader::cached_native_batches(Offset offset,
+                                                                std::size_t max_bytes) {
+  std::vector<SharedBytes> batches;
+  std::size_t bytes = 0;
+  for (SharedBytes batch = cached_native(offset); !batch.empty(); batch = cached_native(offset)) {
+    if (!batches.empty() && bytes + batch.size() > max_bytes) break;
+    bytes += batch.size();
+    offset = batch::read_header(batch.span())->end_offset();
+    batches.push_back(std::move(batch));
+  }
+  return batches;
+}
+
 void PartitionReader::answer(Request request, Done<BatchesRead> done) {
   if (request.offset >= core_.committed_offset()) return give({}, std::move(done));
   if (request.heal_until_ms == 0)
     request.heal_until_ms = loop_.net_loop().now_ms() + kReadHealsWithinMs;
-  std::vector<SharedBytes> batches = cached_batches(request.offset, request.max_bytes);
+  std::vector<SharedBytes> batches = cached_native_batches(request.offset, request.max_bytes);
   LoopCounters& counters = loop_.counters();
   ++(batches.empty() ? counters.stored_reads : counters.cached_reads);
   if (!batches.empty()) return give(std::move(batches), std::move(done));
-  read_log(request.offset, request.max_bytes,
-           [this, request, done = std::move(done)](Result<std::vector<SharedBytes>> read) mutable {
-             answer_from_log(request, std::move(read), std::move(done));
-           });
+  read_native(
+      request.offset, request.max_bytes,
+      [this, request, done = std::move(done)](Result<std::vector<SharedBytes>> read) mutable {
+        answer_from_log(request, std::move(read), std::move(done));
+      });
 }
 
 void PartitionReader::answer_from_log(const Request& request, Result<std::vector<SharedBytes>> read,
@@ -117,6 +144,7 @@ void PartitionReader::answer_from_log(const Request& request, Result<std::vector
           answer(request, std::move(done));
         });
   }
+  if (read) trim_to_request(*read, request.offset, request.max_bytes);
   if (read) end_before_lost(request.offset, read);
   if (read) return give(std::move(*read), std::move(done));
   Error error = read.error();
@@ -175,7 +203,7 @@ void PartitionReader::fetch(Offset offset, std::size_t max_bytes, Fetched fetche
       return read_again(offset, max_bytes, std::move(fetched));
     fetched(std::move(read));
   };
-  read_log(offset, max_bytes, std::move(go_on));
+  read_native(offset, max_bytes, std::move(go_on));
 }
 
 // They pass nothing that another copy may have.
@@ -187,6 +215,54 @@ void PartitionReader::read_again(Offset offset, std::size_t max_bytes, Fetched f
                          --healing_waits_;
                          fetch(offset, max_bytes, std::move(fetched));
                        });
+}
+
+// ---- Kafka batches for native readers ----
+
+SharedBytes PartitionReader::view_of(const CachedBatch& cached, Offset offset) {
+  return views_.find(cached, offset, loop_.net_loop().now_ms());
+}
+
+// Reads like read_log(), and converts the batches on the read pool.
+void PartitionReader::read_native(Offset offset, std::size_t max_bytes, Fetched fetched) {
+  const CachedBatch* const found = cached(offset);
+  if (found == nullptr || is_native_batch(found->bytes) ||
+      batch::read_header(found->bytes.span())->body_bytes > NativeViews::kMaxCachedBodyBytes) {
+    return submit({.keep = partition_.shared_from_this(),
+                   .offset = offset,
+                   .max_bytes = max_bytes,
+                   .fetched = std::move(fetched),
+                   .room = std::nullopt,
+                   .expansion = expansion_});
+  }
+  if (!found->view.empty()) {
+    return loop_.net_loop().post(
+        [keep = partition_.shared_from_this(), view = found->view,
+         fetched = std::move(fetched)]() mutable { fetched(std::move(view)); });
+  }
+  const auto running = converting_.find(found->base_offset);
+  if (running == converting_.end()) return convert_cached(*found, std::move(fetched));
+  running->second.emplace_back([this, offset, max_bytes, fetched = std::move(fetched)]() mutable {
+    read_native(offset, max_bytes, std::move(fetched));
+  });
+}
+
+void PartitionReader::convert_cached(const CachedBatch& cached, Fetched fetched) {
+  converting_.try_emplace(cached.base_offset);
+  auto converted = [this, stored = cached.bytes, base_offset = cached.base_offset,
+                    fetched = std::move(fetched)](Result<std::vector<SharedBytes>> view) mutable {
+    if (view) cache_.set_view(stored, base_offset, *view);
+    auto waiting = converting_.extract(base_offset);
+    fetched(std::move(view));
+    for (auto& retry : waiting.mapped()) retry();
+  };
+  submit({.keep = partition_.shared_from_this(),
+          .offset = cached.base_offset,
+          .max_bytes = batch::read_header(cached.bytes.span())->body_bytes,
+          .fetched = std::move(converted),
+          .room = std::nullopt,
+          .expansion = expansion_,
+          .cached = cached.bytes});
 }
 
 // ---- The log ----
@@ -219,7 +295,23 @@ void PartitionReader::read_in_pool(LogRead read) {
                            [this, read = std::move(read)]() mutable { submit(std::move(read)); });
                      });
   }
-  auto batches = loop_.node().shard->read(data_log(partition_.id()), read.offset, bytes);
+  // Without the division, most of a well compressed read would be dropped and read again.
+  const std::size_t stored_bytes = std::max<std::size_t>(bytes / read.expansion.value_or(1), 1);
+  Result<std::vector<SharedBytes>> batches =
+      read.cached.empty()
+          ? loop_.node().shard->read(data_log(partition_.id()), read.offset, stored_bytes)
+          : Result<std::vector<SharedBytes>>(std::vector{read.cached});
+  if (batches && read.expansion) {
+    // The view of a cached batch is kept, so it must be complete.
+    const std::size_t limit = read.cached.empty() ? bytes : std::numeric_limits<std::size_t>::max();
+    auto run = to_native_run(std::move(*batches), read.offset, limit);
+    if (run) {
+      batches = std::move(run->batches);
+      read.expansion = run->expansion;
+    } else {
+      batches = std::unexpected(std::move(run.error()));
+    }
+  }
   std::size_t read_bytes = 0;
   if (batches) {
     for (const SharedBytes& batch : *batches) read_bytes += batch.size();
@@ -229,6 +321,7 @@ void PartitionReader::read_in_pool(LogRead read) {
   read.room = gate.charge(read_bytes);
   loop_.net_loop().post([this, read = std::move(read), batches = std::move(batches)]() mutable {
     if (batches) drop_uncommitted(*batches);
+    if (read.expansion) expansion_ = *read.expansion;
     read.room.reset();  // whoever keeps the batches charges them
     read.fetched(std::move(batches));
     loop_.node().governor->memory_freed(loop_);

@@ -1,18 +1,21 @@
 // What a partition gives to whoever reads it: committed batches from memory or from the log, never
 // lost ones; and positions in it by time, age and bytes. Reads wait: for messages to come, and a
-// moment for damaged ones that another copy may have.
+// moment for damaged ones that another copy may have. read(), cached_native() and fetch() serve
+// native readers, and convert Kafka batches to version 1.
 //
 // Thread: the partition's loop. Owned by Partition.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
 
 #include "protocol/base/error.h"
 #include "server/base/memory_budget.h"
+#include "server/broker/partition/native_views.h"
 #include "server/broker/partition/read_request.h"
 #include "server/core/partition/tail_cache.h"
 #include "server/core/partition/traffic_meter.h"
@@ -26,7 +29,7 @@ class PartitionCore;
 class PartitionReader {
  public:
   PartitionReader(CoreLoop& loop, const Partition& partition, const PartitionCore& core,
-                  const TailCache& cache, TrafficMeter& traffic)
+                  TailCache& cache, TrafficMeter& traffic)
       : loop_(loop), partition_(partition), core_(core), cache_(cache), traffic_(traffic) {}
 
   struct Request {
@@ -50,14 +53,20 @@ class PartitionReader {
   // What a consumer may be given from memory: the batch that holds `offset`; null: read it from
   // storage with fetch. From the start of the log on where retention has passed `offset` meanwhile.
   const CachedBatch* cached(Offset offset) const;
+  // Returns the same in the native format, or nothing if fetch() has to read or convert it.
+  SharedBytes cached_native(Offset offset) {
+    const CachedBatch* const found = cached(offset);
+    if (found == nullptr) return {};
+    return is_native_batch(found->bytes) ? found->bytes : view_of(*found, offset);
+  }
   using Fetched = std::move_only_function<void(Result<std::vector<SharedBytes>>)>;
   void fetch(Offset offset, std::size_t max_bytes, Fetched fetched);
   // Deliveries wait for messages that are damaged here and may be on another node.
   bool waits_for_healing() const { return healing_waits_ > 0; }
 
   // Reads committed batches from the one that holds `offset`, at least one, for descriptions of
-  // lag. Unlike fetch(), it does not wait for repairs. Calls `fetched` on this loop, possibly
-  // immediately.
+  // lag. Unlike fetch(), it neither waits for repairs nor converts batches. Calls `fetched` on this
+  // loop, possibly immediately.
   void peek(Offset offset, std::size_t max_bytes, Fetched fetched);
   // Estimates the bytes that are stored from `offset` to the end, for descriptions of lag. Calls
   // `found` on this loop, perhaps immediately.
@@ -75,9 +84,16 @@ class PartitionReader {
     std::size_t max_bytes = 0;
     Fetched fetched;
     std::optional<MemoryCharge> room;  // set once the read has waited for its turn
+    // Set if the batches are to be converted: how many times larger they are expected to become.
+    std::optional<std::size_t> expansion{};
+    SharedBytes cached{};  // if not empty, this batch is used and the log is not read
   };
 
   std::vector<SharedBytes> cached_batches(Offset offset, std::size_t max_bytes) const;
+  std::vector<SharedBytes> cached_native_batches(Offset offset, std::size_t max_bytes);
+  SharedBytes view_of(const CachedBatch& cached, Offset offset);
+  void read_native(Offset offset, std::size_t max_bytes, Fetched fetched);
+  void convert_cached(const CachedBatch& cached, Fetched fetched);
   void answer(Request request, Done<BatchesRead> done);
   void answer_from_log(const Request& request, Result<std::vector<SharedBytes>> read,
                        Done<BatchesRead> done);
@@ -94,10 +110,15 @@ class PartitionReader {
   CoreLoop& loop_;
   const Partition& partition_;
   const PartitionCore& core_;
-  const TailCache& cache_;
+  TailCache& cache_;
   TrafficMeter& traffic_;
   std::vector<Parked> parked_;  // long polls
   std::uint32_t healing_waits_ = 0;
+  NativeViews views_{cache_};
+  std::size_t expansion_ = 1;  // of the last conversion; see NativeRun
+  // The first offset of each cached batch that the read pool is converting, and the other readers
+  // that wait for it.
+  std::map<Offset, std::vector<std::move_only_function<void()>>> converting_;
 };
 
 }  // namespace andyx::server

@@ -1,5 +1,6 @@
 #include "server/broker/subscription/dead_letters.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -25,12 +26,22 @@ ProducerId internal_producer(SubscriptionId id, std::uint32_t partition) {
   return kInternalProducers | (ProducerId{partition} + 1) << 32 | id;
 }
 
+// Returns the batch that holds `offset`, or null.
+const SharedBytes* batch_with(const std::vector<SharedBytes>& batches, Offset offset) {
+  const auto found = std::ranges::find_if(batches, [offset](const SharedBytes& bytes) {
+    const auto header = batch::read_header(bytes.span());
+    return header && header->base_offset <= offset && offset < header->end_offset();
+  });
+  return found == batches.end() ? nullptr : &*found;
+}
+
 }  // namespace
 
 struct DeadLetters::Round {
   std::uint64_t sequence = 0;
   std::vector<SubscriptionCore::DeadLetter> letters;
-  std::vector<SharedBytes> batches;  // as far as they are made
+  std::vector<SharedBytes> batches;    // as far as they are made
+  std::vector<SharedBytes> last_read;  // of the partition; the next letter is often in it too
   std::weak_ptr<bool> alive;
   std::shared_ptr<Partition> partition;
   std::optional<Error> failed;
@@ -75,8 +86,9 @@ void DeadLetters::read_next(const std::shared_ptr<Round>& round) {
     round->batches.emplace_back();
     return read_next(round);
   }
-  if (const CachedBatch* cached = partition_.reader().cached(offset))
-    return message_read(round, std::vector{cached->bytes});
+  if (batch_with(round->last_read, offset) != nullptr) return message_read(round, round->last_read);
+  if (SharedBytes cached = partition_.reader().cached_native(offset); !cached.empty())
+    return message_read(round, std::vector{std::move(cached)});
   partition_.reader().fetch(offset, 1, [this, round](Result<std::vector<SharedBytes>> read) {
     if (!round->alive.expired()) message_read(round, std::move(read));
   });
@@ -85,20 +97,20 @@ void DeadLetters::read_next(const std::shared_ptr<Round>& round) {
 void DeadLetters::message_read(const std::shared_ptr<Round>& round,
                                Result<std::vector<SharedBytes>> read) {
   const std::size_t index = round->batches.size();
-  if (read && read->empty())
-    read =
-        fail(ErrorCode::kInternal, "cannot read the message for a dead letter from its partition");
-  const bool lost = read && batch::read_header(read->front().span())->lost();
-  if (lost) {
-    round->batches.emplace_back();  // nothing left to send
-  } else if (read) {
-    auto letter = make_letter(round->letters[index], round->sequence + index, read->front());
-    if (letter)
-      round->batches.push_back(std::move(*letter));
-    else
-      round->failed = letter.error();
-  } else {
+  round->last_read.clear();
+  if (read) round->last_read = std::move(*read);
+  const SharedBytes* const source = batch_with(round->last_read, round->letters[index].offset);
+  if (!read) {
     round->failed = read.error();
+  } else if (source == nullptr) {
+    round->failed =
+        Error{ErrorCode::kInternal, "cannot read the message for a dead letter from its partition"};
+  } else if (batch::read_header(source->span())->lost()) {
+    round->batches.emplace_back();  // nothing left to send
+  } else if (auto letter = make_letter(round->letters[index], round->sequence + index, *source)) {
+    round->batches.push_back(std::move(*letter));
+  } else {
+    round->failed = letter.error();
   }
   read_next(round);
 }
@@ -139,6 +151,7 @@ Result<SharedBytes> DeadLetters::make_letter(const SubscriptionCore::DeadLetter&
 }
 
 void DeadLetters::send(const std::shared_ptr<Round>& round) {
+  round->last_read.clear();
   if (round->failed) return finished(round);
   CoreLoop& home = partition_.loop();
   const auto topic = home.image().find_topic(partition_.topic_id());

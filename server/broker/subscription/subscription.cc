@@ -12,6 +12,7 @@
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/partition.h"
 #include "server/core/base/redrive_producer.h"
+#include "server/core/batch/views.h"
 #include "server/core/metadata/subscription_rules.h"
 #include "server/core/subscription/credit.h"
 
@@ -348,6 +349,26 @@ bool is_worth_slicing(const batch::Header& header, std::uint64_t messages, std::
          header.size_bytes;
 }
 
+// Returns whether the batch has to be rebuilt without nulls for this consumer.
+bool must_remove_nulls(const batch::Header& header, const SessionEvents& to) {
+  return header.has_nulls() && !to.reads_nulls.load(std::memory_order_relaxed);
+}
+
+Status add_to_frame(Outgoing& out, SharedBytes bytes, bool remove_nulls) {
+  if (!remove_nulls) {
+    out.bytes += bytes.size();
+    out.batches.push_back(std::move(bytes));
+    return {};
+  }
+  auto view = batch::native_view(bytes, {.nulls = false});
+  if (!view) return std::unexpected(std::move(view.error()));
+  for (SharedBytes& piece : *view) {
+    out.bytes += piece.size();
+    out.batches.push_back(std::move(piece));
+  }
+  return {};
+}
+
 constexpr std::size_t kReadAheadBytes = 1 * limits::kMiB;
 
 }  // namespace
@@ -406,7 +427,8 @@ void Subscription::pump() {
 }
 
 SharedBytes Subscription::find_batch(const SubscriptionCore::Want& want) {
-  if (const CachedBatch* cached = partition_.reader().cached(want.from)) return cached->bytes;
+  if (SharedBytes cached = partition_.reader().cached_native(want.from); !cached.empty())
+    return cached;
   auto& [ahead, memory] = read_ahead_[want.redelivery];
   while (!ahead.empty()) {
     auto header = batch::read_header(ahead.front().span());
@@ -443,7 +465,9 @@ std::size_t Subscription::deliver(const SubscriptionCore::Want& want, const Shar
   for (const auto& taken : taken_) {
     Stream& stream = streams_.at(taken.stream);
     if (stream.out.messages == 0) {
-      if (!stream.out.takes(taken.first, batch.size())) flush(taken.stream, stream);
+      // A rebuilt batch is not compressed.
+      const std::size_t growth = must_remove_nulls(*header, *stream.to) ? header->body_bytes : 0;
+      if (!stream.out.takes(taken.first, batch.size() + growth)) flush(taken.stream, stream);
       filled_.push_back(taken.stream);
     }
     stream.out.add(taken);
@@ -477,11 +501,9 @@ Status Subscription::hand_over(Stream& stream, const batch::Header& header,
   const std::uint64_t messages = std::exchange(out.messages, 0);
   out.charged_bytes += credit_charge(header.size_bytes, header.count, messages);
   const auto ranges = std::span(out.ranges).subspan(out.first_range);
-  if (!is_worth_slicing(header, messages, ranges.size())) {
-    out.bytes += batch.size();
-    out.batches.push_back(batch);
-    return {};
-  }
+  const bool remove_nulls = must_remove_nulls(header, *stream.to);
+  if (!is_worth_slicing(header, messages, ranges.size()))
+    return add_to_frame(out, batch, remove_nulls);
   const auto reader = batch::BatchReader::open(batch.span());
   if (!reader) return std::unexpected(reader.error());
   for (const protocol::OffsetRange& range : ranges) {
@@ -489,8 +511,7 @@ Status Subscription::hand_over(Stream& stream, const batch::Header& header,
         batch::slice_batch(*reader, static_cast<std::uint32_t>(range.first() - header.base_offset),
                            static_cast<std::uint32_t>(range.last() - range.first() + 1));
     if (!slice) return std::unexpected(slice.error());
-    out.bytes += slice->size();
-    out.batches.push_back(std::move(*slice));
+    if (auto added = add_to_frame(out, std::move(*slice), remove_nulls); !added) return added;
   }
   return {};
 }
