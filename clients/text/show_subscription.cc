@@ -8,15 +8,26 @@
 #include "clients/text/table.h"
 #include "clients/text/time_text.h"
 #include "protocol/base/blocked_reason.h"
+#include "protocol/base/kafka_group_name.h"
 
 namespace andyx::cli {
 namespace {
+
+std::string type_of(const client::SubscriptionInfo& subscription) {
+  if (is_kafka_group(subscription.name)) return "kafka-group";
+  return std::string(tools::type_choices().word_of(subscription.type));
+}
+
+// A Kafka group does not record when it was created, or when its members joined.
+std::string time_if_known(TimeUs time_us) {
+  return time_us == 0 ? "-" : tools::format_time_s(time_us);
+}
 
 Json summary(const client::SubscriptionInfo& subscription) {
   return Json{{"topic", topic_url(subscription.topic)},
               {"subscription", subscription.name},
               {"subscription_id", subscription.subscription_id},
-              {"type", tools::type_choices().word_of(subscription.type)},
+              {"type", type_of(subscription)},
               {"mode", tools::mode_choices().word_of(subscription.mode)},
               {"created", tools::format_time(subscription.created_us)},
               {"key_ordered", subscription.key_ordered},
@@ -48,15 +59,14 @@ std::string delivery_line(const client::DeliverySettings& settings) {
 }
 
 std::string kind_of(const client::SubscriptionInfo& subscription) {
-  return std::string(tools::type_choices().word_of(subscription.type)) +
-         (subscription.key_ordered ? ", key-ordered" : "");
+  return type_of(subscription) + (subscription.key_ordered ? ", key-ordered" : "");
 }
 
 std::string consumers_table(const client::SubscriptionInfo& subscription) {
   tools::Table table({"CONSUMER", "ADDRESS", ">PRIORITY", "ATTACHED", "ACTIVE-ON"});
   for (const client::ConsumerInfo& consumer : subscription.consumers) {
     table.add({consumer.name, consumer.address, std::to_string(consumer.priority),
-               tools::format_time_s(consumer.attached_us), ranges_text(consumer.active)});
+               time_if_known(consumer.attached_us), ranges_text(consumer.active)});
   }
   return table.text();
 }
@@ -160,10 +170,10 @@ bool is_reported(const client::SubscriptionPartitionInfo& partition) {
 }
 
 std::string subscription_table(const client::SubscriptionInfo& subscription, bool wide) {
-  std::string out =
-      subscription.name + " of " + topic_url(subscription.topic) + "  " + kind_of(subscription) +
-      ", " + std::string(tools::mode_choices().word_of(subscription.mode)) + "\ncreated " +
-      tools::format_time_s(subscription.created_us) + ", lag " + lag_text(subscription);
+  std::string out = subscription.name + " of " + topic_url(subscription.topic) + "  " +
+                    kind_of(subscription) + ", " +
+                    std::string(tools::mode_choices().word_of(subscription.mode)) + "\ncreated " +
+                    time_if_known(subscription.created_us) + ", lag " + lag_text(subscription);
   if (const auto delayed = total(subscription, &client::SubscriptionPartitionInfo::delayed))
     out += ", " + counted(delayed, "delayed message") + " not yet due";
   const OverallState state = overall_state(subscription);
@@ -240,7 +250,7 @@ std::string subscriptions_table(const std::vector<client::SubscriptionInfo>& sub
         marked_if_partial(subscription, age(oldest_lag(subscription))),
         subscription.note.empty() ? number(subscription.consumers.size()) : "?",
         overall_state(subscription).description,
-        tools::format_time_s(subscription.created_us)};
+        time_if_known(subscription.created_us)};
     if (topics) row.insert(row.begin(), topic_name(subscription.topic));
     table.add(std::move(row));
   }

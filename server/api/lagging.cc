@@ -11,6 +11,7 @@
 #include "frame_generated.h"
 #include "protocol/base/blocked_reason.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/group/group_lag.h"
 #include "server/broker/over_mains.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/session.h"
@@ -139,6 +140,26 @@ void look_at(CoreLoop& loop, Part& part, const Keep& keep) {
   }
 }
 
+// Adds an entry for each partition of this loop in which a Kafka group lags.
+void look_at_groups(CoreLoop& loop, const GroupsByTopic& groups, Part& part, const Keep& keep) {
+  std::size_t ages = 0;
+  for (const auto& [id, partition] : loop.partitions()) {
+    if (!partition->is_main()) continue;
+    for (const GroupOnTopic& group : groups.of(partition->topic_id())) {
+      const GroupLag lag = group_lag(*partition, group);
+      auto topic = loop.image().find_topic(partition->topic_id());
+      if (lag.messages == 0 || !topic) continue;
+      LaggingSubscription& told =
+          part.emplace_back(LaggingSubscription{.topic = std::move(topic),
+                                                .name = group.name,
+                                                .lag_messages = lag.messages,
+                                                .blocked = std::string(lag.blocked)});
+      if (++ages <= kMostAges)
+        find_age(*partition, lag.next, [&told, keep](std::uint64_t ms) { told.lag_ms = ms; });
+    }
+  }
+}
+
 void lagging_on_node(CoreLoop& here, LaggingDone done) {
   const auto parts = std::make_shared<std::vector<Part>>(here.node().loops.size());
   const Keep all = std::make_shared<OnLastRelease>(
@@ -151,10 +172,15 @@ void lagging_on_node(CoreLoop& here, LaggingDone done) {
         if (lagging.subscriptions.size() > kMostLagging) lagging.subscriptions.resize(kMostLagging);
         done(std::move(lagging));
       });
-  for (std::size_t i = 0; i < parts->size(); ++i) {
-    CoreLoop& loop = *here.node().loops[i];
-    loop.net_loop().post([&loop, part = &(*parts)[i], all] { look_at(loop, *part, all); });
-  }
+  here.node().group_positions.recent(here, [&here, parts, all](const Result<KnownGroups>& found) {
+    for (std::size_t i = 0; i < parts->size(); ++i) {
+      CoreLoop& loop = *here.node().loops[i];
+      loop.net_loop().post([&loop, groups = found.value_or(nullptr), part = &(*parts)[i], all] {
+        look_at(loop, *part, all);
+        if (groups) look_at_groups(loop, *groups, *part, all);
+      });
+    }
+  });
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/group/group_lag.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/routing.h"
 #include "server/broker/session.h"
@@ -21,8 +22,13 @@ using Keep = std::shared_ptr<void>;
 // One loop's part; written on that loop.
 class Look {
  public:
-  Look(CoreLoop& loop, bool each_partition, LoopMeasures& to, Keep keep)
-      : loop_(loop), each_partition_(each_partition), to_(to), keep_(std::move(keep)) {}
+  Look(CoreLoop& loop, bool each_partition, const GroupsByTopic* groups, LoopMeasures& to,
+       Keep keep)
+      : loop_(loop),
+        each_partition_(each_partition),
+        groups_(groups),
+        to_(to),
+        keep_(std::move(keep)) {}
 
   void run() {
     const std::uint64_t now_ms = net::boottime_ns() / 1'000'000, turned_ms = loop_.turned_ms();
@@ -66,6 +72,21 @@ class Look {
     if (each_partition_) topic.each.push_back({partition.index(), start, committed});
     for (const auto& [id, subscription] : partition.subscriptions())
       look_at(partition, *subscription, topic.subscriptions[id]);
+    if (groups_ == nullptr) return;
+    for (const GroupOnTopic& group : groups_->of(partition.topic_id()))
+      look_at(partition, group, topic.groups[group.name]);
+  }
+
+  void look_at(Partition& partition, const GroupOnTopic& group, SubscriptionMeasures& to) {
+    const GroupLag lag = group_lag(partition, group);
+    to.name = group.name;
+    to.lag_messages += lag.messages;
+    if (lag.messages == 0 || ++reads_ > kMostDiskReads) return;
+    find_age(partition, lag.next,
+             [&to, keep = keep_](std::uint64_t ms) { to.lag_ms = std::max(to.lag_ms, ms); });
+    partition.reader().bytes_from(lag.next, [&to, keep = keep_](Result<std::uint64_t> bytes) {
+      if (bytes) to.lag_bytes += *bytes;
+    });
   }
 
   void look_at(Partition& partition, Subscription& subscription, SubscriptionMeasures& to) {
@@ -88,10 +109,21 @@ class Look {
 
   CoreLoop& loop_;
   const bool each_partition_;
+  const GroupsByTopic* const groups_;  // null if a coordinator is unavailable
   LoopMeasures& to_;
   const Keep keep_;
   std::size_t reads_ = 0;
 };
+
+void join(SubscriptionMeasures& sum, SubscriptionMeasures&& one) {
+  sum.name = std::move(one.name);
+  sum.lag_messages += one.lag_messages;
+  sum.lag_bytes += one.lag_bytes;
+  sum.lag_ms = std::max(sum.lag_ms, one.lag_ms);
+  sum.in_flight += one.in_flight;
+  sum.waiting_redelivery += one.waiting_redelivery;
+  sum.delayed += one.delayed;
+}
 
 void join(TopicMeasures& to, TopicMeasures&& from) {
   if (from.topic) to.topic = from.topic;
@@ -104,16 +136,8 @@ void join(TopicMeasures& to, TopicMeasures&& from) {
   to.waiting_dead_letters += from.waiting_dead_letters;
   to.counts += from.counts;
   to.each.insert(to.each.end(), from.each.begin(), from.each.end());
-  for (auto& [id, one] : from.subscriptions) {
-    SubscriptionMeasures& sum = to.subscriptions[id];
-    sum.name = std::move(one.name);
-    sum.lag_messages += one.lag_messages;
-    sum.lag_bytes += one.lag_bytes;
-    sum.lag_ms = std::max(sum.lag_ms, one.lag_ms);
-    sum.in_flight += one.in_flight;
-    sum.waiting_redelivery += one.waiting_redelivery;
-    sum.delayed += one.delayed;
-  }
+  for (auto& [id, one] : from.subscriptions) join(to.subscriptions[id], std::move(one));
+  for (auto& [name, one] : from.groups) join(to.groups[name], std::move(one));
 }
 
 }  // namespace
@@ -131,12 +155,16 @@ void measure(Admitted<Action::kMetrics> admitted, bool each_partition,
     std::erase_if(all->topics, [](const auto& each) { return each.second.topic == nullptr; });
     done(*all);
   });
-  for (std::size_t i = 0; i < all->loops.size(); ++i) {
-    CoreLoop& loop = *here.node().loops[i];
-    loop.net_loop().post([&loop, each_partition, to = &all->loops[i], keep] {
-      Look(loop, each_partition, *to, keep).run();
-    });
-  }
+  here.node().group_positions.recent(
+      here, [&here, each_partition, all, keep](const Result<KnownGroups>& found) {
+        for (std::size_t i = 0; i < all->loops.size(); ++i) {
+          CoreLoop& loop = *here.node().loops[i];
+          loop.net_loop().post(
+              [&loop, each_partition, groups = found.value_or(nullptr), to = &all->loops[i], keep] {
+                Look(loop, each_partition, groups.get(), *to, keep).run();
+              });
+        }
+      });
 }
 
 }  // namespace andyx::server

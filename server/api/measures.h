@@ -41,7 +41,8 @@ struct TopicMeasures {
   std::uint64_t lost_messages = 0, waiting_dead_letters = 0;
   TopicCounts counts;
   std::map<SubscriptionId, SubscriptionMeasures> subscriptions;
-  std::vector<PartitionMeasures> each;  // where they were asked for
+  std::map<std::string, SubscriptionMeasures> groups;  // of Kafka consumers; only their lag
+  std::vector<PartitionMeasures> each;                 // where they were asked for
 };
 
 struct LoopMeasures {

@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "frame_generated.h"
+#include "protocol/base/kafka_group_name.h"
 #include "server/api/at_position.h"
 #include "server/broker/follow.h"
+#include "server/broker/group/group_lag.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/metadata/subscription_rules.h"
@@ -30,8 +32,24 @@ void measure_lag(Partition& partition, Subscription& subscription, SubscriptionO
   });
 }
 
+void look_at_group(Partition& partition, const GroupOnTopic& group, SubscriptionOnPartition& view,
+                   const std::shared_ptr<void>& keep) {
+  const GroupLag lag = group_lag(partition, group);
+  view.start = partition.core().start_offset();
+  view.stats.committed = lag.next + lag.messages;
+  view.stats.floor = lag.next;
+  view.stats.lag = lag.messages;
+  view.blocked = lag.blocked;
+  if (lag.messages == 0) return;
+  find_age(partition, lag.next, [&view, keep](std::uint64_t ms) { view.lag_ms = ms; });
+  partition.reader().bytes_from(lag.next, [&view, keep](Result<std::uint64_t> bytes) {
+    if (bytes) view.lag_bytes = *bytes;
+  });
+}
+
 void look_at(Partition& partition, SubscriptionDescription& to, std::uint32_t index,
              const std::shared_ptr<void>& keep) {
+  if (to.group) return look_at_group(partition, *to.group, to.partitions[index], keep);
   auto* subscription = partition.subscriptions().find(to.record->id);
   if (subscription == nullptr) return;
   const SubscriptionCore& core = subscription->core();
@@ -46,6 +64,7 @@ void look_at(Partition& partition, SubscriptionDescription& to, std::uint32_t in
 
 // At the coordinator's loop, where this node has it.
 void look_at_consumers(CoreLoop& here, const Describing& to, const std::shared_ptr<void>& keep) {
+  if (to->group) return;
   CoreLoop& coordinator = coordinator_loop(here.node(), *to->topic, *to->record);
   coordinator.net_loop().post([&coordinator, to, keep] {
     to->consumers = view_of(coordinator.find_coordinator(to->record->id));
@@ -75,7 +94,7 @@ void read_info(const protocol::SubscriptionPartitionInfo& info, SubscriptionOnPa
 // What another node says of its partitions, and of the consumers where it coordinates them.
 void take_share(const MainShare& share, const Result<NodeFrame>& answer,
                 SubscriptionDescription& to) {
-  const bool coordinates = share.node == to.coordinating().main;
+  const bool coordinates = !to.group && share.node == to.coordinating().main;
   if (!answer) {
     const std::string why = main_is_silent(share.node, answer.error());
     for (const std::uint32_t index : share.partitions) to.partitions[index].blocked = why;
@@ -104,6 +123,69 @@ Result<Describing> find(const CoreLoop& here, std::string_view topic, std::strin
   description->topic = std::move(*found);
   description->record = std::move(*record);
   return description;
+}
+
+// A group gives each partition to one member, and so comes closest to a failover subscription.
+SubscriptionRecord record_of(const GroupOnTopic& group) {
+  SubscriptionRecord record;
+  record.name = group.name;
+  record.type = protocol::SubscriptionType::failover;
+  record.mode = protocol::SubscriptionMode::nonresilient;
+  return record;
+}
+
+Result<Describing> find_group(std::shared_ptr<const Topic> topic, const GroupsByTopic& groups,
+                              const std::string& name) {
+  const auto of_topic = groups.of(topic->id);
+  const auto group = std::ranges::find(of_topic, name, &GroupOnTopic::name);
+  if (group == of_topic.end()) {
+    return fail(ErrorCode::kUnknownSubscription,
+                "no Kafka group named " + name + " reads " + topic->name.url());
+  }
+  auto description = std::make_shared<SubscriptionDescription>();
+  description->partitions.resize(topic->partitions().size());
+  description->topic = std::move(topic);
+  description->record = std::make_shared<SubscriptionRecord>(record_of(*group));
+  description->group = *group;
+  for (const GroupOnTopic::Member& member : group->members) {
+    description->consumers.consumers.push_back(
+        {.name = member.name, .address = member.address, .active = member.partitions});
+  }
+  return description;
+}
+
+// The same as find(), and also for a Kafka group.
+void find_any(CoreLoop& here, std::string_view topic, std::string_view name,
+              Done<Describing> done) {
+  if (!is_kafka_group(name)) return done(find(here, topic, name));
+  const auto found = here.image().topic_named(topic);
+  if (!found) return done(std::unexpected(found.error()));
+  find_groups(here, (*found)->id,
+              [topic = *found, name = std::string(name),
+               done = std::move(done)](const Result<KnownGroups>& groups) mutable {
+                if (!groups) return done(std::unexpected(groups.error()));
+                done(find_group(std::move(topic), **groups, name));
+              });
+}
+
+std::unexpected<Error> managed_through_kafka(std::string_view name) {
+  return fail(
+      ErrorCode::kBadArgument,
+      std::string(name) + " is a Kafka consumer group, which only a Kafka client can change",
+      "Use a Kafka admin client, such as kafka-consumer-groups.");
+}
+
+void describe_here(CoreLoop& here, const Describing& found, bool with_consumers,
+                   SubscriptionDescribed done) {
+  std::shared_ptr<void> all = std::make_shared<OnLastRelease>(
+      here, [to = found, done = std::move(done)]() mutable { done(std::move(to)); });
+  if (with_consumers) look_at_consumers(here, found, all);
+  for_each_partition(
+      here, found->topic,
+      [to = found, all](Partition& partition, std::uint32_t index) {
+        look_at(partition, *to, index, all);
+      },
+      [all] {});
 }
 
 void describe(CoreLoop& here, const Describing& to, SubscriptionDescribed done) {
@@ -142,9 +224,12 @@ void describe_when_all_know(CoreLoop& here, std::string topic, std::string name,
 
 void describe_subscription(Admitted<Action::kSubscriptionDescribe> admitted,
                            SubscriptionDescribed done) {
-  auto to = find(admitted.loop(), admitted.resource().path, admitted.resource().name);
-  if (!to) return done(std::unexpected(to.error()));
-  describe(admitted.loop(), *to, std::move(done));
+  CoreLoop& here = admitted.loop();
+  find_any(here, admitted.resource().path, admitted.resource().name,
+           [&here, done = std::move(done)](const Result<Describing>& to) mutable {
+             if (!to) return done(std::unexpected(to.error()));
+             describe(here, *to, std::move(done));
+           });
 }
 
 void describe_subscription_here(FromNode admitted, LocalSubscription of,
@@ -154,23 +239,32 @@ void describe_subscription_here(FromNode admitted, LocalSubscription of,
   after_image(here, version,
               [&here, of = std::move(of), done = std::move(done)](const Status& known) mutable {
                 if (!known) return done(std::unexpected(known.error()));
-                auto found = find(here, of.topic, of.name);
-                if (!found) return done(std::unexpected(found.error()));
-                std::shared_ptr<void> all = std::make_shared<OnLastRelease>(
-                    here, [to = *found, done = std::move(done)]() mutable { done(std::move(to)); });
-                if (of.with_consumers) look_at_consumers(here, *found, all);
-                for_each_partition(
-                    here, (*found)->topic,
-                    [to = *found, all](Partition& partition, std::uint32_t index) {
-                      look_at(partition, *to, index, all);
-                    },
-                    [all] {});
+                find_any(here, of.topic, of.name,
+                         [&here, with_consumers = of.with_consumers,
+                          done = std::move(done)](const Result<Describing>& found) mutable {
+                           if (!found) return done(std::unexpected(found.error()));
+                           describe_here(here, *found, with_consumers, std::move(done));
+                         });
               });
 }
 
-Result<std::shared_ptr<const Topic>> list_subscriptions(
-    Admitted<Action::kSubscriptionList> admitted) {
-  return admitted.image().topic_named(admitted.resource().path);
+void list_subscriptions(Admitted<Action::kSubscriptionList> admitted,
+                        Done<SubscriptionsOfTopic> done) {
+  const auto found = admitted.image().topic_named(admitted.resource().path);
+  if (!found) return done(std::unexpected(found.error()));
+  CoreLoop& here = admitted.loop();
+  here.node().group_positions.recent(
+      here, [topic = *found, done = std::move(done)](const Result<KnownGroups>& groups) mutable {
+        SubscriptionsOfTopic list{.topic = topic, .records = {}};
+        for (const SubscriptionRecord& record : topic->subscriptions)
+          list.records.push_back(record);
+        if (groups) {
+          for (const GroupOnTopic& group : (*groups)->of(topic->id))
+            list.records.push_back(record_of(group));
+        }
+        std::ranges::sort(list.records, {}, &SubscriptionRecord::name);
+        done(std::move(list));
+      });
 }
 
 // ---- Changing ----
@@ -200,6 +294,8 @@ void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, Subscri
 
 void alter_subscription(Admitted<Action::kSubscriptionAlter> admitted,
                         SubscriptionAlteration alteration, SubscriptionDescribed done) {
+  if (is_kafka_group(admitted.resource().name))
+    return done(managed_through_kafka(admitted.resource().name));
   auto topic = TopicName::parse(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
   alteration.topic = *topic;
@@ -216,6 +312,8 @@ void alter_subscription(Admitted<Action::kSubscriptionAlter> admitted,
 }
 
 void delete_subscription(Admitted<Action::kSubscriptionDelete> admitted, StatusDone done) {
+  if (is_kafka_group(admitted.resource().name))
+    return done(managed_through_kafka(admitted.resource().name));
   auto topic = TopicName::parse(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
   propose(admitted.loop(),
@@ -243,6 +341,8 @@ AtPosition reset(const SubscriptionDescription& what, const protocol::Start& to,
 
 void reset_subscription(Admitted<Action::kSubscriptionReset> admitted, const protocol::Start& to,
                         std::int32_t partition, StatusDone done) {
+  if (is_kafka_group(admitted.resource().name))
+    return done(managed_through_kafka(admitted.resource().name));
   const auto found = find(admitted.loop(), admitted.resource().path, admitted.resource().name);
   if (!found) return done(std::unexpected(found.error()));
   auto partitions = named_partitions(*(*found)->topic, partition, to);

@@ -1,17 +1,20 @@
 // Subscriptions: created, altered, described, moved to another position, deleted. Their partitions
 // are asked at their mains, their consumers at the coordinator, on whatever node these are.
+// The Kafka groups of a topic are listed and described as its subscriptions too.
 //
 // Called on the session's loop, which is also where `done` runs unless the controller refuses.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "common_generated.h"
 #include "server/api/admission.h"
 #include "server/api/consumers_view.h"
+#include "server/broker/group/group_positions.h"
 #include "server/core/metadata/image.h"
 #include "server/core/subscription/subscription_core.h"
 #include "server/metadata/controller.h"
@@ -32,6 +35,7 @@ struct SubscriptionDescription {
   std::shared_ptr<const SubscriptionRecord> record;
   std::vector<SubscriptionOnPartition> partitions;  // all of the topic
   ConsumersView consumers;
+  std::optional<GroupOnTopic> group{};  // if it is a Kafka group, for which `record` is made up
 
   bool shared() const { return record->type == protocol::SubscriptionType::shared; }
   const PartitionRecord& coordinating() const { return topic->partitions()[record->coordinator]; }
@@ -46,9 +50,13 @@ void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, Subscri
 void alter_subscription(Admitted<Action::kSubscriptionAlter> admitted,
                         SubscriptionAlteration alteration, SubscriptionDescribed done);
 void delete_subscription(Admitted<Action::kSubscriptionDelete> admitted, StatusDone done);
-// Returns the topic, whose `subscriptions` are the list.
-Result<std::shared_ptr<const Topic>> list_subscriptions(
-    Admitted<Action::kSubscriptionList> admitted);
+struct SubscriptionsOfTopic {
+  std::shared_ptr<const Topic> topic;
+  std::vector<SubscriptionRecord> records;  // in the order of their names
+};
+// Omits the Kafka groups while one of their coordinators is unavailable.
+void list_subscriptions(Admitted<Action::kSubscriptionList> admitted,
+                        Done<SubscriptionsOfTopic> done);
 // Within limits::kNodeGatherMs: a partition whose main does not answer is listed with the reason.
 void describe_subscription(Admitted<Action::kSubscriptionDescribe> admitted,
                            SubscriptionDescribed done);

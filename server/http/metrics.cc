@@ -270,9 +270,13 @@ void write_topics(MetricText& text, const std::vector<Shown>& topics) {
 void write_subscriptions(MetricText& text, const std::vector<Shown>& topics) {
   const auto each = [&](const char* name, const char* help, auto value) {
     text.family(name, kGauge, help);
+    const bool of_groups_too = std::string_view(name).starts_with("andyx_subscription_lag_");
     for (const Shown& topic : topics) {
       for (const auto& [id, one] : topic.measures->subscriptions)
         text.add(value(one), {{"topic", topic.path}, {"subscription", one.name}});
+      if (!of_groups_too) continue;
+      for (const auto& [group, one] : topic.measures->groups)
+        text.add(value(one), {{"topic", topic.path}, {"subscription", group}});
     }
   };
   using One = const SubscriptionMeasures&;

@@ -35,7 +35,7 @@ void show_who_asks(const Asker& asker, Request, Respond respond) {
 }
 
 // Of what whoever asks gets to see, as this node knows it.
-Response count(const Session& session, const Request& request) {
+Response count(const Session& session, const Request& request, const GroupsByTopic& groups) {
   const Access& access = session.access();
   const std::string_view what = request.place("what");
   std::size_t levels = 0, topics = 0, producers = 0, subscriptions = 0;
@@ -48,7 +48,7 @@ Response count(const Session& session, const Request& request) {
     if (!access.shows(session, topic)) continue;
     ++topics;
     producers += topic.producers.size();
-    subscriptions += topic.subscriptions.size();
+    subscriptions += topic.subscriptions.size() + groups.of(topic.id).size();
   }
   const bool is_level = what == "tenants" || what == "products" || what == "components";
   if (!is_level && what != "topics" && what != "producers" && what != "subscriptions") {
@@ -94,7 +94,8 @@ class Search {
   std::string text_;
 };
 
-Response list_topics_of_all(const Session& session, const Request& request) {
+Response list_topics_of_all(const Session& session, const Request& request,
+                            const GroupsByTopic& groups) {
   Input query = Input::query(request);
   const Page page = Page::of(query);
   Search search(query.text("match").value_or(""));
@@ -112,9 +113,10 @@ Response list_topics_of_all(const Session& session, const Request& request) {
       break;
     }
     last = topic.name.path();
-    list.push_back({{"topic", topic.name.url()},
-                    {"partition_count", topic.partitions().size()},
-                    {"subscription_count", topic.subscriptions.size()}});
+    list.push_back(
+        {{"topic", topic.name.url()},
+         {"partition_count", topic.partitions().size()},
+         {"subscription_count", topic.subscriptions.size() + groups.of(topic.id).size()}});
     if (const auto source = dead_letter_source(session.image(), last))
       list.back()["source_topic"] = "andyx://" + *source;
   }
@@ -150,10 +152,12 @@ void list_lagging(AdminCall& call) {
   if (!call.failed(query.finish())) call.run(lagging_json, then_show(std::identity{}), limit);
 }
 
-// Every one of `names` of all topics that whoever asks gets to see, in the order of the topics.
-template <typename Names>
+using NameList = std::vector<std::string_view>;
+
+// Lists the names that `names_of` returns for each topic that the session may see, in order.
+template <typename NamesOf>
 Response list_all(const Session& session, const Request& request, const char* kind,
-                  Names Topic::* names) {
+                  NamesOf names_of) {
   Input query = Input::query(request);
   const Page page = Page::of(query);
   Search search(query.text("match").value_or(""));
@@ -169,38 +173,64 @@ Response list_all(const Session& session, const Request& request, const char* ki
        at != topics.end() && next.empty(); ++at) {
     const Topic& topic = *at;
     if (!session.access().shows(session, topic)) continue;
-    const auto& all = topic.*names;
-    auto one = after && topic.name == *after ? first_behind(all, std::string_view(after_name))
-                                             : all.begin();
+    const NameList all = names_of(topic);
+    auto one = after && topic.name == *after
+                   ? std::ranges::upper_bound(all, std::string_view(after_name))
+                   : all.begin();
     for (; one != all.end(); ++one) {
-      if (!search.finds(topic.name, one->name)) continue;
+      if (!search.finds(topic.name, *one)) continue;
       if (list.size() == page.limit) {
         next = last;
         break;
       }
-      last = topic.name.path() + '/' + one->name;
-      list.push_back({{"topic", topic.name.url()}, {kind, one->name}});
+      last = topic.name.path() + '/' + std::string(*one);
+      list.push_back({{"topic", topic.name.url()}, {kind, *one}});
     }
   }
   return json(with_next(cli::json_line({{std::string(kind) + 's', std::move(list)}}), next));
 }
 
-Response list_producers_of_all(const Session& session, const Request& request) {
-  return list_all(session, request, "producer", &Topic::producers);
+Response list_producers_of_all(const Session& session, const Request& request,
+                               const GroupsByTopic&) {
+  return list_all(session, request, "producer", [](const Topic& topic) {
+    NameList names;
+    for (const ProducerRecord& producer : topic.producers) names.emplace_back(producer.name);
+    return names;
+  });
 }
 
-Response list_subscriptions_of_all(const Session& session, const Request& request) {
-  return list_all(session, request, "subscription", &Topic::subscriptions);
+Response list_subscriptions_of_all(const Session& session, const Request& request,
+                                   const GroupsByTopic& groups) {
+  return list_all(session, request, "subscription", [&groups](const Topic& topic) {
+    NameList names;
+    for (const SubscriptionRecord& record : topic.subscriptions) names.emplace_back(record.name);
+    for (const GroupOnTopic& group : groups.of(topic.id)) names.emplace_back(group.name);
+    std::ranges::sort(names);
+    return names;
+  });
 }
 
-// Serves an overview that needs only this node's metadata.
-template <Response (*show)(const Session& session, const Request& request)>
+// Serves an overview of this node's metadata and of the Kafka groups. The groups are omitted while
+// one of their coordinators is unavailable.
+template <Response (*show)(const Session&, const Request&, const GroupsByTopic&)>
 void overview(AdminCall& call) {
-  const auto operation = [](Admitted<Action::kOverview> admitted, const Request* request) {
-    return show(admitted.session(), *request);
+  const auto operation = [](Admitted<Action::kOverview> admitted, const Request* request,
+                            Done<Response> done) {
+    CoreLoop& loop = admitted.loop();
+    // `done` keeps the call alive, and with it the request.
+    loop.node().group_positions.recent(
+        loop, [&loop, id = admitted.session().id(), request,
+               done = std::move(done)](const Result<KnownGroups>& groups) mutable {
+          const GroupsByTopic none;
+          if (const Session* still = loop.find_session(id))
+            done(show(*still, *request, groups ? **groups : none));
+        });
   };
   call.run(
-      +operation, [](AdminCall& same, Response response) { same.respond(std::move(response)); },
+      +operation,
+      [](AdminCall& same, const Result<Response>& response) {
+        if (!same.failed(response)) same.respond(*response);
+      },
       &call.request);
 }
 

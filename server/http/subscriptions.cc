@@ -41,11 +41,11 @@ void list_subscriptions(AdminCall& call) {
   Input query = Input::query(call.request);
   const Page page = Page::of(query);
   if (call.failed(query.finish())) return;
-  call.run(server::list_subscriptions, [page](AdminCall& same, const auto& topic) {
-    if (same.failed(topic)) return;
+  call.run(server::list_subscriptions, [page](AdminCall& same, const auto& list) {
+    if (same.failed(list)) return;
     const auto infos = std::make_shared<std::vector<SubscriptionInfo>>();
-    for (const SubscriptionRecord& record : (*topic)->subscriptions)
-      infos->push_back(client_value(client::subscription_info, **topic, record));
+    for (const SubscriptionRecord& record : list->records)
+      infos->push_back(client_value(client::subscription_info, *list->topic, record));
     const std::string next = page.cut(*infos, [](const SubscriptionInfo& one) { return one.name; });
     describe_each(same, infos, 0, next);
   });

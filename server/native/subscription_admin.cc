@@ -81,15 +81,18 @@ void handle(Admitted<Action::kSubscriptionReset> admitted, const protocol::Subsc
 
 void handle(Admitted<Action::kSubscriptionList> admitted, const protocol::SubscriptionList&,
             Reply reply) {
-  const auto found = list_subscriptions(std::move(admitted));
-  if (!found) return reply.error(found.error());
-  const Topic* const topic = found->get();
-  reply.body(protocol::Body::SubscriptionReply, [&](flatbuffers::FlatBufferBuilder& builder) {
-    std::vector<flatbuffers::Offset<protocol::SubscriptionInfo>> infos;
-    for (const SubscriptionRecord& record : topic->subscriptions)
-      infos.push_back(make_info(builder, *topic, record));
-    return protocol::CreateSubscriptionReply(builder, builder.CreateVector(infos));
-  });
+  list_subscriptions(
+      std::move(admitted),
+      then<SubscriptionsOfTopic>(std::move(reply), [](const SubscriptionsOfTopic& list,
+                                                      Reply owed) {
+        owed.body(protocol::Body::SubscriptionReply, [&](flatbuffers::FlatBufferBuilder& builder) {
+          std::vector<flatbuffers::Offset<protocol::SubscriptionInfo>> infos;
+          infos.reserve(list.records.size());
+          for (const SubscriptionRecord& record : list.records)
+            infos.push_back(make_info(builder, *list.topic, record));
+          return protocol::CreateSubscriptionReply(builder, builder.CreateVector(infos));
+        });
+      }));
 }
 
 void handle(Admitted<Action::kSubscriptionDescribe> admitted,

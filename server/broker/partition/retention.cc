@@ -6,6 +6,7 @@
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/group/group_lag.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/partition.h"
 #include "server/core/subscription/offset_set.h"
@@ -85,7 +86,8 @@ void Retention::advance() {
   const Offset start = partition_.core().start_offset();
   Offset needed = start;  // what soft retention may not touch
   if (core_.soft_start() > start)
-    needed = std::min(lowest_needed(), partition_.due_index().oldest_delayed());
+    needed = std::min(
+        {lowest_needed(), lowest_unread_by_groups(), partition_.due_index().oldest_delayed()});
   if (is_dead_letter_topic(partition_.topic_name()))
     advance_dead_letter_topic(needed);
   else
@@ -149,6 +151,16 @@ Offset Retention::lowest_needed() const {
     if (!subscription->started()) return partition_.core().start_offset();
     lowest = std::min(lowest, subscription->core().oldest_unanswered());
   }
+  return lowest;
+}
+
+// Everything is needed while the offsets of the Kafka groups are unknown.
+Offset Retention::lowest_unread_by_groups() const {
+  const KnownGroups groups = loop_.node().group_positions.if_known(loop_);
+  if (!groups) return partition_.core().start_offset();
+  Offset lowest = kNoOffset;
+  for (const GroupOnTopic& group : groups->of(partition_.topic_id()))
+    lowest = std::min(lowest, group_lag(partition_, group).next);
   return lowest;
 }
 

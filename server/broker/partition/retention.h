@@ -45,6 +45,7 @@ class Retention {
   void look_up(const RetentionCore::Look& look);
   void advance();
   Offset lowest_needed() const;
+  Offset lowest_unread_by_groups() const;
   void advance_dead_letter_topic(Offset needed);
   void log_expired_dead_letters();
 

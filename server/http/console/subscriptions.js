@@ -93,10 +93,11 @@ export const Subscription = {
     },
   },
   render(h) {
+    const isGroup = this.names[4].startsWith("kafka:"); // only a Kafka client can change it
     const head = h("div", { class: "head" }, [
       h("h1", [this.names[4], h("small", [" on ", link(h, shortName(this.parts), "topics", ...this.parts)])]),
-      button(h, "Reset position", this.reset),
-      button(h, "Delete subscription", this.remove),
+      isGroup ? null : button(h, "Reset position", this.reset),
+      isGroup ? null : button(h, "Delete subscription", this.remove),
     ]);
     if (!this.loaded) return h("div", [head, problemBox(h, this.problem)]);
     const { one } = this;
@@ -114,13 +115,13 @@ export const Subscription = {
     const consumers = [
       { title: "Consumer", cell: (c) => c.consumer },
       { title: "Address", cell: (c) => c.address },
-      { title: "Connected since", wide: true, cell: (c) => time(c.attached) },
+      { title: "Connected since", wide: true, cell: (c) => (isGroup ? "–" : time(c.attached)) },
       { title: "Partitions", cell: (c) => c.active.join(", ") || "standby" },
     ];
     const order = one.key_ordered ? ", key-ordered" : "";
     return h("div", [
       head,
-      h("p", { class: "about" }, `${kindOf(one)}${order}${retriesOf(one)}; created ${time(one.created)}`),
+      h("p", { class: "about" }, isGroup ? "Kafka consumer group" : `${kindOf(one)}${order}${retriesOf(one)}; created ${time(one.created)}`),
       problemBox(h, this.problem),
       ...this.blocked(h),
       chart(h, this.lag, { label: "Lag", text: counted(one.lag_messages, "message") }),

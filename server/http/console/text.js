@@ -125,7 +125,7 @@ export function fromBase64(text) {
 
 // A queue has only one mode, so its mode is not shown.
 export function kindOf(subscription) {
-  return subscription.type === "queue" ? "queue" : `${subscription.type}, ${subscription.mode}`;
+  return ["queue", "kafka-group"].includes(subscription.type) ? subscription.type : `${subscription.type}, ${subscription.mode}`;
 }
 
 // Returns the delivery settings that are turned on, each after a semicolon.

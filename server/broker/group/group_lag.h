@@ -1,0 +1,28 @@
+// The position of a Kafka group in one partition, in the terms of a subscription.
+//
+// Thread: the partition's loop.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string_view>
+
+#include "protocol/base/ids.h"
+
+namespace andyx::server {
+
+class Partition;
+struct GroupOnTopic;
+
+struct GroupLag {
+  Offset next = 0;  // the start of the log if the group has not committed an offset here
+  std::uint64_t messages = 0;
+  std::string_view blocked;  // a text of protocol/base/blocked_reason.h
+};
+GroupLag group_lag(Partition& partition, const GroupOnTopic& group);
+
+// Calls `found` with the age of the message at `offset`, possibly later. It is not called if the
+// message cannot be read.
+void find_age(Partition& partition, Offset offset, std::function<void(std::uint64_t ms)> found);
+
+}  // namespace andyx::server
