@@ -22,7 +22,8 @@ CONFIGURATION_HEADER = """\
 #   andyx-server --config /etc/andyx/server.toml --print-config
 #
 # By default, the node accepts connections only from this machine and does not authenticate clients.
-# For a cluster, set node-id, listen and join before the first start.
+# For a cluster, set node-id, listen and join before the first start. If you change listen, also set
+# kafka-listen to keep serving Kafka clients.
 """
 
 

@@ -8,6 +8,7 @@ import time
 from typing import Any
 
 from release.checks.containers import Container, Runtime
+from release.checks.kafka import kafka_round_trip
 from release.checks.kubernetes import NAMESPACE, SECURE, render
 from release.checks.support import (
     Packages,
@@ -83,6 +84,16 @@ class Pods:
         wait_until(lambda: self._running[node].probe(request["path"], port), f"node {node} passes {request['path']}")
 
 
+def try_kafka(runtime: Runtime, pods: Pods, work: pathlib.Path) -> None:
+    password = secrets.token_hex(16)
+    write(pods.disk(1) / "password", password)
+    user = ("user", "create", "kafka", "--admin=*", "--new-password-file=/var/lib/andyx/password")
+    run(*pods.cli("--server=/var/lib/andyx/data/admin.sock"), *user)
+    settings = ["security.protocol=sasl_ssl", f"ssl.ca.location={work}/certs/ca.pem", "sasl.mechanism=SCRAM-SHA-512"]
+    settings += ["sasl.username=kafka", f"sasl.password={password}"]
+    kafka_round_trip(f"{pods.host(1)}:9092", *(f"-X{one}" for one in settings), inside=runtime.resolving_names())
+
+
 def check_cluster(packages: Packages, work: pathlib.Path) -> None:
     if "image" not in packages:
         raise Skipped("this needs the kind image too")
@@ -104,6 +115,7 @@ def check_cluster(packages: Packages, work: pathlib.Path) -> None:
         servers = ",".join(f"{pods.host(node)}:6540" for node in NODE_IDS)
         options = (f"--server={servers}", "--tls-ca=/etc/andyx/tls/ca.crt", f"--token={token.strip()}")
         round_trip(pods.cli(*options))
+        try_kafka(runtime, pods, work)
 
         def restart(scenario: str, groups: list[tuple[int, ...]], wipe: bool = False) -> None:
             started = time.monotonic()

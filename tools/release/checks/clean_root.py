@@ -6,6 +6,7 @@ import platform
 import re
 import time
 
+from release.checks.kafka import kafka_round_trip
 from release.checks.support import (
     Packages,
     Skipped,
@@ -91,6 +92,7 @@ def use_packages(inside: list[Argument], root: pathlib.Path, upgrades: list[str]
     print(f"systemctl enable --now took {(time.monotonic() - started) * 1000:.0f} ms; status: {show('StatusText')}")
     run(*inside, "andyx-server", "health")
     round_trip(cli)
+    kafka_round_trip("localhost:9092", inside=[*inside[:2], "--net"])
     pid, fed = show("MainPID"), show("WatchdogTimestampMonotonic")
     expect(run(*inside, "stat", "--format=%U", f"/proc/{pid}") == "andyx\n", "the server does not run as andyx")
     wait_until(lambda: show("WatchdogTimestampMonotonic") != fed, "the server feeds the watchdog")

@@ -5,6 +5,7 @@ import re
 import shlex
 import shutil
 
+from release.checks.kafka import ANY_PORT, kafka_address, kafka_round_trip
 from release.checks.support import Packages, background, expect, round_trip, tool
 from release.common import ROOT, architecture, run, write
 
@@ -34,10 +35,11 @@ def check_contents(packages: Packages, work: pathlib.Path) -> None:
     run("c++", shutil.copy(ROOT / "clients/cpp/examples/producer.cc", work), *flags, "-o", work / "producer", cwd=work)
 
     command = [str(server), f"--config={configuration}", f"--data-dir={work}/data", "--listen=127.0.0.1:0"]
-    with background([*command, "--http-listen=off"], work / "server.log") as process:
+    with background([*command, "--http-listen=off", ANY_PORT], work / "server.log") as process:
         address, _ = process.wait_until_ready()
         round_trip([root / "usr/bin/andyx-cli", "--server", address])
         print("a program built with libandyx-dev:", run(work / "producer", address, "readings").strip())
+        kafka_round_trip(kafka_address(process))
         process.stop()
 
 

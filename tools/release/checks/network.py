@@ -9,7 +9,7 @@ import threading
 from collections.abc import Iterator
 
 from release.checks.support import Skipped, tool
-from release.common import run, write
+from release.common import Argument, run, write
 
 CLONE_NEWNET = 0x40000000
 SUBNET = "10.77.0"
@@ -65,9 +65,9 @@ class Network(contextlib.ExitStack):
             hosts.truncate()
         return descriptor_path(namespace), address
 
-    def map_port(self, address: str, port: int) -> str:
-        """Forwards a free loopback port to a container as `docker run -p` does, and returns its address."""
-        listener = self.enter_context(socket.create_server(("127.0.0.1", 0)))
+    def map_port(self, address: str, port: int, host_port: int = 0) -> str:
+        """Forwards a loopback port (0: a free one) to a container as `docker run -p` does, and returns its address."""
+        listener = self.enter_context(socket.create_server(("127.0.0.1", host_port)))
         self.callback(listener.shutdown, socket.SHUT_RDWR)
 
         def accept() -> None:
@@ -80,6 +80,10 @@ class Network(contextlib.ExitStack):
 
         threading.Thread(target=accept, daemon=True).start()
         return f"127.0.0.1:{listener.getsockname()[1]}"
+
+    def resolving_names(self) -> list[Argument]:
+        """Returns a command that runs another one with the host names of the containers."""
+        return ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', self.hosts_file]
 
     def _ip(self, *commands: str) -> None:
         run(tool("ip"), "-batch", "-", stdin="\n".join(commands) + "\n")

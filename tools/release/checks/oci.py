@@ -8,6 +8,7 @@ import yaml  # type: ignore[import]
 
 from release import image
 from release.checks.containers import Container, Runtime
+from release.checks.kafka import kafka_round_trip
 from release.checks.support import (
     Packages,
     consume_all,
@@ -43,6 +44,14 @@ def host_cli(runtime: Runtime, containers: list[Container]) -> list[Argument]:
     return [runtime.root / "usr/bin/andyx-cli", "--server", servers]
 
 
+def try_kafka(runtime: Runtime, containers: list[Container], first_name: str) -> None:
+    """Connects as the compose files describe it: from the host, and from another container."""
+    for host_port, container in enumerate(containers, 9092):
+        runtime.map_port(container.address, 9092, host_port)
+    kafka_round_trip("localhost:9092")
+    kafka_round_trip(f"{first_name}:19092", inside=runtime.resolving_names())
+
+
 def check_single_node(packages: Packages, work: pathlib.Path) -> None:
     expect_smaller(packages["image"][0], 30)
     with Runtime(packages["image"][0], work) as runtime:
@@ -50,6 +59,7 @@ def check_single_node(packages: Packages, work: pathlib.Path) -> None:
         expect(programs == ["andyx-cli", "andyx-server"], f"the image has unexpected programs: {programs}")
         (node,) = start_services(runtime, "compose.yaml")
         round_trip(host_cli(runtime, [node]))
+        try_kafka(runtime, [node], "andyx")
         expect((work / "data/FORMAT").stat().st_uid == image.USER_ID, "the server does not run as the image's user")
         node.process.stop()
         (node,) = start_services(runtime, "compose.yaml")
@@ -57,10 +67,19 @@ def check_single_node(packages: Packages, work: pathlib.Path) -> None:
         node.process.stop()
 
 
+def check_image_defaults(packages: Packages, work: pathlib.Path) -> None:
+    with Runtime(packages["image"][0], work) as runtime:
+        node = runtime.start("andyx", [], {}, {"/var/lib/andyx": runtime.volume("data")})
+        node.process.wait_until_ready()
+        kafka_round_trip(runtime.map_port(node.address, 9092, 9092))
+        node.process.stop()
+
+
 def check_compose_cluster(packages: Packages, work: pathlib.Path) -> None:
     with Runtime(packages["image"][0], work) as runtime:
         nodes = start_services(runtime, "compose-cluster.yaml")
         round_trip([*host_cli(runtime, nodes), "--front-door"])
+        try_kafka(runtime, nodes, "node1")
         for node in nodes:
             node.process.stop()
 

@@ -22,6 +22,7 @@ SHORT = [
     ("tarball", "the tarball on a host with only glibc", portable.check_foreign_host),
     ("tarball", "the release workflow", check_workflow),
     ("image", "the image behind a mapped port", oci.check_single_node),
+    ("image", "a Kafka client on the image without options", oci.check_image_defaults),
     ("chart", "the chart's templates", kubernetes.check_templates),
     ("wheel", "the server's wheel", portable.check_wheel),
 ]

@@ -10,6 +10,7 @@ import sys
 import threading
 
 from release import clients, libraries
+from release.checks.kafka import ANY_PORT, kafka_address, kafka_round_trip
 from release.checks.support import (
     Packages,
     Skipped,
@@ -18,6 +19,7 @@ from release.checks.support import (
     expect_smaller,
     round_trip,
     succeeds,
+    tool,
     wait_until,
 )
 from release.common import ROOT, Argument, copy, run, write
@@ -25,6 +27,7 @@ from release.common import ROOT, Argument, copy, run, write
 OLDEST_GLIBC = (2, 36)
 DEV_STARTS = 5
 FIXTURE_TESTS = """
+import subprocess
 import urllib.request
 
 import pytest
@@ -39,6 +42,11 @@ def test_each_test_gets_an_empty_server(andyx_server, andyx_session_server):
 def test_http(andyx_session_server):
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     assert opener.open(andyx_session_server.http_url + "/readyz").status == 200
+
+
+def test_kafka(andyx_server):
+    listing = subprocess.check_output(["kcat", "-L", "-b", andyx_server.kafka_address], text=True)
+    assert f"broker 1 at {andyx_server.kafka_address}" in listing
 
 
 def test_a_failed_start_shows_the_log():
@@ -64,7 +72,7 @@ def check_tarball(packages: Packages, work: pathlib.Path) -> None:
     command: list[Argument] = [tree / "bin/andyx-server", "--dev", "--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0"]
     times_ms, sizes_mb = [], []
     for start in range(DEV_STARTS):
-        with background(command, work / "server.log", {"TMPDIR": str(temporary)}) as server:
+        with background([*command, ANY_PORT], work / "server.log", {"TMPDIR": str(temporary)}) as server:
             address, ready_ms = server.wait_until_ready()
             (resident_kib,) = re.findall(
                 r"VmRSS:\s*(\d+)", pathlib.Path(f"/proc/{server.popen.pid}/status").read_text()
@@ -73,6 +81,7 @@ def check_tarball(packages: Packages, work: pathlib.Path) -> None:
             sizes_mb.append(int(resident_kib) * 1024 / 1e6)
             if start == 0:
                 round_trip([tree / "bin/andyx-cli", "--server", address])
+                kafka_round_trip(kafka_address(server))
             server.stop()
         expect(not any(temporary.iterdir()), "--dev left its data directory behind")
     print(
@@ -126,6 +135,7 @@ def check_foreign_host(packages: Packages, work: pathlib.Path) -> None:
 
 
 def check_wheel(packages: Packages, work: pathlib.Path) -> None:
+    tool("kcat")
     tools = run(ROOT / "tools/setup", "--python-packages").strip()
     site = work / "site"
     run(sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--target", site, packages["wheel"][0])

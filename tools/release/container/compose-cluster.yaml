@@ -6,6 +6,8 @@
 # on the host, so there a node has to act as a proxy:
 #
 #   andyx-cli --front-door --server 127.0.0.1:6540,127.0.0.1:6541,127.0.0.1:6542 cluster status
+#
+# Kafka clients connect to localhost:9092 from the host, and to node1:19092 from other containers.
 name: andyx-cluster
 
 x-node: &node
@@ -17,6 +19,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   environment:
     ANDYX_JOIN: node1:6540,node2:6540,node3:6540
+    ANDYX_KAFKA_LISTEN: host=0.0.0.0:9092,containers=0.0.0.0:19092
   healthcheck:
     test: [CMD, andyx-server, health]
     interval: 5s
@@ -25,18 +28,18 @@ x-node: &node
 services:
   node1:
     <<: *node
-    command: [--node-id=1, "--advertise=node1:6540"]
-    ports: ["127.0.0.1:6540:6540", "127.0.0.1:8540:8540"]
+    command: [--node-id=1, "--advertise=node1:6540", "--kafka-advertise=host=localhost:9092"]
+    ports: ["127.0.0.1:6540:6540", "127.0.0.1:8540:8540", "127.0.0.1:9092:9092"]
     volumes: ["node1:/var/lib/andyx"]
   node2:
     <<: *node
-    command: [--node-id=2, "--advertise=node2:6540"]
-    ports: ["127.0.0.1:6541:6540", "127.0.0.1:8541:8540"]
+    command: [--node-id=2, "--advertise=node2:6540", "--kafka-advertise=host=localhost:9093"]
+    ports: ["127.0.0.1:6541:6540", "127.0.0.1:8541:8540", "127.0.0.1:9093:9092"]
     volumes: ["node2:/var/lib/andyx"]
   node3:
     <<: *node
-    command: [--node-id=3, "--advertise=node3:6540"]
-    ports: ["127.0.0.1:6542:6540", "127.0.0.1:8542:8540"]
+    command: [--node-id=3, "--advertise=node3:6540", "--kafka-advertise=host=localhost:9094"]
+    ports: ["127.0.0.1:6542:6540", "127.0.0.1:8542:8540", "127.0.0.1:9094:9092"]
     volumes: ["node3:/var/lib/andyx"]
 
 volumes:

@@ -48,7 +48,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
   {{- $_ := set $options "require-auth" true -}}
 {{- end -}}
 {{- range $name, $value := .Values.options -}}
-  {{- if has $name (list "node-id" "advertise" "listen" "peer-listen" "http-listen" "data-dir") -}}
+  {{- if has $name (list "node-id" "advertise" "listen" "peer-listen" "http-listen" "kafka-listen" "kafka-advertise" "data-dir") -}}
     {{- fail (printf "options.%s is set by the chart and cannot be changed" $name) -}}
   {{- end -}}
   {{- $_ := set $options $name $value -}}

@@ -15,6 +15,7 @@ spec:
     - {name: andyx, port: 6540, targetPort: andyx}
     - {name: peer, port: 7540, targetPort: peer}
     - {name: http, port: 8540, targetPort: http}
+    - {name: kafka, port: 9092, targetPort: kafka}
 ---
 # Clients are sent only to nodes that are ready.
 apiVersion: v1
@@ -30,3 +31,4 @@ spec:
   ports:
     - {name: andyx, port: 6540, targetPort: andyx}
     - {name: http, port: 8540, targetPort: http}
+    - {name: kafka, port: 9092, targetPort: kafka}

@@ -94,6 +94,7 @@ spec:
             - {name: andyx, containerPort: 6540}
             - {name: peer, containerPort: 7540}
             - {name: http, containerPort: 8540}
+            - {name: kafka, containerPort: 9092}
           # A restarted pod is not ready until its replicas are in sync, so a rolling update or an
           # eviction waits for that. The threshold is so high that a long recovery is not killed.
           startupProbe:

@@ -12,6 +12,7 @@ import weakref
 
 from .programs import program
 
+_ANY_PORTS = ("--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", "--kafka-listen=127.0.0.1:0")
 _STOP_TIMEOUT_S = 10
 
 
@@ -27,6 +28,7 @@ class Server:
 
     Attributes:
         address: The HOST:PORT for clients.
+        kafka_address: The HOST:PORT for Kafka clients, or None if the options turn it or its log line off.
         http_url: The URL of the HTTP API, or None if the options turn off HTTP or its log line.
     """
 
@@ -37,7 +39,7 @@ class Server:
         environment.pop("NOTIFY_SOCKET", None)
         with self._log.open("wb") as log:
             self._process = subprocess.Popen(
-                [program(), "--dev", "--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", *options],
+                [program(), "--dev", *_ANY_PORTS, *options],
                 env={**environment, "TMPDIR": directory.name},
                 stdin=subprocess.DEVNULL,
                 stdout=log,
@@ -49,8 +51,9 @@ class Server:
         except BaseException:
             self.stop()
             raise
-        http = re.search(r"serving HTTP.*?listen\W+?(\[[^]]+\]:\d+|[\w.-]+:\d+)", self.log())
-        self.http_url = f"http://{http[1]}" if http else None
+        http = self._logged_address("serving HTTP")
+        self.http_url = f"http://{http}" if http else None
+        self.kafka_address = self._logged_address("serving Kafka clients")
 
     def log(self) -> str:
         """Returns what the server has logged so far. This works only until it is stopped."""
@@ -65,6 +68,10 @@ class Server:
 
     def __exit__(self, *exception: object) -> None:
         self.stop()
+
+    def _logged_address(self, message: str) -> str | None:
+        found = re.search(message + r".*?listen\W+?(\[[^]]+\]:\d+|[\w.-]+:\d+)", self.log())
+        return found[1] if found else None
 
     def _wait_until_ready(self, timeout: float) -> str:
         deadline = time.monotonic() + timeout
