@@ -23,6 +23,7 @@
 #include "server/app/service_notifier.h"
 #include "server/app/temporary_directory.h"
 #include "server/base/log.h"
+#include "server/base/memory_limit.h"
 
 namespace {
 
@@ -94,6 +95,7 @@ int main(int argc, char** argv) {
   if (files > 0) divide_open_files(files, parsed.config);
   server::log::info("starting", {{"version", ANDYX_VERSION},
                                  {"cores", parsed.config.cores},
+                                 {"memory_limit", server::memory_limit_bytes(parsed.config)},
                                  {"open_files", files},
                                  {"max_connections", parsed.config.max_connections}});
   const server::TlsConfig& tls = parsed.config.tls;

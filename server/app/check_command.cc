@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/base/count_text.h"
 #include "protocol/batch/batch_reader.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/data_directory.h"
@@ -87,8 +88,9 @@ class DirectoryCheck {
     }
     static_cast<void>((*shard)->close());  // the copy is discarded anyway
     if (!read) return fail_with(read.error());
-    std::cout << "checked " << messages_ << " messages in " << partitions_
-              << " partitions: " << (damaged_ ? "damage was found" : "all data is intact") << '\n';
+    std::cout << "checked " << count_text(messages_, "message") << " in "
+              << count_text(partitions_, "partition") << ": "
+              << (damaged_ ? "damage was found" : "all data is intact") << '\n';
     if (!damaged_) return 0;
     std::cout
         << "When the node starts, it fetches damaged data from other replicas if there are any. Otherwise, restore the data directory from a backup.\n";
@@ -217,6 +219,7 @@ int run_check_command(int argc, const char* const* argv) {
   const std::string_view first = argc > 1 ? argv[1] : "";
   if (argc != 2 || first.starts_with('-')) {
     const bool help = first == "--help" || first == "-h";
+    if (!help) std::cerr << "andyx-server: check takes one argument, the data directory\n\n";
     (help ? std::cout : std::cerr) << kCheckUsage;
     return help ? 0 : kCheckFailedToRun;
   }

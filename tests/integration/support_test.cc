@@ -60,7 +60,7 @@ TEST_CASE("check verifies a stopped node, names what is damaged, and changes not
   CHECK(running.err.contains("data_dir_locked"));
 
   int expected_status = 0;
-  std::string expected = "checked 6 messages in 1 partitions: all data is intact";
+  std::string expected = "checked 6 messages in 1 partition: all data is intact";
   SUBCASE("after a clean shutdown") { REQUIRE(server.terminate() == 0); }
   SUBCASE("after a crash") { server.kill_now(); }
   SUBCASE("with a corrupt message") {
