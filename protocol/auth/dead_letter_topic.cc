@@ -23,7 +23,7 @@ std::string_view last_part(std::string_view topic) { return topic.substr(topic.r
 
 std::string dead_letter_topic(std::string_view topic) {
   const std::string_view name = last_part(topic);
-  const bool too_long = name.size() > kMaxStemBytes && name.size() <= limits::kMaxNameBytes;
+  const bool too_long = name.size() > kMaxStemBytes && name.size() <= limits::kMaxTopicNameBytes;
   if (!too_long && !shortened_name_prefix(name))
     return std::string(topic).append(kDeadLetterSuffix);
   std::string dead(topic.substr(0, topic.size() - name.size() + kPrefixBytes));

@@ -1,9 +1,9 @@
 // The name of a topic's dead-letter topic. The server and the tools derive it in the same way, and
 // permissions follow it, so no two topics may share one. Pure; any thread.
 //
-// The name is NAME.dead. If that would be too long, NAME is shortened to its first 89 characters,
-// two dots, and the first 32 hexadecimal digits of its SHA-256 hash. A NAME that already has this
-// form is shortened as well, so that it cannot be mistaken for a longer one.
+// The name is NAME.dead. If that would exceed 128 bytes, NAME is shortened to its first 89
+// characters, two dots, and the first 32 hexadecimal digits of its SHA-256 hash. A NAME that
+// already has this form is shortened as well, so that it cannot be mistaken for a longer one.
 //
 // Every function accepts a bare topic name, a path or a URL, and considers only its last part.
 #pragma once

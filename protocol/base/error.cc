@@ -70,7 +70,8 @@ constexpr ErrorInfo kTable[] = {
     // Names and metadata.
     {ErrorCode::kBadName, "bad_name", "the name is not valid",
      "Use 1 to 128 letters (A-Z, a-z), digits, dots, underscores or hyphens, and do not start "
-     "with a dot. Specify a topic as NAME or as andyx://TENANT/PRODUCT/COMPONENT/NAME.",
+     "with a dot. A topic's name may start with a dot and have up to 249 characters. "
+     "Specify a topic as NAME or as andyx://TENANT/PRODUCT/COMPONENT/NAME.",
      kNotStored, false},
     {ErrorCode::kUnknownTopic, "unknown_topic", "the topic does not exist",
      "Check the topic name, or create the topic first.", kNotStored, false},

@@ -27,6 +27,7 @@ inline constexpr std::uint32_t kMaxRangesPerAnswer = 10'000;
 
 // Names, headers.
 inline constexpr std::size_t kMaxNameBytes = 128;
+inline constexpr std::size_t kMaxTopicNameBytes = 249;  // of the last part of a path, as in Kafka
 inline constexpr std::uint32_t kMaxHeadersPerMessage = 1'000;
 inline constexpr std::size_t kMaxHeaderNameBytes = 1'024;
 inline constexpr std::uint32_t kMaxPartitionsPerTopic = 10'000;
@@ -99,6 +100,15 @@ inline constexpr std::uint32_t kMaxIdentities = 50'000;                         
 inline constexpr std::uint32_t kMaxGrants = 100;                                 // of one of them
 inline constexpr std::int64_t kMaxRetentionMs = 100ll * 366 * 24 * 3600 * 1000;  // 100 years
 inline constexpr std::int64_t kMaxRetentionBytes = 1ll << 60;
+
+// Kafka.
+inline constexpr std::size_t kMaxKafkaListeners = 16;       // of one node
+inline constexpr std::size_t kMaxKafkaConfigs = 100;        // stored for one topic
+inline constexpr std::size_t kMaxKafkaConfigBytes = 1'024;  // of a key and its value
+inline constexpr std::size_t kMaxAcls = 100'000;
+inline constexpr std::size_t kMaxAclsPerNamespace = 10'000;
+inline constexpr std::size_t kMaxAclsPerCommand = 500;
+inline constexpr std::size_t kMaxAclTextBytes = 1'024;  // of a resource name, principal or host
 
 // Between nodes.
 inline constexpr std::uint32_t kNodeGatherMs = 2'000;  // for a description: then told without

@@ -25,22 +25,34 @@ std::string quoted(std::string_view text) {
   return out + "'";
 }
 
+std::unexpected<Error> bad_name(std::string_view name, std::string_view what,
+                                const std::string& why) {
+  return fail(ErrorCode::kBadName, std::string(what) + " " + quoted(name) + " " + why);
+}
+
+Status check_characters(std::string_view name, std::string_view what, std::size_t max_bytes) {
+  if (name.empty()) return bad_name(name, what, "is empty");
+  if (name.size() > max_bytes) {
+    return bad_name(name, what,
+                    "is " + std::to_string(name.size()) + " bytes long, but the limit is " +
+                        std::to_string(max_bytes));
+  }
+  if (!std::ranges::all_of(name, is_name_char))
+    return bad_name(name, what, "contains a character other than A-Z a-z 0-9 . _ -");
+  return {};
+}
+
 }  // namespace
 
 Status check_name(std::string_view name, std::string_view what) {
-  const auto bad = [&](const std::string& why) {
-    return fail(ErrorCode::kBadName, std::string(what) + " " + quoted(name) + " " + why);
-  };
-  if (name.empty()) return bad("is empty");
-  if (name.size() > limits::kMaxNameBytes) {
-    return bad("is " + std::to_string(name.size()) + " bytes long, but the limit is " +
-               std::to_string(limits::kMaxNameBytes));
-  }
-  if (name.front() == '.') return bad("starts with a dot");
-  if (!std::ranges::all_of(name, is_name_char)) {
-    return bad("contains a character other than A-Z a-z 0-9 . _ -");
-  }
-  return {};
+  if (name.starts_with('.') && name.size() <= limits::kMaxNameBytes)
+    return bad_name(name, what, "starts with a dot");
+  return check_characters(name, what, limits::kMaxNameBytes);
+}
+
+Status check_topic_name(std::string_view name, std::string_view what) {
+  if (name == "." || name == "..") return bad_name(name, what, "is reserved");
+  return check_characters(name, what, limits::kMaxTopicNameBytes);
 }
 
 Result<TopicName> TopicName::parse(std::string_view text) {
@@ -59,7 +71,7 @@ Result<TopicName> TopicName::parse(std::string_view text) {
     text.remove_prefix(slash + 1);
   }
   if (count == 1 && !has_scheme) {
-    if (auto status = check_name(parts[0], "the topic name"); !status) {
+    if (auto status = check_topic_name(parts[0], "the topic name"); !status) {
       return std::unexpected(status.error());
     }
     return TopicName{std::string(kDefault), std::string(kDefault), std::string(kDefault),
@@ -74,7 +86,8 @@ Result<TopicName> TopicName::parse(std::string_view text) {
   for (std::size_t i = 0; i < parts.size(); ++i) {
     const std::string what =
         "in the topic name " + quoted(whole) + ", the " + std::string(kLevels[i]);
-    if (auto status = check_name(parts[i], what); !status) return std::unexpected(status.error());
+    const auto check = i + 1 == parts.size() ? check_topic_name : check_name;
+    if (auto status = check(parts[i], what); !status) return std::unexpected(status.error());
   }
   return TopicName{std::string(parts[0]), std::string(parts[1]), std::string(parts[2]),
                    std::string(parts[3])};

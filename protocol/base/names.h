@@ -12,6 +12,10 @@ namespace andyx {
 // `[A-Za-z0-9._-]{1,128}`, not starting with a dot. kBadName otherwise; `what` opens the message.
 Status check_name(std::string_view name, std::string_view what);
 
+// Checks the last part of a topic's path, which can be any name that Kafka accepts:
+// `[A-Za-z0-9._-]{1,249}`, except `.` and `..`.
+Status check_topic_name(std::string_view name, std::string_view what);
+
 // tenant/product/component/topic.
 struct TopicName {
   std::string tenant, product, component, topic;

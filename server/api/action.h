@@ -68,11 +68,21 @@ enum class Action : std::uint8_t {
   kDiagnostics,
   kOverview,
   kMetrics,
+  kFetch,
+  kOffsetList,
+  kProducerIdCreate,
+  kGroupConsume,
+  kGroupDescribe,
+  kGroupDelete,
+  kGroupList,
+  kAclCreate,
+  kAclDelete,
+  kAclList,
   kNodeRequest,
 };
 
 // What the resource of an action is, and therefore where its permission is checked.
-enum class Target : std::uint8_t { kNothing, kCluster, kLevel, kTopic, kUser };
+enum class Target : std::uint8_t { kNothing, kCluster, kLevel, kTopic, kUser, kGroup, kNamespace };
 
 struct ActionRule {
   Action action{};
@@ -143,11 +153,49 @@ inline constexpr auto kActionRules = std::to_array<ActionRule>({
     {Action::kDiagnostics, "support bundle", Right::kOperate, Target::kCluster},
     {Action::kOverview, "overview", Right::kDescribe, Target::kNothing},
     {Action::kMetrics, "metrics", Right::kDescribe, Target::kNothing, false},
+    {Action::kFetch, "fetch", Right::kConsume, Target::kTopic},
+    {Action::kOffsetList, "offset list", Right::kDescribe, Target::kTopic},
+    {Action::kProducerIdCreate, "producer id create", Right::kProduce, Target::kNothing},
+    {Action::kGroupConsume, "group consume", Right::kConsume, Target::kGroup, false},
+    {Action::kGroupDescribe, "group describe", Right::kDescribe, Target::kGroup},
+    {Action::kGroupDelete, "group delete", Right::kAdminister, Target::kGroup},
+    {Action::kGroupList, "group list", Right::kDescribe, Target::kNothing},
+    {Action::kAclCreate, "acl create", Right::kAdminister, Target::kNamespace},
+    {Action::kAclDelete, "acl delete", Right::kAdminister, Target::kNamespace},
+    {Action::kAclList, "acl list", Right::kAdminister, Target::kNamespace},
     {Action::kNodeRequest, "node request", Right::kNode, Target::kNothing, false},
 });
 
 constexpr const ActionRule& rule_of(Action action) {
   return kActionRules[static_cast<std::size_t>(action)];
+}
+
+// Returns what a grant or an ACL must allow for the action.
+constexpr Permission permission_for(Action action) {
+  const Right right = rule_of(action).right;
+  switch (action) {
+    case Action::kTopicCreate:
+      return {right, AclOperation::kCreate};
+    case Action::kTopicAlter:
+    case Action::kAclCreate:
+    case Action::kAclDelete:
+      return {right, AclOperation::kAlter};
+    case Action::kTopicPurge:
+    case Action::kTopicDelete:
+    case Action::kGroupDelete:
+      return {right, AclOperation::kDelete};
+    case Action::kSettingsShow:
+    case Action::kRetentionShow:
+      return {right, AclOperation::kDescribeConfigs};
+    case Action::kSettingsSet:
+    case Action::kRetentionSet:
+    case Action::kRetentionDelete:
+      return {right, AclOperation::kAlterConfigs};
+    case Action::kAclList:
+      return {right, AclOperation::kDescribe};
+    default:
+      return right;
+  }
 }
 
 }  // namespace andyx::server

@@ -23,6 +23,10 @@ Place place_of(const Image& image, Target target, const Resource& resource) {
       assert(resource.topic == 0 || resource.path.empty());
       if (resource.topic != 0) return Place::of_topic(image, resource.topic);
       return resource.path.empty() ? Place{} : Place::of_topic(image, resource.path);
+    case Target::kGroup:
+      return Place::of_group(resource.path, resource.name);
+    case Target::kNamespace:
+      return Place::of_namespace(resource.path);
     case Target::kUser:  // the operation checks the user's grants, which it has to look up
       return {.path = std::string(resource.path)};
     default:
@@ -60,7 +64,8 @@ Status check_bound_names(const Session& session, Action action, const Resource& 
   const std::string_view only = produces ? spec.producer : spec.subscription;
   if (only.empty()) return {};
   bool matches = true;
-  if (action == Action::kProducerOpen || action == Action::kSubscribe) {
+  if (action == Action::kProducerOpen || action == Action::kSubscribe ||
+      action == Action::kGroupConsume) {
     matches = resource.name == only;
   } else if (action == Action::kProduce && topic != nullptr) {
     matches = is_of_producer(*topic, only, resource.id);
@@ -102,8 +107,9 @@ void audit(const Session& session, const ActionRule& rule, const Resource& resou
   std::string change;
   for (const auto& [key, value] : resource.settings)
     change += (change.empty() ? "" : " ") + key + '=' + value;
-  tell_audit(session, rule.name, place.topic ? place.topic->name.path() : place.path, outcome,
-             change);
+  std::string on = place.topic ? place.topic->name.path() : place.path;
+  if (place.kind == Place::Kind::kGroup) on += '/' + place.group;
+  tell_audit(session, rule.name, on, outcome, change);
 }
 
 Status check_client(Session& session, const ActionRule& rule, const Resource& resource) {
@@ -117,7 +123,7 @@ Status check_client(Session& session, const ActionRule& rule, const Resource& re
   const Place place = place_of(session.image(), rule.target, resource);
   Status outcome;
   if (access.checks()) {
-    outcome = access.check(session, rule.right, place,
+    outcome = access.check(session, permission_for(rule.action), place,
                            check_bound_names(session, rule.action, resource, place.topic.get()));
   }
   if (counted && rule.action != Action::kMetrics) {
@@ -154,6 +160,9 @@ Status Admission::check(Session& session, Action action, const Resource& resourc
     return fail(ErrorCode::kShuttingDown,
                 "the node is shutting down and does not accept new requests");
   if (rule.right == Right::kNode) return check_node(session);
+  if (resource.topic != 0 && resource.topic == session.image().group_topic_id)
+    return fail(ErrorCode::kUnknownTopic,
+                "there is no topic with id " + std::to_string(resource.topic));
   if (rule.right != Right::kNone && !session.is_node()) {
     if (auto checked = check_client(session, rule, resource); !checked) return checked;
   }
@@ -178,10 +187,19 @@ Status check_topic(const Admitted<Action::kFindTopics>& admitted, std::string_vi
                    bool for_produce) {
   Session& session = admitted.session();
   if (!session.access().checks() || session.is_node()) return {};
-  Status may = session.access().check(session, for_produce ? Right::kProduce : Right::kDescribe,
-                                      Place::of_topic(session.image(), name));
+  const Place place = Place::of_topic(session.image(), name);
+  Status may =
+      session.access().check(session, for_produce ? Right::kProduce : Right::kDescribe, place);
+  if (may && for_produce && !place.topic) may = session.access().check(session, kAutoCreate, place);
   if (!may) tell_audit(session, for_produce ? "produce" : "metadata", name, may);
   return may;
+}
+
+Status check_group_topic(const Admission& admitted, const std::shared_ptr<const Topic>& topic,
+                         Right right) {
+  Session& session = admitted.session();
+  if (!session.access().checks() || session.is_node()) return {};
+  return session.access().check(session, right, Place::of(topic));
 }
 
 }  // namespace andyx::server

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -25,9 +26,9 @@ using Settings = std::vector<std::pair<std::string, std::string>>;
 
 // What a request is about, as the client has named it. The names need not be valid.
 struct Resource {
-  std::string_view path{};  // of a topic or a level, or the name of a user
-  TopicId topic = 0;        // instead of `path`, for kProduce, kRead, kOffsetLookup and kStreamOpen
-  std::string_view name{};  // of a subscription or a named producer
+  std::string_view path{};  // of a topic, a level or a Kafka namespace, or the name of a user
+  TopicId topic = 0;        // instead of `path`, for operations that find the topic by its id
+  std::string_view name{};  // of a subscription, a named producer or a Kafka group
   std::uint64_t id = 0;     // of the producer for kProduce, of the subscription for kStreamOpen
   Settings settings{};      // for kSettingsSet
   std::size_t bytes = 0;    // the size of the request, which counts against quotas and memory
@@ -81,6 +82,11 @@ using FromNode = Admitted<Action::kNodeRequest>;
 // A request for the metadata of several topics is admitted as a whole. This authorizes one of them.
 Status check_topic(const Admitted<Action::kFindTopics>& admitted, std::string_view name,
                    bool for_produce);
+
+// Authorizes one topic of an admitted request about a group: Right::kConsume to commit or delete
+// its offsets, or Right::kDescribe to fetch them. It charges no quota and writes no audit record.
+Status check_group_topic(const Admission& admitted, const std::shared_ptr<const Topic>& topic,
+                         Right right);
 
 template <Action action>
 Result<Admitted<action>> admit(Session& session, Resource resource) {

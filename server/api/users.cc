@@ -15,9 +15,29 @@ struct Checked {
   const Grants& grants;
   bool quotas = false;  // are given, or changed
 };
+
+bool changes_quotas(const Settings& settings) {
+  return std::ranges::any_of(
+      settings, [](const auto& setting) { return setting.first != kKafkaNamespaceSetting; });
+}
+
+// Whoever controls a user also has what ACLs allow that user, so they count as grants on their
+// namespaces.
+Grants with_acl_namespaces(const Image& image, const std::string& name, Grants grants) {
+  if (grants.empty()) return grants;  // this requires an administrator of the cluster anyway
+  const std::string principal = std::string(kAclUserPrefix) + name;
+  for (const Acl& acl : image.acls) {
+    if (acl.principal == principal && acl.permission == AclPermission::kAllow &&
+        grants.back().place != acl.name_space)
+      grants.push_back({acl.name_space, role::kAdmin});
+  }
+  return grants;
+}
+
 Status check(Session& session, std::string_view request, const std::string& name,
              const Checked& checked, const std::string& change = {}) {
-  Status may = session.loop().access().check_users(session, checked.grants);
+  Status may = session.loop().access().check_users(
+      session, with_acl_namespaces(session.image(), name, checked.grants));
   if (may && checked.quotas) may = check_quotas(session);
   tell_audit(session, request, name, may, change);
   return may;
@@ -61,10 +81,10 @@ void create_user(Admitted<Action::kUserCreate> admitted, IdentitySpec spec, cons
                  Done<UserChange> done) {
   spec.name = admitted.resource().path;
   CoreLoop& here = admitted.loop();
-  if (auto good = change_quotas(spec.quotas, quotas); !good)
+  if (auto good = change_user_settings(spec, quotas); !good)
     return done(std::unexpected(good.error()));
   if (auto may = check(admitted.session(), spec.token ? "token create" : "user create", spec.name,
-                       {.grants = spec.grants, .quotas = !quotas.empty()},
+                       {.grants = spec.grants, .quotas = changes_quotas(quotas)},
                        text_of(spec.grants, spec.verifier, spec.expires_us, quotas));
       !may)
     return done(std::unexpected(may.error()));
@@ -90,7 +110,7 @@ void alter_user(Admitted<Action::kUserAlter> admitted, AlterIdentityCommand chan
   if (own_secret) {
     tell_audit(session, "user alter", change.name, {}, text);
   } else if (auto may = check(session, "user alter", change.name,
-                              {.grants = touched, .quotas = !change.quotas.empty()}, text);
+                              {.grants = touched, .quotas = changes_quotas(change.quotas)}, text);
              !may) {
     return done(std::unexpected(may.error()));
   }

@@ -23,16 +23,98 @@ std::string name_of(const Place& place) {
       return "topic " + place.topic->name.path();
     case Place::Kind::kLevel:
       return place.path;
+    case Place::Kind::kGroup:
+      return "group " + quoted(place.group) + " in " + place.path;
+    case Place::Kind::kNamespace:
+      return "the ACLs of " + place.path;
     default:
       return "the cluster";
   }
 }
 
+// ---- ACLs ----
+
+// Returns the user names by which ACLs apply to an authenticated session. An identity provider
+// cannot select a user that has its own secret, because it has not verified that secret.
+std::vector<std::string> acl_users(const Session& session) {
+  std::vector<std::string> users = session.speaker().roles;
+  if (users.empty()) return {session.identity()->spec.name};
+  std::erase_if(users, [&](std::string_view name) {
+    const auto user = session.image().identities.find(name);
+    return user && (user->spec.token || user->spec.verifier.iterations != 0);
+  });
+  return users;
+}
+
+// Returns the client's IP address, or nothing if the request came through a proxy or over HTTP.
+std::string_view acl_host(const Session& session) {
+  std::string_view host = session.peer();
+  host = host.substr(0, host.rfind(':'));
+  return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
+}
+
+AclVerdict resource_verdict(const Session& session, std::string_view name_space,
+                            AclResource resource, std::string_view name, AclOperation operation) {
+  const Acls& acls = session.image().acls;
+  if (acls.empty() || session.identity() == local_administrator()) return AclVerdict::kNone;
+  const std::vector<std::string> users = acl_users(session);
+  return acl_verdict(acls, name_space, {users, acl_host(session)}, resource, name, operation);
+}
+
+// Returns kNone if `path` is not that of a topic. The ACLs of a topic also apply to its dead
+// letters.
+AclVerdict topic_verdict(const Session& session, std::string_view path, AclOperation operation) {
+  if (session.image().acls.empty() || std::ranges::count(path, '/') != 3) return AclVerdict::kNone;
+  const std::string_view name_space = path.substr(0, path.rfind('/'));
+  AclVerdict verdict = AclVerdict::kNone;
+  for (std::optional<std::string> topic(path); topic;
+       topic = dead_letter_source(session.image(), *topic)) {
+    const std::string_view name = std::string_view(*topic).substr(name_space.size() + 1);
+    verdict = std::max(verdict,
+                       resource_verdict(session, name_space, AclResource::kTopic, name, operation));
+  }
+  if (verdict != AclVerdict::kNone || operation != AclOperation::kCreate) return verdict;
+  return resource_verdict(session, name_space, AclResource::kCluster, kAclClusterName, operation);
+}
+
+bool is_covered_by_own_acls(const Session& session, const Acl& acl) {
+  const std::vector<std::string> users = acl_users(session);
+  return acls_cover(session.image().acls, {users, acl_host(session)}, acl);
+}
+
+// ---- Grants ----
+
 bool may_describe(const Session& session, std::string_view path) {
   if (!session.identity()) return false;
+  if (const AclVerdict verdict = topic_verdict(session, path, AclOperation::kDescribe);
+      verdict != AclVerdict::kNone)
+    return verdict == AclVerdict::kAllow;
   const Grants& grants = session.identity()->spec.grants;
   const auto effective = permission_path(session.image(), grants, path);
   return effective && sees(grants, *effective);
+}
+
+// A client that may consume any topic of a namespace may use the groups of that namespace.
+bool may_use_group(const Session& session, Permission permission, const Place& place) {
+  if (const AclVerdict verdict = resource_verdict(session, place.path, AclResource::kGroup,
+                                                  place.group, permission.operation);
+      verdict != AclVerdict::kNone)
+    return verdict == AclVerdict::kAllow;
+  const Grants& grants = session.identity()->spec.grants;
+  if (permission.right == Right::kDescribe) return sees(grants, place.path);
+  if (permission.right != Right::kConsume) return administers(grants, place.path);
+  const std::string inside = place.path + '/';
+  const auto consumes = [&](std::string_view at) {
+    return (roles_at(grants, at) & role::kConsume) != 0;
+  };
+  return consumes(place.path) || std::ranges::any_of(grants, [&](const Grant& grant) {
+           return grant.place.starts_with(inside) && consumes(grant.place);
+         });
+}
+
+// No ACL can keep the administrator of a namespace from repairing its ACLs.
+bool administers_namespace(const Session& session, std::string_view name_space) {
+  return may_grant(session.image(), session.identity()->spec.grants, name_space);
 }
 
 // Whether the identity of the session has the right, wherever it is checked.
@@ -59,6 +141,22 @@ bool has(Session& session, Right right, const Place& place) {
     default:
       return true;
   }
+}
+
+// Combines the grants of an authenticated session with the ACLs.
+bool holds(Session& session, Permission permission, const Place& place) {
+  if (place.kind == Place::Kind::kGroup) return may_use_group(session, permission, place);
+  if (place.kind == Place::Kind::kNamespace) {
+    return administers_namespace(session, place.path) ||
+           resource_verdict(session, place.path, AclResource::kCluster, kAclClusterName,
+                            permission.operation) == AclVerdict::kAllow;
+  }
+  if (!session.image().acls.empty()) {
+    const AclVerdict verdict = topic_verdict(
+        session, place.topic ? place.topic->name.path() : place.path, permission.operation);
+    if (verdict != AclVerdict::kNone) return verdict == AclVerdict::kAllow;
+  }
+  return has(session, permission.right, place);
 }
 
 std::string_view verb_of(Right right) {
@@ -90,8 +188,10 @@ std::string_view permission_of(Right right) {
 }
 
 std::string missing_permission_remedy(Right right, const Place& place) {
+  const bool in_namespace =
+      place.kind == Place::Kind::kGroup || place.kind == Place::Kind::kNamespace;
   std::string remedy = "Ask an administrator to grant you " + std::string(permission_of(right)) +
-                       " on " + name_of(place) + '.';
+                       " on " + (in_namespace ? place.path : name_of(place)) + '.';
   if (place.topic && is_dead_letter_topic(place.topic->name.topic)) {
     remedy +=
         " A dead-letter topic has the permissions of its source topic, unless a grant names it.";
@@ -99,13 +199,21 @@ std::string missing_permission_remedy(Right right, const Place& place) {
   return remedy;
 }
 
-Status allowed(Session& session, Right right, const Place& place) {
+Status allowed(Session& session, Permission permission, const Place& place) {
+  const Right right = permission.right;
   if (session.identity() == nullptr) {
     return fail(ErrorCode::kUnauthorized,
                 "authentication is required to " + std::string(verb_of(right)) + name_of(place),
                 kAuthenticateRemedy);
   }
-  if (has(session, right, place)) return {};
+  if (holds(session, permission, place)) return {};
+  if (place.kind != Place::Kind::kGroup && place.kind != Place::Kind::kNamespace &&
+      has(session, right, place)) {
+    return fail(ErrorCode::kUnauthorized,
+                "an ACL denies " + session.identity()->spec.name + " permission to " +
+                    std::string(verb_of(right)) + name_of(place),
+                "Ask an administrator to delete that ACL with a Kafka admin client.");
+  }
   return fail(ErrorCode::kUnauthorized,
               session.identity()->spec.name + " does not have permission to " +
                   std::string(verb_of(right)) + name_of(place),
@@ -150,10 +258,20 @@ Place Place::of_level(std::string_view path) {
   return {.kind = Kind::kLevel, .path = std::move(parsed->path)};
 }
 
+Place Place::of_group(std::string_view name_space, std::string_view group) {
+  return {.kind = Kind::kGroup, .path = std::string(name_space), .group = std::string(group)};
+}
+
+Place Place::of_namespace(std::string_view name_space) {
+  return {.kind = Kind::kNamespace, .path = std::string(name_space)};
+}
+
 bool Access::image_moved(const Image& image) {
   const std::uint64_t users = image.identities.content_hash(), scopes = image.scopes.content_hash();
   const bool same_users = std::exchange(identities_hash_, users) == users;
-  if (std::exchange(scopes_hash_, scopes) == scopes) return !same_users;
+  const std::uint64_t acls = image.acls.content_hash();
+  const bool same_acls = std::exchange(acls_hash_, acls) == acls;
+  if (std::exchange(scopes_hash_, scopes) == scopes) return !same_users || !same_acls;
   of_cluster_ = config_.authorization;  // with `required` nothing is above it
   bool encryption = false;
   tenants_have_quotas_ = false;
@@ -173,6 +291,8 @@ Access::Rules Access::rules_at(const Image& image, const Place& place) const {
   switch (place.kind) {
     case Place::Kind::kTopic:
       return {or_default(place.topic->effective.authorization), place.topic->effective.encryption};
+    case Place::Kind::kGroup:
+    case Place::Kind::kNamespace:
     case Place::Kind::kLevel: {
       const auto path = LevelPath::parse(place.path);
       if (!path) break;
@@ -189,11 +309,12 @@ Access::Rules Access::rules_at(const Image& image, const Place& place) const {
   return {config_.authorization, false};
 }
 
-Status Access::check(Session& session, Right right, const Place& place, Status by_name) const {
+Status Access::check(Session& session, Permission permission, const Place& place,
+                     Status by_name) const {
   if (config_.required && session.identity() == nullptr) {
     return fail(ErrorCode::kUnauthorized, "this node requires authentication", kAuthenticateRemedy);
   }
-  if (right == Right::kOwn || place.kind == Place::Kind::kUnknown) return {};
+  if (permission.right == Right::kOwn || place.kind == Place::Kind::kUnknown) return {};
   const Rules rules = rules_at(session.image(), place);
   if (rules.encryption && !session.encrypted()) {
     return fail(ErrorCode::kNotEncrypted,
@@ -201,8 +322,29 @@ Status Access::check(Session& session, Right right, const Place& place, Status b
                 "Enable TLS in the client and connect again.");
   }
   if (rules.authorization == Authorization::kOff) return {};
-  Status outcome = allowed(session, right, place);
+  Status outcome = allowed(session, permission, place);
   return enforced(session, rules.authorization, outcome ? std::move(by_name) : std::move(outcome));
+}
+
+bool Access::permits(Session& session, Permission permission, const Place& place) const {
+  if (!checks_ || session.is_node()) return true;
+  const Rules rules = rules_at(session.image(), place);
+  if (rules.encryption && !session.encrypted()) return false;
+  return rules.authorization != Authorization::kOn ||
+         (session.identity() && holds(session, permission, place));
+}
+
+Status Access::check_acl_change(Session& session, const Acl& acl) const {
+  if (session.identity() &&
+      (administers_namespace(session, acl.name_space) || is_covered_by_own_acls(session, acl)))
+    return {};
+  return enforced(session,
+                  rules_at(session.image(), Place::of_namespace(acl.name_space)).authorization,
+                  fail(ErrorCode::kUnauthorized,
+                       "an ACL on " + quoted(acl.name) +
+                           " can be changed only by a user who is allowed that "
+                           "operation on it and is not subject to a deny",
+                       "Ask an administrator of " + acl.name_space + " to make this change."));
 }
 
 Status Access::check_users(Session& session, const Grants& grants) const {
@@ -243,6 +385,7 @@ bool Access::shows(const Session& session, const Identity& identity) const {
 }
 
 bool Access::shows(const Session& session, const Topic& topic) const {
+  if (topic.internal()) return false;
   if (!checks_ || session.is_node() ||
       or_default(topic.effective.authorization) != Authorization::kOn)
     return true;
@@ -254,6 +397,14 @@ bool Access::shows(const Session& session, const LevelPath& level) const {
   const Place place{.kind = Place::Kind::kLevel, .path = level.path};
   if (rules_at(session.image(), place).authorization != Authorization::kOn) return true;
   return may_describe(session, level.path);
+}
+
+bool Access::shows_group(const Session& session, std::string_view name_space,
+                         std::string_view group) const {
+  if (!checks_ || session.is_node()) return true;
+  const Place place = Place::of_group(name_space, group);
+  if (rules_at(session.image(), place).authorization != Authorization::kOn) return true;
+  return session.identity() && may_use_group(session, Right::kDescribe, place);
 }
 
 bool Access::shows_all_quotas(const Session& session) const {

@@ -29,20 +29,49 @@ enum class Right : std::uint8_t {
   kNode         // nodes of the cluster only
 };
 
+// What allows a request: a grant that gives `right`, or an ACL that allows `operation`. An ACL that
+// denies `operation` overrides both.
+struct Permission {
+  Right right{};
+  AclOperation operation{};
+
+  constexpr Permission(Right needed, AclOperation as) : right(needed), operation(as) {}
+  // Administration that Kafka has no operation for requires an ACL for all operations.
+  constexpr Permission(Right needed)  // NOLINT(google-explicit-constructor)
+      : Permission(needed, needed == Right::kProduce    ? AclOperation::kWrite
+                           : needed == Right::kConsume  ? AclOperation::kRead
+                           : needed == Right::kDescribe ? AclOperation::kDescribe
+                                                        : AclOperation::kAll) {}
+};
+
+// To create a topic automatically, by using it.
+inline constexpr Permission kAutoCreate{Right::kProduce, AclOperation::kCreate};
+
 // What a request is about.
 struct Place {
   // kAnywhere: nothing that belongs to a level. kUnknown: an id or a name that stands for nothing,
-  // which the request's handler says.
-  enum class Kind : std::uint8_t { kAnywhere, kCluster, kLevel, kTopic, kUnknown };
+  // which the request's handler says. kGroup: a Kafka group. kNamespace: the ACLs of a component.
+  enum class Kind : std::uint8_t {
+    kAnywhere,
+    kCluster,
+    kLevel,
+    kTopic,
+    kUnknown,
+    kGroup,
+    kNamespace
+  };
   Kind kind = Kind::kAnywhere;
   std::string path{};                    // of a level, or of a topic that is not there (yet)
   std::shared_ptr<const Topic> topic{};  // kTopic
+  std::string group{};                   // kGroup; `path` is its namespace
 
   static Place cluster() { return {.kind = Kind::kCluster}; }
   static Place of(std::shared_ptr<const Topic> topic);
   static Place of_topic(const Image& image, std::string_view name);  // as somebody has written it
   static Place of_topic(const Image& image, TopicId id);
   static Place of_level(std::string_view path);  // kLevel, or a topic's path
+  static Place of_group(std::string_view name_space, std::string_view group);
+  static Place of_namespace(std::string_view name_space);
 };
 
 class Access {
@@ -57,7 +86,17 @@ class Access {
 
   // kUnauthorized, kNotEncrypted. `by_name`: what its identity is not bound to, whatever its
   // rights.
-  Status check(Session& session, Right right, const Place& place, Status by_name = {}) const;
+  Status check(Session& session, Permission permission, const Place& place,
+               Status by_name = {}) const;
+  // Returns whether check() would succeed, without logging anything.
+  bool permits(Session& session, Permission permission, const Place& place) const;
+  // Returns whether permissions are checked there, if only to report what would be rejected.
+  bool authorizes(const Image& image, const Place& place) const {
+    return rules_at(image, place).authorization != Authorization::kOff;
+  }
+  // Returns kUnauthorized unless the session holds everything that creating or deleting `acl` could
+  // give to others or take from them.
+  Status check_acl_change(Session& session, const Acl& acl) const;
   // The same for users and tokens with these rights: nobody gives or takes what he doesn't have.
   // Checked as soon as any level checks rights.
   Status check_users(Session& session, const Grants& grants) const;
@@ -65,6 +104,8 @@ class Access {
   // Whether a list has it for this session.
   bool shows(const Session& session, const Topic& topic) const;
   bool shows(const Session& session, const LevelPath& level) const;
+  bool shows_group(const Session& session, std::string_view name_space,
+                   std::string_view group) const;
   // Returns whether the session may see the quota metrics, which name every tenant and user.
   bool shows_all_quotas(const Session& session) const;
 
@@ -80,7 +121,7 @@ class Access {
 
   const AccessConfig& config_;
   std::optional<std::uint64_t> scopes_hash_;  // empty: no image has come yet
-  std::uint64_t identities_hash_ = 0;
+  std::uint64_t identities_hash_ = 0, acls_hash_ = 0;
   // Whoever gives rights in all levels, or stops the nodes, has to have them where any level
   // checks.
   Authorization of_cluster_ = Authorization::kOff;

@@ -104,6 +104,10 @@ Json settings_schema(Level level) {
       case SettingKey::Type::kAcks:
         values.insert(values.end(), {"none", "main", "quorum"});
         break;
+      case SettingKey::Type::kChoice:
+        for (const std::string_view choice : setting.choices)
+          values.emplace_back(std::string(choice));
+        break;
       case SettingKey::Type::kOff:
         values.push_back(false);
         break;

@@ -23,6 +23,17 @@ std::uint32_t format_for(const Image& image) {
 
 using flatbuffers::FlatBufferBuilder;
 using flatbuffers::Offset;
+using StructTables = flatbuffers::Vector<Offset<wire::Members>>;
+
+// Writes each item as a table of its members, and nothing if there are no items.
+template <typename T, typename KeyOf>
+Offset<StructTables> write_structs(FlatBufferBuilder& out, const SharedIndex<T, KeyOf>& index) {
+  if (index.empty()) return {};
+  std::vector<Offset<wire::Members>> tables;
+  for (const T& item : index)
+    tables.emplace_back(table::Writer<table::Format::kLog>(out).write(item).o);
+  return out.CreateVector(tables);
+}
 
 Offset<wire::SubscriptionSnapshot> write(FlatBufferBuilder& out, const SubscriptionRecord& s) {
   const auto name = out.CreateString(s.name);
@@ -131,10 +142,18 @@ Offset<wire::NodeSnapshot> write(FlatBufferBuilder& out, const NodeRecord& node)
   const wire::Id128 disk_id = to_wire(node.disk_id);
   const auto host = out.CreateString(node.host);
   const auto zone = node.zone.empty() ? 0 : out.CreateString(node.zone);
+  std::vector<Offset<wire::KafkaListenerSnapshot>> listeners;
+  for (const KafkaListener& listener : node.kafka_listeners) {
+    const auto listener_name = out.CreateString(listener.name);
+    const auto listener_host = out.CreateString(listener.host);
+    listeners.push_back(
+        wire::CreateKafkaListenerSnapshot(out, listener_name, listener_host, listener.port));
+  }
+  const auto listener_vector = listeners.empty() ? 0 : out.CreateVector(listeners);
   return wire::CreateNodeSnapshot(out, node.id, &disk_id, node.incarnation, host, node.port,
                                   node.registered_us, node.peer_port, node.roles, node.alive,
                                   node.draining, node.peer_life, zone, node.left_behind,
-                                  node.replaceable);
+                                  node.replaceable, listener_vector);
 }
 
 std::shared_ptr<const SubscriptionRecord> read(const wire::SubscriptionSnapshot& from) {
@@ -184,6 +203,11 @@ std::shared_ptr<const NodeRecord> read(const wire::NodeSnapshot& from) {
   if (from.zone() != nullptr) node.zone = from.zone()->str();
   node.left_behind = from.left_behind();
   node.replaceable = from.replaceable();
+  if (from.kafka_listeners() != nullptr) {
+    for (const wire::KafkaListenerSnapshot* listener : *from.kafka_listeners())
+      node.kafka_listeners.push_back(
+          {listener->name()->str(), listener->host()->str(), listener->port()});
+  }
   return std::make_shared<const NodeRecord>(std::move(node));
 }
 
@@ -320,6 +344,7 @@ bool read_topics(const wire::ImageSnapshot& from, Image& image) {
     for (const auto* s : *t->subscriptions()) subscriptions.push_back(read(*s));
     if (!fill(topic->subscriptions, std::move(subscriptions))) return false;
     if (!read_producers(*t, *topic)) return false;
+    if (topic->internal()) image.group_topic_id = topic->id;
     image.partition_count += topic->partitions().size();
     image.subscription_count += topic->subscriptions.size();
     image.loads.changed({}, topic->partitions());
@@ -328,18 +353,20 @@ bool read_topics(const wire::ImageSnapshot& from, Image& image) {
   return fill(image.topics, topics) && fill(image.topics_by_id, topics);
 }
 
-bool read_identities(flatbuffers::Verifier& verifier, const wire::ImageSnapshot& from,
-                     Image& image) {
-  if (from.identities() == nullptr) return true;
-  std::vector<std::shared_ptr<const Identity>> identities;
-  for (const wire::Members* members : *from.identities()) {
-    auto identity = std::make_shared<Identity>();
+// Reads what write_structs() wrote.
+template <typename T, typename KeyOf>
+bool read_structs(flatbuffers::Verifier& verifier, const StructTables* tables,
+                  SharedIndex<T, KeyOf>& index) {
+  if (tables == nullptr) return true;
+  std::vector<std::shared_ptr<const T>> items;
+  for (const wire::Members* members : *tables) {
+    auto item = std::make_shared<T>();
     if (!table::Reader<table::Format::kLog>(verifier).read(
-            *reinterpret_cast<const flatbuffers::Table*>(members), *identity))
+            *reinterpret_cast<const flatbuffers::Table*>(members), *item))
       return false;
-    identities.push_back(std::move(identity));
+    items.push_back(std::move(item));
   }
-  return fill(image.identities, std::move(identities));
+  return fill(index, std::move(items));
 }
 
 bool read_relocations(const wire::ImageSnapshot& from, Image& image) {
@@ -370,9 +397,10 @@ bool read_image(flatbuffers::Verifier& verifier, const wire::ImageSnapshot& from
         AppliedCommand{from_wire(c->id()), c->position(), c->result()}));
   }
   return fill(image.nodes, std::move(nodes)) && read_relocations(from, image) &&
-         read_scopes(from, image) && read_identities(verifier, from, image) &&
-         read_topics(from, image) && fill(image.commands, commands) &&
-         fill(image.commands_by_position, commands) && image.hash() == from.state_hash();
+         read_scopes(from, image) && read_structs(verifier, from.identities(), image.identities) &&
+         read_structs(verifier, from.acls(), image.acls) && read_topics(from, image) &&
+         fill(image.commands, commands) && fill(image.commands_by_position, commands) &&
+         image.hash() == from.state_hash();
 }
 
 }  // namespace
@@ -389,10 +417,8 @@ EntryBytes encode_snapshot(const Image& image) {
   for (const AppliedCommand& c : image.commands_by_position) {
     commands.emplace_back(to_wire(c.id), c.position, c.result);
   }
-  std::vector<Offset<wire::Members>> identities;
-  for (const Identity& identity : image.identities)
-    identities.emplace_back(table::Writer<table::Format::kLog>(out).write(identity).o);
-  const auto identity_vector = identities.empty() ? 0 : out.CreateVector(identities);
+  const auto identity_vector = write_structs(out, image.identities);
+  const auto acl_vector = write_structs(out, image.acls);
   std::vector<wire::RelocationSnapshot> relocations;
   for (const Relocation& one : image.relocations)
     relocations.emplace_back(to_wire(one.from), to_wire(one.to), one.position);
@@ -406,7 +432,8 @@ EntryBytes encode_snapshot(const Image& image) {
       out, format_for(image), &cluster_id, image.position, image.chain_hash, image.next_topic_id,
       image.next_partition_id, image.next_subscription_id, image.next_producer_id, node_vector,
       topic_vector, command_vector, image.hash(), scope_vector, image.balancing_paused, image.group,
-      identity_vector, static_cast<std::uint32_t>(image.feature_level), relocation_vector));
+      identity_vector, static_cast<std::uint32_t>(image.feature_level), relocation_vector,
+      acl_vector));
   return {out.GetBufferPointer(), out.GetBufferPointer() + out.GetSize()};
 }
 

@@ -59,6 +59,12 @@ std::string values_of(const SettingKey& key) {
       return "`false`";
     case SettingKey::Type::kAcks:
       return "`none`, `main`, `quorum`";
+    case SettingKey::Type::kChoice: {
+      std::string text;
+      for (const std::string_view choice : key.choices)
+        text += (text.empty() ? "`" : ", `") + std::string(choice) + '`';
+      return text;
+    }
     case SettingKey::Type::kNumber:
       break;
   }

@@ -35,6 +35,8 @@ struct EffectiveSettings {
   bool encryption = false;        // of its clients' connections
   std::uint8_t min_acks = 0;      // a protocol::Acks; weaker requests are treated as this level
   std::uint32_t min_in_sync = 0;  // 0: the default for the topic's replication factor
+  std::uint8_t partitioner = 0;   // 0: xxh3, 1: murmur2, 2: crc32
+  bool log_append_time = false;   // Kafka batches get the append time as their timestamp
 
   bool operator==(const EffectiveSettings&) const = default;
 };

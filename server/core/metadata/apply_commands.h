@@ -36,5 +36,14 @@ void make_levels(Image& image, const TopicName& topic, TimeUs time_us);
 
 // Takes back what users and tokens may do there, and tokens that may do nothing else.
 void forget_grants(Image& image, const LevelPath& gone);
+// Deletes the ACLs that allow something there. Those that deny something remain.
+void forget_acls(Image& image, const LevelPath& gone);
+
+// Returns kUnsupportedVersion for a valid topic name that older nodes of the cluster would reject.
+Status check_topic_name_supported(const Image& image, std::string_view name);
+
+// Returns the own settings of the topic `name`, which need not exist yet, after `change`.
+Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSettings own,
+                               const TopicConfigChange& change);
 
 }  // namespace andyx::server

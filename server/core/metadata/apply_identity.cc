@@ -59,6 +59,23 @@ Status check_name_of(const Image& image, const IdentitySpec& spec) {
   return require_feature_level(image, FeatureLevel::kSafeDefaults, "the user name " + spec.name);
 }
 
+// Older nodes reject a grant on a topic name that only Kafka's rules allow.
+Status check_granted_topic(const Image& image, std::string_view place) {
+  if (place.ends_with('*')) place.remove_suffix(1);
+  const std::string_view last = place.substr(place.rfind('/') + 1);
+  return last.empty() ? Status{} : check_topic_name_supported(image, last);
+}
+
+Status require_namespaces(const Image& image) {
+  return require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka namespace");
+}
+
+Status check_namespace_of(const Image& image, const IdentitySpec& spec) {
+  if (spec.kafka_namespace.empty()) return {};
+  if (auto usable = require_namespaces(image); !usable) return usable;
+  return check_namespace(spec.kafka_namespace);
+}
+
 Status check_grants(const Image& image, const Grants& grants) {
   if (grants.size() > limits::kMaxGrants)
     return fail(
@@ -68,6 +85,7 @@ Status check_grants(const Image& image, const Grants& grants) {
         "topic.");
   for (const Grant& grant : grants) {
     if (auto good = check_place(grant.place); !good) return good;
+    if (auto usable = check_granted_topic(image, grant.place); !usable) return usable;
     if ((grant.roles & ~(role::kAll | role::kMonitor | role::kRemoved)) != 0)
       return fail(ErrorCode::kBadArgument, "a grant contains an unknown role",
                   "Specify a sum of 1 (admin), 2 (produce), 4 (consume) and 8 (monitor).");
@@ -111,7 +129,7 @@ Outcome CreateIdentityCommand::apply(Image& image, TimeUs time_us) const {
   const auth::Verifier sha512 = if_supported(image, spec.verifier_sha512);
   for (const Status& good :
        {check_name_of(image, spec), check_verifiers(spec.verifier, sha512),
-        check_grants(image, spec.grants),
+        check_grants(image, spec.grants), check_namespace_of(image, spec),
         check_bytes("the description", spec.description, limits::kMaxDescriptionBytes),
         check_bytes("the producer name", spec.producer, limits::kMaxNameBytes),
         check_bytes("the subscription name", spec.subscription, limits::kMaxNameBytes)}) {
@@ -153,7 +171,11 @@ Outcome AlterIdentityCommand::apply(Image& image, TimeUs) const {
   if (expires_us >= 0) spec.expires_us = expires_us;
   spec.grants = changed(std::move(spec.grants), grants);
   if (auto good = check_grants(image, spec.grants); !good) return {.status = good};
-  if (auto good = change_quotas(spec.quotas, quotas); !good) return {.status = good};
+  for (const auto& [key, value] : quotas) {
+    if (key != kKafkaNamespaceSetting) continue;
+    if (auto usable = require_namespaces(image); !usable) return {.status = usable};
+  }
+  if (auto good = change_user_settings(spec, quotas); !good) return {.status = good};
   put_identity(image, found->created_us, std::move(spec));
   return {};
 }

@@ -187,6 +187,7 @@ Outcome RegisterNodeCommand::apply(Image& image, TimeUs time_us) const {
   if (known) node.draining = known->draining;
   if (known && known->incarnation == node.incarnation) {
     node.registered_us = known->registered_us;
+    node.kafka_listeners = known->kafka_listeners;
     if (checks_disks(image)) node.peer_life = std::max(peer_life, known->peer_life);
     if (!known->alive) take_back(image, node.id);
   } else if (known) {

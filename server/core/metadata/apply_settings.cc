@@ -1,4 +1,8 @@
 // What a level sets of its own: settings, and its retention policy.
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/effective.h"
@@ -6,10 +10,12 @@
 namespace andyx::server {
 namespace {
 
+using SettingChanges = std::vector<std::pair<std::string, std::string>>;
+
 // All of them, or none.
 Result<OwnSettings> with_settings(const Image& image, OwnSettings own,
-                                  const SetSettingsCommand& command, Level level) {
-  for (const auto& [asked, wanted] : command.settings) {
+                                  const SettingChanges& changes, Level level) {
+  for (const auto& [asked, wanted] : changes) {
     const auto key = find_setting(asked, level);
     if (!key) return std::unexpected(key.error());
     const std::string name((*key)->key);
@@ -43,10 +49,6 @@ Result<RetentionPolicy> checked(RetentionPolicy policy) {
         check_bound("size retention (in bytes)", policy.size_bytes, limits::kMaxRetentionBytes)}) {
     if (!status) return std::unexpected(status.error());
   }
-  if (policy == RetentionPolicy{}) {
-    return fail(ErrorCode::kBadArgument, "the retention policy sets no limit",
-                "Specify soft, hard or size retention.");
-  }
   if (policy.hard_ms != kNotSet && policy.soft_ms > policy.hard_ms) {
     return fail(ErrorCode::kBadArgument,
                 "soft retention (" + std::to_string(policy.soft_ms) +
@@ -55,6 +57,45 @@ Result<RetentionPolicy> checked(RetentionPolicy policy) {
                 "Shorten soft retention, or lengthen hard retention.");
   }
   return policy;
+}
+
+bool is_kafka_config(const std::pair<std::string, std::string>& entry) {
+  return entry.first.starts_with(setting::kKafkaPrefix);
+}
+
+Status store_kafka_configs(OwnSettings& own, const SettingChanges& changes) {
+  for (const auto& [key, value] : changes | std::views::filter(is_kafka_config)) {
+    if (key.size() + value.size() > limits::kMaxKafkaConfigBytes) {
+      return fail(ErrorCode::kBadArgument, "the configuration " + quoted(key) + " is longer than " +
+                                               std::to_string(limits::kMaxKafkaConfigBytes) +
+                                               " bytes");
+    }
+    if (value.empty())
+      own.values.erase(key);
+    else
+      own.values.insert_or_assign(key, value);
+  }
+  if (std::cmp_less_equal(std::ranges::count_if(own.values, is_kafka_config),
+                          limits::kMaxKafkaConfigs))
+    return {};
+  return fail(ErrorCode::kLimitReached, "a topic can have at most " +
+                                            std::to_string(limits::kMaxKafkaConfigs) +
+                                            " Kafka configurations");
+}
+
+Status change_retention_limits(OwnSettings& own, const RetentionPolicy& inherited,
+                               const TopicConfigChange& change) {
+  if (change.soft_ms != 0 || change.hard_ms != 0 || change.size_bytes != 0) {
+    RetentionPolicy policy = own.retention.value_or(inherited);
+    if (change.soft_ms != 0) policy.soft_ms = change.soft_ms;
+    if (change.hard_ms != 0) policy.hard_ms = change.hard_ms;
+    if (change.size_bytes != 0) policy.size_bytes = change.size_bytes;
+    const auto valid = checked(policy);
+    if (!valid) return std::unexpected(valid.error());
+    own.retention = *valid;
+  }
+  if (change.prefer_inherited && own.retention == inherited) own.retention.reset();
+  return {};
 }
 
 OwnSettings own_of(const Image& image, const LevelPath& path) {
@@ -86,10 +127,38 @@ Result<LevelPath> existing(const Image& image, const std::string& text) {
 
 }  // namespace
 
+Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSettings own,
+                               const TopicConfigChange& change) {
+  if (change == TopicConfigChange{}) return own;
+  const auto above = find_retention(image, LevelPath::of(name).parent());
+  for (const Status& valid :
+       {require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka topic configuration"),
+        store_kafka_configs(own, change.settings),
+        change_retention_limits(own, above ? above->policy : RetentionPolicy{}, change)}) {
+    if (!valid) return std::unexpected(valid.error());
+  }
+  SettingChanges native = change.settings;
+  std::erase_if(native, is_kafka_config);
+  return with_settings(image, std::move(own), native, Level::kTopic);
+}
+
+Outcome ConfigureTopicCommand::apply(Image& image, TimeUs) const {
+  if (auto status =
+          require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka topic configuration");
+      !status)
+    return {.status = status};
+  const auto topic = image.find_topic(topic_id);
+  if (!topic) return unknown_topic(topic_id);
+  auto own = configured(image, topic->name, topic->own, config);
+  if (!own) return {.status = std::unexpected(own.error())};
+  put_own(image, LevelPath::of(topic->name), std::move(*own));
+  return {};
+}
+
 Outcome SetSettingsCommand::apply(Image& image, TimeUs) const {
   const auto where = existing(image, path);
   if (!where) return {.status = std::unexpected(where.error())};
-  auto own = with_settings(image, own_of(image, *where), *this, where->level);
+  auto own = with_settings(image, own_of(image, *where), settings, where->level);
   if (!own) return {.status = std::unexpected(own.error())};
   put_own(image, *where, std::move(*own));
   return {};
@@ -103,6 +172,10 @@ Outcome SetRetentionCommand::apply(Image& image, TimeUs) const {
   if (policy) {
     const auto good = checked(*policy);
     if (!good) return {.status = std::unexpected(good.error())};
+    if (*good == RetentionPolicy{}) {
+      return refused(ErrorCode::kBadArgument, "the retention policy sets no limit",
+                     "Specify soft, hard or size retention.");
+    }
     own.retention = *good;
   }
   put_own(image, *where, std::move(own));

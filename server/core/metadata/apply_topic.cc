@@ -15,13 +15,14 @@ namespace {
 // A storage log id has 31 bits for the partition (log_ids.h).
 constexpr PartitionId kMaxPartitionId = (PartitionId{1} << 31) - 1;
 
-Status check_names(const TopicName& name) {
+Status check_names(const Image& image, const TopicName& name) {
   for (const auto& [part, what] :
        {std::pair{&name.tenant, "the tenant"}, std::pair{&name.product, "the product"},
-        std::pair{&name.component, "the component"}, std::pair{&name.topic, "the topic name"}}) {
+        std::pair{&name.component, "the component"}}) {
     if (auto status = check_name(*part, what); !status) return status;
   }
-  return {};
+  if (auto status = check_topic_name(name.topic, "the topic name"); !status) return status;
+  return check_topic_name_supported(image, name.topic);
 }
 
 Status check_broker(const Image& image, NodeId id) {
@@ -98,11 +99,17 @@ Status check_wanted(std::uint32_t wanted, std::uint32_t factor) {
 
 Status check_create(const Image& image, const CreateTopicCommand& command) {
   const TopicName& name = command.name;
-  if (auto status = check_names(name); !status) return status;
+  const bool internal = name == group_topic_name();
+  const Status named =
+      internal ? require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka group")
+               : check_names(image, name);
+  if (!named) return named;
   if (image.find_topic(name)) {
     return fail(ErrorCode::kTopicExists, "topic " + name.path() + " already exists");
   }
-  if (auto status = check_levels(image, name, command.automatic); !status) return status;
+  if (!internal) {
+    if (auto status = check_levels(image, name, command.automatic); !status) return status;
+  }
   if (auto status = check_wanted(command.wanted_factor, command.replication_factor); !status) {
     return status;
   }
@@ -186,6 +193,13 @@ void put_shared(Image& image, const std::shared_ptr<const Topic>& topic) {
 
 }  // namespace
 
+Status check_topic_name_supported(const Image& image, std::string_view name) {
+  if (check_name(name, {})) return {};
+  return require_feature_level(image, FeatureLevel::kSafeDefaults,
+                               "a topic name that starts with a dot or has more than " +
+                                   std::to_string(limits::kMaxNameBytes) + " characters");
+}
+
 void put_topics(Image& image, std::vector<std::shared_ptr<const Topic>> topics) {
   // A put copies the spine of an index, about as dear as making so many of its items anew.
   constexpr std::size_t kItemsPerPut = 32;
@@ -226,11 +240,17 @@ void grow_default_topics(Image& image) {
 
 Outcome CreateTopicCommand::apply(Image& image, TimeUs time_us) const {
   if (auto status = check_create(image, *this); !status) return {.status = status};
+  auto own = configured(image, name, {}, config);
+  if (!own) return {.status = std::unexpected(own.error())};
 
-  make_levels(image, name, time_us);
   Topic topic;
   topic.id = image.next_topic_id++;
   topic.name = name;
+  topic.own = std::move(*own);
+  if (topic.internal())
+    image.group_topic_id = topic.id;
+  else
+    make_levels(image, name, time_us);
   topic.created_us = time_us;
   topic.replication_factor = std::max(wanted_factor, replication_factor);
   topic.async = async;
@@ -268,6 +288,8 @@ Outcome DeleteTopicCommand::apply(Image& image, TimeUs) const {
     return refused(ErrorCode::kUnknownTopic,
                    "there is no topic with id " + std::to_string(topic_id));
   }
+  if (topic->internal())
+    return refused(ErrorCode::kBadArgument, "the topic that stores Kafka groups cannot be deleted");
   image.partition_count -= topic->partitions().size();
   image.loads.changed(topic->partitions(), {});
   image.subscription_count -= topic->subscriptions.size();

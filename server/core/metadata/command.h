@@ -63,6 +63,13 @@ struct SetNodeZoneCommand {
   std::string zone;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
+// Replaces the addresses that a node advertises to Kafka clients.
+struct SetKafkaListenersCommand {
+  NodeId node_id = 0;
+  std::uint64_t incarnation = 0;  // rejected unless it is the present one
+  std::vector<KafkaListener> listeners;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
 // Lets an empty data directory take over an offline node's id. Rejected with kDataLoss if that
 // would lose messages and `accept_data_loss` is not set.
 struct AllowReplacementCommand {
@@ -118,6 +125,19 @@ enum class IfExists : std::uint8_t {
   kAnswer
 };  // kAnswer: `ensure`, the one that is there
 
+// Changes the settings and the retention of one topic together. It is rejected below
+// FeatureLevel::kSafeDefaults, unless it changes nothing.
+struct TopicConfigChange {
+  // An empty value removes the key. Keys with setting::kKafkaPrefix are stored without a check.
+  std::vector<std::pair<std::string, std::string>> settings{};
+  // If any of these is not 0, the topic gets its own retention policy: the one in effect, with
+  // these limits replaced. kNotSet removes a limit, and a policy without limits keeps everything.
+  std::int64_t soft_ms = 0, hard_ms = 0, size_bytes = 0;
+  bool prefer_inherited = false;  // remove the topic's own policy if it equals the inherited one
+
+  bool operator==(const TopicConfigChange&) const = default;
+};
+
 struct TopicProposal {
   TopicName name;
   std::uint32_t partitions = 0;
@@ -127,6 +147,9 @@ struct TopicProposal {
   bool automatic = false;
   std::uint32_t replication_factor = 0;  // 0: kDefaultReplicationFactor, or one for each broker
   bool async = false;                    // all copies but the main are observers
+  // Partitions x replication_factor nodes, as in CreateTopicCommand. Empty: the controller chooses.
+  std::vector<NodeId> placement{};
+  TopicConfigChange config{};
 };
 struct CreateTopicCommand {
   TopicName name;
@@ -137,6 +160,7 @@ struct CreateTopicCommand {
   std::uint32_t wanted_factor = 0;  // where fewer copies are placed; 0: replication_factor
   bool async = false;
   bool default_factor = false;  // see Topic::default_factor
+  TopicConfigChange config{};
   static constexpr bool kAdds = true;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
@@ -146,6 +170,7 @@ struct TopicAlteration {
   TopicName name;
   std::uint32_t partitions = 0;
   std::uint32_t replication_factor = 0;  // 0: as it is
+  std::vector<NodeId> placement{};       // of the added partitions; empty: the controller chooses
 };
 struct AlterTopicCommand {
   TopicId topic_id = 0;
@@ -155,8 +180,14 @@ struct AlterTopicCommand {
   static constexpr bool kAdds = true;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
+struct ConfigureTopicCommand {
+  TopicId topic_id = 0;
+  TopicConfigChange config;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
 struct TopicDeletion {
   TopicName name;
+  TopicId id = 0;  // if it is not 0, another topic of the same name is not deleted
 };
 struct DeleteTopicCommand {
   TopicId topic_id = 0;
@@ -316,13 +347,26 @@ struct AlterIdentityCommand {
   Grants grants;            // of these places; others stay
   TimeUs expires_us = -1;   // -1: as it is
   std::uint64_t seen = 0;   // hash_content() of the one that it was decided on
-  std::vector<std::pair<std::string, std::string>> quotas;  // by their keys; others stay
+  std::vector<std::pair<std::string, std::string>> quotas;  // see change_user_settings()
   auth::Verifier verifier_sha512{};  // replaces the stored one, even if none, along with `verifier`
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 struct DeleteIdentityCommand {
   std::string name;
   std::uint64_t seen = 0;  // likewise
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
+// ---- ACLs ----
+
+// Creates all of them or none. Creating an ACL that exists changes nothing.
+struct CreateAclsCommand {
+  std::vector<Acl> acls;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+// Deletes those that exist.
+struct DeleteAclsCommand {
+  std::vector<Acl> acls;
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 
@@ -390,16 +434,17 @@ struct PartitionMove {
 
 // What stands in the log.
 struct Command
-    : std::variant<BootstrapCommand, RegisterNodeCommand, CreateTopicCommand, DeleteTopicCommand,
-                   CreateSubscriptionCommand, DeleteSubscriptionCommand, ReserveProducerIdsCommand,
-                   AlterTopicCommand, CreateScopeCommand, DeleteScopeCommand, ActivateTenantCommand,
-                   SetSettingsCommand, SetRetentionCommand, CreateProducerCommand,
-                   OpenProducerCommand, DeleteProducerCommand, NodeLostCommand, NodeFoundCommand,
-                   RemoveNodeCommand, DrainNodeCommand, PauseBalancingCommand, ChangeInSyncCommand,
-                   ElectMainCommand, ElectMainsCommand, ChangeReplicasCommand,
-                   CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand,
-                   RaiseFeatureLevelCommand, ReportDiscardedCommand, SetNodeZoneCommand,
-                   AllowReplacementCommand, RelocateCommand, AlterSubscriptionCommand> {
+    : std::variant<
+          BootstrapCommand, RegisterNodeCommand, CreateTopicCommand, DeleteTopicCommand,
+          CreateSubscriptionCommand, DeleteSubscriptionCommand, ReserveProducerIdsCommand,
+          AlterTopicCommand, CreateScopeCommand, DeleteScopeCommand, ActivateTenantCommand,
+          SetSettingsCommand, SetRetentionCommand, CreateProducerCommand, OpenProducerCommand,
+          DeleteProducerCommand, NodeLostCommand, NodeFoundCommand, RemoveNodeCommand,
+          DrainNodeCommand, PauseBalancingCommand, ChangeInSyncCommand, ElectMainCommand,
+          ElectMainsCommand, ChangeReplicasCommand, CreateIdentityCommand, AlterIdentityCommand,
+          DeleteIdentityCommand, RaiseFeatureLevelCommand, ReportDiscardedCommand,
+          SetNodeZoneCommand, AllowReplacementCommand, RelocateCommand, AlterSubscriptionCommand,
+          SetKafkaListenersCommand, ConfigureTopicCommand, CreateAclsCommand, DeleteAclsCommand> {
   using variant::variant;
   static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
   Command();
@@ -413,16 +458,17 @@ struct Command
 // What is asked of the controller: commands as they will stand in the log, and proposals that it
 // resolves into one (proposal.h).
 struct Wish
-    : std::variant<BootstrapCommand, RegisterNodeCommand, TopicProposal, TopicDeletion,
-                   SubscriptionProposal, SubscriptionDeletion, ReserveProducerIdsCommand,
-                   TopicAlteration, CreateScopeCommand, DeleteScopeCommand, ActivateTenantCommand,
-                   SetSettingsCommand, SetRetentionCommand, ProducerProposal, ProducerOpening,
-                   ProducerDeletion, NodeLostCommand, NodeFoundCommand, RemoveNodeCommand,
-                   DrainNodeCommand, PauseBalancingCommand, ChangeInSyncCommand, ElectMainCommand,
-                   ElectMainsCommand, ChangeReplicasCommand, PartitionMove, PartitionElect,
-                   CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand,
-                   RaiseFeatureLevelCommand, ReportDiscardedCommand, SetNodeZoneCommand,
-                   AllowReplacementCommand, RelocateCommand, SubscriptionAlteration> {
+    : std::variant<
+          BootstrapCommand, RegisterNodeCommand, TopicProposal, TopicDeletion, SubscriptionProposal,
+          SubscriptionDeletion, ReserveProducerIdsCommand, TopicAlteration, CreateScopeCommand,
+          DeleteScopeCommand, ActivateTenantCommand, SetSettingsCommand, SetRetentionCommand,
+          ProducerProposal, ProducerOpening, ProducerDeletion, NodeLostCommand, NodeFoundCommand,
+          RemoveNodeCommand, DrainNodeCommand, PauseBalancingCommand, ChangeInSyncCommand,
+          ElectMainCommand, ElectMainsCommand, ChangeReplicasCommand, PartitionMove, PartitionElect,
+          CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand,
+          RaiseFeatureLevelCommand, ReportDiscardedCommand, SetNodeZoneCommand,
+          AllowReplacementCommand, RelocateCommand, SubscriptionAlteration,
+          SetKafkaListenersCommand, ConfigureTopicCommand, CreateAclsCommand, DeleteAclsCommand> {
   using variant::variant;
   static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
   Wish();

@@ -80,6 +80,10 @@ EffectiveSettings effective_settings(const Image& image, const Topic& topic) {
   out.min_in_sync = number(setting::kMinInSync);
   if (const auto min_acks = nearest(levels, setting::kMinAcks))
     out.min_acks = acks_of(min_acks->value);
+  if (const auto partitioner = nearest(levels, setting::kPartitioner))
+    out.partitioner = partitioner_of(partitioner->value);
+  const auto timestamp_type = nearest(levels, setting::kTimestampType);
+  out.log_append_time = timestamp_type && timestamp_type->value == "append";
   const auto authorization = nearest(levels, setting::kAuthorization);
   if (authorization) out.authorization = authorization_of(authorization->value);
   const auto encryption = nearest(levels, setting::kEncryption);

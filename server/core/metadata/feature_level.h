@@ -11,7 +11,8 @@ enum class FeatureLevel : std::uint32_t {
   kInitial = 0,  // versions 0.1.0 and 0.2.0
   // Version 0.3.0: the settings min-acks and min-in-sync, reports of discarded messages, zones,
   // replaced disks, relocations, the monitor permission, SCRAM-SHA-512 verifiers, user names from
-  // certificates and identity providers, and snapshot format 6.
+  // certificates and identity providers, everything that Kafka clients need (listeners, batches,
+  // groups, ACLs, namespaces, topic names and settings), and snapshot format 6.
   kSafeDefaults = 1,
 };
 

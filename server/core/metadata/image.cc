@@ -1,5 +1,7 @@
 #include "server/core/metadata/image.h"
 
+#include <utility>
+
 #include "server/core/metadata/content_hash.h"
 
 namespace andyx::server {
@@ -23,7 +25,10 @@ enum Kind : std::uint64_t {
   kFeatureLevel,
   kDefaultFactor,
   kRelocation,
-  kSha512
+  kSha512,
+  kKafkaListener,
+  kKafkaNamespace,
+  kAcl
 };
 
 void hash_nodes(ContentHash& hash, const std::vector<NodeId>& nodes) {
@@ -118,6 +123,8 @@ std::uint64_t hash_content(const NodeRecord& node) {
   if (node.peer_life != 0) hash.number(node.peer_life);  // nor for one as in the first clusters
   if (!node.zone.empty() || node.left_behind || node.replaceable)
     hash.text(node.zone).number(node.left_behind).number(node.replaceable);
+  for (const KafkaListener& listener : node.kafka_listeners)
+    hash.number(kKafkaListener).text(listener.name).text(listener.host).number(listener.port);
   return hash.finish();
 }
 
@@ -146,6 +153,15 @@ std::uint64_t hash_content(const Identity& identity) {
     hash.number(kSha512).text(second.salt).number(second.iterations);
     hash.text(second.stored_key).text(second.server_key);
   }
+  if (!spec.kafka_namespace.empty()) hash.number(kKafkaNamespace).text(spec.kafka_namespace);
+  return hash.finish();
+}
+
+std::uint64_t hash_content(const Acl& acl) {
+  ContentHash hash;
+  hash.number(kAcl).text(acl.name_space).text(acl.principal).text(acl.name).text(acl.host);
+  hash.number(std::to_underlying(acl.resource)).number(std::to_underlying(acl.pattern));
+  hash.number(std::to_underlying(acl.operation)).number(std::to_underlying(acl.permission));
   return hash.finish();
 }
 
@@ -153,6 +169,11 @@ std::uint64_t hash_content(const AppliedCommand& command) {
   ContentHash hash;
   hash.number(kCommand).id(command.id).number(command.position).number(command.result);
   return hash.finish();
+}
+
+const TopicName& group_topic_name() {
+  static const TopicName name{std::string(kInternalTenant), "kafka", "internal", "groups"};
+  return name;
 }
 
 std::shared_ptr<const Topic> Image::find_topic(const TopicName& name) const {
@@ -196,6 +217,7 @@ std::uint64_t Image::hash() const {
   if (group != 0) hash.number(kGroup).number(group);
   if (!identities.empty())
     hash.number(kIdentity).number(identities.size()).number(identities.content_hash());
+  if (!acls.empty()) hash.number(kAcl).number(acls.size()).number(acls.content_hash());
   if (feature_level != FeatureLevel::kInitial)
     hash.number(kFeatureLevel).number(static_cast<std::uint64_t>(feature_level));
   for (const Relocation& relocation : relocations)

@@ -15,6 +15,7 @@
 #include "protocol/base/names.h"
 #include "server/core/base/delivery_policy.h"
 #include "server/core/base/settings.h"
+#include "server/core/metadata/acl.h"
 #include "server/core/metadata/feature_level.h"
 #include "server/core/metadata/identity.h"
 #include "server/core/metadata/node_loads.h"
@@ -76,6 +77,15 @@ inline constexpr std::uint8_t kMetadataRole = 2;  // runs a Raft peer, may becom
 inline constexpr std::uint8_t kBalancerRole = 4;  // passes on clients that know one address only
 inline constexpr std::uint8_t kAllRoles = kBrokerRole | kMetadataRole | kBalancerRole;
 
+// The address that a node advertises to the Kafka clients of one listener.
+struct KafkaListener {
+  std::string name;
+  std::string host;
+  std::uint16_t port = 0;
+
+  bool operator==(const KafkaListener&) const = default;
+};
+
 struct NodeRecord {
   NodeId id = 0;
   Uuid disk_id;
@@ -93,6 +103,8 @@ struct NodeRecord {
   // cluster, so nobody connects to it until the node has reported again.
   bool left_behind = false;
   bool replaceable = false;  // an operator has accepted the loss of its disk
+  // Empty until this incarnation has announced them, shortly after it has registered.
+  std::vector<KafkaListener> kafka_listeners{};
 };
 
 // The cluster continued at new addresses. Copies of its data directories may have continued at the
@@ -138,6 +150,12 @@ struct ByPosition {
   static Position key(const AppliedCommand& c) { return c.position; }
 };
 
+// Kafka groups are stored in a hidden topic. Its tenant is not a valid name, so no client can
+// address it by path, and it belongs to no scope.
+inline constexpr std::string_view kInternalTenant = ".system";
+inline constexpr std::uint32_t kGroupPartitions = 16;
+const TopicName& group_topic_name();
+
 struct Topic {
   TopicId id = 0;
   TopicName name;
@@ -159,6 +177,8 @@ struct Topic {
     if (effective.min_in_sync == 0) return default_min_in_sync(replication_factor);
     return std::min(effective.min_in_sync, replication_factor);
   }
+
+  bool internal() const { return name.tenant == kInternalTenant; }
 
   const PartitionList& partitions() const { return partitions_; }
   void set_partitions(std::vector<PartitionRecord> partitions) {  // index i at place i
@@ -196,6 +216,8 @@ struct Image {
   std::uint64_t subscription_count = 0;  // of all topics
   NodeLoads loads;                       // derived, so not part of the hash
   SharedIndex<Identity, ByIdentityName> identities;
+  Acls acls;
+  TopicId group_topic_id = 0;  // 0: not created yet; derived, so not part of the hash
   FeatureLevel feature_level = FeatureLevel::kInitial;
   std::vector<Relocation> relocations;  // the latest ones, oldest first
   // The last limits::kCommandsRemembered commands.
@@ -205,6 +227,7 @@ struct Image {
   // Null when there is none. The pointers into a topic live as long as the topic does.
   std::shared_ptr<const Topic> find_topic(const TopicName& name) const;
   std::shared_ptr<const Topic> find_topic(TopicId id) const;
+  std::shared_ptr<const Topic> group_topic() const { return find_topic(group_topic_id); }
   // By what somebody has written. kBadName, kUnknownTopic.
   Result<std::shared_ptr<const Topic>> topic_named(std::string_view name) const;
   const PartitionRecord* find_partition(TopicId topic, std::uint32_t index) const;

@@ -26,7 +26,8 @@ Result<LevelPath> LevelPath::parse(std::string_view text, Level deepest) {
   for (auto level = Level::kTenant;; level = below(level)) {
     const std::size_t slash = text.find('/');
     const std::string what = "the " + std::string(level_name(level)) + " in the path";
-    if (auto good = check_name(text.substr(0, slash), what); !good) {
+    const auto check = level == Level::kTopic ? check_topic_name : check_name;
+    if (auto good = check(text.substr(0, slash), what); !good) {
       return std::unexpected(good.error());
     }
     if (slash == std::string_view::npos) return LevelPath{level, std::string(path)};
@@ -56,6 +57,13 @@ TopicName LevelPath::topic_name() const {
     at = slash + 1;
   }
   return {parts[0], parts[1], parts[2], parts[3]};
+}
+
+Status check_namespace(std::string_view text) {
+  const auto parsed = LevelPath::parse(text, Level::kComponent);
+  if (parsed && parsed->level == Level::kComponent && parsed->path == text) return {};
+  return fail(ErrorCode::kBadName, "a Kafka namespace must be the path of a component",
+              "Specify TENANT/PRODUCT/COMPONENT, for example shop/orders/eu.");
 }
 
 std::string LevelPath::describe() const { return std::string(level_name(level)) + " " + path; }

@@ -32,4 +32,7 @@ struct LevelPath {
   auto operator<=>(const LevelPath&) const = default;
 };
 
+// Returns kBadName unless `text` is "tenant/product/component". The component need not exist.
+Status check_namespace(std::string_view text);
+
 }  // namespace andyx::server

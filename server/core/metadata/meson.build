@@ -1,8 +1,11 @@
 # The image and what changes it: pure.
 metadata_core_sources = files(
+  'acl.cc',
   'apply.cc',
+  'apply_acl.cc',
   'apply_feature_level.cc',
   'apply_identity.cc',
+  'apply_kafka_listeners.cc',
   'apply_node.cc',
   'apply_partition.cc',
   'apply_producer.cc',

@@ -32,7 +32,15 @@ Result<std::uint32_t> replication_factor(const Image& image, std::uint32_t asked
   return asked;
 }
 
-Result<Placement> place_or_say(const Image& image, std::uint32_t partitions, std::uint32_t factor) {
+// Returns `chosen` if the client has chosen the nodes. The command checks those when it is applied.
+Result<Placement> place_or_say(const Image& image, std::uint32_t partitions, std::uint32_t factor,
+                               const std::vector<NodeId>& chosen) {
+  if (!chosen.empty()) {
+    if (chosen.size() == std::size_t{partitions} * factor) return Placement{factor, chosen};
+    return fail(ErrorCode::kBadArgument, "the replica assignment must list " +
+                                             count_text(factor, "node") + " for each of " +
+                                             count_text(partitions, "new partition"));
+  }
   Placement placement = place(image, partitions, factor);
   if (placement.copies > 0) return placement;
   return fail(ErrorCode::kNotInSync, "no broker that could hold the partitions is online",
@@ -77,11 +85,11 @@ class Resolver {
     }
     const auto factor = replication_factor(image_, wish.replication_factor);
     if (!factor) return std::unexpected(factor.error());
-    auto placed = place_or_say(image_, partitions, *factor);
+    auto placed = place_or_say(image_, partitions, *factor, wish.placement);
     if (!placed) return std::unexpected(placed.error());
     return write(CreateTopicCommand{wish.name, partitions, placed->copies, std::move(placed->nodes),
                                     wish.automatic, *factor, wish.async,
-                                    wish.replication_factor == 0});
+                                    wish.replication_factor == 0, wish.config});
   }
 
   Result<Resolved> operator()(const TopicAlteration& wish) const {
@@ -111,7 +119,8 @@ class Resolver {
         other_factor || (wish.replication_factor != 0 && topic->default_factor);
     AlterTopicCommand command{topic->id, 1, {}, sets_factor ? factor : 0};
     if (partitions == present) return sets_factor ? write(std::move(command)) : answer(topic->id);
-    auto placed = place_or_say(image_, static_cast<std::uint32_t>(partitions - present), factor);
+    auto placed = place_or_say(image_, static_cast<std::uint32_t>(partitions - present), factor,
+                               wish.placement);
     if (!placed) return std::unexpected(placed.error());
     command.replication_factor = placed->copies;
     command.placement = std::move(placed->nodes);
@@ -120,7 +129,7 @@ class Resolver {
 
   Result<Resolved> operator()(const TopicDeletion& wish) const {
     const auto topic = image_.find_topic(wish.name);
-    if (!topic) return unknown_topic(wish.name);
+    if (!topic || (wish.id != 0 && wish.id != topic->id)) return unknown_topic(wish.name);
     return write(DeleteTopicCommand{topic->id});
   }
 

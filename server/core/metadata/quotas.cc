@@ -25,7 +25,7 @@ Status change_quotas(Quotas& quotas,
       for (const QuotaKey& one : kQuotaKeys)
         possible += (possible.empty() ? "" : ", ") + std::string(one.key);
       return fail(ErrorCode::kBadArgument, "users and tokens have no setting " + quoted(key),
-                  "Specify one of: " + possible + ".");
+                  "Specify one of: " + possible + ", kafka-namespace.");
     }
     const auto good = value.empty() ? "0" : check_value(**find_setting(key, Level::kTenant), value);
     if (!good) return std::unexpected(good.error());

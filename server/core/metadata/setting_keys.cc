@@ -16,6 +16,9 @@ constexpr std::uint64_t kMaxQuota = 1'000'000'000'000;
 // In the order of protocol::Acks.
 constexpr std::array<std::string_view, 3> kAcksWords = {"none", "main", "quorum"};
 
+constexpr std::array<std::string_view, 3> kPartitioners = {"xxh3", "murmur2", "crc32"};
+constexpr std::array<std::string_view, 2> kTimestampTypes = {"create", "append"};
+
 constexpr SettingKey kKeys[] = {
     {setting::kProductAutoCreate, "IsProductAutomaticCreationAllowed", Type::kSwitch,
      Level::kTenant, Level::kTenant, 0, 0, "true",
@@ -50,6 +53,14 @@ constexpr SettingKey kKeys[] = {
      "The default is a majority of the replication factor, or 1 if the factor is 2. "
      "The value is capped at the replication factor, and is always 1 in an async topic.",
      FeatureLevel::kSafeDefaults},
+    {setting::kPartitioner, "", Type::kChoice, Level::kTopic, Level::kTopic, 0, 0, "xxh3",
+     "The hash function with which native producers choose the partition of a key. "
+     "Use murmur2 to agree with Kafka's Java client, and crc32 to agree with librdkafka's default. "
+     "A topic that is created through the Kafka protocol gets murmur2, unless it inherits this setting.",
+     FeatureLevel::kSafeDefaults, kPartitioners},
+    {setting::kTimestampType, "", Type::kChoice, Level::kTopic, Level::kTopic, 0, 0, "create",
+     "The timestamp of messages from Kafka producers: the producer's (create), or the time at which the server stored them (append).",
+     FeatureLevel::kSafeDefaults, kTimestampTypes},
     {setting::kEncryption, "IsEncryptionEnabled", Type::kSwitch, Level::kTenant, Level::kTopic, 0,
      0, "false", "Whether clients must use TLS to access the tenant's topics."},
     {setting::kAuthorization, "IsAuthorizationEnabled", Type::kChecks, Level::kComponent,
@@ -134,6 +145,15 @@ Result<std::string> check_value(const SettingKey& key, std::string_view value) {
     if (std::ranges::find(kAcksWords, word) != kAcksWords.end()) return word;
     return bad("none, main or quorum");
   }
+  if (key.type == Type::kChoice) {
+    if (std::ranges::find(key.choices, word) != key.choices.end()) return word;
+    std::string possible;
+    for (const std::string_view choice : key.choices) {
+      if (!possible.empty()) possible += choice == key.choices.back() ? " or " : ", ";
+      possible += choice;
+    }
+    return bad(possible);
+  }
   if (word == "true" && key.type == Type::kOff) {
     return bad("false in this version");
   }
@@ -161,6 +181,10 @@ std::uint64_t number_of(std::string_view value) {
   std::uint64_t number = 0;
   std::from_chars(value.data(), value.data() + value.size(), number);
   return number;
+}
+
+std::uint8_t partitioner_of(std::string_view value) {
+  return static_cast<std::uint8_t>(std::ranges::find(kPartitioners, value) - kPartitioners.begin());
 }
 
 std::uint8_t acks_of(std::string_view value) {

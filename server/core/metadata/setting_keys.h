@@ -21,6 +21,7 @@ struct SettingKey {
     kOff,     // false: what it would switch on does not exist in this version
     kNumber,  // least..most
     kAcks,    // none, main, quorum
+    kChoice,  // one of `choices`
   };
   std::string_view key;
   std::string_view original;  // its name in the reference, accepted as well; "": none
@@ -31,6 +32,7 @@ struct SettingKey {
   std::string_view default_value;                       // "": the node's
   std::string_view help;                                // what it does, for the reference
   FeatureLevel feature_level = FeatureLevel::kInitial;  // that the cluster needs for it
+  std::span<const std::string_view> choices{};
 };
 
 namespace setting {
@@ -46,6 +48,10 @@ inline constexpr std::string_view kEncryption = "encryption";
 inline constexpr std::string_view kAuthorization = "authorization";
 inline constexpr std::string_view kMinAcks = "min-acks";
 inline constexpr std::string_view kMinInSync = "min-in-sync";
+inline constexpr std::string_view kPartitioner = "partitioner";
+inline constexpr std::string_view kTimestampType = "timestamp-type";
+// A topic stores each configuration that a Kafka client has set under this prefix and its key.
+inline constexpr std::string_view kKafkaPrefix = "kafka.";
 }  // namespace setting
 
 std::span<const SettingKey> setting_keys();
@@ -65,6 +71,7 @@ inline bool is_on(std::string_view value) { return value == "true"; }
 Authorization authorization_of(std::string_view value);  // "": kNotSaid
 std::string_view word_of(Authorization authorization);
 std::uint64_t number_of(std::string_view value);
-std::uint8_t acks_of(std::string_view value);  // as a protocol::Acks
+std::uint8_t acks_of(std::string_view value);         // as a protocol::Acks
+std::uint8_t partitioner_of(std::string_view value);  // as EffectiveSettings::partitioner
 
 }  // namespace andyx::server

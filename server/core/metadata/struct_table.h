@@ -29,8 +29,11 @@
 namespace andyx::server {
 struct AlterIdentityCommand;
 struct CreateIdentityCommand;
+struct CreateTopicCommand;
 struct Identity;
 struct RegisterNodeCommand;
+struct TopicAlteration;
+struct TopicProposal;
 }  // namespace andyx::server
 
 namespace andyx::server::table {
@@ -47,6 +50,12 @@ template <>
 inline constexpr std::size_t kFirstOmittable<AlterIdentityCommand> = 9;
 template <>
 inline constexpr std::size_t kFirstOmittable<Identity> = 16;
+template <>
+inline constexpr std::size_t kFirstOmittable<CreateTopicCommand> = 11;
+template <>
+inline constexpr std::size_t kFirstOmittable<TopicProposal> = 6;
+template <>
+inline constexpr std::size_t kFirstOmittable<TopicAlteration> = 3;
 
 // Where the two formats that are made of tables differ. Both are read whatever the order of texts
 // and vectors; it is kept all the same, so that the same command has the same bytes in every

@@ -1,0 +1,49 @@
+// The handlers of the Kafka requests about the cluster, topics, configurations and ACLs. Every node
+// serves all of them, and passes changes on to the controller.
+//
+// Thread: the connection's loop.
+#pragma once
+
+#include "kafka_messages_generated.h"
+#include "server/kafka/exchange.h"
+
+namespace andyx::server::kafka {
+
+// Versions 0 to 13.
+void metadata(ExchangePtr exchange, wire::MetadataRequest request);
+
+// Versions 0 to 2.
+void describe_cluster(ExchangePtr exchange, wire::DescribeClusterRequest request);
+
+// Versions 2 to 7.
+void create_topics(ExchangePtr exchange, wire::CreateTopicsRequest request);
+
+// Versions 1 to 6.
+void delete_topics(ExchangePtr exchange, wire::DeleteTopicsRequest request);
+
+// Versions 0 to 3.
+void create_partitions(ExchangePtr exchange, wire::CreatePartitionsRequest request);
+
+// Version 0.
+void list_partition_reassignments(ExchangePtr exchange,
+                                  wire::ListPartitionReassignmentsRequest request);
+
+// Versions 1 to 4.
+void describe_configs(ExchangePtr exchange, wire::DescribeConfigsRequest request);
+
+// Versions 0 to 2.
+void alter_configs(ExchangePtr exchange, wire::AlterConfigsRequest request);
+
+// Versions 0 to 1.
+void incremental_alter_configs(ExchangePtr exchange, wire::IncrementalAlterConfigsRequest request);
+
+// Versions 1 to 3.
+void describe_acls(ExchangePtr exchange, wire::DescribeAclsRequest request);
+
+// Versions 1 to 3.
+void create_acls(ExchangePtr exchange, wire::CreateAclsRequest request);
+
+// Versions 1 to 3.
+void delete_acls(ExchangePtr exchange, wire::DeleteAclsRequest request);
+
+}  // namespace andyx::server::kafka

@@ -1,0 +1,13 @@
+# The Kafka requests about the cluster, topics, configurations and ACLs.
+kafka_admin_lib = static_library('andyx_kafka_admin',
+  files(
+    'acls.cc',
+    'broker_configs.cc',
+    'cluster.cc',
+    'configs.cc',
+    'metadata.cc',
+    'topic_configs.cc',
+    'topics.cc',
+  ),
+  dependencies: kafka_dep)
+kafka_admin_dep = declare_dependency(link_with: kafka_admin_lib, dependencies: kafka_dep)
