@@ -68,6 +68,9 @@ rocksdb_args = get_option('b_sanitize').contains('undefined') ? [] : ['-fno-rtti
 # Headers only: Debian's package has no pkg-config file, and its CMake file would need cmake.
 cpp.check_header('doctest/doctest.h', required: true)
 spdlog = dependency('spdlog', include_type: 'system')
+fmt = dependency('fmt', include_type: 'system')
+snappy = dependency('snappy', include_type: 'system')
+zlib = dependency('zlib', include_type: 'system')
 cli11 = dependency('CLI11', include_type: 'system')
 toml = dependency('tomlplusplus', include_type: 'system')
 json = dependency('nlohmann_json', include_type: 'system')

@@ -107,7 +107,9 @@ std::string run_prefix(Generation generation, LogId log) {
 }
 
 std::string encode_run(const Run& run) {
-  return pack(run.end, run.first_append_time_us, run.last_append_time_us, run.bytes);
+  const std::string row =
+      pack(run.end, run.first_append_time_us, run.last_append_time_us, run.bytes);
+  return run.max_time_us == kUnknownMaxTime ? row : row + pack(run.max_time_us);
 }
 
 std::optional<RunRow> decode_run(std::string_view key, std::string_view row) {
@@ -115,11 +117,12 @@ std::optional<RunRow> decode_run(std::string_view key, std::string_view row) {
   if (!parts) return {};
   RunRow out{.log = parts->log,
              .run = {.generation = parts->generation, .first = parts->last_offset}};
-  if (!unpack(row, out.run.end, out.run.first_append_time_us, out.run.last_append_time_us,
-              out.run.bytes) ||
-      out.run.end <= out.run.first) {
-    return {};
-  }
+  Run& run = out.run;
+  const bool decoded =
+      unpack(row, run.end, run.first_append_time_us, run.last_append_time_us, run.bytes,
+             run.max_time_us) ||
+      unpack(row, run.end, run.first_append_time_us, run.last_append_time_us, run.bytes);
+  if (!decoded || run.end <= run.first) return {};
   return out;
 }
 

@@ -57,6 +57,8 @@ struct Run {
   TimeUs first_append_time_us = 0;
   TimeUs last_append_time_us = 0;
   std::uint64_t bytes = 0;
+  // An upper bound for the producers' times. Rows written before format 5 do not have it.
+  TimeUs max_time_us = kUnknownMaxTime;
 
   bool operator==(const Run&) const = default;
 };

@@ -257,6 +257,17 @@ Result<Offset> LogReader::find_time(LogId log, TimeUs time_us) {
                  [&](std::uint64_t& version) { return find_time_once(log, time_us, version); });
 }
 
+Result<std::vector<TimedStretch>> LogReader::producer_times(LogId log) {
+  return look_at(log, [&](std::uint64_t&) -> Result<std::vector<TimedStretch>> {
+    const auto where = layout(log, table_.layout(log, 0).start);
+    if (!where) return std::unexpected(where.error());
+    std::vector<TimedStretch> stretches;
+    stretches.reserve(where->runs.size());
+    for (const Run& run : where->runs) stretches.push_back({run.first, run.end, run.max_time_us});
+    return stretches;
+  });
+}
+
 Result<StorageShard::Sized> LogReader::find_size(LogId log, std::uint64_t max_bytes) {
   return look_at(log,
                  [&](std::uint64_t& version) { return find_size_once(log, max_bytes, version); });

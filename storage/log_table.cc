@@ -7,7 +7,7 @@
 namespace andyx::storage {
 namespace {
 
-constexpr std::size_t kMaxLoadedRuns = 1 << 20;  // 48 MiB
+constexpr std::size_t kMaxLoadedRuns = 1 << 20;  // 56 MiB
 constexpr std::chrono::milliseconds kFenceCheck{50};
 
 std::uint64_t share_of(std::uint64_t bytes, Offset part, Offset whole) {
@@ -38,12 +38,16 @@ void extend_runs(RunList& runs, Generation generation, const AppendInfo& batch) 
   const auto after = std::ranges::upper_bound(runs, batch.base, {}, &Run::first);
   if (after != runs.begin()) {
     Run& before = *std::prev(after);
-    if (before.end >= batch.end) return;  // restored in its place
+    if (before.end >= batch.end) {  // restored in its place
+      before.max_time_us = std::max(before.max_time_us, batch.max_time_us);
+      return;
+    }
     const bool same = before.generation == generation && before.bytes < kMaxRunBytes;
     if (same && before.end == batch.base) {
       before.end = batch.end;
       before.last_append_time_us = batch.append_time_us;
       before.bytes += batch.size_bytes;
+      before.max_time_us = std::max(before.max_time_us, batch.max_time_us);
       return;
     }
   }
@@ -52,7 +56,8 @@ void extend_runs(RunList& runs, Generation generation, const AppendInfo& batch) 
                       .end = batch.end,
                       .first_append_time_us = batch.append_time_us,
                       .last_append_time_us = batch.append_time_us,
-                      .bytes = batch.size_bytes});
+                      .bytes = batch.size_bytes,
+                      .max_time_us = batch.max_time_us});
 }
 
 std::uint64_t rest_of(const Run& run, Offset from) {

@@ -55,6 +55,7 @@ class MemoryShard final : public StorageShard {
   Status submit(WriteGroup group, WriteObserver& observer) override;
   Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes) override;
   Result<Offset> find_time(LogId log, TimeUs time_us) override;
+  Result<std::vector<TimedStretch>> producer_times(LogId log) override;
   Result<Sized> find_size(LogId log, std::uint64_t max_bytes) override;
   Result<std::uint64_t> bytes_from(LogId log, Offset from) override;
   std::vector<LostStretch> lost() const override;
@@ -274,6 +275,17 @@ Result<Offset> MemoryShard::find_time(LogId log, TimeUs time_us) {
       return std::max(it->info.base, found->state.start_offset);
   }
   return found->state.end_offset;
+}
+
+Result<std::vector<TimedStretch>> MemoryShard::producer_times(LogId log) {
+  const std::lock_guard lock(mutex_);
+  ++reads_;
+  std::vector<TimedStretch> stretches;
+  const MemoryLog* found = find_log(log);
+  if (found == nullptr) return stretches;
+  for (auto it = found->find(found->state.start_offset); it != found->batches.end(); ++it)
+    stretches.push_back({it->info.base, it->info.end, it->info.max_time_us});
+  return stretches;
 }
 
 Result<StorageShard::Sized> MemoryShard::find_size(LogId log, std::uint64_t max_bytes) {

@@ -17,7 +17,9 @@ AppendInfo info_of(const batch::Header& header) {
           .end = header.end_offset(),
           .epoch = header.main_epoch,
           .append_time_us = header.append_time_us,
-          .size_bytes = header.size_bytes};
+          .size_bytes = header.size_bytes,
+          .extended = header.is_extended(),
+          .max_time_us = header.last_time_us};
 }
 
 Result<std::vector<AppendInfo>> inspect_restored(const std::vector<SharedBytes>& batches) {

@@ -19,6 +19,7 @@ class RocksdbShard final : public StorageShard {
   Status submit(WriteGroup group, WriteObserver& observer) override;
   Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes) override;
   Result<Offset> find_time(LogId log, TimeUs time_us) override;
+  Result<std::vector<TimedStretch>> producer_times(LogId log) override;
   Result<Sized> find_size(LogId log, std::uint64_t max_bytes) override;
   Result<std::uint64_t> bytes_from(LogId log, Offset from) override;
   std::vector<LostStretch> lost() const override { return core_->table().lost(); }
@@ -37,6 +38,7 @@ class RocksdbShard final : public StorageShard {
   Status scan_from(
       Table table, std::string_view prefix, std::string_view first,
       const std::function<bool(std::string_view, std::string_view)>& visit) const override;
+  void upgrade_format() override { core_->writer().upgrade_format(); }
   ShardStatus status() const override;
   Status close() override;
 
@@ -91,6 +93,12 @@ Result<Offset> RocksdbShard::find_time(LogId log, TimeUs time_us) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
   return LogReader(core_->database(), core_->table()).find_time(log, time_us);
+}
+
+Result<std::vector<TimedStretch>> RocksdbShard::producer_times(LogId log) {
+  const auto in_use = use_to_read();
+  if (!in_use) return std::unexpected(in_use.error());
+  return LogReader(core_->database(), core_->table()).producer_times(log);
 }
 
 Result<StorageShard::Sized> RocksdbShard::find_size(LogId log, std::uint64_t max_bytes) {

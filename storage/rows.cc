@@ -59,7 +59,9 @@ void RowWriter::put_round(const Round& round) {
 }
 
 void RowWriter::put_run(LogId log, const Run& run) {
-  put(Family::kIndex, run_key(run.generation, log, run.first), encode_run(run));
+  Run row = run;
+  if (!database_.has_newest_format()) row.max_time_us = kUnknownMaxTime;
+  put(Family::kIndex, run_key(run.generation, log, run.first), encode_run(row));
 }
 
 void RowWriter::delete_run(LogId log, const Run& run) {

@@ -14,6 +14,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -87,6 +88,14 @@ struct LostStretch {
   bool operator==(const LostStretch&) const = default;
 };
 
+inline constexpr TimeUs kUnknownMaxTime = std::numeric_limits<TimeUs>::max();
+
+// A stretch of whole batches, with an upper bound for the times that their producers gave them.
+struct TimedStretch {
+  Offset from = 0, to = 0;  // [from, to)
+  TimeUs max_time_us = kUnknownMaxTime;
+};
+
 struct CutTail {  // what a truncation cut, saved aside
   LogId log = 0;
   Offset from = 0, to = 0;  // [from, to)
@@ -137,6 +146,10 @@ class StorageShard {
   // none). Blocks.
   virtual Result<Offset> find_time(LogId log, TimeUs time_us) = 0;
 
+  // Returns stretches that cover the readable batches of the log, in order. The first may begin
+  // below the start. Blocks.
+  virtual Result<std::vector<TimedStretch>> producer_times(LogId log) = 0;
+
   // Retention by size: what has to go so that at most max_bytes are left. Exact. Blocks.
   struct Sized {
     Offset from = 0;          // a batch boundary, or the start; never past the newest batch
@@ -182,6 +195,10 @@ class StorageShard {
   virtual Status scan_from(
       Table table, std::string_view prefix, std::string_view first,
       const std::function<bool(std::string_view key, std::string_view value)>& visit) const = 0;
+
+  // Lets the shard change to the newest storage format, which older versions refuse to open, with
+  // its next write. It also does so by itself before it stores a batch that they cannot read.
+  virtual void upgrade_format() {}
 
   virtual ShardStatus status() const = 0;
 

@@ -100,6 +100,8 @@ inline constexpr std::uint64_t kNullValueBit = 2048;    // in the length of a he
 
 // The fixed fields of a Kafka record batch, from its magic byte to its first record.
 inline constexpr std::size_t kKafkaFieldsBytes = 45;
+// Kafka's sequences number records, and wrap around at this value.
+inline constexpr std::uint64_t kKafkaSequences = std::uint64_t{1} << 31;
 // The limit for the records of a Kafka batch after decompression.
 inline constexpr std::size_t kMaxKafkaRecordsBytes = std::size_t{32} * 1024 * 1024;
 

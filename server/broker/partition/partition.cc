@@ -9,6 +9,7 @@
 #include "server/broker/partition/due_rows.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/replication/replication_control.h"
+#include "server/core/batch/kafka_batch.h"
 #include "server/core/metadata/partition_replication.h"
 #include "server/core/partition/due_row.h"
 #include "server/core/partition/state_keys.h"
@@ -63,6 +64,7 @@ Partition::Partition(CoreLoop& loop, std::shared_ptr<const Topic> topic,
       topic_id_(topic->id),
       index_(record.index),
       topic_name_(topic->name.path()),
+      internal_(topic->internal()),
       topic_(std::move(topic)),
       core_(std::move(core)),
       log_(loop, *this, id_, false, {}),
@@ -139,6 +141,7 @@ void Partition::append(const PartitionCore::Produced& produced, const batch::Hea
   stored.main_epoch = produced.epoch;
   stored.base_offset = produced.base_offset;
   stored.append_time_us = produced.append_time_us;
+  if ((header.flags & batch::kFlagLogAppendTime) != 0) batch::stamp_log_append_time(batch, stored);
   traffic_.add_in(batch.size());
   loop_.topic_counters().of(topic_id_).traffic +=
       {.messages_in = header.count, .bytes_in = batch.size()};
@@ -180,8 +183,14 @@ void Partition::write(const batch::Header& header, SharedBytes batch,
   }
   std::vector<storage::LogAppend> appends;
   appends.push_back({data_log(id_), std::move(batch)});
+  if (!format_upgraded_ && loop_.image().feature_level >= FeatureLevel::kSafeDefaults) {
+    loop_.node().shard->upgrade_format();  // no older version can use the directory any more
+    format_upgraded_ = true;
+  }
   write_begins();
-  loop_.writes().add(
+  // Offset commits, like acknowledgements, continue while a full disk rejects messages.
+  WriteQueue& writes = internal_ ? loop_.cursor_writes() : loop_.writes();
+  writes.add(
       std::move(appends), std::move(puts),
       [self = shared_from_this(), writing = std::move(writing)](ErrorCode error) {
         self->written(writing, error);

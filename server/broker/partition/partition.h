@@ -174,6 +174,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   TopicId topic_id_;
   std::uint32_t index_;
   std::string topic_name_;
+  bool internal_;  // the topic is one of the server's own
   std::shared_ptr<const Topic> topic_;
   PartitionCore core_;
   ReplicationRecord record_;
@@ -193,6 +194,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   Retention retention_;
   ProducerSnapshot producer_snapshot_;
   LostMessages lost_messages_;
+  bool format_upgraded_ = false;
   bool watched_ = false;
   std::uint32_t writes_under_way_ = 0;
   bool deleted_ = false;

@@ -8,6 +8,7 @@
 #include "server/broker/partition/dedup_recover.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/partition/producer_fence.h"
+#include "server/core/metadata/apply_commands.h"
 
 namespace andyx::server {
 namespace {
@@ -28,16 +29,27 @@ std::string why_refused(ErrorCode error) {
 
 void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainEpoch epoch,
                            protocol::Acks acks, AppendDone done, Acknowledged newest_ack,
-                           MemoryCharge memory) {
+                           MemoryCharge memory, bool may_overtake) {
   acks = std::max(acks, static_cast<protocol::Acks>(partition_.topic().effective.min_acks));
   Waiter waiter{std::move(done), acks, {}};
   if (!partition_.is_main()) return waiter.fail(partition_.not_main());
+  if (header.is_extended()) {
+    const Status usable = require_feature_level(
+        partition_.loop().image(), FeatureLevel::kSafeDefaults,
+        header.is_kafka() ? "a Kafka record batch" : "a message with a null value");
+    if (!usable) return waiter.fail(usable.error());
+  }
   if (auto open = check_fence(partition_.topic().fences, header); !open)
     return waiter.fail({.code = open.error().code,
                         .message = partition_.describe() + ": " + open.error().message,
                         .specific_remedy = open.error().specific_remedy});
   if (auto held = partition_.discards().check(newest_ack); !held) return waiter.fail(held.error());
   if (auto may = may_take(header, acks); !may) return waiter.fail(may.error());
+  if (may_overtake && core_.producers().begins_midway(header)) {
+    return waiter.fail(
+        {ErrorCode::kOutOfSequence,
+         partition_.describe() + ": an earlier batch of this producer has not been stored"});
+  }
   std::vector<std::uint64_t> ids;
   if (core_.dedup().on()) ids = message_ids(batch.span(), header);
   auto produced = core_.produce(header, epoch, net::wall_time_us(), ids);

@@ -11,19 +11,31 @@
 
 #include "protocol/base/error.h"
 #include "server/core/batch/views.h"
+#include "storage/storage_shard.h"
 
 namespace andyx::server {
 
 class Partition;
 
 // The value is empty if there is no such message.
-using TimeLookupDone =
-    std::move_only_function<void(Result<std::optional<batch::TimestampedOffset>>)>;
+using TimeLookupResult = Result<std::optional<batch::TimestampedOffset>>;
+using TimeLookupDone = std::move_only_function<void(TimeLookupResult)>;
 
 // Finds the first message whose timestamp is at least `timestamp_ms`.
 void find_timestamp(Partition& partition, std::int64_t timestamp_ms, TimeLookupDone done);
 
 // Finds the first message that has the largest timestamp.
 void find_max_timestamp(Partition& partition, TimeLookupDone done);
+
+// The offsets [from, to) of a log; `to` is a batch boundary.
+struct LogRange {
+  storage::StorageShard& shard;
+  storage::LogId log = 0;
+  Offset from = 0, to = 0;
+};
+
+// The searches themselves, which block on the disk. Any thread but a loop.
+TimeLookupResult search_timestamp(const LogRange& range, std::int64_t timestamp_ms);
+TimeLookupResult search_max_timestamp(const LogRange& range);
 
 }  // namespace andyx::server

@@ -12,6 +12,7 @@
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/replication/replication_control.h"
+#include "server/core/batch/views.h"
 
 namespace andyx::server {
 namespace {
@@ -50,6 +51,7 @@ Result<SharedBytes> part_in(const storage::LostStretch& stretch, const SharedByt
     return batch::make_lost_batches(from, to, header.main_epoch, header.append_time_us).front();
   if (auto whole = batch::verify_checksum(bytes.span(), header); !whole)
     return std::unexpected(whole.error());
+  if (header.is_kafka()) return batch::kafka_batch_part(bytes.span(), from, to);
   return batch::slice_batch(bytes.span(), static_cast<std::uint32_t>(from - header.base_offset),
                             static_cast<std::uint32_t>(to - from));
 }
@@ -69,7 +71,7 @@ std::vector<SharedBytes> fitting(std::vector<SharedBytes> batches,
     if (!follows || (epoch != 0 && epoch != header->main_epoch)) break;
     auto part = part_in(stretch, bytes, *header);
     if (!part) break;
-    next = header->end_offset();
+    next = batch::read_header(part->span())->end_offset();  // a part may end before its batch
     fit.push_back(std::move(*part));
   }
   return fit;

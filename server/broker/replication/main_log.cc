@@ -8,6 +8,7 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/replication/replicated_log.h"
 #include "server/broker/replication/replication_control.h"
+#include "server/core/batch/views.h"
 #include "server/runtime/frame_writer.h"
 
 namespace andyx::server {
@@ -22,8 +23,10 @@ Result<std::vector<SharedBytes>> read_for_replica(storage::StorageShard& shard, 
   auto batches = shard.read(log, from, max_bytes);
   if (!batches || batches->empty()) return batches;
   const ByteSpan first = batches->front().span();
-  if (batch::read_header(first)->base_offset == from) return batches;
-  const auto rest = batch::batch_from(first, from);
+  const batch::Header header = *batch::read_header(first);
+  if (header.base_offset == from) return batches;
+  const auto rest = header.is_kafka() ? batch::kafka_batch_part(first, from, header.end_offset())
+                                      : batch::batch_from(first, from);
   if (!rest) return std::unexpected(rest.error());
   return std::vector{*rest};  // alone, because it is uncompressed and may fill the frame
 }

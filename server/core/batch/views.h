@@ -33,7 +33,7 @@ inline bool needs_native_view(const Header& header, bool nulls = true) {
 
 // Returns the records of `stored` as consecutive version 1 batches within the native limits. There
 // is one batch, unless the records take more than about 4 MiB; the boundaries do not depend on the
-// options. Converted batches are not compressed and have no producer. A batch that needs no
+// options. Converted batches are not compressed and have no sequence. A batch that needs no
 // conversion, including a lost one, is returned itself. `options.from` must be below its end.
 Result<std::vector<SharedBytes>> native_view(const SharedBytes& stored,
                                              const NativeViewOptions& options = {});
@@ -59,10 +59,10 @@ bool kafka_view_uses_zstd(ByteSpan stored, const Header& header);
 
 // ---- For replicas ----
 
-// Returns the records [from, to) of `stored` as a batch of the same kind, or only the first of them
-// if they do not fit into one uncompressed batch. The range must be within the batch and not empty.
-// A replica that stores the parts up to the batch's end expects the producer's next sequence.
-Result<SharedBytes> stored_part(ByteSpan stored, Offset from, Offset to);
+// Returns the records [from, to) of a stored Kafka batch as a stored Kafka batch, or only the first
+// of them if they do not fit without compression. The range must be within the batch and not empty.
+// The part has the sequence of its first record, so a replica expects the producer's next one.
+Result<SharedBytes> kafka_batch_part(ByteSpan stored, Offset from, Offset to);
 
 // ---- For look-ups by timestamp ----
 

@@ -15,4 +15,4 @@ partition_core_lib = static_library('andyx_partition_core', partition_core_sourc
 partition_core_dep = declare_dependency(
   link_with: partition_core_lib,
   include_directories: server_inc,
-  dependencies: [protocol_dep])
+  dependencies: [protocol_dep, batch_core_dep])

@@ -21,10 +21,28 @@ std::string describe(const batch::Header& header) {
 }
 
 // Who makes a batch anew, as the server its dead letters, has other bytes each time; and the bytes
-// of a lost one are gone.
+// of a lost one are gone. Kafka clients rebuild the batches that they retry.
 std::uint32_t content_of(const batch::Header& header) {
-  if (header.lost() || header.producer_id >= kInternalProducers) return 0;
+  if (header.lost() || header.is_kafka() || header.producer_id >= kInternalProducers) return 0;
   return std::max(static_cast<std::uint32_t>(header.checksum), 1u);
+}
+
+// The table widens Kafka's sequences so that they keep rising when they wrap around. They begin
+// here, which no native producer reaches, so a sequence also tells the protocol of its producer.
+constexpr std::uint64_t kFirstKafkaSequence = std::uint64_t{1} << 62;
+
+bool is_kafka_sequence(ProducerId id, std::uint64_t sequence) {
+  return id < kInternalProducers && sequence >= kFirstKafkaSequence;
+}
+
+// Returns how far the sequence of a Kafka batch is ahead of a widened one, modulo 2^31.
+std::uint64_t sequences_ahead(const batch::Header& header, std::uint64_t widened) {
+  return (header.sequence - widened) % batch::kKafkaSequences;
+}
+
+std::unexpected<Error> used_by_other_protocol(const batch::Header& header) {
+  return fail(ErrorCode::kProducerFenced,
+              describe(header) + ": a client of another protocol uses this producer id and epoch");
 }
 
 void put(std::vector<std::uint8_t>& out, std::uint64_t value) {
@@ -52,7 +70,8 @@ Result<ProducerTable::Verdict> ProducerTable::check(const batch::Header& header)
   if (!is_idempotent_producer(header.producer_id)) return Verdict{};
   const auto found = producers_.find(header.producer_id);
   if (found == producers_.end()) {
-    if (header.sequence == 0 || header.producer_id >= kInternalProducers) return Verdict{};
+    if (header.sequence == 0 || header.is_kafka() || header.producer_id >= kInternalProducers)
+      return Verdict{};
     return fail(ErrorCode::kUnknownProducer,
                 describe(header) +
                     ": the producer is unknown on this partition, so its first batch must "
@@ -63,6 +82,10 @@ Result<ProducerTable::Verdict> ProducerTable::check(const batch::Header& header)
     return fail(ErrorCode::kProducerFenced, describe(header) + ": fenced, because epoch " +
                                                 std::to_string(producer.epoch) +
                                                 " has already written to this partition");
+  if (header.producer_epoch == producer.epoch &&
+      header.is_kafka() != is_kafka_sequence(header.producer_id, producer.next_sequence))
+    return used_by_other_protocol(header);
+  if (header.is_kafka()) return check_kafka(header, producer);
   const std::uint64_t expected =
       header.producer_epoch > producer.epoch ? 0 : producer.next_sequence;
   if (header.sequence == expected) return Verdict{};
@@ -90,6 +113,41 @@ Result<ProducerTable::Verdict> ProducerTable::check(const batch::Header& header)
   return Verdict{.duplicate = true, .original = *original};
 }
 
+Result<ProducerTable::Verdict> ProducerTable::check_kafka(const batch::Header& header,
+                                                          const Producer& producer) {
+  const bool same_epoch = header.producer_epoch == producer.epoch;
+  const std::uint64_t expected = same_epoch ? producer.next_sequence % batch::kKafkaSequences : 0;
+  if (header.sequence == expected) return Verdict{};
+  const auto original = std::find_if(
+      producer.batches.rbegin(), producer.batches.rend(), [&](const ProducerBatch& stored) {
+        return sequences_ahead(header, stored.sequence) == 0 &&
+               stored.end_offset - stored.base_offset == header.count;
+      });
+  if (same_epoch && original != producer.batches.rend())
+    return Verdict{.duplicate = true, .original = *original};
+  // The producer may have begun at any sequence, so an older one does not prove a duplicate.
+  return fail(ErrorCode::kOutOfSequence,
+              describe(header) + ": expected sequence " + std::to_string(expected));
+}
+
+bool ProducerTable::begins_midway(const batch::Header& header) const {
+  return header.is_kafka() && header.sequence != 0 && !producers_.contains(header.producer_id);
+}
+
+std::vector<KafkaProducerState> ProducerTable::kafka_producers() const {
+  std::vector<KafkaProducerState> states;
+  for (const ProducerId id : by_use_) {
+    const Producer& producer = producers_.at(id);
+    if (!is_kafka_sequence(id, producer.next_sequence) || producer.batches.empty()) continue;
+    states.push_back({.id = id,
+                      .epoch = producer.epoch,
+                      .last_sequence = static_cast<std::int32_t>((producer.next_sequence - 1) %
+                                                                 batch::kKafkaSequences),
+                      .last_append_time_us = producer.batches.back().append_time_us});
+  }
+  return states;
+}
+
 ProducerTable::Producer& ProducerTable::touch(ProducerId id) {
   const auto found = producers_.find(id);
   if (found != producers_.end()) {
@@ -108,12 +166,21 @@ ProducerTable::Producer& ProducerTable::touch(ProducerId id) {
 void ProducerTable::record(const batch::Header& header) {
   if (!is_idempotent_producer(header.producer_id)) return;
   Producer& producer = touch(header.producer_id);
-  if (header.producer_epoch != producer.epoch) producer.batches.clear();
+  const bool continues =
+      header.producer_epoch == producer.epoch &&
+      header.is_kafka() == is_kafka_sequence(header.producer_id, producer.next_sequence);
+  if (!continues) producer.batches.clear();
+  std::uint64_t sequence = header.sequence;
+  if (header.is_kafka()) {
+    // A replica may still know a producer that its main has forgotten and has let begin anywhere.
+    const std::uint64_t previous = continues ? producer.next_sequence : kFirstKafkaSequence;
+    sequence = previous + sequences_ahead(header, previous);
+  }
   producer.epoch = header.producer_epoch;
-  producer.next_sequence = header.sequence + 1;
+  producer.next_sequence = sequence + (header.is_kafka() ? header.count : 1);
   producer.last_append_time_us = header.append_time_us;
   producer.last_end_offset = header.end_offset();
-  producer.batches.push_back({header.sequence, header.base_offset, header.end_offset(),
+  producer.batches.push_back({sequence, header.base_offset, header.end_offset(),
                               header.append_time_us, content_of(header)});
   trim(producer);
 }
@@ -128,9 +195,13 @@ void ProducerTable::restored(const batch::Header& header) {
   const auto known = producers_.find(header.producer_id);
   if (known != producers_.end()) {
     const Producer& producer = known->second;
-    const bool newer =
-        header.producer_epoch > producer.epoch ||
-        (header.producer_epoch == producer.epoch && header.sequence >= producer.next_sequence);
+    // Kafka's sequences wrap around, so the position in the log decides.
+    const bool later =
+        header.is_kafka()
+            ? producer.batches.empty() || header.base_offset >= producer.batches.back().end_offset
+            : header.sequence >= producer.next_sequence;
+    const bool newer = header.producer_epoch > producer.epoch ||
+                       (header.producer_epoch == producer.epoch && later);
     if (!newer) return;
   }
   const Offset latest = by_use_.empty() ? 0 : producers_.at(by_use_.back()).last_end_offset;

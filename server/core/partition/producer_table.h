@@ -25,7 +25,7 @@ inline constexpr ProducerId kInternalProducers = ProducerId{1} << 63;
 
 // One remembered batch.
 struct ProducerBatch {
-  std::uint64_t sequence = 0;
+  std::uint64_t sequence = 0;  // of a Kafka batch: widened, and equal to its own modulo 2^31
   Offset base_offset = 0;
   Offset end_offset = 0;
   TimeUs append_time_us = 0;
@@ -114,7 +114,7 @@ class ProducerTable {
     std::list<ProducerId>::iterator position;
   };
 
-  Result<Verdict> check_kafka(const batch::Header& header) const;
+  static Result<Verdict> check_kafka(const batch::Header& header, const Producer& producer);
   Producer& touch(ProducerId id);
   void trim(Producer& producer) const;
 

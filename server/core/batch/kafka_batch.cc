@@ -1,0 +1,241 @@
+#include "server/core/batch/kafka_batch.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
+#include <cassert>
+#include <cstring>
+#include <limits>
+#include <utility>
+
+#include "protocol/batch/checksum.h"
+#include "server/core/batch/kafka_records.h"
+
+namespace andyx::batch {
+namespace {
+
+constexpr std::int64_t kUsPerMs = 1'000;
+constexpr std::size_t kMaxProducedBytes = limits::kMaxBatchBytes - kHeaderBytes + kKafkaPrefixBytes;
+
+using Checked = std::expected<void, KafkaRejection>;
+
+std::unexpected<KafkaRejection> reject(KafkaFault fault, std::string message) {
+  return std::unexpected(KafkaRejection{.fault = fault, .message = std::move(message)});
+}
+
+std::unexpected<KafkaRejection> reject_record(std::uint32_t index, std::string_view what,
+                                              KafkaFault fault = KafkaFault::kInvalidRecord) {
+  return std::unexpected(
+      KafkaRejection{fault, fmt::format("record {} of the batch: {}", index, what), index});
+}
+
+// Kafka defines header names as strings, and clients decode them as such.
+bool is_valid_utf8(std::string_view text) {
+  for (std::size_t i = 0; i < text.size();) {
+    const auto first = static_cast<std::uint8_t>(text[i++]);
+    const int bytes = std::countl_one(first);
+    if (bytes == 0) continue;
+    if (bytes == 1 || bytes > 4) return false;
+    std::uint32_t point = first & (0x7FU >> bytes);
+    for (int n = 1; n < bytes; ++n, ++i) {
+      if (i == text.size() || (text[i] & 0xC0) != 0x80) return false;
+      point = point << 6 | (text[i] & 0x3FU);
+    }
+    constexpr std::uint32_t kSmallest[] = {0x80, 0x800, 0x10000};
+    if (point < kSmallest[bytes - 2] || point > 0x10FFFF || (point >= 0xD800 && point <= 0xDFFF))
+      return false;
+  }
+  return true;
+}
+
+Checked check_framing(ByteSpan produced, const KafkaRules& rules) {
+  if (produced.empty())
+    return reject(KafkaFault::kInvalidRecord, "the request has no record batch");
+  if (produced.size() <= kKafkaPrefixBytes)
+    return reject(KafkaFault::kCorrupt, "the record batch is truncated");
+  const ByteSpan body = produced.subspan(kKafkaPrefixBytes);
+  if (body[0] != kKafkaMagic) {
+    return reject(
+        KafkaFault::kInvalidRecord,
+        fmt::format("the message format has magic {}, but only magic 2 is supported", body[0]));
+  }
+  const std::int64_t declared = declared_kafka_body_bytes(produced.data());
+  if (declared < std::int64_t{kKafkaFieldsBytes} || declared > std::ssize(body))
+    return reject(KafkaFault::kCorrupt, "the record batch is truncated, or its length is invalid");
+  if (declared < std::ssize(body))
+    return reject(KafkaFault::kInvalidRecord,
+                  "a request may have only one record batch for each partition");
+  if (const std::size_t limit = std::min(rules.max_batch_bytes, kMaxProducedBytes);
+      produced.size() > limit) {
+    return reject(
+        KafkaFault::kTooLarge,
+        fmt::format("the record batch has {} bytes, but the limit is {}", produced.size(), limit));
+  }
+  if (!kafka_crc_matches(body))
+    return reject(KafkaFault::kCorrupt, "the CRC of the record batch does not match its content");
+  return {};
+}
+
+Checked check_fields(const KafkaFields& fields, const KafkaRules& rules) {
+  const auto invalid = [](std::string message) {
+    return reject(KafkaFault::kInvalidRecord, std::move(message));
+  };
+  if (fields.codec() > KafkaCodec::kZstd) {
+    return reject(
+        KafkaFault::kUnsupportedCompression,
+        fmt::format("compression type {} is unknown", std::to_underlying(fields.codec())));
+  }
+  if (fields.codec() == KafkaCodec::kZstd && !rules.allow_zstd)
+    return reject(KafkaFault::kUnsupportedCompression, "Zstd requires Produce version 7 or later");
+  if (fields.has(KafkaFields::kControl)) return invalid("clients may not write control batches");
+  if (fields.has(KafkaFields::kTransactional)) return invalid("transactions are not supported");
+  if (fields.has(KafkaFields::kDeleteHorizon))
+    return invalid("clients may not set a delete horizon");
+  if (fields.has(KafkaFields::kLogAppendTime) && !rules.log_append_time)
+    return invalid("clients may not set the timestamp type to LogAppendTime");
+  if (fields.count <= 0 || fields.last_offset_delta != fields.count - 1) {
+    return invalid(fmt::format("the record batch declares {} records and a last offset delta of {}",
+                               fields.count, fields.last_offset_delta));
+  }
+  if (static_cast<std::uint32_t>(fields.count) > limits::kMaxBatchRecords) {
+    return reject(KafkaFault::kTooLarge,
+                  fmt::format("the record batch has {} records, but the limit is {}", fields.count,
+                              limits::kMaxBatchRecords));
+  }
+  if (fields.producer_id > 0 && (fields.producer_epoch < 0 || fields.base_sequence < 0))
+    return invalid("the record batch has a producer id, but a negative epoch or sequence");
+  return {};
+}
+
+struct Timestamps {
+  std::int64_t first_ms = 0;
+  std::int64_t max_ms = std::numeric_limits<std::int64_t>::min();
+};
+
+std::expected<Timestamps, KafkaRejection> check_kafka_records(ByteSpan records,
+                                                              const KafkaFields& fields,
+                                                              const KafkaRules& rules) {
+  const std::size_t limit = std::min(rules.max_message_bytes, limits::kMaxMessageBytes);
+  const auto count = static_cast<std::uint32_t>(fields.count);
+  const std::uint8_t* at = records.data();
+  const std::uint8_t* const end = at + records.size();
+  Timestamps timestamps;
+  for (std::uint32_t index = 0; index < count; ++index) {
+    KafkaRecord record;
+    std::size_t bytes = 0;
+    bool names_are_text = true;
+    const char* const fault =
+        decode_kafka_record(at, end, fields.base_timestamp_ms, record,
+                            [&](std::string_view name, std::string_view value) {
+                              bytes += name.size() + value.size();
+                              names_are_text = names_are_text && is_valid_utf8(name);
+                            });
+    if (fault != nullptr) return reject_record(index, fault);
+    if (!names_are_text) return reject_record(index, "a header name is not valid UTF-8");
+    if (std::cmp_not_equal(record.offset_delta, index))
+      return reject_record(index, "its offset delta is not its position in the batch");
+    bytes += (record.key ? record.key->size() : 0) + record.value.size();
+    if (bytes > limit) {
+      return reject_record(
+          index,
+          fmt::format("it has {} bytes (key, headers and value), but the limit is {}", bytes,
+                      limit),
+          KafkaFault::kTooLarge);
+    }
+    if (index == 0) timestamps.first_ms = record.timestamp_ms;
+    timestamps.max_ms = std::max(timestamps.max_ms, record.timestamp_ms);
+  }
+  if (at != end)
+    return reject(KafkaFault::kInvalidRecord,
+                  "unexpected bytes follow the last record of the batch");
+  return timestamps;
+}
+
+std::span<std::uint8_t> writable_body(SharedBytes& batch) {
+  return {batch.mutable_data() + kHeaderBytes, batch.size() - kHeaderBytes};
+}
+
+// Writes `header` in front of the finished body, and computes its checksum.
+void seal_stored(SharedBytes& batch, Header& header) {
+  std::uint8_t* const out = batch.mutable_data();
+  std::memset(out, 0, kHeaderBytes);
+  store(out + at::kVersion, kVersionWithKind);
+  patch_server_fields(out, header.main_epoch, header.base_offset, header.append_time_us);
+  store(out + at::kSize, header.size_bytes);
+  store(out + at::kCount, header.count);
+  store(out + at::kFlags, header.flags);
+  store(out + at::kKind, header.kind);
+  store(out + at::kBodyBytes, header.body_bytes);
+  store(out + at::kProducerId, header.producer_id);
+  store(out + at::kSequence, header.sequence);
+  store(out + at::kProducerEpoch, header.producer_epoch);
+  store(out + at::kFirstTime, header.first_time_us);
+  store(out + at::kLastTime, header.last_time_us);
+  header.checksum = checksum64(batch.span().subspan(kChecksumFrom));
+  store(out + at::kChecksum, header.checksum);
+}
+
+}  // namespace
+
+std::expected<WrappedBatch, KafkaRejection> wrap_kafka_batch(ByteSpan produced,
+                                                             const KafkaRules& rules) {
+  if (Checked framed = check_framing(produced, rules); !framed)
+    return std::unexpected(framed.error());
+  const ByteSpan body = produced.subspan(kKafkaPrefixBytes);
+  KafkaFields fields = read_kafka_fields(body);
+  if (Checked valid = check_fields(fields, rules); !valid) return std::unexpected(valid.error());
+
+  KafkaDecompressor decompressor;
+  const auto records = decompressor.decompress(fields.codec(), body.subspan(kKafkaFieldsBytes));
+  if (!records) {
+    const bool too_large = records.error().code == ErrorCode::kMessageTooLarge;
+    return reject(too_large ? KafkaFault::kTooLarge : KafkaFault::kCorrupt,
+                  records.error().message);
+  }
+  const auto timestamps = check_kafka_records(*records, fields, rules);
+  if (!timestamps) return std::unexpected(timestamps.error());
+
+  SharedBytes bytes = SharedBytes::allocate(kHeaderBytes + body.size());
+  std::memcpy(bytes.mutable_data() + kHeaderBytes, body.data(), body.size());
+  if (fields.max_timestamp_ms != timestamps->max_ms) {  // older versions of Sarama omit it
+    fields.max_timestamp_ms = timestamps->max_ms;
+    write_kafka_fields(writable_body(bytes), fields);
+  }
+  Header header{.size_bytes = static_cast<std::uint32_t>(bytes.size()),
+                .count = static_cast<std::uint32_t>(fields.count),
+                .flags = rules.log_append_time ? kFlagLogAppendTime : std::uint8_t{0},
+                .kind = Kind::kKafka,
+                .body_bytes = static_cast<std::uint32_t>(records->size()),
+                .first_time_us = time_of_timestamp(timestamps->first_ms),
+                .last_time_us = time_of_timestamp(timestamps->max_ms)};
+  if (fields.producer_id > 0) {
+    header.producer_id = static_cast<ProducerId>(fields.producer_id);
+    header.sequence = static_cast<std::uint64_t>(fields.base_sequence);
+    header.producer_epoch = static_cast<std::uint32_t>(fields.producer_epoch);
+  }
+  seal_stored(bytes, header);
+  return WrappedBatch{header, std::move(bytes)};
+}
+
+void stamp_log_append_time(SharedBytes& batch, Header& header) {
+  assert(header.is_kafka() && (header.flags & kFlagLogAppendTime) != 0);
+  KafkaFields fields = read_kafka_fields(writable_body(batch));
+  fields.attributes |= KafkaFields::kLogAppendTime;
+  fields.max_timestamp_ms = timestamp_of_time(header.append_time_us);
+  write_kafka_fields(writable_body(batch), fields);
+  header.first_time_us = header.last_time_us = time_of_timestamp(fields.max_timestamp_ms);
+  seal_stored(batch, header);
+}
+
+TimeUs time_of_timestamp(std::int64_t timestamp_ms) {
+  TimeUs time_us = 0;
+  if (!__builtin_mul_overflow(timestamp_ms, kUsPerMs, &time_us)) return time_us;
+  return timestamp_ms < 0 ? std::numeric_limits<TimeUs>::min() : std::numeric_limits<TimeUs>::max();
+}
+
+std::int64_t timestamp_of_time(TimeUs time_us) {
+  return time_us / kUsPerMs - (time_us % kUsPerMs < 0 ? 1 : 0);
+}
+
+}  // namespace andyx::batch

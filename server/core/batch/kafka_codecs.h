@@ -1,0 +1,43 @@
+// Decompresses the records of a Kafka batch, whose decompressed size is not declared. Any thread;
+// contexts are thread-local.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "protocol/base/error.h"
+#include "protocol/base/shared_bytes.h"
+
+namespace andyx::batch {
+
+// The values are those in the attributes of a Kafka batch.
+enum class KafkaCodec : std::uint8_t { kNone = 0, kGzip = 1, kSnappy = 2, kLz4 = 3, kZstd = 4 };
+
+// Holds decompressed bytes. A thread reuses the memory of its previous instance unless it is large.
+class KafkaDecompressor {
+ public:
+  KafkaDecompressor();
+  ~KafkaDecompressor();
+  KafkaDecompressor(const KafkaDecompressor&) = delete;
+  KafkaDecompressor& operator=(const KafkaDecompressor&) = delete;
+
+  // Returns `input` itself for kNone, and otherwise bytes that are valid until the next call.
+  // Accepts only what Kafka's own consumer can read: one gzip member, Snappy with or without xerial
+  // framing, one LZ4 frame with independent blocks, or Zstd frames. The error is kMessageTooLarge
+  // if the result exceeds kMaxKafkaRecordsBytes, and kDecompressionFailed otherwise.
+  Result<ByteSpan> decompress(KafkaCodec codec, ByteSpan input);
+
+ private:
+  Status gzip(ByteSpan input);
+  Status snappy(ByteSpan input);
+  Status snappy_block(ByteSpan input);
+  Status lz4(ByteSpan input);
+  Status zstd(ByteSpan input);
+  // Makes the buffer larger than `bytes`. Fails if `bytes` exceeds the limit.
+  Status grow_beyond(std::size_t bytes);
+
+  std::vector<std::uint8_t> buffer_;
+  std::size_t used_ = 0;
+};
+
+}  // namespace andyx::batch

@@ -1,0 +1,320 @@
+#include "server/core/batch/views.h"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+#include "protocol/batch/batch_builder.h"
+#include "server/core/batch/kafka_batch.h"
+#include "server/core/batch/kafka_records.h"
+
+namespace andyx::batch {
+namespace {
+
+// A native view is split at this size. With the largest message, a part stays within the limits.
+constexpr std::size_t kViewPartBytes = 4 * limits::kMiB;
+// Upper bounds for the lengths and table entries that a native batch adds.
+constexpr std::size_t kRecordOverheadBytes = 48;
+constexpr std::size_t kHeaderOverheadBytes = 6;
+
+// Copying a smaller batch costs less than sending it as a piece of its own.
+constexpr std::size_t kMinSharedBytes = 1'024;
+
+// A record of a stored batch of any kind.
+struct StoredRecord {
+  Offset offset = 0;
+  std::int64_t timestamp_ms = 0;
+  RecordInput content;
+};
+
+ByteSpan kafka_body(ByteSpan stored, const Header& header) {
+  return stored.first(header.size_bytes).subspan(kHeaderBytes);
+}
+
+template <typename Visit>
+Status visit_kafka_records(ByteSpan stored, const Header& header, Visit& visit) {
+  if (Status intact = verify_checksum(stored, header); !intact) return intact;
+  const ByteSpan body = kafka_body(stored, header);
+  const KafkaFields fields = read_kafka_fields(body);
+  KafkaDecompressor decompressor;
+  const auto records = decompressor.decompress(fields.codec(), body.subspan(kKafkaFieldsBytes));
+  if (!records) return std::unexpected(records.error());
+  const std::uint8_t* at = records->data();
+  const std::uint8_t* const end = at + records->size();
+  std::vector<RecordHeader> headers;
+  for (std::uint32_t index = 0; index < header.count; ++index) {
+    KafkaRecord record;
+    headers.clear();
+    const char* const fault = decode_kafka_record(
+        at, end, fields.base_timestamp_ms, record,
+        [&](std::string_view name, std::string_view value) { headers.push_back({name, value}); });
+    if (fault != nullptr) return bad_record(index, fault);
+    const std::int64_t timestamp_ms =
+        fields.has(KafkaFields::kLogAppendTime) ? fields.max_timestamp_ms : record.timestamp_ms;
+    if (!visit(StoredRecord{.offset = header.base_offset + index,
+                            .timestamp_ms = timestamp_ms,
+                            .content = {.key = record.key,
+                                        .payload = record.value,
+                                        .headers = headers,
+                                        .time_us = time_of_timestamp(timestamp_ms)}})) {
+      break;
+    }
+  }
+  return {};
+}
+
+template <typename Visit>
+Status visit_native_records(ByteSpan stored, Visit& visit) {
+  const auto reader = BatchReader::open(stored);
+  if (!reader) return std::unexpected(reader.error());
+  Record record;
+  for (std::uint32_t index = 0; index < reader->count(); ++index) {
+    if (Status read = reader->read(index, record); !read) return read;
+    if (!visit(StoredRecord{.offset = record.offset,
+                            .timestamp_ms = timestamp_of_time(record.time_us),
+                            .content = {.key = record.key,
+                                        .payload = record.payload,
+                                        .headers = record.headers,
+                                        .time_us = record.time_us,
+                                        .deliver_at_us = record.deliver_at_us,
+                                        .message_id_hash = record.message_id_hash}})) {
+      break;
+    }
+  }
+  return {};
+}
+
+// Calls `visit(const StoredRecord&)` for each record, until it returns false.
+template <typename Visit>
+Status visit_records(ByteSpan stored, const Header& header, Visit visit) {
+  return header.is_kafka() ? visit_kafka_records(stored, header, visit)
+                           : visit_native_records(stored, visit);
+}
+
+// Collects the records of one stored batch into version 1 batches.
+class NativeParts {
+ public:
+  NativeParts(const Header& stored, const NativeViewOptions& options)
+      : stored_(stored), options_(options), end_(stored.base_offset) {}
+
+  // Returns false if no more records are wanted.
+  bool add(RecordInput record) {
+    const std::size_t bytes = upper_bound_bytes(record);
+    if (!builder_.empty() && part_bytes_ + bytes > kViewPartBytes) {
+      end_part();
+      if (!parts_.empty() && total_bytes_ >= options_.max_bytes) return false;
+    }
+    if (!options_.nulls) replace_nulls(record);
+    const bool plain =
+        record.headers.empty() && record.deliver_at_us == 0 && record.message_id_hash == 0;
+    if (!plain || builder_.add_plain(record.key, record.payload, record.time_us) == 0) {
+      status_ = builder_.add(record);
+      if (!status_) return false;
+    }
+    part_bytes_ += bytes;
+    ++end_;
+    return true;
+  }
+
+  Result<std::vector<SharedBytes>> finish() {
+    if (!status_) return std::unexpected(status_.error());
+    if (!builder_.empty()) end_part();
+    return std::move(parts_);
+  }
+
+ private:
+  static std::size_t upper_bound_bytes(const RecordInput& record) {
+    std::size_t bytes =
+        kRecordOverheadBytes + (record.key ? record.key->size() : 0) + record.payload.size();
+    for (const RecordHeader& header : record.headers)
+      bytes += kHeaderOverheadBytes + header.name.size() + header.value.size();
+    return bytes;
+  }
+
+  void replace_nulls(RecordInput& record) {
+    if (is_null(record.payload)) record.payload = {};
+    headers_.assign(record.headers.begin(), record.headers.end());
+    for (RecordHeader& header : headers_) {
+      if (is_null(header.value)) header.value = {};
+    }
+    record.headers = headers_;
+  }
+
+  void end_part() {
+    const Offset base_offset = end_ - builder_.count();
+    SharedBytes part = builder_.build(stamp());
+    part_bytes_ = 0;
+    if (end_ <= options_.from) return;
+    patch_server_fields(part.mutable_data(), stored_.main_epoch, base_offset,
+                        stored_.append_time_us);
+    total_bytes_ += part.size();
+    parts_.push_back(std::move(part));
+  }
+
+  // The producer id of a redriven batch says which subscription it is for.
+  ProducerStamp stamp() const {
+    return {.producer_id = stored_.is_kafka() ? 0 : stored_.producer_id};
+  }
+
+  const Header& stored_;
+  const NativeViewOptions& options_;
+  BatchBuilder builder_;
+  std::vector<RecordHeader> headers_;
+  std::vector<SharedBytes> parts_;
+  Offset end_;
+  std::size_t part_bytes_ = 0;
+  std::size_t total_bytes_ = 0;
+  Status status_;
+};
+
+bool is_copied_for_fetch(const Header& header) { return header.size_bytes < kMinSharedBytes; }
+
+}  // namespace
+
+Result<std::vector<SharedBytes>> native_view(const SharedBytes& stored,
+                                             const NativeViewOptions& options) {
+  const auto header = read_header(stored.span());
+  if (!header) return std::unexpected(header.error());
+  if (!needs_native_view(*header, options.nulls)) return std::vector{stored};
+  NativeParts parts(*header, options);
+  const Status visited = visit_records(stored.span(), *header, [&](const StoredRecord& record) {
+    return parts.add(record.content);
+  });
+  if (!visited) return std::unexpected(visited.error());
+  return parts.finish();
+}
+
+Result<SharedBytes> kafka_view(ByteSpan stored) {
+  const auto header = read_header(stored);
+  if (!header) return std::unexpected(header.error());
+  if (header->is_kafka()) {
+    const ByteSpan body = kafka_body(stored, *header);
+    SharedBytes view = SharedBytes::allocate(kKafkaPrefixBytes + body.size());
+    write_kafka_prefix(view.mutable_data(), *header, body.size());
+    std::ranges::copy(body, view.mutable_data() + kKafkaPrefixBytes);
+    return view;
+  }
+  KafkaBatchWriter writer(kafka_view_bytes(*header));
+  const Status visited = visit_records(stored, *header, [&](const StoredRecord& record) {
+    return writer.add(record.content, record.timestamp_ms);
+  });
+  if (!visited) return std::unexpected(visited.error());
+  return writer.finish(*header);
+}
+
+Result<std::vector<SharedBytes>> fetch_pieces(std::span<const SharedBytes> stored) {
+  std::vector<Header> headers;
+  headers.reserve(stored.size());
+  std::size_t copied_bytes = 0;
+  for (const SharedBytes& bytes : stored) {
+    const auto header = read_header(bytes.span());
+    if (!header) return std::unexpected(header.error());
+    headers.push_back(*header);
+    if (header->is_kafka())
+      copied_bytes += is_copied_for_fetch(*header) ? kafka_view_bytes(*header) : kKafkaPrefixBytes;
+  }
+
+  // All prefixes and small batches share one buffer, in which neighbors form one piece.
+  SharedBytes copied = copied_bytes == 0 ? SharedBytes() : SharedBytes::allocate(copied_bytes);
+  std::size_t begin = 0, end = 0;
+  std::vector<SharedBytes> pieces;
+  const auto end_copied_piece = [&] {
+    if (end > begin) pieces.push_back(copied.slice(begin, end - begin));
+    begin = end;
+  };
+  for (std::size_t i = 0; i < stored.size(); ++i) {
+    const Header& header = headers[i];
+    if (!header.is_kafka()) {
+      auto view = kafka_view(stored[i].span());
+      if (!view) return std::unexpected(view.error());
+      end_copied_piece();
+      pieces.push_back(std::move(*view));
+      continue;
+    }
+    const ByteSpan body = kafka_body(stored[i].span(), header);
+    write_kafka_prefix(copied.mutable_data() + end, header, body.size());
+    end += kKafkaPrefixBytes;
+    if (is_copied_for_fetch(header)) {
+      std::ranges::copy(body, copied.mutable_data() + end);
+      end += body.size();
+    } else {
+      end_copied_piece();
+      pieces.push_back(stored[i].slice(kHeaderBytes, body.size()));
+    }
+  }
+  end_copied_piece();
+  return pieces;
+}
+
+std::size_t kafka_view_bytes(const Header& header) {
+  if (header.is_kafka()) return kKafkaPrefixBytes + header.size_bytes - kHeaderBytes;
+  constexpr std::size_t kExtraRecordBytes = 8;  // length, attributes, offset delta, value length
+  const std::size_t records = header.lost() ? 0 : header.count;
+  return kKafkaPrefixBytes + kKafkaFieldsBytes + header.body_bytes + records * kExtraRecordBytes;
+}
+
+bool kafka_view_uses_zstd(ByteSpan stored, const Header& header) {
+  return header.is_kafka() &&
+         read_kafka_fields(kafka_body(stored, header)).codec() == KafkaCodec::kZstd;
+}
+
+Result<SharedBytes> kafka_batch_part(ByteSpan stored, Offset from, Offset to) {
+  const auto header = read_header(stored);
+  if (!header) return std::unexpected(header.error());
+  assert(header->is_kafka() && header->base_offset <= from && from < to &&
+         to <= header->end_offset());
+  constexpr std::size_t kMaxRecordsBytes =
+      limits::kMaxBatchBytes - kHeaderBytes - kKafkaFieldsBytes;
+  KafkaBatchWriter writer(std::min<std::size_t>(header->body_bytes, kMaxRecordsBytes));
+  const Status visited = visit_records(stored, *header, [&](const StoredRecord& record) {
+    if (record.offset < from) return true;
+    return record.offset < to && writer.add(record.content, record.timestamp_ms, kMaxRecordsBytes);
+  });
+  if (!visited) return std::unexpected(visited.error());
+
+  KafkaFields fields = read_kafka_fields(kafka_body(stored, *header));
+  if (header->producer_id != 0) {
+    fields.base_sequence = static_cast<std::int32_t>(
+        (header->sequence + from - header->base_offset) % kKafkaSequences);
+  }
+  const bool log_append_time = (header->flags & kFlagLogAppendTime) != 0;
+  auto part =
+      wrap_kafka_batch(writer.finish(*header, fields).span(), {.log_append_time = log_append_time});
+  if (!part) return fail(ErrorCode::kBadBatch, part.error().message);
+  part->header.main_epoch = header->main_epoch;
+  part->header.base_offset = from;
+  part->header.append_time_us = header->append_time_us;
+  patch_server_fields(part->bytes.mutable_data(), header->main_epoch, from, header->append_time_us);
+  if (log_append_time) stamp_log_append_time(part->bytes, part->header);
+  return std::move(part->bytes);
+}
+
+Result<std::optional<TimestampedOffset>> first_at_or_after(ByteSpan stored, Offset from,
+                                                           std::int64_t timestamp_ms) {
+  const auto header = read_header(stored);
+  if (!header) return std::unexpected(header.error());
+  std::optional<TimestampedOffset> found;
+  if (header->last_time_us < time_of_timestamp(timestamp_ms)) return found;
+  const Status visited = visit_records(stored, *header, [&](const StoredRecord& record) {
+    if (record.offset >= from && record.timestamp_ms >= timestamp_ms)
+      found = TimestampedOffset{record.offset, record.timestamp_ms, header->main_epoch};
+    return !found;
+  });
+  if (!visited) return std::unexpected(visited.error());
+  return found;
+}
+
+Result<std::optional<TimestampedOffset>> first_with_max_timestamp(ByteSpan stored, Offset from) {
+  const auto header = read_header(stored);
+  if (!header) return std::unexpected(header.error());
+  std::optional<TimestampedOffset> found;
+  const Status visited = visit_records(stored, *header, [&](const StoredRecord& record) {
+    if (record.offset >= from && (!found || record.timestamp_ms > found->timestamp_ms))
+      found = TimestampedOffset{record.offset, record.timestamp_ms, header->main_epoch};
+    return true;
+  });
+  if (!visited) return std::unexpected(visited.error());
+  return found;
+}
+
+}  // namespace andyx::batch
