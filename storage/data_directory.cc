@@ -114,15 +114,15 @@ Status DataDirectory::read_format() {
                 "To upgrade the directory, first start an older server that writes format " +
                     std::to_string(kOldestFormatVersion) + ".");
   }
-  formatted_ = true;
-  return version < kFormatVersion ? mark_formatted() : Status{};
+  format_ = version;
+  return version < kInitialFormatVersion ? mark_formatted() : Status{};
 }
 
-Status DataDirectory::mark_formatted() {
+Status DataDirectory::write_format(int version) {
   const std::string file = path_ + "/FORMAT";
   const Status written =
-      files::write_twin_text(*fs_, file, files::copy_path(file), format_text(kFormatVersion));
-  formatted_ = written.has_value();
+      files::write_twin_text(*fs_, file, files::copy_path(file), format_text(version));
+  if (written) format_ = version;
   return written;
 }
 

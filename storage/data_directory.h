@@ -24,10 +24,13 @@ class FileSystem;
 namespace andyx::storage {
 
 // 3: the first that was released. 4: rows say what is lost, and check the heads of batches. A
-// directory of version 3 becomes one of this version when it is opened. It may hold batches in the
+// directory of version 3 becomes one of version 4 when it is opened. It may hold batches in the
 // rows of the log family: the released version did not rewrite what it took over from version 2.
+// 5: Kafka batches, nulls, and producer times in the index. A directory stays at version 4 until
+// upgrade_format(), so that a node can be downgraded during a rolling upgrade.
 inline constexpr int kOldestFormatVersion = 3;
-inline constexpr int kFormatVersion = 4;
+inline constexpr int kInitialFormatVersion = 4;
+inline constexpr int kFormatVersion = 5;
 
 // What is left of a disk for everybody. Blocks are counted in f_frsize, which is not f_bsize on
 // every file system.
@@ -65,8 +68,10 @@ class DataDirectory {
                                                      const std::string& path);
 
   // False until mark_formatted(): whatever lies in it then is left from an interrupted first start.
-  bool formatted() const { return formatted_; }
-  Status mark_formatted();
+  bool formatted() const { return format_ != 0; }
+  Status mark_formatted() { return write_format(kInitialFormatVersion); }
+  bool has_newest_format() const { return format_ == kFormatVersion; }
+  Status upgrade_format() { return write_format(kFormatVersion); }  // durable when it returns
 
   const std::string& path() const { return path_; }
   std::string database_path() const { return path_ + "/db"; }
@@ -88,12 +93,13 @@ class DataDirectory {
   friend class CutFile;
   DataDirectory(std::shared_ptr<rocksdb::FileSystem> fs, std::string path);
   Status read_format();
+  Status write_format(int version);
   Status sync_directory(const std::string& path);
 
   std::shared_ptr<rocksdb::FileSystem> fs_;
   std::string path_;
   rocksdb::FileLock* lock_ = nullptr;
-  bool formatted_ = false;
+  int format_ = 0;
   std::vector<std::string> mended_;
 };
 

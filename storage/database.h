@@ -5,6 +5,7 @@
 
 #include <rocksdb/db.h>
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -111,6 +112,10 @@ class Database {
   Status delete_log_files(Generation lowest, Generation highest);
   std::uint64_t disk_bytes();
 
+  // Whether the directory has kFormatVersion. Until then, rows are written as in the format before.
+  bool has_newest_format() const { return newest_format_; }
+  void set_newest_format() { newest_format_ = true; }
+
   // Stops background work and closes; RocksDB's own error when it has one.
   Status close();
 
@@ -124,6 +129,7 @@ class Database {
 
   std::shared_ptr<files::TwinFiles> files_;
   files::Mended mended_;
+  std::atomic<bool> newest_format_{false};
   std::shared_ptr<Segments> segments_;
   std::unique_ptr<rocksdb::Env> env_;  // outlives db_
   std::unique_ptr<rocksdb::DB> db_;

@@ -16,6 +16,7 @@ constexpr int kRestoreAttempts = 8;  // each after the log's batches have moved
 Status Restoration::restore(LogId log, std::vector<SharedBytes> batches) {
   auto infos = inspect_restored(batches);
   if (!infos) return std::unexpected(infos.error());
+  if (std::ranges::any_of(*infos, &AppendInfo::extended)) writer_.upgrade_format();
   const std::lock_guard one_plan(table_.plans());
   const auto shared = std::make_shared<Plan>(
       Plan{.log = log, .batches = std::move(batches), .infos = std::move(*infos)});

@@ -48,7 +48,7 @@ Result<std::shared_ptr<ShardCore>> ShardCore::open(const ShardOptions& options,
 
   const ShardOptions& set = core->options_;
   core->writer_ = std::make_unique<ShardWriter>(
-      *core->database_, core->table_, *core->watermark_, core->health_,
+      *core->directory_, *core->database_, core->table_, *core->watermark_, core->health_,
       WriterOptions{set.generation_bytes, set.queue_bytes, set.fsync, set.busy_poll_us}, *round);
   core->reclaimer_ = std::make_unique<Reclaimer>(*core->database_, core->table_, core->health_,
                                                  *core->writer_, set.generation_bytes);
@@ -94,6 +94,7 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
     if (salvaged) database.create = true;  // families of which no table was left
     if (Status opened = open_rocksdb(fs, database, report); !opened)
       return std::unexpected(opened.error());
+    if (directory_->has_newest_format()) database_->set_newest_format();
     if (options_.accept_data_loss && !salvaged) {
       if (Status whole = database_->check_tables(); !whole) return std::unexpected(whole.error());
     }

@@ -36,9 +36,11 @@ std::uint64_t us_since(std::int64_t since) {
 
 }  // namespace
 
-ShardWriter::ShardWriter(Database& database, LogTable& table, Watermark& watermark,
-                         ShardHealth& health, const WriterOptions& options, const Round& round)
-    : database_(database),
+ShardWriter::ShardWriter(DataDirectory& directory, Database& database, LogTable& table,
+                         Watermark& watermark, ShardHealth& health, const WriterOptions& options,
+                         const Round& round)
+    : directory_(directory),
+      database_(database),
       syncer_(database.segments().syncer()),
       table_(table),
       watermark_(watermark),
@@ -56,6 +58,8 @@ Status ShardWriter::submit(QueuedGroup queued) {
                 "the storage write queue is full (" + std::to_string(queued_bytes_) + " bytes)");
   }
   if (Status reserved = table_.reserve(queued); !reserved) return reserved;
+  if (!upgrade_wanted_ && std::ranges::any_of(queued.infos, &AppendInfo::extended))
+    upgrade_format();
   const bool was_little = queued_bytes_ < kOverlapBytes;
   queued_bytes_ += queued.charged_bytes;
   unanswered_.emplace_back(queued.observer, queued.group.token);
@@ -301,6 +305,11 @@ void ShardWriter::conclude(const Status& committed, const std::vector<QueuedGrou
 // file with this write, it is all written once more; the rows of the second time replace those of
 // the first.
 rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
+  if (upgrade_wanted_ && !database_.has_newest_format()) {
+    if (Status upgraded = directory_.upgrade_format(); !upgraded)
+      return rocksdb::Status::IOError(upgraded.error().message);
+    database_.set_newest_format();
+  }
   ++round_.number;
   RowWriter(database_, batch).put_round(round_);
   rocksdb::WriteOptions options;

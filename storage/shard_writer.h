@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/data_directory.h"
 #include "storage/database.h"
 #include "storage/log_table.h"
 #include "storage/rows.h"
@@ -45,13 +46,15 @@ struct WriterCounters {
 
 class ShardWriter {
  public:
-  ShardWriter(Database& database, LogTable& table, Watermark& watermark, ShardHealth& health,
-              const WriterOptions& options, const Round& round);
+  ShardWriter(DataDirectory& directory, Database& database, LogTable& table, Watermark& watermark,
+              ShardHealth& health, const WriterOptions& options, const Round& round);
 
   void run();        // until stop(), or abandoned
   void run_syncs();  // until run() has ended
 
   Status submit(QueuedGroup queued);
+  // Raises the directory to kFormatVersion before the next write. Any thread.
+  void upgrade_format() { upgrade_wanted_ = true; }
 
   // Runs `task` on the writer thread between two rounds, and waits for it. The task must own what
   // it uses: when the writer hangs and is abandoned, this returns kStorageFailed and the task may
@@ -112,6 +115,7 @@ class ShardWriter {
   bool try_cut();
   void finish();
 
+  DataDirectory& directory_;
   Database& database_;
   WalSyncer& syncer_;
   LogTable& table_;
@@ -137,6 +141,7 @@ class ShardWriter {
   std::atomic<std::int64_t> running_since_us_{0};
   std::atomic<std::int64_t> waiting_since_us_{0};
   std::atomic<bool> stopped_{false};
+  std::atomic<bool> upgrade_wanted_{false};
 
   // The writer thread's own.
   bool small_round_ = false;  // the one just written
