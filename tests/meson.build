@@ -63,9 +63,10 @@ subdir('stores')
 fault_test = executable('fault-test', fault_test_sources,
   override_options: test_options,
   dependencies: fault_test_dep)
+with_kafka = {'ANDYX_FAULT_KAFKA': rdkafka.found() ? '1' : '0'}
 fault_runs = {
-  'cluster_faults': {},
-  'secure_cluster_faults': {'ANDYX_SECURE': '1'},
+  'cluster_faults': with_kafka,
+  'secure_cluster_faults': with_kafka + {'ANDYX_SECURE': '1'},
   'stored_cluster_faults': {
     'ANDYX_STORE': 'postgresql',
     'ANDYX_FAULT_KINDS': 'kill-store,cut-store,cut-store-answers,cut-store-from-controller,kill-controller',

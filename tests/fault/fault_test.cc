@@ -47,6 +47,7 @@ class Run {
                   .disk_shim = settings_.disk_shim,
                   .small_disk = any_needs_small_disk(settings_.kinds),
                   .secure = settings_.secure,
+                  .kafka = settings_.kafka,
                   .store = settings_.store,
                   // Small generations, so that a short run sees several of them.
                   .flags = {"--generation-bytes", "4194304", "--min-free-bytes", "67108864"}}) {
@@ -118,6 +119,12 @@ class Run {
                 << judged.confirmed << " answers confirmed" << std::endl;
       CHECK(judged.committed > 0);
       CHECK(judged.confirmed > 0);
+      if (settings_.kafka && !trial.topic().async) {
+        std::cout << "the Kafka group: " << judged.group_commits << " offsets committed, "
+                  << judged.group_offset_fetches << " read back" << std::endl;
+        CHECK(judged.group_commits > 0);
+        CHECK(judged.group_offset_fetches > 0);
+      }
       CHECK_MESSAGE(findings.count() == 0, trial.topic().name, ": ", findings.text());
     }
     // An async topic stands still as long as its mains are away: its gaps say nothing.

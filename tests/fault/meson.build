@@ -1,5 +1,8 @@
 # Faults in a cluster of real processes; docs/internals/testing.md says how to run them.
+rdkafka = dependency('rdkafka++', required: false, include_type: 'system')
+fault_libraries = [clients_dep, protocol_dep, net_dep, integration_support_dep, dependency('fmt'), rdkafka, threads]
 fault_parts = static_library('fault_parts',
+  rdkafka.found() ? files('workload/kafka_clients.cc') : [],
   files(
     'cluster/ask.cc',
     'cluster/cluster.cc',
@@ -12,6 +15,7 @@ fault_parts = static_library('fault_parts',
     'history/checker.cc',
     'history/delivery_rules.cc',
     'history/gaps.cc',
+    'history/group_rules.cc',
     'history/history.cc',
     'history/log_rules.cc',
     'history/observer_rules.cc',
@@ -30,9 +34,9 @@ fault_parts = static_library('fault_parts',
   ),
   include_directories: root_inc,
   override_options: test_options,
-  dependencies: [clients_dep, protocol_dep, net_dep, integration_support_dep, threads])
-fault_parts_dep = declare_dependency(link_with: fault_parts,
-  dependencies: [clients_dep, protocol_dep, net_dep, integration_support_dep, threads])
+  cpp_args: rdkafka.found() ? ['-DANDYX_HAS_RDKAFKA'] : [],
+  dependencies: fault_libraries)
+fault_parts_dep = declare_dependency(link_with: fault_parts, dependencies: fault_libraries)
 
 disk_shim = shared_module('disk_shim', files('cluster/disk_shim.cc'), include_directories: root_inc)
 fault_programs = {

@@ -21,7 +21,8 @@ WorkloadOptions options_of(const Cluster& cluster, const TestTopic& topic,
           .topic = topic.name,
           .partitions = topic.partitions,
           .acks = acks,
-          .light = topic.async};
+          .light = topic.async,
+          .kafka = topic.async ? KafkaProperties{} : cluster.kafka_properties()};
 }
 
 }  // namespace
@@ -89,6 +90,9 @@ std::string Trial::lacking() {
   if (!workload_->committed_since(healed_ms_)) {
     return "not every partition of " + topic_.name + " has committed a write";
   }
+  if (!workload_->kafka_committed_since(healed_ms_)) {
+    return "not every partition of " + topic_.name + " has committed a write of a Kafka producer";
+  }
   const ClusterView now = view();
   if (!now.complete(topic_.async ? 1 : topic_.factor)) return topic_.name + ": " + now.text();
   return topic_.async ? observers_lack(promised_) : std::string();
@@ -125,6 +129,8 @@ void Trial::recovered(Recovery recovery) {
 
 void Trial::wind_up() {
   workload_->stop_producers();
+  // No fault lasts as long as librdkafka retries, so a failure means a wrong error code.
+  CHECK_MESSAGE(workload_->kafka_failures() == 0, "see the notes in the history");
   if (topic_.async) {
     // Forced elections may cost answers: consumers have to be done before.
     const bool readable = wait_until([this] { return workload_->read_to_the_end(0); });

@@ -71,11 +71,14 @@ void Cluster::start_proxy() {
   for (Place place = 1; place <= size(); ++place) {
     const NodeId node = node_at(place);
     doors.push_back({node, proxy_address(place, kServiceSubnet), listen_address(place, 0)});
+    doors.push_back({node, with_kafka_port(proxy_address(place, kServiceSubnet)),
+                     with_kafka_port(listen_address(place, 0))});
     for (std::uint32_t subnet = 0; subnet < kNodeSubnets; ++subnet) {
       const net::Address door = proxy_address(place, subnet);
       const net::Address target = listen_address(place, subnet);
       doors.push_back({node, door, target});
       doors.push_back({node, {door.host, peer_port_}, {target.host, peer_port_}});
+      doors.push_back({node, with_kafka_port(door), with_kafka_port(target)});
     }
   }
   if (store_ && store_->port() != 0) {
@@ -99,6 +102,8 @@ void Cluster::make_seats() {
   port_ = free_port();
   peer_port_ = free_port();
   while (peer_port_ == port_) peer_port_ = free_port();
+  kafka_port_ = free_port();
+  while (kafka_port_ == port_ || kafka_port_ == peer_port_) kafka_port_ = free_port();
   for (Place place = 1; place <= options_.nodes; ++place) {
     Seat& seat = seats_.emplace_back();
     seat.node = next_node_++;
@@ -167,6 +172,19 @@ std::vector<std::string> Cluster::cli_options() const {
   return secured_ ? secured_->cli_options() : std::vector<std::string>{};
 }
 
+KafkaProperties Cluster::kafka_properties() const {
+  if (!options_.kafka) return {};
+  KafkaProperties properties = secured_ ? secured_->kafka_properties() : KafkaProperties{};
+  std::string& servers = properties["bootstrap.servers"];
+  for (Place place = 1; place <= size(); ++place) {
+    servers +=
+        (place == 1 ? "" : ",") + with_kafka_port(proxy_address(place, kServiceSubnet)).text();
+  }
+  // The default of 10 s would use up much of the time that the cluster has to recover.
+  properties["reconnect.backoff.max.ms"] = "1000";
+  return properties;
+}
+
 void Cluster::make_users() const {
   if (secured_) secured_->make_users(own_address(1).text());
 }
@@ -187,6 +205,11 @@ std::vector<std::string> Cluster::arguments(Place place, std::uint32_t subnet,
   arguments.insert(arguments.end(), {"--zone", zone_of(place)});
   arguments.insert(arguments.end(), {"--listen", listen.text()});
   arguments.insert(arguments.end(), {"--advertise", proxy_address(place, subnet).text()});
+  if (options_.kafka) {
+    arguments.insert(arguments.end(), {"--kafka-listen", with_kafka_port(listen).text()});
+    arguments.insert(arguments.end(),
+                     {"--kafka-advertise", with_kafka_port(proxy_address(place, subnet)).text()});
+  }
   if (store_) {
     arguments.insert(arguments.end(),
                      {"--metadata-store", store_->url(host(kStoreHost), store_->port())});
@@ -275,7 +298,10 @@ void Cluster::change_address(Place place) {
   REQUIRE_FALSE(running(place));
   Seat& at = seat(place);
   at.subnet = next_subnet(at.subnet);
-  proxy_->redirect(proxy_address(place, kServiceSubnet), listen_address(place, at.subnet));
+  const net::Address service = proxy_address(place, kServiceSubnet);
+  const net::Address target = listen_address(place, at.subnet);
+  proxy_->redirect(service, target);
+  proxy_->redirect(with_kafka_port(service), with_kafka_port(target));
 }
 
 void Cluster::back_up(Place place) {

@@ -17,6 +17,7 @@
 #include "tests/fault/cluster/cluster_view.h"
 #include "tests/fault/cluster/cut_proxy.h"
 #include "tests/fault/cluster/disk_control.h"
+#include "tests/fault/cluster/kafka_properties.h"
 #include "tests/fault/cluster/secured.h"
 #include "tests/integration/support/databases.h"
 #include "tests/integration/support/process.h"
@@ -33,6 +34,7 @@ struct ClusterOptions {
   std::string disk_shim;    // path of the library; empty: disks cannot be commanded
   bool small_disk = false;  // the last place gets a file system of its own that can be filled
   bool secure = false;      // TLS, users, rights, a secret of the nodes
+  bool kafka = false;       // every node has a Kafka listener, behind the proxy
   std::string store;        // a database that has the metadata, by its name; empty: Raft
   std::vector<std::string> flags;  // of every server
 };
@@ -63,6 +65,8 @@ class Cluster {
   // How the workload connects, but for the addresses.
   client::ClientOptions client_options() const;
   std::vector<std::string> cli_options() const;
+  // Returns how Kafka clients connect, or nothing if the nodes have no Kafka listener.
+  KafkaProperties kafka_properties() const;
   void make_users() const;  // once there is a node; nothing where it is not secure
   // As those say that run.
   ClusterView view(const std::vector<std::string>& topic_paths) const;
@@ -108,6 +112,9 @@ class Cluster {
   std::string path_of(Place place, const std::string& suffix) const;
   net::Address listen_address(Place place, std::uint32_t subnet) const;
   net::Address proxy_address(Place place, std::uint32_t subnet) const;
+  net::Address with_kafka_port(const net::Address& address) const {
+    return {address.host, kafka_port_};
+  }
   std::vector<std::string> arguments(Place place, std::uint32_t subnet,
                                      const std::string& data_dir) const;
   std::vector<net::Address> listening() const;  // of those that run
@@ -121,7 +128,7 @@ class Cluster {
   std::vector<Seat> seats_;
   std::optional<Secured> secured_;
   NodeId next_node_ = 1;
-  std::uint16_t port_ = 0, peer_port_ = 0;  // of every node
+  std::uint16_t port_ = 0, peer_port_ = 0, kafka_port_ = 0;  // of every node
   std::unique_ptr<CutProxy> proxy_;
 };
 

@@ -12,6 +12,8 @@
 namespace andyx::test::fault {
 namespace {
 
+constexpr const char* kPassword = "known to its clients";
+
 void require_done(const std::vector<std::string>& command) {
   const CommandResult result = run_command({.argv = command});
   REQUIRE_MESSAGE(result.exit_code == 0, result.err);
@@ -25,7 +27,7 @@ Secured::Secured(std::string directory, const std::vector<std::string>& hosts)
   command.insert(command.end(), hosts.begin(), hosts.end());
   if (!std::filesystem::exists(file("ca.pem"))) require_done(command);
   write_file(file("cluster.secret"), "known to the nodes of this test\n");
-  write_file(file("password"), "known to its clients\n");
+  write_file(file("password"), std::string(kPassword) + '\n');
 }
 
 std::vector<std::string> Secured::server_flags() const {
@@ -57,6 +59,14 @@ client::ClientOptions Secured::client_options() const {
   options.tls = {.enabled = true, .ca_file = file("ca.pem")};
   options.credentials = {.user = "worker", .password_file = file("password")};
   return options;
+}
+
+KafkaProperties Secured::kafka_properties() const {
+  return {{"security.protocol", "SASL_SSL"},
+          {"ssl.ca.location", file("ca.pem")},
+          {"sasl.mechanism", "SCRAM-SHA-256"},
+          {"sasl.username", "worker"},
+          {"sasl.password", kPassword}};
 }
 
 std::vector<std::string> Secured::cli_options() const {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "andyx/client.h"
+#include "tests/fault/cluster/kafka_properties.h"
 
 namespace andyx::test::fault {
 
@@ -20,6 +21,7 @@ class Secured {
   void make_users(const std::string& server) const;
 
   client::ClientOptions client_options() const;  // of the workload
+  KafkaProperties kafka_properties() const;      // of the workload
   std::vector<std::string> cli_options() const;
 
  private:

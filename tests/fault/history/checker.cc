@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "tests/fault/history/delivery_rules.h"
+#include "tests/fault/history/group_rules.h"
 #include "tests/fault/history/log_rules.h"
 #include "tests/fault/history/observer_rules.h"
 
@@ -24,6 +25,10 @@ void count(const Event& event, Judged& judged) {
     ++judged.deliveries;
   } else if (const auto* confirmed = std::get_if<Confirmed>(&event)) {
     judged.confirmed += confirmed->last - confirmed->first + 1;
+  } else if (std::holds_alternative<GroupCommitted>(event)) {
+    ++judged.group_commits;
+  } else if (std::holds_alternative<GroupOffsetFetched>(event)) {
+    ++judged.group_offset_fetches;
   }
 }
 
@@ -46,6 +51,7 @@ std::string_view rule_name(Rule rule) {
       "not recovered in time",
       "observer became main",
       "observer is behind",
+      "group offset lost",
   };
   return kNames[static_cast<std::size_t>(rule)];
 }
@@ -78,12 +84,14 @@ Verdict check(const History& history) {
   LogRules log(history.cast(), verdict.findings);
   DeliveryRules deliveries(history.cast(), verdict.findings);
   ObserverRules observers(history.cast(), verdict.findings);
+  GroupRules groups(history.cast(), verdict.findings);
   for (std::size_t at = 0; at < history.entries().size(); ++at) {
     const Event& event = history.entries()[at].event;
     count(event, verdict.judged);
     log.observe(event);
     deliveries.observe(at, event);
     observers.observe(event);
+    groups.observe(at, event);
     const auto* recovery = std::get_if<Recovery>(&event);
     if (recovery != nullptr && !recovery->in_time) {
       verdict.findings.add(Rule::kNotRecovered, recovery->text);

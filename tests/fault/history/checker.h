@@ -28,8 +28,9 @@ enum class Rule : std::uint8_t {
   kNotRecovered,      // after healing, not everything was writable with full sets in time
   kObserverLeads,     // became main, and nobody forced it or made a whole copy of it first
   kObserverBehind,    // after recovery it lacks what was acknowledged before it
+  kGroupOffsetLost,   // a Kafka group's offset is below a commit that was confirmed before
 };
-inline constexpr std::size_t kRules = 15;
+inline constexpr std::size_t kRules = 16;
 std::string_view rule_name(Rule rule);
 
 // The first few of each rule in words, all of them counted.
@@ -52,6 +53,7 @@ struct Judged {
   std::uint64_t reads = 0;       // records, over all readers
   std::uint64_t deliveries = 0;  // over all subscriptions
   std::uint64_t confirmed = 0;   // answers
+  std::uint64_t group_commits = 0, group_offset_fetches = 0;
 };
 
 struct Verdict {

@@ -367,6 +367,20 @@ TEST_CASE("an observer whose log is another one is caught where it is read as ma
   scene.expect(Rule::kReadersDisagree);
 }
 
+TEST_CASE("a group's offset must not fall below a commit that was confirmed before the fetch") {
+  Scene scene;
+  scene.history.add(GroupCommitted{.partition = 0, .offset = 5});
+  const std::uint64_t during_commit = scene.history.size();
+  scene.history.add(GroupCommitted{.partition = 0, .offset = 9});
+  const std::uint64_t after_commit = scene.history.size();
+  scene.history.add(GroupOffsetFetched{.offset = 5, .events_before = during_commit});
+  scene.history.add(GroupOffsetFetched{.offset = 9, .events_before = after_commit});
+  scene.history.add(GroupOffsetFetched{.partition = 1, .offset = 0, .events_before = after_commit});
+  scene.expect_nothing();
+  scene.history.add(GroupOffsetFetched{.offset = 5, .events_before = after_commit});
+  scene.expect(Rule::kGroupOffsetLost);
+}
+
 TEST_CASE("a history is written as one event a line") {
   Scene scene;
   scene.send_committed(id_of(3), 0);

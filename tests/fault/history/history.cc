@@ -71,6 +71,14 @@ class Line {
     out_ << "confirmed " << cast_.subscriptions[e.subscription].name << " partition " << e.partition
          << " offsets " << e.first << ".." << e.last;
   }
+  void operator()(const GroupCommitted& e) {
+    out_ << "committed " << cast_.subscriptions[e.group].name << " partition " << e.partition
+         << " offset " << e.offset;
+  }
+  void operator()(const GroupOffsetFetched& e) {
+    out_ << "offset of " << cast_.subscriptions[e.group].name << " partition " << e.partition
+         << " is " << e.offset << " since event " << e.events_before;
+  }
   void operator()(const FaultBegun& e) {
     out_ << "FAULT " << e.fault << ' ' << e.kind << " begun at " << e.at_ms << " ms";
   }

@@ -82,6 +82,19 @@ struct Confirmed {
   std::uint32_t partition = 0;
   Offset first = 0, last = 0;
 };
+// The coordinator has confirmed the commit of a Kafka group.
+struct GroupCommitted {
+  SubscriptionIndex group = 0;
+  std::uint32_t partition = 0;
+  Offset offset = 0;  // the next one to consume
+};
+// The response to a request for the committed offset, sent after `events_before` were recorded.
+struct GroupOffsetFetched {
+  SubscriptionIndex group = 0;
+  std::uint32_t partition = 0;
+  Offset offset = 0;  // 0 if there is none
+  std::uint64_t events_before = 0;
+};
 struct FaultBegun {
   std::uint32_t fault = 0;  // counts from 1
   std::string kind;         // for the table of gaps
@@ -116,9 +129,9 @@ struct Note {
   std::string text;
 };
 
-using Event =
-    std::variant<Sent, Answered, ReadFrom, ReadRecord, ReadEnd, Delivered, PollEmpty, Confirmed,
-                 FaultBegun, Recovery, Healed, RecordSeen, ObserverSeen, Forced, Note>;
+using Event = std::variant<Sent, Answered, ReadFrom, ReadRecord, ReadEnd, Delivered, PollEmpty,
+                           Confirmed, GroupCommitted, GroupOffsetFetched, FaultBegun, Recovery,
+                           Healed, RecordSeen, ObserverSeen, Forced, Note>;
 struct Entry {
   std::uint32_t time_ms = 0;  // since the history began
   Event event;

@@ -40,6 +40,7 @@ struct Stage {
         topic(std::move(topic_name)),
         last_commit_ms(of_run.cast().partitions),
         acknowledged_ends(of_run.cast().partitions),
+        kafka_last_commit_ms(of_run.cast().partitions),
         far_behind(of_run.cast().subscriptions.size()) {}
 
   History& history;
@@ -49,6 +50,9 @@ struct Stage {
   std::atomic<std::uint32_t> producers{0};                 // opened so far; the ids of the history
   std::vector<std::atomic<std::uint32_t>> last_commit_ms;  // by partition, in the history's time
   std::vector<std::atomic<Offset>> acknowledged_ends;      // by partition
+
+  std::vector<std::atomic<std::uint32_t>> kafka_last_commit_ms;  // of the Kafka producers
+  std::atomic<std::uint64_t> kafka_failures{0};  // messages that they reported as failed
 
   // By subscription. Producers take their time meanwhile: one that gets a message at a time would
   // be done long after the last fault.

@@ -1,10 +1,17 @@
 #include "tests/fault/workload/workload.h"
 
+#include <doctest/doctest.h>
+
 #include <algorithm>
+#include <functional>
 #include <utility>
+
+#include "tests/fault/workload/kafka_clients.h"
 
 namespace andyx::test::fault {
 namespace {
+
+constexpr const char* kKafkaGroup = "kafka-group";
 
 struct SubscriptionPlan {
   ConsumerPlan plan;
@@ -94,6 +101,7 @@ Cast cast_of(const WorkloadOptions& options) {
     cast.subscriptions.push_back({plan.plan.subscription, plan.order,
                                   plan.plan.mode == client::SubscriptionMode::kResilient});
   }
+  if (!options.kafka.empty()) cast.subscriptions.push_back({kKafkaGroup, Order::kPartition});
   for (const bool final : {false, true}) {
     for (std::size_t node = 1; node <= options.servers.size(); ++node) {
       cast.readers.push_back(
@@ -108,6 +116,7 @@ Workload::Workload(History& history, WorkloadOptions options, std::uint64_t seed
       stage_(history, options_.client, options_.servers, options_.topic) {
   add_consumers(seed);
   add_producers(seed);
+  if (!options_.kafka.empty()) add_kafka_clients(seed);
   for (std::size_t node = 0; node < options_.servers.size(); ++node) {
     readers_.emplace_back(stage_, options_.servers[node], static_cast<ReaderId>(node),
                           options_.partitions, ++seed);
@@ -133,6 +142,42 @@ void Workload::add_consumers(std::uint64_t& seed) {
   }
 }
 
+void Workload::add_kafka_clients([[maybe_unused]] std::uint64_t& seed) {
+#ifdef ANDYX_HAS_RDKAFKA
+  KafkaProperties producer = options_.kafka;
+  if (options_.acks == client::Acks::kMain) {
+    producer["acks"] = "1";
+  } else {
+    producer["enable.idempotence"] = "true";
+  }
+  for (const char* codec : {"none", "snappy"}) {
+    producer["compression.type"] = codec;
+    kafka_producers_.emplace_back(run_kafka_producer, std::ref(stage_), producer, ++seed);
+  }
+
+  KafkaProperties member = options_.kafka;
+  member["group.id"] = kKafkaGroup;
+  member["auto.offset.reset"] = "earliest";
+  member["enable.auto.commit"] = "false";
+  const auto index = static_cast<SubscriptionIndex>(subscriptions_.size());
+  const Subscription& group = subscriptions_.emplace_back(
+      ConsumerPlan{.subscription = kKafkaGroup}, std::make_unique<Progress>(options_.partitions));
+  for (std::size_t i = 0; i < 2; ++i) {
+    kafka_members_.emplace_back(run_kafka_member, std::ref(stage_), member, index,
+                                static_cast<ConsumerId>(consumers_.size() + i),
+                                std::ref(*group.progress));
+  }
+#else
+  FAIL("this program was built without librdkafka; run tools/setup --test, and configure again");
+#endif
+}
+
+bool Workload::kafka_committed_since(std::uint32_t time_ms) const {
+  return options_.kafka.empty() ||
+         std::ranges::all_of(stage_.kafka_last_commit_ms,
+                             [time_ms](const auto& last) { return last > time_ms; });
+}
+
 bool Workload::committed_since(std::uint32_t time_ms) const {
   for (const auto& last : stage_.last_commit_ms) {
     if (last <= time_ms) return false;
@@ -146,6 +191,7 @@ std::vector<Offset> Workload::acknowledged_ends() const {
 
 void Workload::stop_producers() {
   for (ProducerWorker& producer : producers_) producer.wind_down();
+  kafka_producers_.clear();
   for (ProducerWorker& producer : producers_) producer.stop();
 }
 
@@ -185,6 +231,7 @@ void Workload::stop() {
   stop_producers();
   for (ReaderWorker& reader : readers_) reader.stop();
   for (ConsumerWorker& consumer : consumers_) consumer.stop();
+  kafka_members_.clear();
 }
 
 }  // namespace andyx::test::fault

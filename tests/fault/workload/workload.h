@@ -7,8 +7,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
+#include "tests/fault/cluster/kafka_properties.h"
 #include "tests/fault/workload/consumer_worker.h"
 #include "tests/fault/workload/producer_worker.h"
 #include "tests/fault/workload/reader_worker.h"
@@ -22,6 +24,7 @@ struct WorkloadOptions {
   std::uint32_t partitions = 3;
   std::optional<client::Acks> acks;  // unset: the client's default
   bool light = false;  // few producers and subscriptions, for a topic beside the one that matters
+  KafkaProperties kafka{};  // if not empty, Kafka producers and a Kafka group take part
 };
 
 // Who will take part: to make the history with.
@@ -33,6 +36,9 @@ class Workload {
 
   // Has every partition committed a write that came after this time of the history?
   bool committed_since(std::uint32_t time_ms) const;
+  // Returns whether the Kafka producers, if there are any, have done the same.
+  bool kafka_committed_since(std::uint32_t time_ms) const;
+  std::uint64_t kafka_failures() const { return stage_.kafka_failures; }
   // By partition: behind the last offset that was acknowledged.
   std::vector<Offset> acknowledged_ends() const;
 
@@ -53,6 +59,7 @@ class Workload {
   };
   void add_producers(std::uint64_t& seed);
   void add_consumers(std::uint64_t& seed);
+  void add_kafka_clients(std::uint64_t& seed);
 
   const WorkloadOptions options_;
   Stage stage_;
@@ -61,6 +68,7 @@ class Workload {
   std::deque<ProducerWorker> producers_;
   std::deque<ConsumerWorker> consumers_;
   std::deque<ReaderWorker> readers_;
+  std::vector<std::jthread> kafka_producers_, kafka_members_;
 };
 
 }  // namespace andyx::test::fault
