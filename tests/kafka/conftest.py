@@ -6,6 +6,7 @@
     start_cluster   start_cluster(*options, size=3) starts a cluster for this test
     servers         the Servers object behind these two, which can also return nodes that are not started yet
     module_servers  the same for fixtures that a test file shares
+    clients         starts programs that use the real client libraries
     topic, group    names that no other test uses; nothing is created
 
 If a test fails, the report shows what the nodes logged during it. A node that crashes fails the test.
@@ -17,6 +18,7 @@ from collections.abc import Callable, Generator, Iterator
 
 import pytest
 
+from support.clients import Clients
 from support.nodes import Cluster, Node
 from support.servers import Servers, log_marks
 
@@ -65,6 +67,11 @@ def node(shared_node: Node) -> Node:
 def cluster(shared_cluster: Cluster) -> Cluster:
     shared_cluster.start()
     return shared_cluster
+
+
+@pytest.fixture(scope="session")
+def clients(tmp_path_factory: pytest.TempPathFactory) -> Clients:
+    return Clients(tmp_path_factory.mktemp("programs"))
 
 
 @pytest.fixture

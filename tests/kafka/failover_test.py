@@ -1,0 +1,51 @@
+"""Each client produces and consumes on three nodes while one of them is killed."""
+
+import pytest
+
+from support.clients import CLIENTS, Clients, Process
+from support.groups import committed_offsets, find_coordinator
+from support.ledger import Ledger
+from support.nodes import Cluster
+from support.waiting import wait_for
+
+PARTITIONS = 3
+
+
+def send_until_every_partition_delivers(ledger: Ledger, producer: Process, consumer: Process) -> None:
+    """Keeps the producer busy until the consumer has a record from each partition that was sent after this call."""
+    first = ledger.sent
+
+    def have_delivered() -> bool:
+        ledger.send(producer, 5)
+        return len({record.partition for record in consumer.records() if int(record.value) >= first}) == PARTITIONS
+
+    wait_for(have_delivered, "new records from every partition")
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_nothing_is_lost_or_duplicated_if_the_main_and_coordinator_is_killed(
+    client: str, clients: Clients, cluster: Cluster, topic: str, group: str
+) -> None:
+    cluster.create_topic(topic, PARTITIONS)
+    ledger = Ledger()
+    with (
+        clients.start(client, "produce", cluster.kafka, topic) as producer,
+        clients.start(client, "consume", cluster.kafka, topic, group) as consumer,
+    ):
+        send_until_every_partition_delivers(ledger, producer, consumer)
+        victim = cluster[find_coordinator(cluster[1], group).node_id]
+        if victim.id not in {each["main"] for each in victim.partitions(topic)}:
+            victim.cli("cluster", "elect", topic, "0", "--to", str(victim.id))
+            send_until_every_partition_delivers(ledger, producer, consumer)
+
+        ledger.send(producer, 200)
+        victim.kill()
+        send_until_every_partition_delivers(ledger, producer, consumer)
+
+        producer.finish()
+        consumer.wait_for_values(ledger.sent)
+        consumer.finish()
+        ends = ledger.check(producer.records(), consumer.records())
+
+    assert ends == {each["partition"]: each["committed_offset"] for each in cluster.running().partitions(topic)}
+    assert committed_offsets(cluster.running(), group) == ends

@@ -1,0 +1,134 @@
+"""Runs the programs in programs/, which do the same with each client library.
+
+    produce SERVERS TOPIC                   sends each input line, KEY VALUE, and prints the acknowledged records
+    consume SERVERS TOPIC GROUP [PROTOCOL]  prints records until its input ends, then commits and leaves the group
+    transact SERVERS TOPIC                  sends one record in a transaction
+    share SERVERS TOPIC GROUP               is like consume, but with a share group (only kafka-clients)
+
+A record is printed as PARTITION OFFSET KEY VALUE, and an error ends the program with status 1. The clients
+have their default settings, except that producers are idempotent and new groups start at the earliest offset.
+"""
+
+import functools
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple, Self
+
+from support import packages
+from support.waiting import PATIENCE_S, wait_for
+
+PROGRAMS = Path(__file__).resolve().parents[1] / "programs"
+CLIENTS = ("confluent-kafka", "kafka-python", "franz-go", "kafka-clients", "kafkajs", "kcat")
+
+
+class Record(NamedTuple):
+    partition: int
+    offset: int
+    key: str
+    value: str
+
+
+class Process:
+    """A running client. If the `with` block is left by an exception, its error output is printed."""
+
+    def __init__(self, command: Sequence[str | Path], *, ends_with_input: bool = True, **environment: str) -> None:
+        self._ends_with_input = ends_with_input
+        self._directory = tempfile.TemporaryDirectory()
+        self._output = Path(self._directory.name, "output")
+        self._errors = Path(self._directory.name, "errors")
+        with self._output.open("w") as output, self._errors.open("w") as errors:
+            self._process = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=output, stderr=errors, bufsize=0, env=os.environ | environment
+            )
+
+    def write(self, text: str) -> None:
+        assert self._process.stdin
+        self._process.stdin.write(text.encode())
+
+    def output(self) -> str:
+        return self._output.read_text()
+
+    def errors(self) -> str:
+        return self._errors.read_text()
+
+    def records(self) -> list[Record]:
+        """Returns the records that it has printed so far. Fails if it has exited with an error."""
+        assert self._process.poll() in (None, 0), "the client has failed"
+        lines = (line.split() for line in self.output().split("\n")[:-1])
+        return [Record(int(partition), int(offset), key, value) for partition, offset, key, value in lines]
+
+    def wait_for_values(self, count: int) -> None:
+        wait_for(lambda: len({record.value for record in self.records()}) >= count, f"{count} different records")
+
+    def wait(self) -> int:
+        """Waits until it exits by itself, and returns its status."""
+        return self._process.wait(PATIENCE_S)
+
+    def finish(self) -> None:
+        """Ends its input, and waits until it has exited successfully."""
+        assert self._process.stdin
+        self._process.stdin.close()
+        if not self._ends_with_input:
+            self._process.terminate()
+        assert self.wait() == 0
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, exception: object, *_: object) -> None:
+        with self._process:
+            self._process.kill()
+        if exception:
+            print(self._process.args, self.errors()[-4000:], sep="\n")
+        self._directory.cleanup()
+
+
+class Clients:
+    """Starts the programs, and compiles each into `directory` when it is first needed."""
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+
+    def start(self, client: str, *arguments: str) -> Process:
+        match client:
+            case "confluent-kafka" | "kafka-python":
+                return Process([sys.executable, PROGRAMS / f"python/with_{client.replace('-', '_')}.py", *arguments])
+            case "franz-go":
+                return Process([self._franz, *arguments])
+            case "kafka-clients":
+                return Process([*self.java, "Client", *arguments])
+            case "kafkajs":
+                command = [packages.program("node"), str(PROGRAMS / "kafkajs/main.js"), *arguments]
+                return Process(command, NODE_PATH=str(packages.node_modules()), KAFKAJS_NO_PARTITIONER_WARNING="1")
+        assert client == "kcat"
+        return _start_kcat(*arguments)
+
+    @functools.cached_property
+    def java(self) -> list[str]:
+        """The command that runs a class of programs/java or of Kafka."""
+        path = f"{packages.java_jars()}/*:{self._directory}"
+        quick_start = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+        javac = [packages.program("javac"), *(f"-J{option}" for option in quick_start), "-proc:none"]
+        subprocess.run([*javac, "-cp", path, "-d", self._directory, *PROGRAMS.glob("java/*.java")], check=True)
+        return [packages.program("java"), *quick_start, "-cp", path]
+
+    @functools.cached_property
+    def _franz(self) -> Path:
+        go = packages.program(packages.location("--go"))
+        program = self._directory / "franz"
+        subprocess.run([go, "build", "-buildvcs=false", "-o", program], cwd=PROGRAMS / "franz", check=True)
+        return program
+
+
+def _start_kcat(command: str, servers: str, topic: str, group: str = "") -> Process:
+    """Starts kcat itself. As a producer, it prints no records."""
+    kcat = [packages.program("kcat"), "-F", os.devnull, "-b", servers]
+    if command == "consume":
+        options = ["-G", group, "-X", "auto.offset.reset=earliest", "-u", "-f", "%p %o %k %s\n"]
+        return Process([*kcat, *options, topic], ends_with_input=False)
+    setting = f"transactional.id={topic}" if command == "transact" else "enable.idempotence=true"
+    return Process([*kcat, "-P", "-t", topic, "-K", " ", "-X", setting])
