@@ -92,6 +92,7 @@ Result<CursorLog::Content> CursorLog::read(storage::StorageShard& shard, Partiti
       if (record->covered != 0) content.snapshot = record->covered;
       content.expired_dead_letters =
           std::max(content.expired_dead_letters, record->expired_dead_letters);
+      content.log_start = std::max(content.log_start, record->log_start);
       changes.insert(changes.end(), std::make_move_iterator(record->changes.begin()),
                      std::make_move_iterator(record->changes.end()));
     }
@@ -172,6 +173,11 @@ void CursorLog::stand_down(const Error& reason) {
 void CursorLog::serving_begins_here(std::optional<Offset> snapshot) {
   last_snapshot_ = snapshot;
   snapshot_due_ = old_snapshot_;
+  // After an unclean election, later epochs may have reused deleted offsets for new messages.
+  const LocalCopy& messages = partition_.replicated_log(false).copy();
+  partition_.advance_start(
+      std::min(log_start_.offset, messages.epochs.end_through(log_start_.epoch, messages.end)),
+      true);
   if (!idle()) schedule();
 }
 
@@ -229,6 +235,11 @@ void CursorLog::set_expired_dead_letters(ExpiredDeadLetters total) {
   expired_dead_letters_ = total;
   record_due_ = true;
   schedule();
+}
+
+void CursorLog::record_log_start(Confirmed confirmed) {
+  log_start_ = {partition_.core().epoch(), partition_.core().start_offset()};
+  prove_main(std::move(confirmed));
 }
 
 void CursorLog::prove_main(Confirmed confirmed) {
@@ -321,7 +332,8 @@ void CursorLog::add_record(std::span<const CursorChange> changes, protocol::Acks
                            std::vector<storage::StatePut>& puts, Offset snapshot) {
   const TimeUs now_us = net::wall_time_us();
   told_due_ = partition_.due_index().removed_to();
-  const auto payload = encode_cursor_record(changes, told_due_, snapshot, expired_dead_letters_);
+  const auto payload =
+      encode_cursor_record(changes, told_due_, snapshot, expired_dead_letters_, log_start_);
   batch::BatchBuilder builder;
   const auto added =
       builder.add({.payload = {reinterpret_cast<const char*>(payload.data()), payload.size()},

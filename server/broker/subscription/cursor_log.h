@@ -41,6 +41,7 @@ class CursorLog final : private ReplicatedLog::Owner {
     bool lost = false;                  // some records are damaged, or gone for good
     std::optional<Offset> heals_at;     // the first that another copy may have
     ExpiredDeadLetters expired_dead_letters{};
+    RecordedLogStart log_start{};
   };
   // What it says. Any thread, blocks.
   static Result<Content> read(storage::StorageShard& shard, PartitionId id);
@@ -51,6 +52,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   bool loaded() const { return content_.has_value(); }
   Content take_content() {
     expired_dead_letters_ = content_->expired_dead_letters;
+    log_start_ = content_->log_start;
     return *std::exchange(content_, std::nullopt);
   }
 
@@ -82,6 +84,9 @@ class CursorLog final : private ReplicatedLog::Owner {
   // Every record carries this total, so that it survives restarts and failovers.
   ExpiredDeadLetters expired_dead_letters() const { return expired_dead_letters_; }
   void set_expired_dead_letters(ExpiredDeadLetters total);
+  // Makes the partition's current start offset durable on the in-sync set. Every later record
+  // carries it too, and a main applies it before it serves, so deleted messages cannot reappear.
+  void record_log_start(Confirmed confirmed);
 
   // `confirmed` when the whole in-sync set holds a record that is written for it: so no other node
   // was main until now.
@@ -166,6 +171,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   bool scheduled_ = false;
   std::optional<Error> closed_;
   ExpiredDeadLetters expired_dead_letters_;
+  RecordedLogStart log_start_;
 };
 
 }  // namespace andyx::server

@@ -140,7 +140,8 @@ std::size_t change_bytes(const CursorChange& change) {
 
 std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> changes,
                                                DueKey due_removed, Offset covered,
-                                               ExpiredDeadLetters expired) {
+                                               ExpiredDeadLetters expired,
+                                               RecordedLogStart log_start) {
   std::size_t bytes = kChangeOverheadBytes;
   for (const CursorChange& change : changes) bytes += change_bytes(change);
   flatbuffers::FlatBufferBuilder builder(bytes);
@@ -170,7 +171,8 @@ std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> cha
   const wire::DueKey removed(due_removed.at_us, due_removed.offset);
   builder.Finish(wire::CreateCursorRecord(builder, kVersion, covered, builder.CreateVector(tables),
                                           due_removed == DueKey{} ? nullptr : &removed,
-                                          expired.count, expired.end));
+                                          expired.count, expired.end, log_start.offset,
+                                          log_start.epoch));
   return {builder.GetBufferPointer(), builder.GetBufferPointer() + builder.GetSize()};
 }
 
@@ -188,6 +190,7 @@ Result<CursorRecord> decode_cursor_record(ByteSpan bytes) {
     decoded.due_removed = {removed->at_us(), removed->offset()};
   decoded.expired_dead_letters = {record->expired_dead_letters(),
                                   record->expired_dead_letters_end()};
+  decoded.log_start = {record->log_start_epoch(), record->log_start()};
   decoded.changes.reserve(record->changes()->size());
   for (const wire::CursorChange* from : *record->changes()) {
     auto change = read_change(*from);

@@ -65,6 +65,14 @@ struct ExpiredDeadLetters {
   auto operator<=>(const ExpiredDeadLetters&) const = default;
 };
 
+// The start offset of the partition after a deletion, and the main epoch in which it took place.
+struct RecordedLogStart {
+  MainEpoch epoch = 0;
+  Offset offset = 0;
+
+  auto operator<=>(const RecordedLogStart&) const = default;
+};
+
 // One record may carry changes of many subscriptions of the partition, in order; change_bytes()
 // tells what each adds. A single change always fits into limits::kMaxMessageBytes; to ensure that,
 // reasons beyond the first 128 KiB of a change are stored as kDefaultDeadReason.
@@ -73,7 +81,8 @@ struct ExpiredDeadLetters {
 // records are durable. `covered`: of the last record of a snapshot, where that begins.
 std::vector<std::uint8_t> encode_cursor_record(std::span<const CursorChange> changes,
                                                DueKey due_removed = {}, Offset covered = 0,
-                                               ExpiredDeadLetters expired = {});
+                                               ExpiredDeadLetters expired = {},
+                                               RecordedLogStart log_start = {});
 std::size_t change_bytes(const CursorChange& change);  // upper bound of its share of a record
 
 struct CursorRecord {
@@ -81,6 +90,7 @@ struct CursorRecord {
   DueKey due_removed;
   std::vector<CursorChange> changes;
   ExpiredDeadLetters expired_dead_letters{};
+  RecordedLogStart log_start{};
 };
 Result<CursorRecord> decode_cursor_record(ByteSpan bytes);  // kCorrupt
 
