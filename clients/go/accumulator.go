@@ -49,21 +49,23 @@ type accumulator struct {
 	inCallback func() bool          // whether the caller is in one of the producer
 	now        func() time.Duration // of a steady clock
 
-	mutex    sync.Mutex
-	slots    []accumulatorSlot // by partition; their number only grows
-	sealed   []sealedBatch     // not yet taken
-	turns    partitionTurns    // of messages without a key
-	unsealed []uint32          // partitions that may have an open batch
-	window   sendWindow
-	inFlight int // batches of all partitions that are sealed and not answered
-	lingers  bool
-	closed   *Error
-	failed   *Error // for good: fenced, or its place can't be had again
-	first    *Error // since the last flush
-	stats    ProducerStats
-	untold   int // bytes that are answered, and whose callbacks have not been called yet
-	maxBytes int // of a message of the topic; 0: not known
-	maxBatch int // bytes; 0: not known
+	mutex        sync.Mutex
+	slots        []accumulatorSlot // by partition; their number only grows
+	sealed       []sealedBatch     // not yet taken
+	turns        partitionTurns    // of messages without a key
+	unsealed     []uint32          // partitions that may have an open batch
+	window       sendWindow
+	inFlight     int // batches of all partitions that are sealed and not answered
+	lingers      bool
+	closed       *Error
+	failed       *Error // for good: fenced, or its place can't be had again
+	first        *Error // since the last flush
+	stats        ProducerStats
+	untold       int // bytes that are answered, and whose callbacks have not been called yet
+	maxBytes     int // of a message of the topic; 0: not known
+	partitioner  batch.Partitioner
+	acceptsNulls bool
+	maxBatch     int // bytes; 0: not known
 
 	changed chan struct{} // closed when something has, while somebody waits
 	waiters int
@@ -112,6 +114,9 @@ func (a *accumulator) add(ctx context.Context, m *OutMessage, done func(Delivere
 		if size := m.sizeBytes(); size > a.maxBytes {
 			return fail(ErrMessageTooLarge, "the message has %d bytes, but the topic's limit is %d", size, a.maxBytes)
 		}
+	}
+	if !a.acceptsNulls && m.hasNulls() {
+		return needsNewerServer("a null payload or header value")
 	}
 	partition, err := a.partitionFor(m)
 	if err != nil {
@@ -265,6 +270,12 @@ func (a *accumulator) tellWaiters() {
 	}
 }
 
+func (a *accumulator) setTopicFeatures(partitioner batch.Partitioner, acceptsNulls bool) {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.partitioner, a.acceptsNulls = partitioner, acceptsNulls
+}
+
 func (a *accumulator) partitionFor(m *OutMessage) (uint32, *Error) {
 	count := uint32(len(a.slots))
 	if m.Partition.number != 0 {
@@ -274,7 +285,7 @@ func (a *accumulator) partitionFor(m *OutMessage) (uint32, *Error) {
 		return 0, fail(ErrUnknownPartition, "%s has no partition %d; the last one is %d", a.topic, m.Partition.number-1, count-1)
 	}
 	if m.Key != nil {
-		return batch.PartitionOfKey(m.Key, count), nil
+		return a.partitioner.PartitionOf(m.Key, count), nil
 	}
 	return a.nextInTurn(), nil
 }

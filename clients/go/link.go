@@ -251,7 +251,7 @@ func (l *link) open(ctx context.Context, clusterID string) (*conn, *wire.HelloRe
 		id++
 		return c.ask(id, request)
 	}
-	reply, err := ask(wire.Ask(protocol.BodyHello, uint16(1), uint16(2), options.Name, Version, clusterID,
+	reply, err := ask(wire.Ask(protocol.BodyHello, uint16(1), uint16(3), options.Name, Version, clusterID,
 		nil, nil, nil, nil, options.FrontDoor || l.core.byPath))
 	if err != nil {
 		return refuse(err)

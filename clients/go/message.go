@@ -20,7 +20,7 @@ type Message struct {
 	AppendTimeUs     int64  // when the server appended the message
 	DeliverAtUs      int64  // the earliest delivery time; 0 if the message was not delayed
 	Key              []byte // nil if the message has no key
-	Payload          []byte
+	Payload          []byte // see IsNull
 	Headers          []Header
 	DeliveryCount    uint32 // 1 plus the number of failed deliveries
 	FirstDeliveredUs int64  // the server's time of the first delivery; 0 unless redelivered

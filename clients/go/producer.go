@@ -115,7 +115,7 @@ func (o *ProducerOptions) complete() *Error {
 // Header is a name and a value attached to a message. Headers keep their order, and names can repeat.
 type Header struct {
 	Name  string
-	Value []byte
+	Value []byte // can be Null
 }
 
 // FixedPartition is an explicit choice of partition; see ToPartition. The zero value makes no choice.
@@ -129,7 +129,7 @@ type OutMessage struct {
 	// Key selects the partition: messages with the same key go to the same partition, in order. Nil means no key;
 	// an empty slice is a key.
 	Key         []byte
-	Payload     []byte
+	Payload     []byte // nil is sent as empty; see Null
 	Headers     []Header
 	TimeUs      int64 // the timestamp in microseconds since the Unix epoch; 0 means now
 	DeliverAtUs int64 // the earliest delivery time, at most 366 days ahead; 0 means no delay
@@ -718,6 +718,7 @@ func (p *producerImpl) refreshed(topic *wire.TopicMetadata) {
 		}
 	}
 	p.accumulator.setMaxMessageBytes(int(topic.MaxMessageBytes))
+	p.accumulator.setTopicFeatures(batch.Partitioner(topic.Partitioner), topic.AcceptsNulls)
 	p.ignoresIDs.Store(topic.DedupWindowMs == 0)
 	p.obeyFrames()
 	p.grow(len(topic.Partitions))

@@ -116,10 +116,13 @@ func TestTopicNames(t *testing.T) {
 		"andyx://orders":         "",
 		"a/b":                    "",
 		"":                       "",
-		".hidden":                "",
+		".hidden":                "default/default/default/.hidden",
+		"..":                     "",
+		".a/b/c/d":               "",
+		strings.Repeat("x", 249): "default/default/default/" + strings.Repeat("x", 249),
 		"no good name":           "",
 		"a//c/d":                 "",
-		strings.Repeat("x", 129): "",
+		strings.Repeat("x", 250): "",
 	} {
 		path, err := topicPath(name)
 		if path != want || (want == "") != (err != nil) {

@@ -32,7 +32,9 @@ void append_headers(std::string& out, std::span<const client::Header> headers, b
     first = false;
     tools::append_json_string(out, headers[i].name);
     out += ':';
-    if (utf8) {
+    if (client::is_null(headers[i].value)) {
+      out += "null";
+    } else if (utf8) {
       tools::append_json_string(out, headers[i].value);
     } else {
       out += '"';
@@ -41,6 +43,37 @@ void append_headers(std::string& out, std::span<const client::Header> headers, b
     }
   }
   if (!first) out += '}';
+}
+
+void append_nullable(std::string& out, std::string_view name, std::string_view bytes) {
+  if (client::is_null(bytes)) {
+    out.append("\"").append(name).append("\":null");
+  } else {
+    tools::append_json_bytes(out, name, bytes);
+  }
+}
+
+// Returns whether "headers" followed by "headers_base64" would lose a header or change the order.
+bool needs_header_list(std::span<const client::Header> headers) {
+  bool after_binary = false;
+  for (std::size_t i = 0; i < headers.size(); ++i) {
+    const bool is_binary = !tools::is_utf8(headers[i].value);
+    if ((after_binary && !is_binary) || !is_last_of_its_name(headers, i)) return true;
+    after_binary = is_binary;
+  }
+  return false;
+}
+
+void append_header_list(std::string& out, std::span<const client::Header> headers) {
+  out += ",\"header_list\":[";
+  for (const client::Header& header : headers) {
+    out += "{\"name\":";
+    tools::append_json_string(out, header.name);
+    out += ',';
+    append_nullable(out, "value", header.value);
+    out += "},";
+  }
+  out.back() = ']';
 }
 
 void append_escaped(std::string& out, std::string_view text) {
@@ -90,9 +123,10 @@ void append_json(std::string& out, const client::Message& message, std::string_v
   if (!message.headers.empty()) {
     append_headers(out, message.headers, true);
     append_headers(out, message.headers, false);
+    if (needs_header_list(message.headers)) append_header_list(out, message.headers);
   }
   out += ',';
-  tools::append_json_bytes(out, "payload", message.payload);
+  append_nullable(out, "payload", message.payload);
   out += '}';
 }
 
@@ -118,6 +152,7 @@ void append_message(std::string& out, Print print, const client::Message& messag
         out += "\\N";
       }
       out += '\t';
+      if (client::is_null(message.payload)) out += "\\N";
       append_escaped(out, message.payload);
       break;
     case Print::kJson:

@@ -16,6 +16,7 @@ enum class Print : std::uint8_t { kValue, kKeyValue, kTsv, kJson };
 //   key-value  key, TAB, payload; the payload alone for a message without a key
 //   tsv        the same with \t, \n, \r and \\ escaped, and \N, TAB in front of a message without a
 //              key: one line for each message, that parse_tsv_message takes apart again
+//              (a null payload is \N too)
 //   json       the object that docs/reference/command-line.md describes
 // A `topic` that is not empty is said, too: before a TAB in front of the line, or in the object.
 void append_message(std::string& out, Print print, const client::Message& message,

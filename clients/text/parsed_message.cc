@@ -32,17 +32,19 @@ std::optional<std::string> from_base64(std::string_view text) {
   return bytes;
 }
 
-// `text` or `base64` of a JSON value; what it stands for.
+// `text` or `base64` of a JSON value; what it stands for. Returns nothing for null.
 template <typename ParsedJson>
-Result<std::string> bytes_of(const ParsedJson& value, const std::string& name, bool base64) {
-  if (!value.is_string()) return unfit_line("\"" + name + "\" must be a string");
+Result<std::optional<std::string>> bytes_of(const ParsedJson& value, const std::string& name,
+                                            bool base64) {
+  if (value.is_null()) return std::nullopt;
+  if (!value.is_string()) return unfit_line("\"" + name + "\" must be a string or null");
   if (!base64) return value.template get<std::string>();
   auto bytes = from_base64(value.template get_ref<const std::string&>());
   if (!bytes) return unfit_line("\"" + name + "\" is not valid base64");
   return std::move(*bytes);
 }
 
-// `name`, or `name_base64`; nothing when neither is there.
+// `name`, or `name_base64`; nothing if both are absent or null.
 template <typename ParsedJson>
 Result<std::optional<std::string>> find_bytes(const ParsedJson& object, const std::string& name) {
   for (const bool base64 : {false, true}) {
@@ -50,14 +52,36 @@ Result<std::optional<std::string>> find_bytes(const ParsedJson& object, const st
     const auto found = object.find(full);
     if (found == object.end()) continue;
     auto bytes = bytes_of(*found, full, base64);
-    if (!bytes) return std::unexpected(bytes.error());
-    return std::move(*bytes);
+    if (!bytes || *bytes) return bytes;
   }
   return std::nullopt;
 }
 
 template <typename ParsedJson>
+bool has_bytes(const ParsedJson& object, const std::string& name) {
+  return object.contains(name) || object.contains(name + "_base64");
+}
+
+template <typename ParsedJson>
+Status parse_header_list(const ParsedJson& list, ParsedMessage& message) {
+  const auto is_header = [](const ParsedJson& entry) {
+    return entry.contains("name") && entry.at("name").is_string() && has_bytes(entry, "value");
+  };
+  if (!list.is_array() || !std::all_of(list.begin(), list.end(), is_header)) {
+    return unfit_line(
+        R"("header_list" must be an array of objects with "name" and "value" or "value_base64")");
+  }
+  for (const ParsedJson& entry : list) {
+    auto value = find_bytes(entry, "value");
+    if (!value) return std::unexpected(value.error());
+    message.headers.emplace_back(entry.at("name").template get<std::string>(), std::move(*value));
+  }
+  return {};
+}
+
+template <typename ParsedJson>
 Status find_headers(const ParsedJson& object, ParsedMessage& message) {
+  if (object.contains("header_list")) return parse_header_list(object.at("header_list"), message);
   for (const bool base64 : {false, true}) {
     const std::string name = base64 ? "headers_base64" : "headers";
     const auto found = object.find(name);
@@ -79,7 +103,8 @@ Result<TimeUs> find_time(const ParsedJson& object, const std::string& name) {
   if (found == object.end()) return 0;
   if (!found->is_string())
     return unfit_line("\"" + name + "\" must be a string that contains a time");
-  auto time = tools::parse_time(found->template get_ref<const std::string&>(), net::wall_time_us());
+  const auto parse = name == "time" ? tools::parse_message_time : tools::parse_time;
+  auto time = parse(found->template get_ref<const std::string&>(), net::wall_time_us());
   if (!time) time.error().message = "\"" + name + "\": " + time.error().message;
   return time;
 }
@@ -101,7 +126,8 @@ Result<std::string> unescape_field(std::string_view text) {
     } else if (kind == '\\') {
       out += '\\';
     } else {
-      return unfit_line("a backslash must start one of \\t \\n \\r \\\\, or \\N for a missing key");
+      return unfit_line(
+          "a backslash must start one of \\t \\n \\r \\\\, or \\N for a missing key or a null payload");
     }
     text.remove_prefix(1);
   }
@@ -131,11 +157,11 @@ Result<ParsedMessage> message_of(const ParsedJson& object) {
   ParsedMessage message;
   auto payload = find_bytes(object, "payload");
   if (!payload) return std::unexpected(payload.error());
-  if (!*payload) {
+  if (!has_bytes(object, "payload")) {
     return unfit_line(R"(no "payload" or "payload_base64" field in the JSON object; )"
                       R"(the expected form is {"key":"optional","payload":"text"})");
   }
-  message.payload = std::move(**payload);
+  message.payload = std::move(*payload);
   auto key = find_bytes(object, "key");
   if (!key) return std::unexpected(key.error());
   message.key = std::move(*key);
@@ -168,6 +194,7 @@ Result<ParsedMessage> parse_tsv_message(std::string_view line) {
     if (!bytes) return std::unexpected(bytes.error());
     message.key = std::move(*bytes);
   }
+  if (line.substr(tab + 1) == "\\N") return message;
   auto payload = unescape_field(line.substr(tab + 1));
   if (!payload) return std::unexpected(payload.error());
   message.payload = std::move(*payload);

@@ -16,10 +16,10 @@ namespace andyx::cli {
 
 struct ParsedMessage {
   std::optional<std::string> key;
-  std::string payload;
-  std::vector<std::pair<std::string, std::string>> headers;
-  TimeUs time_us = 0;        // 0: not given
-  TimeUs deliver_at_us = 0;  // 0: not given
+  std::optional<std::string> payload;                                       // nothing: null
+  std::vector<std::pair<std::string, std::optional<std::string>>> headers;  // likewise
+  TimeUs time_us = 0;                                                       // 0: not given
+  TimeUs deliver_at_us = 0;                                                 // 0: not given
 };
 
 // The object that docs/reference/command-line.md describes. What the server decides (partition,

@@ -1,5 +1,6 @@
 #include "clients/text/time_text.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <chrono>
@@ -10,7 +11,8 @@ namespace andyx::tools {
 namespace {
 
 constexpr std::int64_t kSecondUs = 1'000'000;
-constexpr TimeUs kLatestUs = 253'402'300'799'999'999;  // 9999-12-31T23:59:59.999999Z
+constexpr TimeUs kEarliestUs = -62'167'219'200'000'000;  // 0000-01-01T00:00:00Z
+constexpr TimeUs kLatestUs = 253'402'300'799'999'999;    // 9999-12-31T23:59:59.999999Z
 
 std::unexpected<Error> bad_time(std::string_view text, std::string_view why) {
   return fail(ErrorCode::kBadArgument,
@@ -138,7 +140,15 @@ Result<TimeUs> parse_time(std::string_view text, TimeUs now_us) {
   return relative ? parse_relative(text, now_us) : parse_rfc3339(text);
 }
 
+Result<TimeUs> parse_message_time(std::string_view text, TimeUs now_us) {
+  constexpr TimeUs kNoTimestampUs = -1'000;
+  if (text == "1969-12-31T23:59:59.999000Z") return kNoTimestampUs;
+  return parse_time(text, now_us);
+}
+
 void append_time(std::string& out, TimeUs time_us) {
+  // A producer can set any timestamp, but RFC 3339 has four digits for the year.
+  time_us = std::clamp(time_us, kEarliestUs, kLatestUs);
   const std::chrono::sys_time<std::chrono::microseconds> time{std::chrono::microseconds{time_us}};
   const auto day = std::chrono::floor<std::chrono::days>(time);
   const std::chrono::year_month_day date{day};

@@ -12,6 +12,9 @@ namespace andyx::tools {
 // RFC 3339 (`2024-03-01T12:30:00.25+01:00`, `…Z`), or a time before or after now: `-30s`, `-15m`,
 // `-1h`, `-2d`, `-1w`, `+500ms`. kBadArgument with the accepted forms otherwise.
 Result<TimeUs> parse_time(std::string_view text, TimeUs now_us);
+// Parses the timestamp of a message. Unlike parse_time(), it also accepts the text that
+// append_time() writes for the Kafka timestamp -1, which means "none".
+Result<TimeUs> parse_message_time(std::string_view text, TimeUs now_us);
 
 // `2024-03-01T11:30:00.250000Z`: always UTC, always six digits, so that texts sort as times do.
 std::string format_time(TimeUs time_us);

@@ -269,6 +269,7 @@ Response fetch_one(Caller& caller, const Request& request) {
   const MemoryCharge decompressed = caller.workers().memory.charge(
       MemoryKind::kDecompressed, read->messages.decompressed_bytes());
   Response response{.type = "application/octet-stream", .body = std::string(message.payload)};
+  if (client::is_null(message.payload)) response.fields.emplace_back("Andyx-Payload", "null");
   if (message.key) add_field(response.fields, "Andyx-Key", *message.key);
   for (const client::Header& header : message.headers) {
     const bool is_name = !header.name.empty() && std::ranges::all_of(header.name, [](char c) {

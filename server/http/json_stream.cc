@@ -151,7 +151,7 @@ class ValueParser final : public nlohmann::json::json_sax_t {
     return std::move(status_);
   }
 
-  bool null() override { return emit(Kind::kOther); }
+  bool null() override { return emit(Kind::kNull); }
   bool boolean(bool) override { return emit(Kind::kOther); }
   bool number_integer(number_integer_t) override { return emit(Kind::kOther); }
   bool number_unsigned(number_unsigned_t) override { return emit(Kind::kOther); }

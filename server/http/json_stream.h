@@ -22,7 +22,7 @@ struct JsonString {
 };
 
 struct JsonEvent {
-  enum class Kind : std::uint8_t { kObject, kArray, kEnd, kName, kString, kOther };
+  enum class Kind : std::uint8_t { kObject, kArray, kEnd, kName, kString, kNull, kOther };
 
   Kind kind{};
   std::size_t depth = 0;  // the number of enclosing objects and arrays

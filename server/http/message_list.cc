@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -17,7 +18,7 @@ namespace andyx::server::http {
 namespace {
 
 constexpr std::size_t kMostMessages = 100'000;
-constexpr std::size_t kMaxEventsPerMessage = 8 * std::size_t{limits::kMaxHeadersPerMessage};
+constexpr std::size_t kMaxEventsPerMessage = 12 * std::size_t{limits::kMaxHeadersPerMessage};
 constexpr std::size_t kMaxTimeBytes = 256;
 
 std::unexpected<Error> unfit(std::string message) {
@@ -25,7 +26,8 @@ std::unexpected<Error> unfit(std::string message) {
 }
 
 // ---- The packed form: for each message its two times, whether it has a key, and its number of
-// headers; then the key, the headers and the payload, each preceded by its size.
+// headers; then the key, the headers and the payload, each preceded by its size plus one, or by 0
+// if it is null.
 
 void pack_number(std::string& out, std::uint64_t number) {
   std::array<std::uint8_t, batch::kMaxVarintBytes> bytes{};
@@ -41,15 +43,17 @@ void pack_head(std::string& out, TimeUs time_us, TimeUs deliver_at_us, bool has_
   pack_number(out, headers);
 }
 
+void pack_null(std::string& out) { pack_number(out, 0); }
+
 // Inserts the size of everything from `begin` on before it.
 void pack_size(std::string& out, std::size_t begin) {
   std::string size;
-  pack_number(size, out.size() - begin);
+  pack_number(size, out.size() - begin + 1);
   out.insert(begin, size);
 }
 
 void pack_bytes(std::string& out, std::string_view bytes) {
-  pack_number(out, bytes.size());
+  pack_number(out, bytes.size() + 1);
   out += bytes;
 }
 
@@ -61,7 +65,9 @@ std::uint64_t unpack_number(std::string_view& rest) {
 }
 
 std::string_view unpack_bytes(std::string_view& rest) {
-  const std::size_t size = unpack_number(rest);
+  const std::size_t size_plus_one = unpack_number(rest);
+  if (size_plus_one == 0) return client::kNull;
+  const std::size_t size = size_plus_one - 1;
   return std::exchange(rest, rest.substr(size)).substr(0, size);
 }
 
@@ -86,10 +92,12 @@ struct JsonMessage {
   struct Header {
     bool base64 = false;
     std::string name;
-    JsonString value;
+    std::optional<JsonString> value{};  // nothing: null
   };
   std::optional<JsonString> payload, payload_base64, key, key_base64, time, deliver_at;
+  bool null_payload = false;
   std::vector<Header> headers;
+  std::optional<std::vector<Header>> header_list;  // replaces `headers`
 };
 
 struct MessageField {
@@ -107,6 +115,7 @@ constexpr auto kMessageFields = std::to_array<MessageField>({
     {"deliver_at", &JsonMessage::deliver_at},
     {"headers"},
     {"headers_base64"},
+    {"header_list"},
     {"topic"},
     {"partition"},
     {"offset"},
@@ -133,6 +142,7 @@ class MessagePacker {
     if (++events_ > kMaxEventsPerMessage) return invalid("the message has too many values");
     if (event.depth == message_depth_ + 1)
       return event.kind == Kind::kName ? select_field(event.string) : set_field(event);
+    if (in_header_list()) return add_to_header_list(event);
     return in_headers() ? add_header(event) : Status{};
   }
 
@@ -140,6 +150,7 @@ class MessagePacker {
   using Kind = JsonEvent::Kind;
 
   bool in_headers() const { return field_->name.starts_with("headers"); }
+  bool in_header_list() const { return field_->name == "header_list"; }
 
   std::unexpected<Error> invalid(const std::string& why, std::string remedy = {}) const {
     return fail(ErrorCode::kBadArgument, "message " + std::to_string(count_ + 1) + ": " + why,
@@ -166,13 +177,21 @@ class MessagePacker {
     const std::string name = literal.text();
     field_ = std::ranges::find(kMessageFields, name, &MessageField::name);
     if (field_ != kMessageFields.end()) return {};
-    return invalid("unknown field '" + name + "'",
-                   "Use the fields payload, key, headers, time and deliver_at. For binary data, "
-                   "use payload_base64, key_base64 and headers_base64.");
+    return invalid(
+        "unknown field '" + name + "'",
+        "Use the fields payload, key, headers, header_list, time and deliver_at. For binary data, "
+        "use payload_base64, key_base64 and headers_base64.");
   }
 
   Status set_field(const JsonEvent& event) {
-    if (field_->string != nullptr) {
+    if (event.kind == Kind::kNull && field_->name.starts_with("payload")) {
+      message_.null_payload = true;
+    } else if (event.kind == Kind::kNull && field_->name.starts_with("key")) {
+      message_.*field_->string = std::nullopt;
+    } else if (in_header_list()) {
+      if (event.kind != Kind::kArray && event.kind != Kind::kEnd) return invalid_header_list();
+      if (event.kind == Kind::kArray) message_.header_list.emplace();
+    } else if (field_->string != nullptr) {
       if (event.kind != Kind::kString) return invalid_field(field_->name, "must be a string");
       message_.*field_->string = event.string;
     } else if (in_headers() && event.kind != Kind::kObject && event.kind != Kind::kEnd) {
@@ -187,12 +206,55 @@ class MessagePacker {
       headers.back().value = event.string;
       return {};
     }
-    if (event.kind != Kind::kName) return invalid_field(headers.back().name, "must be a string");
-    if (headers.size() == limits::kMaxHeadersPerMessage) {
-      return invalid("the message has more than " + std::to_string(headers.size()) + " headers",
-                     "Use fewer headers, or move the data into the payload.");
-    }
+    if (event.kind == Kind::kNull) return {};
+    if (event.kind != Kind::kName)
+      return invalid_field(headers.back().name, "must be a string or null");
     headers.push_back({.base64 = field_->name != "headers", .name = event.string.text()});
+    return check_last(headers);
+  }
+
+  std::unexpected<Error> invalid_header_list() const {
+    return invalid_field(
+        "header_list", R"(must be an array of objects with "name" and "value" or "value_base64")");
+  }
+
+  Status add_to_header_list(const JsonEvent& event) {
+    if (event.depth == message_depth_ + 2) {
+      if (event.kind == Kind::kObject) {
+        entry_ = {};
+        return {};
+      }
+      if (event.kind != Kind::kEnd || !entry_.has_name || !entry_.has_value)
+        return invalid_header_list();
+      auto& headers = message_.header_list ? *message_.header_list : message_.header_list.emplace();
+      headers.push_back(std::move(entry_.header));
+      return check_last(headers);
+    }
+    const bool is_value = entry_.field == "value" || entry_.field == "value_base64";
+    if (event.kind == Kind::kName) {
+      entry_.field = event.string.text();
+    } else if (event.kind == Kind::kString && entry_.field == "name") {
+      entry_.has_name = true;
+      entry_.header.name = event.string.text();
+    } else if (event.kind == Kind::kString && is_value) {
+      entry_.has_value = true;
+      entry_.header.base64 = entry_.field != "value";
+      entry_.header.value = event.string;
+    } else if (event.kind == Kind::kNull && is_value) {
+      entry_.has_value = true;
+    } else {
+      return invalid_header_list();
+    }
+    return {};
+  }
+
+  // Checks the limits after a header has been added.
+  Status check_last(const std::vector<JsonMessage::Header>& headers) const {
+    if (headers.size() > limits::kMaxHeadersPerMessage) {
+      return invalid(
+          "the message has more than " + std::to_string(limits::kMaxHeadersPerMessage) + " headers",
+          "Use fewer headers, or move the data into the payload.");
+    }
     if (headers.back().name.size() <= limits::kMaxHeaderNameBytes) return {};
     return invalid("a header name is longer than " + std::to_string(limits::kMaxHeaderNameBytes) +
                    " bytes");
@@ -201,57 +263,72 @@ class MessagePacker {
   Result<TimeUs> time_of(std::string_view name, const std::optional<JsonString>& string) const {
     if (!string) return 0;
     if (string->literal.size() > kMaxTimeBytes) return invalid_field(name, "is not a valid time");
-    const auto time = tools::parse_time(string->text(), net::wall_time_us());
+    const auto parse = name == "time" ? tools::parse_message_time : tools::parse_time;
+    const auto time = parse(string->text(), net::wall_time_us());
     if (!time) return invalid('"' + std::string(name) + "\": " + time.error().message);
     return *time;
   }
 
-  Status pack_string(std::string_view name, JsonString string, bool base64) {
+  Status pack_string(std::string_view name, const std::optional<JsonString>& string, bool base64) {
+    if (!string) {
+      pack_null(out_);
+      return {};
+    }
     const std::size_t begin = out_.size();
-    string.append_to(out_);
+    string->append_to(out_);
     if (base64 && !decode_base64(out_, begin)) return invalid_field(name, "is not valid base64");
     pack_size(out_, begin);
     return {};
   }
 
-  // Orders the headers by name, with the binary ones last. If a name repeats, its last value
-  // counts.
-  void order_headers() {
+  // Keeps the headers of the two objects in the order of the text. If a name repeats in one object,
+  // its last value counts.
+  void drop_replaced_headers() {
     auto& headers = message_.headers;
     if (headers.size() < 2) return;
-    const auto identity = [](const JsonMessage::Header& one) {
-      return std::tie(one.base64, one.name);
-    };
-    std::ranges::reverse(headers);
-    std::ranges::stable_sort(headers, {}, identity);
-    headers.erase(std::ranges::unique(headers, {}, identity).begin(), headers.end());
+    std::set<std::pair<bool, std::string>> seen;
+    std::vector<JsonMessage::Header> kept;
+    for (auto it = headers.rbegin(); it != headers.rend(); ++it) {
+      if (seen.emplace(it->base64, it->name).second) kept.push_back(std::move(*it));
+    }
+    std::ranges::reverse(kept);
+    headers = std::move(kept);
   }
 
   Status pack() {
     const auto& payload = message_.payload ? message_.payload : message_.payload_base64;
     const auto& key = message_.key ? message_.key : message_.key_base64;
-    if (!payload) return invalid("the field \"payload\" is missing");
+    if (!payload && !message_.null_payload) return invalid("the field \"payload\" is missing");
     const auto time = time_of("time", message_.time);
     if (!time) return std::unexpected(time.error());
     const auto deliver_at = time_of("deliver_at", message_.deliver_at);
     if (!deliver_at) return std::unexpected(deliver_at.error());
-    order_headers();
-    pack_head(out_, *time, *deliver_at, key.has_value(), message_.headers.size());
+    drop_replaced_headers();
+    const auto& headers = message_.header_list ? *message_.header_list : message_.headers;
+    pack_head(out_, *time, *deliver_at, key.has_value(), headers.size());
     if (key) {
-      if (auto packed = pack_string("key_base64", *key, !message_.key); !packed) return packed;
+      if (auto packed = pack_string("key_base64", key, !message_.key); !packed) return packed;
     }
-    for (const auto& [base64, name, value] : message_.headers) {
+    for (const auto& [base64, name, value] : headers) {
       pack_bytes(out_, name);
       if (auto packed = pack_string(name, value, base64); !packed) return packed;
     }
-    Status packed = pack_string("payload_base64", *payload, !message_.payload);
+    Status packed = pack_string("payload_base64", payload, !message_.payload);
     ++count_;
     return packed;
   }
 
+  // The element of "header_list" that is being parsed.
+  struct ListEntry {
+    JsonMessage::Header header;
+    std::string field;  // whose value follows
+    bool has_name = false, has_value = false;
+  };
+
   const std::size_t message_depth_;
   std::string& out_;
   JsonMessage message_;
+  ListEntry entry_;
   const MessageField* field_ = nullptr;  // whose value is being parsed
   std::size_t events_ = 0, count_ = 0;
 };
@@ -267,6 +344,7 @@ Result<MessageList> MessageList::from_raw(const Request& request) {
   constexpr std::string_view kHeader = "andyx-header-";
   std::optional<std::string> key;
   Fields headers;
+  bool null_payload = false;
   for (const auto& [name, value] : request.fields) {
     if (!name.starts_with("andyx-") || name == "andyx-time" || name == "andyx-deliver-at") continue;
     if (name == "andyx-key") {
@@ -274,12 +352,16 @@ Result<MessageList> MessageList::from_raw(const Request& request) {
     } else if (name == "andyx-key-base64") {
       key = auth::from_base64(value);
       if (!key) return unfit("the header Andyx-Key-Base64 is not valid Base64");
+    } else if (name == "andyx-payload") {
+      null_payload = value == "null" && request.body.empty();
+      if (!null_payload)
+        return unfit("the header Andyx-Payload requires the value null and an empty body");
     } else if (name.starts_with(kHeader)) {
       headers.emplace_back(name.substr(kHeader.size()), value);
     } else {
       return fail(
           ErrorCode::kBadArgument, "unknown header '" + name + "'",
-          "Use Andyx-Key, Andyx-Key-Base64, Andyx-Time, Andyx-Deliver-At or Andyx-Header-NAME.");
+          "Use Andyx-Key, Andyx-Key-Base64, Andyx-Time, Andyx-Deliver-At, Andyx-Payload or Andyx-Header-NAME.");
     }
   }
   const auto time = time_in(request, "andyx-time"),
@@ -293,7 +375,11 @@ Result<MessageList> MessageList::from_raw(const Request& request) {
     pack_bytes(list.packed_, name);
     pack_bytes(list.packed_, value);
   }
-  pack_bytes(list.packed_, request.body);
+  if (null_payload) {
+    pack_null(list.packed_);
+  } else {
+    pack_bytes(list.packed_, request.body);
+  }
   list.count_ = 1;
   return list;
 }

@@ -5,8 +5,28 @@
 #include <set>
 #include <string>
 
+#include "protocol/batch/partitioner.h"
+
 namespace andyx::batch {
 namespace {
+
+// librdkafka computed these partitions, out of 1,000, with "murmur2" and with "consistent".
+TEST_CASE("keys go to the same partitions as with Kafka clients") {
+  const auto check = [](std::string_view key, std::uint32_t murmur2, std::uint32_t crc32) {
+    CAPTURE(key.size());
+    CHECK(partition_of_key(key, 1000, Partitioner::kMurmur2) == murmur2);
+    CHECK(partition_of_key(key, 1000, Partitioner::kCrc32) == crc32);
+    CHECK(partition_of_key(key, 1000, Partitioner::kXxh3) == partition_of_key(key, 1000));
+  };
+  check("", 681, 0);
+  check("a", 524, 907);
+  check("ab", 434, 885);
+  check("abc", 107, 578);
+  check("abcd", 100, 369);
+  check("order-17", 961, 420);
+  check("Zürich€", 900, 495);
+  check("\xff\xfe\xfd", 92, 61);
+}
 
 // Made with the xxhsum tool (-H3); docs/protocol.md shows the same.
 TEST_CASE("key hashes are those of every other client") {

@@ -12,6 +12,8 @@ using namespace andyx;
 
 namespace {
 
+using Headers = decltype(cli::ParsedMessage::headers);
+
 std::string line_of(const client::Message& message, cli::Print print) {
   std::string line;
   cli::append_message(line, print, message);
@@ -59,8 +61,24 @@ TEST_CASE("what tsv and json print comes back, whatever the bytes, with a key or
     REQUIRE(json->key == message.key);
     REQUIRE(json->payload == payload);
     REQUIRE(json->time_us == message.time_us);
-    REQUIRE(json->headers == std::vector<std::pair<std::string, std::string>>{{"h", value}});
+    REQUIRE(json->headers == Headers{{"h", value}});
   }
+}
+
+TEST_CASE("nulls, repeated headers and a missing Kafka timestamp are printed and parsed again") {
+  const std::vector<client::Header> headers{{"b", "\xFF"}, {"a", client::kNull}, {"b", ""}};
+  client::Message message;
+  message.payload = client::kNull;
+  message.headers = headers;
+  message.time_us = -1'000;
+  const auto json = cli::parse_json_message(line_of(message, cli::Print::kJson));
+  REQUIRE(json.has_value());
+  CHECK_FALSE(json->payload.has_value());
+  CHECK(json->headers == Headers{{"b", "\xFF"}, {"a", std::nullopt}, {"b", ""}});
+  CHECK(json->time_us == message.time_us);
+  CHECK(line_of(message, cli::Print::kTsv) == "\\N\t\\N");
+  CHECK_FALSE(cli::parse_tsv_message("k\t\\N").value().payload.has_value());
+  CHECK(cli::parse_tsv_message("k\t").value().payload == "");
 }
 
 TEST_CASE("json: written by hand, and what is wrong with it") {

@@ -30,7 +30,7 @@ void append_part(std::string& out, char letter, std::string_view topic,
       out += message.key ? std::to_string(message.key->size()) : "-1";
       break;
     case 'S':
-      out += std::to_string(message.payload.size());
+      out += client::is_null(message.payload) ? "-1" : std::to_string(message.payload.size());
       break;
     case 'T':
       out += std::to_string(message.time_us / 1000);
@@ -38,7 +38,8 @@ void append_part(std::string& out, char letter, std::string_view topic,
     case 'h':
       for (const client::Header& header : message.headers) {
         if (&header != message.headers.data()) out += ',';
-        out.append(header.name).append("=").append(header.value);
+        out.append(header.name).append("=");
+        out += client::is_null(header.value) ? "NULL" : header.value;
       }
       break;
     default:

@@ -140,11 +140,11 @@ void add_produce(CLI::App& parent, MessageValues& values, Chosen& chosen) {
 
 template <typename Printing>
 void add_print(CLI::App& app, Printing& printing) {
-  CLI::Option* print =
-      add_choice(app, "--print", printing.print, print_choices(),
-                 "What to print for each message. value: the payload. key-value: key, tab, "
-                 "payload. tsv: the same with escapes, and \\N for a missing key. json: all fields "
-                 "(default value, or json with --output json)");
+  CLI::Option* print = add_choice(
+      app, "--print", printing.print, print_choices(),
+      "What to print for each message. value: the payload. key-value: key, tab, "
+      "payload. tsv: the same with escapes, and \\N for a missing key or a null payload. json: all fields "
+      "(default value, or json with --output json)");
   const auto set_format = [&printing](const CLI::results_t& words) {
     auto format = MessageFormat::parse(words.back());
     if (!format) throw CLI::ValidationError("--format", format.error().message);
@@ -154,7 +154,7 @@ void add_print(CLI::App& app, Printing& printing) {
   app.add_option(
          "--format", set_format,
          "Print this text for each message, as kcat -f does: %s or %v payload, %k key, %t topic, "
-         "%p partition, %o offset, %T milliseconds since 1970, %h headers, %S payload size, %K key "
+         "%p partition, %o offset, %T milliseconds since 1970, %h headers, %S payload size (-1 if null), %K key "
          "size (-1 without a key), %%, \\n, \\t, \\xHH. No newline is added")
       ->type_name("TEXT")
       ->expected(1)

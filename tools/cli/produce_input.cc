@@ -37,6 +37,10 @@ bool is_blank(Input input, std::string_view line) {
   return line.find_first_not_of(input == Input::kJson ? " \t\r" : " \r") == std::string_view::npos;
 }
 
+std::string_view view_or_null(const std::optional<std::string>& bytes) {
+  return bytes ? std::string_view(*bytes) : client::kNull;
+}
+
 }  // namespace
 
 ProduceInput::ProduceInput(int fd, const Produce& command, const tools::StopSignal& stop)
@@ -106,13 +110,13 @@ Status ProduceInput::take_apart(std::string_view text, client::OutMessage& messa
   if (!parsed) return std::unexpected(parsed.error());
   parsed_ = std::move(*parsed);
   message.key = parsed_.key;
-  message.payload = parsed_.payload;
+  message.payload = view_or_null(parsed_.payload);
   message.time_us = parsed_.time_us;
   // What was due when the dump was made is due at once.
   if (!command_.deliver_at && parsed_.deliver_at_us > net::wall_time_us())
     message.deliver_at_us = parsed_.deliver_at_us;
   headers_.clear();
-  for (const auto& [name, value] : parsed_.headers) headers_.push_back({name, value});
+  for (const auto& [name, value] : parsed_.headers) headers_.push_back({name, view_or_null(value)});
   for (const auto& [name, value] : command_.headers) headers_.push_back({name, value});
   use_headers(message);
   return {};
@@ -133,7 +137,8 @@ void ProduceInput::use_headers(client::OutMessage& message) const {
   message.headers = headers_;
   if (command_.message_id_header.empty()) return;
   for (const client::Header& header : headers_) {
-    if (header.name == command_.message_id_header) message.message_id = header.value;
+    if (header.name == command_.message_id_header && !client::is_null(header.value))
+      message.message_id = header.value;
   }
 }
 

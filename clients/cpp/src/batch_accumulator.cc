@@ -28,6 +28,10 @@ std::int64_t steady_us() {
       .count();
 }
 
+bool has_nulls(const OutMessage& message) {
+  return is_null(message.payload) || std::ranges::any_of(message.headers, is_null, &Header::value);
+}
+
 }  // namespace
 
 BatchAccumulator::BatchAccumulator(const ProducerOptions& options, std::string topic, Owner& owner)
@@ -57,8 +61,9 @@ Status BatchAccumulator::add(const OutMessage& message, SendCallback&& callback,
   }
   const auto count = static_cast<std::uint32_t>(slots_.size());
   const std::uint32_t partition = message.partition ? *message.partition
-                                  : message.key     ? batch::partition_of_key(*message.key, count)
-                                                    : turns_.current();
+                                  : message.key
+                                      ? batch::partition_of_key(*message.key, count, partitioner_)
+                                      : turns_.current();
   if (partition >= count) return false;
   Slot& slot = slots_[partition];
   if (slot.charged_bytes + bytes + kMostRecordOverheadBytes >= slot.decide_at_bytes) return false;
@@ -95,6 +100,8 @@ Status BatchAccumulator::add_and_decide(std::unique_lock<std::mutex>& lock,
     if (auto admitted = admit(lock, when_full); !admitted) return admitted;
   }
   if (auto fits = check_size(record, max_message_bytes_); !fits) return fits;
+  if (!accepts_nulls_ && has_nulls(message))
+    return server_too_old("null payloads and null header values");
   const auto partition = partition_for(message);
   if (!partition) return std::unexpected(partition.error());
   auto& slot = slots_[*partition];
@@ -180,7 +187,7 @@ Result<std::uint32_t> BatchAccumulator::partition_for(const OutMessage& message)
     if (*message.partition < count) return *message.partition;
     return no_such_partition(topic_, *message.partition, count);
   }
-  return message.key ? batch::partition_of_key(*message.key, count) : next_in_turn();
+  return message.key ? batch::partition_of_key(*message.key, count, partitioner_) : next_in_turn();
 }
 
 // A batch that is open is filled. None is begun where a partition, whose main is away or slow, has
@@ -333,6 +340,12 @@ void BatchAccumulator::grow(std::size_t partitions, const batch::ProducerStamp& 
 void BatchAccumulator::set_max_message_bytes(std::uint64_t bytes) {
   std::lock_guard lock(mutex_);
   max_message_bytes_ = bytes == 0 ? kAnySize : bytes;
+}
+
+void BatchAccumulator::set_topic_features(batch::Partitioner partitioner, bool accepts_nulls) {
+  std::lock_guard lock(mutex_);
+  partitioner_ = partitioner;
+  accepts_nulls_ = accepts_nulls;
 }
 
 std::uint32_t BatchAccumulator::linger_ms() const {

@@ -455,7 +455,9 @@ Result<TopicMetadata> Cluster::topic_of(const protocol::MetadataReply& reply) {
   TopicMetadata topic{.topic_id = info->topic_id(),
                       .partitions = {},
                       .max_message_bytes = answer->max_message_bytes(),
-                      .dedup_window_ms = answer->dedup_window_ms()};
+                      .dedup_window_ms = answer->dedup_window_ms(),
+                      .partitioner = static_cast<batch::Partitioner>(answer->partitioner()),
+                      .accepts_nulls = answer->accepts_nulls()};
   topic.partitions.resize(info->partitions()->size());
   for (const auto* partition : *info->partitions()) {
     if (partition->partition() >= topic.partitions.size()) continue;

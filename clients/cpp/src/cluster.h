@@ -14,6 +14,7 @@
 #include "clients/cpp/src/cluster_check.h"
 #include "clients/cpp/src/node_link.h"
 #include "protocol/base/ids.h"
+#include "protocol/batch/partitioner.h"
 
 namespace andyx::client {
 
@@ -28,6 +29,8 @@ struct TopicMetadata {
   std::vector<PartitionMain> partitions;
   std::uint64_t max_message_bytes = 0;  // 0: not known
   std::int64_t dedup_window_ms = -1;    // 0: message ids are ignored; -1: not known
+  batch::Partitioner partitioner = batch::Partitioner::kXxh3;
+  bool accepts_nulls = false;
 };
 
 struct ClusterOptions {

@@ -276,6 +276,7 @@ void ProducerImpl::refreshed(const TopicMetadata& topic) {
     for (auto& sender : senders_) sender->begin_topic(topic_id_);
   }
   accumulator_.set_max_message_bytes(topic.max_message_bytes);
+  accumulator_.set_topic_features(topic.partitioner, topic.accepts_nulls);
   ids_ignored_ = topic.dedup_window_ms == 0;
   grow(topic.partitions.size());
   for (std::size_t i = 0; i < topic.partitions.size(); ++i)

@@ -14,12 +14,19 @@ const kSearched = 20_000; // messages, for a key, in one round
 const kMostRounds = 50;
 const kForever = "9999"; // behind every time
 
+// Returns [[name, value]] in the order of the message, including repeated and binary headers.
+function headersOf(message) {
+  const binary = (value) => `${value} (base64)`;
+  if (message.header_list) return message.header_list.map((one) => [one.name, "value" in one ? one.value : binary(one.value_base64)]);
+  return [...Object.entries(message.headers ?? {}), ...Object.entries(message.headers_base64 ?? {}).map(([name, value]) => [name, binary(value)])];
+}
+
 const Payload = {
   props: { path: { type: String, required: true }, message: { type: Object, required: true } },
   data: () => ({ bytes: null, as: null, problem: null }),
   async created() {
     const { message } = this;
-    const whole = (message.payload === undefined ? fromBase64(message.payload_base64 ?? "") : new TextEncoder().encode(message.payload));
+    const whole = (typeof message.payload !== "string" ? fromBase64(message.payload_base64 ?? "") : new TextEncoder().encode(message.payload));
     try {
       this.bytes = whole.length === message.size_bytes ? whole : await askBytes(this.at());
     } catch (error) {
@@ -57,7 +64,7 @@ const Payload = {
     if (!this.bytes) return h("div", { class: "payload" }, [problemBox(h, this.problem) ?? "…"]);
     const readings = this.readings();
     const [name, text] = readings.find(([one]) => one === this.as) ?? readings[0];
-    const headers = Object.entries(this.message.headers ?? {});
+    const headers = headersOf(this.message);
     const choose = (one) => () => {
       this.as = one;
     };
@@ -69,7 +76,7 @@ const Payload = {
         ...readings.map(([one]) => h("button", { attrs: { type: "button", "aria-pressed": String(one === name) }, on: { click: choose(one) } }, one)),
         button(h, `Save (${bytes(this.bytes.length)})`, this.save),
       ]),
-      h("pre", { attrs: { tabindex: "0" } }, text),
+      this.message.payload === null ? h("p", { class: "empty" }, "The payload is null.") : h("pre", { attrs: { tabindex: "0" } }, text),
       this.bytes.length > (name === "Bytes" ? kMostDumpedBytes : kMostShownBytes) ? h("p", { class: "empty" }, `Only the beginning of the payload is shown. Save it to see all ${bytes(this.bytes.length)}.`) : null,
     ]);
   },
@@ -262,8 +269,9 @@ export const Messages = {
       const click = () => {
         this.open = isOpen ? null : id;
       };
-      const binary = one.payload === undefined;
-      const preview = binary ? `binary data, ${bytes(one.size_bytes)}` : one.payload.slice(0, 300);
+      const binary = typeof one.payload !== "string";
+      const description = one.payload === null ? "null payload" : `binary data, ${bytes(one.size_bytes)}`;
+      const preview = binary ? description : one.payload.slice(0, 300);
       return h("li", { key: id }, [
         h("button", { class: "message", attrs: { type: "button", "aria-expanded": String(isOpen) }, on: { click } }, [
           h("span", { class: "id" }, id),

@@ -23,7 +23,7 @@ struct Message {
   TimeUs append_time_us = 0;  // the server's clock
   TimeUs deliver_at_us = 0;   // 0: at once
   std::optional<std::string_view> key;
-  std::string_view payload;
+  std::string_view payload;  // may be kNull, as may the values of headers; see is_null()
   std::span<const Header> headers;
   std::uint32_t delivery_count = 1;  // over 1: redelivered
   TimeUs first_delivered_us = 0;     // of a redelivered one, by the server's clock; else 0

@@ -80,7 +80,7 @@ struct ProducerOptions {
 // A message to be sent; views that are only read during send().
 struct OutMessage {
   std::optional<std::string_view> key{};  // equal keys go to the same partition, in order
-  std::string_view payload{};
+  std::string_view payload{};             // may be kNull, as may the values of headers
   std::span<const Header> headers{};
   TimeUs time_us = 0;        // producer time; 0: now
   TimeUs deliver_at_us = 0;  // not delivered before; 0: at once. At most 366 days ahead
@@ -113,7 +113,8 @@ class Producer {
   // Blocks while the buffer is full: until messages are answered, or fail after
   // delivery_timeout_ms. kProducerFenced is for good: another one of this name has been opened,
   // or it was deleted. An error means that the message was not accepted and that the callback is
-  // not called. kMessageTooLarge, kBadArgument, kUnknownPartition, kShuttingDown.
+  // not called. kMessageTooLarge, kBadArgument, kUnknownPartition, kShuttingDown, and
+  // kUnsupportedVersion for a null that the cluster cannot store yet.
   Status send(const OutMessage& message, SendCallback callback = nullptr);
   // Never blocks: kOverloaded when the buffer is full.
   Status try_send(const OutMessage& message, SendCallback callback = nullptr);

@@ -14,6 +14,12 @@ namespace andyx::client {
 using batch::Compression;
 using Header = batch::RecordHeader;  // name and value, views
 
+// A null payload or header value, as Kafka has them. It is an empty view, so code that does not
+// call is_null() treats it as empty. A copy of the view is null too, but a std::string made from it
+// is not. Sending a null requires servers of version 0.3.0 or later.
+using batch::is_null;
+using batch::kNull;
+
 // When a message is answered: on receipt, durable on its main, committed (durable on the in-sync
 // set).
 enum class Acks : std::uint8_t { kNone = 0, kMain = 1, kQuorum = 2 };

@@ -37,6 +37,7 @@ type Builder struct {
 	messageIDs  []uint64 // empty while none has an id
 	firstTimeUs int64
 	lastTimeUs  int64
+	hasNulls    bool
 }
 
 // Count gives the number of records.
@@ -77,7 +78,7 @@ func (b *Builder) AddSimple(key, payload []byte, timeUs int64) bool {
 	const most = 3 * maxVarintBytes
 	count := len(b.positions)
 	size := len(key) + len(payload) + most
-	if count == 0 || size > MaxMessageBytes || len(b.deliverAt)+len(b.messageIDs) > 0 || (key != nil) != (len(b.keyHashes) > 0) ||
+	if count == 0 || IsNull(payload) || size > MaxMessageBytes || len(b.deliverAt)+len(b.messageIDs) > 0 || (key != nil) != (len(b.keyHashes) > 0) ||
 		count == MaxRecords || HeaderBytes+(count+1)*keyedEntry+len(b.body)+size > b.maxBytes() {
 		return false
 	}
@@ -138,9 +139,9 @@ func (b *Builder) Add(r *Record) error {
 		body = binary.AppendUvarint(body, uint64(len(r.Key))+1)
 		body = append(body, r.Key...)
 	}
-	body = binary.AppendUvarint(body, uint64(len(r.Headers)))
+	body = binary.AppendUvarint(body, uint64(len(r.Headers))+b.markIfNull(r.Payload, nullPayloadBit))
 	for i := range r.Headers {
-		body = binary.AppendUvarint(body, uint64(len(r.Headers[i].Name)))
+		body = binary.AppendUvarint(body, uint64(len(r.Headers[i].Name))+b.markIfNull(r.Headers[i].Value, nullValueBit))
 		body = append(body, r.Headers[i].Name...)
 		body = binary.AppendUvarint(body, uint64(len(r.Headers[i].Value)))
 		body = append(body, r.Headers[i].Value...)
@@ -150,6 +151,15 @@ func (b *Builder) Add(r *Record) error {
 		b.addColumns(r, count)
 	}
 	return nil
+}
+
+// markIfNull returns bit and flags the batch if value is null. Otherwise it returns 0.
+func (b *Builder) markIfNull(value []byte, bit uint64) uint64 {
+	if !IsNull(value) {
+		return 0
+	}
+	b.hasNulls = true
+	return bit
 }
 
 // A column comes into being for all records once one needs it.
@@ -218,6 +228,9 @@ func (b *Builder) Build(stamp Stamp, into []byte) []byte {
 
 func (b *Builder) putTable(out []byte) (flags byte) {
 	at := HeaderBytes
+	if b.hasNulls {
+		flags |= flagNulls
+	}
 	if len(b.keyHashes) == 0 {
 		flags |= flagNoKeys
 		for _, position := range b.positions {
@@ -250,6 +263,7 @@ func (b *Builder) putTable(out []byte) (flags byte) {
 
 // Reset drops all records and keeps the memory.
 func (b *Builder) Reset() {
+	b.hasNulls = false
 	b.body = b.body[:0]
 	b.positions = b.positions[:0]
 	b.keyHashes = b.keyHashes[:0]

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"unsafe"
 
 	"github.com/zeebo/xxh3"
 )
@@ -24,6 +25,9 @@ const (
 	flagMessageIDs   = 2
 	flagNoKeys       = 4
 	flagLost         = 8
+	flagNulls        = 16
+	nullPayloadBit   = 1024 // in a record's number of headers
+	nullValueBit     = 2048 // in the length of a header's name
 	atBaseOffset     = 8
 	atAppendTime     = 16
 	atChecksum       = 24
@@ -81,6 +85,15 @@ type RecordHeader struct {
 	Name  string
 	Value []byte
 }
+
+var nullMark byte
+
+// Null returns a null payload or header value: an empty slice that is recognized by its address. It has no capacity,
+// so appending to it allocates.
+func Null() []byte { return unsafe.Slice(&nullMark, 0) }
+
+// IsNull reports whether value is Null.
+func IsNull(value []byte) bool { return unsafe.SliceData(value) == &nullMark }
 
 // HashMessageID gives what a batch holds of a message id.
 func HashMessageID(id []byte) uint64 {

@@ -23,6 +23,7 @@ type Reader struct {
 	body         []byte // nil: see Unpack
 	bodyBytes    uint32
 	keyless      bool
+	hasNulls     bool
 }
 
 // Decoded is a record as it lies in its batch. Headers are of the caller's memory, which is used again.
@@ -76,7 +77,7 @@ func OpenPacked(b []byte) (Reader, error) {
 		return r, bad("version %d is unknown", b[0])
 	case b[1]|b[2]|b[3]|b[reservedAfterTag]|b[reservedAfterTag+1] != 0 || binary.LittleEndian.Uint32(b[atProducerEpoch+4:]) != 0:
 		return r, bad("a reserved field is not 0")
-	case flags&^(flagDeliverAt|flagMessageIDs|flagNoKeys|flagLost) != 0:
+	case flags&^(flagDeliverAt|flagMessageIDs|flagNoKeys|flagLost|flagNulls) != 0:
 		return r, bad("flags %#x are unknown", flags)
 	case flags&flagLost != 0:
 		return r, bad("flag bit 3 (lost messages) is valid only between servers")
@@ -99,6 +100,7 @@ func OpenPacked(b []byte) (Reader, error) {
 		lastTimeUs:  int64(binary.LittleEndian.Uint64(b[atLastTime:])),
 		bodyBytes:   binary.LittleEndian.Uint32(b[atBodyBytes:]),
 		keyless:     flags&flagNoKeys != 0,
+		hasNulls:    flags&flagNulls != 0,
 		entry:       keyedEntry,
 	}
 	if r.keyless {
@@ -192,19 +194,42 @@ func (r *Reader) Read(index uint32, out *Decoded) error {
 		rest = rest[keyBytes-1:]
 	}
 	headers, rest, ok := uvarint(rest)
+	nullPayload := r.hasNulls && headers >= nullPayloadBit
+	if nullPayload {
+		headers -= nullPayloadBit
+	}
 	if !ok || headers > MaxHeaders {
 		return r.badRecord(index, "its header count is truncated or too large")
 	}
 	out.Headers = out.Headers[:0]
 	for ; headers > 0; headers-- {
-		var name, value []byte
-		if name, rest, ok = sized(rest); !ok || len(name) == 0 || len(name) > MaxHeaderName {
+		var nameBytes uint64
+		nameBytes, rest, ok = uvarint(rest)
+		nullValue := r.hasNulls && nameBytes >= nullValueBit
+		if nullValue {
+			nameBytes -= nullValueBit
+		}
+		if !ok || nameBytes == 0 || nameBytes > MaxHeaderName || nameBytes > uint64(len(rest)) {
 			return r.badRecord(index, "a header name has an invalid length")
 		}
-		if value, rest, ok = sized(rest); !ok {
+		name := rest[:nameBytes]
+		var value []byte
+		if value, rest, ok = sized(rest[nameBytes:]); !ok {
 			return r.badRecord(index, "a header value is truncated")
 		}
+		if nullValue {
+			if len(value) > 0 {
+				return r.badRecord(index, "a null header value has bytes")
+			}
+			value = Null()
+		}
 		out.Headers = append(out.Headers, RecordHeader{Name: string(name), Value: value})
+	}
+	if nullPayload {
+		if len(rest) > 0 {
+			return r.badRecord(index, "a null payload has bytes")
+		}
+		rest = Null()
 	}
 	out.Payload = rest
 	r.readColumns(index, out)

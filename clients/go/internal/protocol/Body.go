@@ -117,6 +117,8 @@ const (
 	BodySubscriptionAlter      Body = 107
 	BodyDeadLetterResolve      Body = 108
 	BodyDeadLetterReply        Body = 109
+	BodyGroupList              Body = 110
+	BodyGroupListReply         Body = 111
 )
 
 var EnumNamesBody = map[Body]string{
@@ -230,6 +232,8 @@ var EnumNamesBody = map[Body]string{
 	BodySubscriptionAlter:      "SubscriptionAlter",
 	BodyDeadLetterResolve:      "DeadLetterResolve",
 	BodyDeadLetterReply:        "DeadLetterReply",
+	BodyGroupList:              "GroupList",
+	BodyGroupListReply:         "GroupListReply",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -343,6 +347,8 @@ var EnumValuesBody = map[string]Body{
 	"SubscriptionAlter":      BodySubscriptionAlter,
 	"DeadLetterResolve":      BodyDeadLetterResolve,
 	"DeadLetterReply":        BodyDeadLetterReply,
+	"GroupList":              BodyGroupList,
+	"GroupListReply":         BodyGroupListReply,
 }
 
 func (v Body) String() string {

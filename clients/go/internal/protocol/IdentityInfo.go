@@ -165,8 +165,16 @@ func (rcv *IdentityInfo) MutateHasSecretSha512(n bool) bool {
 	return rcv._tab.MutateBoolSlot(24, n)
 }
 
+func (rcv *IdentityInfo) KafkaNamespace() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(26))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func IdentityInfoStart(builder *flatbuffers.Builder) {
-	builder.StartObject(11)
+	builder.StartObject(12)
 }
 func IdentityInfoAddName(builder *flatbuffers.Builder, name flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(name), 0)
@@ -206,6 +214,9 @@ func IdentityInfoStartQuotasVector(builder *flatbuffers.Builder, numElems int) f
 }
 func IdentityInfoAddHasSecretSha512(builder *flatbuffers.Builder, hasSecretSha512 bool) {
 	builder.PrependBoolSlot(10, hasSecretSha512, false)
+}
+func IdentityInfoAddKafkaNamespace(builder *flatbuffers.Builder, kafkaNamespace flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(11, flatbuffers.UOffsetT(kafkaNamespace), 0)
 }
 func IdentityInfoEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -91,8 +91,32 @@ func (rcv *TopicMetadata) MutateDedupWindowMs(n int64) bool {
 	return rcv._tab.MutateInt64Slot(12, n)
 }
 
+func (rcv *TopicMetadata) Partitioner() Partitioner {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		return Partitioner(rcv._tab.GetByte(o + rcv._tab.Pos))
+	}
+	return 0
+}
+
+func (rcv *TopicMetadata) MutatePartitioner(n Partitioner) bool {
+	return rcv._tab.MutateByteSlot(14, byte(n))
+}
+
+func (rcv *TopicMetadata) AcceptsNulls() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(16))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *TopicMetadata) MutateAcceptsNulls(n bool) bool {
+	return rcv._tab.MutateBoolSlot(16, n)
+}
+
 func TopicMetadataStart(builder *flatbuffers.Builder) {
-	builder.StartObject(5)
+	builder.StartObject(7)
 }
 func TopicMetadataAddTopic(builder *flatbuffers.Builder, topic flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(topic), 0)
@@ -108,6 +132,12 @@ func TopicMetadataAddMaxMessageBytes(builder *flatbuffers.Builder, maxMessageByt
 }
 func TopicMetadataAddDedupWindowMs(builder *flatbuffers.Builder, dedupWindowMs int64) {
 	builder.PrependInt64Slot(4, dedupWindowMs, -1)
+}
+func TopicMetadataAddPartitioner(builder *flatbuffers.Builder, partitioner Partitioner) {
+	builder.PrependByteSlot(5, byte(partitioner), 0)
+}
+func TopicMetadataAddAcceptsNulls(builder *flatbuffers.Builder, acceptsNulls bool) {
+	builder.PrependBoolSlot(6, acceptsNulls, false)
 }
 func TopicMetadataEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -92,6 +92,8 @@ type (
 		Partitions      []PartitionMain
 		MaxMessageBytes uint32
 		DedupWindowMs   int64 // 0: message ids are ignored; -1: unknown
+		Partitioner     uint8
+		AcceptsNulls    bool
 	}
 	MetadataReply struct {
 		Version uint64
@@ -300,7 +302,8 @@ func metadataReply(in *protocol.MetadataReply) *MetadataReply {
 	}
 	var topic protocol.TopicMetadata
 	for i := 0; i < min(in.TopicsLength(), maxTopicsAsked) && in.Topics(&topic, i); i++ {
-		one := TopicMetadata{Error: errorReply(topic.Error(nil)), MaxMessageBytes: topic.MaxMessageBytes(), DedupWindowMs: topic.DedupWindowMs()}
+		one := TopicMetadata{Error: errorReply(topic.Error(nil)), MaxMessageBytes: topic.MaxMessageBytes(), DedupWindowMs: topic.DedupWindowMs(),
+			Partitioner: uint8(topic.Partitioner()), AcceptsNulls: topic.AcceptsNulls()}
 		if info := topic.Topic(nil); info != nil && info.PartitionsLength() <= MaxPartitions {
 			one.TopicID = info.TopicId()
 			one.Partitions = make([]PartitionMain, info.PartitionsLength())

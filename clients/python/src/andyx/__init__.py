@@ -55,6 +55,7 @@ from .out_batch import BatchOutcome, Sent
 from .producer import Producer, ProducerStats
 from .tls import Tls
 from .values import (
+    NULL,
     Acks,
     AnswerKind,
     Compression,
@@ -69,6 +70,7 @@ from .values import (
 from .version import __version__ as __version__
 
 __all__ = [
+    "NULL",
     "Acks",
     "Admin",
     "AlreadyExists",

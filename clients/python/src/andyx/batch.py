@@ -22,7 +22,7 @@ import zstandard
 from xxhash import xxh3_64_intdigest
 
 from .errors import Error
-from .values import Compression, Header
+from .values import NULL, Compression, Header
 
 HEADER_BYTES = 88
 MAX_BATCH_BYTES = 9 * 1024 * 1024
@@ -40,6 +40,11 @@ _CHECKSUM_FROM = 32
 _HAS_DELIVER_AT = 1
 _HAS_MESSAGE_IDS = 2
 _HAS_NO_KEYS = 4
+_HAS_NULLS = 16
+_KNOWN_FLAGS = _HAS_DELIVER_AT | _HAS_MESSAGE_IDS | _HAS_NO_KEYS | _HAS_NULLS
+
+_NULL_PAYLOAD = 1024  # added to a record's number of headers
+_NULL_VALUE = 2048  # added to the length of a header's name
 
 _MASK32 = 0xFFFFFFFF
 _MASK64 = 0xFFFFFFFFFFFFFFFF
@@ -55,6 +60,7 @@ class Extras(NamedTuple):
     time_us: int = 0  # 0: that of the batch
     deliver_at_us: int = 0
     message_id_hash: int = 0
+    has_nulls: bool = False  # its payload or a header value is null
 
     def size_bytes(self) -> int:
         """What counts for the limit of a message: key, names and values of headers."""
@@ -64,7 +70,7 @@ class Extras(NamedTuple):
         count, at = self.headers[0], 1
         if count > 127:
             count, at = _read_long(self.headers, at, count)
-        headers, _ = _read_headers(self.headers, at, count)
+        headers, _ = _read_headers(self.headers, at, count & ~_NULL_PAYLOAD, self.has_nulls)
         names = "".join([name for name, _ in headers]).encode("utf-8", "surrogateescape")
         return size + len(names) + sum([len(value) for _, value in headers])
 
@@ -108,14 +114,14 @@ def _zigzag(difference: int) -> int:
     return (difference << 1) ^ (difference >> 63)
 
 
-def encode_headers(headers: Sequence[Header]) -> bytes:
+def encode_headers(headers: Sequence[Header], null_payload: bool = False) -> bytes:
     """The headers of one message as they are in its record; `bad_argument` for impossible ones."""
     if len(headers) > MAX_HEADERS:
         raise Error(
             "bad_argument",
             f"the message has {len(headers)} headers, but the limit is {MAX_HEADERS}",
         )
-    parts = [varint(len(headers))]
+    parts = [varint(len(headers) + (_NULL_PAYLOAD if null_payload else 0))]
     for name, value in headers:
         try:
             encoded = name.encode("utf-8", "surrogateescape")
@@ -127,7 +133,8 @@ def encode_headers(headers: Sequence[Header]) -> bytes:
             raise Error(
                 "bad_argument", f"a header name must have 1 to 1024 bytes, not {len(encoded)}"
             )
-        parts += varint(len(encoded)), encoded, varint(len(value)), value
+        length = len(encoded) + (_NULL_VALUE if value is NULL else 0)
+        parts += varint(length), encoded, varint(len(value)), value
     return b"".join(parts)
 
 
@@ -167,6 +174,8 @@ def encode(
             if any(ids):
                 flags |= _HAS_MESSAGE_IDS
                 table += struct.pack(f"<{count}Q", *ids)
+            if any(row.has_nulls for row in rows):
+                flags |= _HAS_NULLS
     else:
         flags |= _HAS_NO_KEYS
         # Each payload behind the same three bytes.
@@ -212,13 +221,13 @@ def _encode_rich(
             heads.append(bare)
             hashes.append(0)
             continue
-        key, key_hash, headers, time_us, deliver_at_us, id_hash = row
+        key, key_hash, headers, time_us, deliver_at_us, id_hash, has_nulls = row
         time = now
         if time_us:
             time = varint(_zigzag(time_us - first_time_us))
             if time_us > last_time_us:
                 last_time_us = time_us
-        if deliver_at_us or id_hash:
+        if deliver_at_us or id_hash or has_nulls:
             more = True
         if key is None:
             heads.append(time + b"\0" + headers)
@@ -322,6 +331,7 @@ class RecordBatch:
     __slots__ = (
         "_body",
         "_deliver_at",
+        "_has_nulls",
         "_positions",
         "append_time_us",
         "base_offset",
@@ -344,7 +354,8 @@ class RecordBatch:
         columns = 1 if flags & _HAS_NO_KEYS else 2
         columns_end = HEADER_BYTES + 4 * columns * count
         body_at = columns_end + 8 * count * ((flags & 1) + (flags >> 1 & 1))
-        if flags > 7 or not 0 < count <= MAX_COUNT or not body_at <= size_bytes <= len(data):
+        sizes_fit = 0 < count <= MAX_COUNT and body_at <= size_bytes <= len(data)
+        if flags & ~_KNOWN_FLAGS or not sizes_fit:
             raise Error("bad_batch", f"invalid batch header (size {size_bytes}, count {count})")
         if xxh3_64_intdigest(data[_CHECKSUM_FROM:size_bytes]) != checksum:
             raise Error(
@@ -365,6 +376,7 @@ class RecordBatch:
             except Exception as reason:  # each library has its own
                 raise Error("decompression_failed", str(reason)) from None
         self._body = body
+        self._has_nulls = flags & _HAS_NULLS != 0
         positions = _column("I", data[HEADER_BYTES:columns_end])[::columns]
         if positions[0] != 0 or positions[-1] >= len(body) or len(body) != body_bytes:
             raise Error("bad_batch", "the batch has message positions outside its body")
@@ -450,8 +462,16 @@ class RecordBatch:
             if value:
                 if value > 127:
                     value, at = _read_long(body, at, value)
-                found, at = _read_headers(body, at, value)
+                null_payload = value >= _NULL_PAYLOAD and self._has_nulls
+                if null_payload:
+                    value -= _NULL_PAYLOAD
+                found, at = _read_headers(body, at, value, self._has_nulls)
                 headers.append(found)
+                if null_payload:
+                    if at != end:
+                        raise IndexError
+                    payloads.append(NULL)
+                    continue
             else:
                 headers.append(())
             if at > end:
@@ -484,20 +504,30 @@ def _read_long(body: bytes, at: int, value: int) -> tuple[int, int]:
     raise IndexError
 
 
-def _read_headers(body: bytes, at: int, count: int) -> tuple[tuple[Header, ...], int]:
+def _read_headers(
+    body: bytes, at: int, count: int, has_nulls: bool
+) -> tuple[tuple[Header, ...], int]:
     if count > MAX_HEADERS:
         raise IndexError
     found = []
     for _ in range(count):
-        parts = []
-        for _ in range(2):
-            size = body[at]
-            at += 1
-            if size > 127:
-                size, at = _read_long(body, at, size)
-            parts.append(body[at : at + size])
-            at += size
-        found.append((parts[0].decode("utf-8", "surrogateescape"), parts[1]))
+        size = body[at]
+        at += 1
+        if size > 127:
+            size, at = _read_long(body, at, size)
+        is_null = has_nulls and size >= _NULL_VALUE
+        if is_null:
+            size -= _NULL_VALUE
+        name = body[at : at + size].decode("utf-8", "surrogateescape")
+        at += size
+        size = body[at]
+        at += 1
+        if size > 127:
+            size, at = _read_long(body, at, size)
+        if is_null and size:
+            raise IndexError
+        found.append((name, NULL if is_null else body[at : at + size]))
+        at += size
     return tuple(found), at
 
 

@@ -39,7 +39,7 @@ from .errors import Closed, Error, NotStored, closed, counted, forked, send_erro
 from .inbox import MessageBatch
 from .opening import Opening
 from .tasks import call_back, start_attempt
-from .values import AnswerKind, AnswerKindLike, Delivered, Headers, Message, StartLike, Time
+from .values import NULL, AnswerKind, AnswerKindLike, Delivered, Headers, Message, StartLike, Time
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -309,9 +309,12 @@ class Producer(_Face[producers.Producer]):
             raise closed("client")
         if type(payload) is not bytes:
             payload = producers.bytes_of("payload", payload)
-        if key is not None or headers or time_us or deliver_at_us or message_id:
+        is_null = payload is NULL
+        if key is not None or headers or time_us or deliver_at_us or message_id or is_null:
             # What is wrong is said here, not to the client's thread.
-            extras = producers.extras_of(key, headers, time_us, deliver_at_us, message_id)
+            extras = producers.extras_of(key, headers, time_us, deliver_at_us, message_id, is_null)
+            if extras.has_nulls:
+                self._inner.check_nulls()
             self._inner.check_size(len(payload) + extras.size_bytes())
         else:
             self._inner.check_size(len(payload))

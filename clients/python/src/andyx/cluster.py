@@ -52,6 +52,8 @@ class TopicMetadata:
     topic_id: int
     partitions: list[PartitionMain]
     max_message_bytes: int
+    partitioner: int = 0
+    accepts_nulls: bool = False
 
 
 class Link:
@@ -609,4 +611,10 @@ class _Call:
 def _topic_of(topic: Any) -> TopicMetadata:
     info = topic.Topic()
     partitions = [PartitionMain(*one) for one in numbers_of(info, 2, (2, 3, 4))]
-    return TopicMetadata(info.TopicId(), partitions, topic.MaxMessageBytes())
+    return TopicMetadata(
+        info.TopicId(),
+        partitions,
+        topic.MaxMessageBytes(),
+        topic.Partitioner(),
+        topic.AcceptsNulls(),
+    )

@@ -433,7 +433,7 @@ class Connection(asyncio.Protocol):
         self.hello = Hello(1, "", 0, 4096, 0, 60_000, False)
         fields = {
             "min_version": 1,
-            "max_version": 2,
+            "max_version": 3,
             "client_name": options.name,
             "client_version": __version__,
             "cluster_id": options.cluster_id,

@@ -19,12 +19,15 @@ from .connection import Connection
 from .errors import Closed, Error, NotStored, closed, error, forked, send_error
 from .frames import Reply
 from .out_batch import BatchOutcome, OutBatch, Outcomes, Sent
+from .partitioner import KAFKA_HASHES
 from .routes import PartitionTurns
 from .send_window import SHORTEST_AIM_SECONDS, SMALLEST_COUNTED_BYTES, SendWindow
 from .sender import MOST_IN_FLIGHT, Identity, PartitionSender
+from .subscription_settings import needs_newer_server
 from .tasks import Tasks, call_back
 from .topics import topic_path
 from .values import (
+    NULL,
     Acks,
     Compression,
     Delivered,
@@ -118,7 +121,7 @@ class Producer:
         options.check()
         self.topic = topic_path(options.topic)
         """The full path of the topic."""
-        self.topic_id = 0
+        self._metadata = TopicMetadata(0, [], 0)
         self._cluster = cluster
         self._options = options
         self._loop = asyncio.get_running_loop()
@@ -206,6 +209,8 @@ class Producer:
             self._refuse()
         if type(payload) is not bytes:
             payload = bytes_of("payload", payload)
+            if payload is NULL and headers is None:
+                headers = ()  # a null payload is recorded with the headers
         size = len(payload) + _MESSAGE_BYTES
         if (
             key is None
@@ -225,7 +230,7 @@ class Producer:
                 turns.turn = 0
         else:
             extras, number = self._extras(
-                key, headers, time_us, deliver_at_us, message_id, partition
+                payload, key, headers, time_us, deliver_at_us, message_id, partition
             )
             size += extras.size_bytes()
         if size > self._most_message_bytes:
@@ -346,6 +351,11 @@ class Producer:
         return self._buffered_bytes >= self._buffer_bytes
 
     @property
+    def topic_id(self) -> int:
+        """The id of the topic. It changes if the topic is deleted and created again."""
+        return self._metadata.topic_id
+
+    @property
     def partitions(self) -> int:
         """The number of partitions. The producer discovers new ones while it sends."""
         return len(self._senders)
@@ -377,6 +387,7 @@ class Producer:
 
     def _extras(
         self,
+        payload: bytes,
         key: bytes | None,
         headers: Headers | None,
         time_us: Time,
@@ -385,17 +396,26 @@ class Producer:
         partition: int | None,
     ) -> tuple[Extras, int]:
         """What a message has beside its payload, and its partition."""
-        extras = extras_of(key, headers, time_us, deliver_at_us, message_id)
+        extras = extras_of(key, headers, time_us, deliver_at_us, message_id, payload is NULL)
+        if extras.has_nulls:
+            self.check_nulls()
         if message_id:
             self._cluster.warn_if_message_ids_are_ignored(self.topic)
         if partition is not None:
             partition = self.check_partition(partition)
         elif key is not None:
-            partition = extras.key_hash % len(self._senders)
+            kafka_hash = KAFKA_HASHES.get(self._metadata.partitioner)
+            key_hash = extras.key_hash if kafka_hash is None else kafka_hash(extras.key or b"")
+            partition = key_hash % len(self._senders)
         else:
             partition = self._next_in_turn()
             self._turns.advance()
         return extras, partition
+
+    def check_nulls(self) -> None:
+        """For internal use."""
+        if not self._metadata.accepts_nulls:
+            raise send_error(needs_newer_server("a null payload or header value"), "not_stored")
 
     def check_size(self, size: int) -> None:
         """For internal use."""
@@ -727,8 +747,9 @@ class Producer:
     def _refreshed(self, topic: TopicMetadata) -> None:
         if topic.topic_id < self.topic_id:
             return self._refresh_later()  # from before it was made anew
-        if topic.topic_id > self.topic_id:
-            self.topic_id = topic.topic_id
+        is_new_topic = topic.topic_id > self.topic_id
+        self._metadata = topic
+        if is_new_topic:
             for sender in self._senders:
                 sender.begin_topic()
         self._refreshed_at = self._loop.time()
@@ -936,13 +957,17 @@ def extras_of(
     time_us: Time,
     deliver_at_us: Time,
     message_id: bytes | str | None,
+    null_payload: bool = False,
 ) -> Extras:
     """What a message has beside its payload. `NotStored` or TypeError where that is impossible."""
     encoded = b"\0"
     id_hash = key_hash = 0
+    has_nulls = null_payload
     try:
-        if headers:
-            encoded = encode_headers(_pairs_of(headers))
+        if headers or null_payload:
+            pairs = _pairs_of(headers or ())
+            encoded = encode_headers(pairs, null_payload)
+            has_nulls = null_payload or any(value is NULL for _, value in pairs)
         if message_id:
             raw = message_id.encode() if isinstance(message_id, str) else message_id
             id_hash = hash_message_id(bytes_of("message_id", raw))
@@ -956,7 +981,7 @@ def extras_of(
         if type(key) is not bytes:
             key = bytes_of("key", key)
         key_hash = hash_key(key)
-    return Extras(key, key_hash, encoded, time_us, deliver_at_us, id_hash)
+    return Extras(key, key_hash, encoded, time_us, deliver_at_us, id_hash, has_nulls)
 
 
 def _pairs_of(headers: Headers) -> list[Header]:
@@ -971,9 +996,11 @@ def _pairs_of(headers: Headers) -> list[Header]:
 def bytes_of(name: str, value: Any) -> bytes:
     """What a program gives as bytes; TypeError where it is something else."""
     if isinstance(value, (bytes, bytearray, memoryview)):
-        return bytes(value)
+        return NULL if value is NULL else bytes(value)
     kind = type(value).__name__
     hint = "; call encode() on it" if isinstance(value, str) else ""
+    if value is None:
+        hint = "; use andyx.NULL to send a null"
     raise TypeError(f"{name} must be bytes, not {kind}{hint}")
 
 

@@ -57,7 +57,9 @@ class SenderOptions(Protocol):
 class Owner(Protocol):
     """The producer."""
 
-    topic_id: int
+    @property
+    def topic_id(self) -> int:
+        """The id of the topic."""
 
     def answered(self, batch: OutBatch) -> None:
         """It is stored, or has failed."""

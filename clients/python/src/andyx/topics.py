@@ -7,6 +7,7 @@ import re
 from .errors import Error
 
 _PART = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9._-]{0,127}")
+_LAST_PART = re.compile(r"(?!\.\.?$)[A-Za-z0-9._-]{1,249}")  # any name that Kafka accepts
 
 
 def topic_path(name: str) -> str:
@@ -14,6 +15,7 @@ def topic_path(name: str) -> str:
     parts = name.removeprefix("andyx://").split("/")
     if len(parts) == 1 and not name.startswith("andyx://"):
         parts = ["default", "default", "default", *parts]
-    if len(parts) != 4 or not all(_PART.fullmatch(part) for part in parts):
+    *scopes, topic = parts
+    if len(scopes) != 3 or not all(map(_PART.fullmatch, scopes)) or not _LAST_PART.fullmatch(topic):
         raise Error("bad_name", f"{name!r} is not a valid topic name")
     return "/".join(parts)

@@ -180,6 +180,24 @@ Header = tuple[str, bytes]
 Headers = Mapping[str, bytes] | Iterable[Header]
 
 
+class _Null(bytes):
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return "andyx.NULL"
+
+    def __reduce__(self) -> str:
+        return "NULL"  # so that copying and pickling return the same object
+
+
+NULL: bytes = _Null()
+"""A null payload or header value, as Kafka has them. Test for it with ``is``.
+
+It equals ``b""``, so code that does not test for it treats it as empty. Sending it requires servers
+of version 0.3.0 or later.
+"""
+
+
 def quickly_made(fields: Any) -> Any:
     """A class with the fields of a named tuple, made of a tuple of its values.
 
@@ -196,6 +214,7 @@ class _MessageFields(NamedTuple):
     offset: int
     """The position in the partition, counted from 0."""
     payload: bytes
+    """A null payload is `NULL`, as is a null header value."""
     key: bytes | None = None
     headers: Sequence[Header] = ()
     """The (name, value) pairs in the order in which they were sent. Names can repeat."""

@@ -29,6 +29,24 @@ TEST_CASE("every offset of a batch finds it, and the walk over the batches has n
   CHECK(budget.used_bytes() == 3 * kCharge);
 }
 
+TEST_CASE("a view counts toward the budget and is released with its batch") {
+  TailCacheBudget budget(3 * kCharge);
+  TailCache cache(budget);
+  for (Offset offset = 0; offset < 3; ++offset) cache.append(offset, 1, bytes());
+  const SharedBytes stored = cache.find(2)->bytes;
+  cache.set_view(bytes(), 2, {bytes()});                // of another batch
+  cache.set_view(stored, 2, {bytes(3 * kBatchBytes)});  // larger than the budget
+  CHECK(cache.find(2)->view.empty());
+  CHECK(cache.first_offset() == 0);
+
+  cache.set_view(stored, 2, {bytes()});
+  CHECK(cache.find(2)->view.size() == 1);
+  CHECK(cache.first_offset() == 1);
+  CHECK(budget.used_bytes() == 3 * kCharge);
+  cache.clear();
+  CHECK(budget.used_bytes() == 0);
+}
+
 TEST_CASE("over the budget the oldest batch of any partition goes first") {
   TailCacheBudget budget(3 * kCharge);
   TailCache a(budget), b(budget);

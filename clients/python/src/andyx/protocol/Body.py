@@ -113,3 +113,5 @@ class Body(object):
     SubscriptionAlter = 107
     DeadLetterResolve = 108
     DeadLetterReply = 109
+    GroupList = 110
+    GroupListReply = 111

@@ -137,7 +137,14 @@ class IdentityInfo(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-def IdentityInfoStart(builder): builder.StartObject(11)
+    # IdentityInfo
+    def KafkaNamespace(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(26))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+def IdentityInfoStart(builder): builder.StartObject(12)
 def Start(builder):
     return IdentityInfoStart(builder)
 def IdentityInfoAddName(builder, name): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(name), 0)
@@ -179,6 +186,9 @@ def StartQuotasVector(builder, numElems):
 def IdentityInfoAddHasSecretSha512(builder, hasSecretSha512): builder.PrependBoolSlot(10, hasSecretSha512, 0)
 def AddHasSecretSha512(builder, hasSecretSha512):
     return IdentityInfoAddHasSecretSha512(builder, hasSecretSha512)
+def IdentityInfoAddKafkaNamespace(builder, kafkaNamespace): builder.PrependUOffsetTRelativeSlot(11, flatbuffers.number_types.UOffsetTFlags.py_type(kafkaNamespace), 0)
+def AddKafkaNamespace(builder, kafkaNamespace):
+    return IdentityInfoAddKafkaNamespace(builder, kafkaNamespace)
 def IdentityInfoEnd(builder): return builder.EndObject()
 def End(builder):
     return IdentityInfoEnd(builder)

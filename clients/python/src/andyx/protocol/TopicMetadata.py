@@ -67,7 +67,21 @@ class TopicMetadata(object):
             return self._tab.Get(flatbuffers.number_types.Int64Flags, o + self._tab.Pos)
         return -1
 
-def TopicMetadataStart(builder): builder.StartObject(5)
+    # TopicMetadata
+    def Partitioner(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(14))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Uint8Flags, o + self._tab.Pos)
+        return 0
+
+    # TopicMetadata
+    def AcceptsNulls(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(16))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def TopicMetadataStart(builder): builder.StartObject(7)
 def Start(builder):
     return TopicMetadataStart(builder)
 def TopicMetadataAddTopic(builder, topic): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(topic), 0)
@@ -85,6 +99,12 @@ def AddMaxMessageBytes(builder, maxMessageBytes):
 def TopicMetadataAddDedupWindowMs(builder, dedupWindowMs): builder.PrependInt64Slot(4, dedupWindowMs, -1)
 def AddDedupWindowMs(builder, dedupWindowMs):
     return TopicMetadataAddDedupWindowMs(builder, dedupWindowMs)
+def TopicMetadataAddPartitioner(builder, partitioner): builder.PrependUint8Slot(5, partitioner, 0)
+def AddPartitioner(builder, partitioner):
+    return TopicMetadataAddPartitioner(builder, partitioner)
+def TopicMetadataAddAcceptsNulls(builder, acceptsNulls): builder.PrependBoolSlot(6, acceptsNulls, 0)
+def AddAcceptsNulls(builder, acceptsNulls):
+    return TopicMetadataAddAcceptsNulls(builder, acceptsNulls)
 def TopicMetadataEnd(builder): return builder.EndObject()
 def End(builder):
     return TopicMetadataEnd(builder)
