@@ -36,7 +36,8 @@ Status check_deliver_at(ByteSpan batch, const batch::Header& header, const Topic
 
 // The limit is told: the client leaves out what is too large, and sends the others.
 std::expected<void, AppendRefusal> check_size(const AppendRequest& request, std::uint64_t limit) {
-  if (limit >= limits::kMaxMessageBytes) return {};
+  // Kafka batches are checked against the limit while they are wrapped.
+  if (limit >= limits::kMaxMessageBytes || request.header.is_kafka()) return {};
   const auto size = batch::largest_message_bytes(request.batch.span(), request.header);
   if (size <= limit) return {};
   return std::unexpected(AppendRefusal{
@@ -102,7 +103,8 @@ void append(Admitted<Action::kProduce> admitted, AppendRequest request, AppendDo
                    if (!found) return done(std::unexpected(AppendRefusal{found.error()}));
                    (*found)->produce_queue().produce(request.header, std::move(request.batch),
                                                      request.epoch, request.acks, std::move(done),
-                                                     request.newest_ack, std::move(memory));
+                                                     request.newest_ack, std::move(memory),
+                                                     request.may_overtake);
                  });
 }
 

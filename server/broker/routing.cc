@@ -1,5 +1,7 @@
 #include "server/broker/routing.h"
 
+#include <fmt/format.h>
+
 namespace andyx::server {
 OnLastRelease::~OnLastRelease() {
   if (home_.net_loop().on_loop_thread())
@@ -8,10 +10,7 @@ OnLastRelease::~OnLastRelease() {
     home_.net_loop().post(std::move(done_));
 }
 
-namespace {
-
-// The partition, on its loop. `known_at`: of the image that said it is there.
-Result<Partition*> find_here(CoreLoop& owner, PartitionId id, Position known_at) {
+Result<Partition*> find_main_here(CoreLoop& owner, PartitionId id, Position known_at) {
   if (auto* found = owner.find_partition(id)) return found;
   // Images reach the loops one after the other: the partition may be newer than this loop's.
   if (owner.image().position < known_at)
@@ -23,32 +22,44 @@ Result<Partition*> find_here(CoreLoop& owner, PartitionId id, Position known_at)
               "Refresh the topic's metadata and try again.");
 }
 
-}  // namespace
-
-void with_partition(CoreLoop& here, TopicId topic, std::uint32_t partition, PartitionWork work) {
+Result<const PartitionRecord*> find_main_record(CoreLoop& here, TopicId topic,
+                                                std::uint32_t partition) {
   const PartitionRecord* record = here.image().find_partition(topic, partition);
   if (record == nullptr) {
-    return work(
-        here.image().find_topic(topic) == nullptr
-            ? fail(ErrorCode::kUnknownTopic, "there is no topic with id " + std::to_string(topic))
-            : fail(ErrorCode::kUnknownPartition,
-                   "the topic has no partition " + std::to_string(partition)));
+    return here.image().find_topic(topic) == nullptr
+               ? fail(ErrorCode::kUnknownTopic,
+                      "there is no topic with id " + std::to_string(topic))
+               : fail(ErrorCode::kUnknownPartition,
+                      "the topic has no partition " + std::to_string(partition));
   }
-  if (record->main != here.node().config.node_id) {
-    return work(std::unexpected(
-        Error{ErrorCode::kNotMain,
-              record->main == 0 ? "the partition currently has no main"
-                                : "the partition's main is node " + std::to_string(record->main),
-              record->main}));
-  }
+  if (record->main == here.node().config.node_id) return record;
+  return std::unexpected(Error{ErrorCode::kNotMain,
+                               record->main == 0
+                                   ? "the partition currently has no main"
+                                   : "the partition's main is node " + std::to_string(record->main),
+                               record->main});
+}
+
+Status check_serving(const Partition& partition, MainEpoch epoch) {
+  if (!partition.serving()) return std::unexpected(partition.not_main());
+  if (epoch == 0 || epoch == partition.core().epoch()) return {};
+  return fail(ErrorCode::kNotMain,
+              fmt::format("{}: the main epoch is {}, but the request is for epoch {}",
+                          partition.describe(), partition.core().epoch(), epoch));
+}
+
+void with_partition(CoreLoop& here, TopicId topic, std::uint32_t partition, PartitionWork work) {
+  const auto found = find_main_record(here, topic, partition);
+  if (!found) return work(std::unexpected(found.error()));
+  const PartitionRecord* record = *found;
   CoreLoop& owner = here.node().loop_of(record->partition_id);
   const PartitionId id = record->partition_id;
   const Position known_at = here.image().position;
-  if (&owner == &here) return work(find_here(owner, id, known_at));
+  if (&owner == &here) return work(find_main_here(owner, id, known_at));
   // A full mailbox drops the task, and must not take the work with it.
   auto held = std::make_shared<PartitionWork>(std::move(work));
   if (!owner.net_loop().try_post(
-          [&owner, id, known_at, held] { (*held)(find_here(owner, id, known_at)); })) {
+          [&owner, id, known_at, held] { (*held)(find_main_here(owner, id, known_at)); })) {
     (*held)(
         fail(ErrorCode::kOverloaded, "the request queue of the partition's event loop is full"));
   }

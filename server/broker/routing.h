@@ -19,6 +19,16 @@ namespace andyx::server {
 using PartitionWork = std::move_only_function<void(Result<Partition*>)>;
 void with_partition(CoreLoop& here, TopicId topic, std::uint32_t partition, PartitionWork work);
 
+// The two halves of with_partition(), for work that reaches the partition's loop in another way.
+// Returns the record in the image of `here` if this node is the partition's main.
+Result<const PartitionRecord*> find_main_record(CoreLoop& here, TopicId topic,
+                                                std::uint32_t partition);
+// Returns the partition, on its loop. `known_at` is the position of the image that had the record.
+Result<Partition*> find_main_here(CoreLoop& owner, PartitionId id, Position known_at);
+
+// Returns kNotMain unless the partition serves reads in main epoch `epoch`; 0 accepts any epoch.
+Status check_serving(const Partition& partition, MainEpoch epoch);
+
 // kTenantInactive while the topic's tenant is deactivated.
 Status check_active(const Topic& topic);
 

@@ -20,6 +20,7 @@ struct Appended {
   MainEpoch epoch = 0;
   bool duplicate = false;   // it was stored before, with these offsets
   std::uint8_t copies = 0;  // nodes that have it durably
+  Offset start_offset = 0;  // of the partition
 };
 
 struct AppendRefusal {
@@ -45,6 +46,8 @@ struct AppendRequest {
   batch::Header header;          // as batch::verify_batch gave it
   SharedBytes batch;             // this is the only use of these bytes: they are patched in place
   Acknowledged newest_ack = {};  // that this producer has received for this partition
+  // An earlier Kafka batch of this producer for this partition is in flight or was rejected.
+  bool may_overtake = false;
 };
 
 }  // namespace andyx::server

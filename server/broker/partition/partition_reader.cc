@@ -83,6 +83,7 @@ void PartitionReader::expire(std::uint64_t now_ms) {
 }
 
 void PartitionReader::committed_moved() {
+  watches_.notify();
   if (parked_.empty()) return;
   for (auto& parked : take_parked(
            [&](const Request& request) { return request.offset < core_.committed_offset(); }))
@@ -90,6 +91,7 @@ void PartitionReader::committed_moved() {
 }
 
 void PartitionReader::fail_parked(const Error& reason) {
+  watches_.notify();
   for (auto& parked : std::exchange(parked_, {})) parked.done(std::unexpected(reason));
 }
 
@@ -266,6 +268,28 @@ void PartitionReader::convert_cached(const CachedBatch& cached, Fetched fetched)
 }
 
 // ---- The log ----
+
+void PartitionReader::read_stored(Offset offset, std::size_t max_bytes, Fetched fetched) {
+  read_stored_until(offset, max_bytes, loop_.net_loop().now_ms() + kReadHealsWithinMs,
+                    std::move(fetched));
+}
+
+void PartitionReader::read_stored_until(Offset offset, std::size_t max_bytes,
+                                        std::uint64_t heal_until_ms, Fetched fetched) {
+  read_log(offset, max_bytes,
+           [this, offset, max_bytes, heal_until_ms,
+            fetched = std::move(fetched)](Result<std::vector<SharedBytes>> read) mutable {
+             if (read || read.error().go_on_at <= offset || !partition_.serving() ||
+                 loop_.net_loop().now_ms() >= heal_until_ms)
+               return fetched(std::move(read));
+             loop_.healing().wait(data_log(partition_.id()), offset, heal_until_ms,
+                                  [this, keep = partition_.shared_from_this(), offset, max_bytes,
+                                   heal_until_ms, fetched = std::move(fetched)]() mutable {
+                                    read_stored_until(offset, max_bytes, heal_until_ms,
+                                                      std::move(fetched));
+                                  });
+           });
+}
 
 // The partition is kept until `fetched` has returned.
 void PartitionReader::read_log(Offset offset, std::size_t max_bytes, Fetched fetched) {

@@ -15,6 +15,7 @@
 
 #include "protocol/base/error.h"
 #include "server/base/memory_budget.h"
+#include "server/broker/partition/commit_watches.h"
 #include "server/broker/partition/native_views.h"
 #include "server/broker/partition/read_request.h"
 #include "server/core/partition/tail_cache.h"
@@ -72,6 +73,17 @@ class PartitionReader {
   // `found` on this loop, perhaps immediately.
   void bytes_from(Offset offset, std::function<void(Result<std::uint64_t>)> found);
 
+  // ---- Committed batches as they are stored, including lost ones, from the one that holds
+  // `offset`. Returns at least one batch, or none if that batch is not in memory.
+  std::vector<SharedBytes> cached_batches(Offset offset, std::size_t max_bytes) const;
+  // Reads from storage, and waits a moment for a repair if the first batch is corrupt. Calls
+  // `fetched` on this loop, but never immediately.
+  void read_stored(Offset offset, std::size_t max_bytes, Fetched fetched);
+  // Calls `watcher` once, when the committed offset advances or the partition stops serving.
+  void watch(std::weak_ptr<CommitWatcher> watcher, std::uint32_t tag) {
+    watches_.add(std::move(watcher), tag);
+  }
+
  private:
   struct Parked {
     Request request;
@@ -89,7 +101,8 @@ class PartitionReader {
     SharedBytes cached{};  // if not empty, this batch is used and the log is not read
   };
 
-  std::vector<SharedBytes> cached_batches(Offset offset, std::size_t max_bytes) const;
+  void read_stored_until(Offset offset, std::size_t max_bytes, std::uint64_t heal_until_ms,
+                         Fetched fetched);
   std::vector<SharedBytes> cached_native_batches(Offset offset, std::size_t max_bytes);
   SharedBytes view_of(const CachedBatch& cached, Offset offset);
   void read_native(Offset offset, std::size_t max_bytes, Fetched fetched);
@@ -113,6 +126,7 @@ class PartitionReader {
   TailCache& cache_;
   TrafficMeter& traffic_;
   std::vector<Parked> parked_;  // long polls
+  CommitWatches watches_;
   std::uint32_t healing_waits_ = 0;
   NativeViews views_{cache_};
   std::size_t expansion_ = 1;  // of the last conversion; see NativeRun

@@ -1,0 +1,307 @@
+#include "server/api/long_poll.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "server/broker/memory/memory_governor.h"
+#include "server/broker/routing.h"
+
+namespace andyx::server {
+namespace {
+
+constexpr std::uint32_t kMaxPollWaitMs = 60'000;
+constexpr std::size_t kMaxPollBytes = 8 * limits::kMiB;
+constexpr std::size_t kShortOfMemoryPollBytes = 128 * limits::kKiB;
+// A loop may read this much even if its part of the budget is smaller, because the other loops may
+// have nothing to return.
+constexpr std::size_t kMinLoopBytes = limits::kMiB;
+// A poll that has batches waits this long for its other reads from storage. They may be waiting for
+// a repair, or for the memory that the poll itself holds.
+constexpr std::uint64_t kStorageGraceMs = 1'000;
+
+bool is_lost_batch(const SharedBytes& stored) { return batch::read_header(stored.span())->lost(); }
+
+std::size_t total_bytes(const std::vector<SharedBytes>& batches) {
+  std::size_t bytes = 0;
+  for (const SharedBytes& stored : batches) bytes += stored.size();
+  return bytes;
+}
+
+}  // namespace
+
+// What has changed for one partition since its previous report.
+struct LongPoll::Report {
+  std::uint32_t slot = 0;
+  PolledPartition polled{};
+  bool has_more = false;  // the partition has committed batches that this poll will not read
+  bool storage_read_began = false, storage_read_ended = false;
+};
+
+// Reads the poll's partitions on one loop. After start(), only that loop uses it.
+class LongPoll::LoopReader final : public CommitWatcher,
+                                   public std::enable_shared_from_this<LoopReader> {
+ public:
+  struct Target {
+    std::uint32_t slot = 0;
+    PartitionId id = 0;
+    MainEpoch epoch = 0;
+    Offset offset = 0;     // the next one to read
+    std::size_t room = 0;  // in bytes
+  };
+
+  LoopReader(CoreLoop& loop, LongPoll& poll)
+      : loop_(loop),
+        home_(poll.home_),
+        poll_(poll.weak_from_this()),
+        known_at_(poll.home_.image().position) {}
+
+  void add(const Target& target) { targets_.push_back(target); }
+  std::size_t size() const { return targets_.size(); }
+
+  // Watches partitions until `wanted_bytes` have been read. Call it on the poll's loop.
+  void start(std::size_t room, std::size_t wanted_bytes) {
+    room_ = room;
+    wanted_bytes_ = wanted_bytes;
+    if (&loop_ == &home_) return read_all();
+    if (loop_.net_loop().try_post([self = shared_from_this()] { self->read_all(); })) return;
+    for (const Target& target : targets_) {
+      report_on(target).polled.status =
+          fail(ErrorCode::kOverloaded, "the request queue of the partition's event loop is full");
+    }
+    send_reports();
+  }
+
+  // Partitions that are committed in the same turn of the loop are reported together.
+  void partition_changed(std::uint32_t index) override {
+    changed_.push_back(index);
+    if (changed_.size() > 1) return;
+    loop_.net_loop().at_end_of_turn([weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (!self) return;
+      for (const std::uint32_t changed : std::exchange(self->changed_, {})) self->read(changed);
+      self->send_reports();
+    });
+  }
+
+ private:
+  Report& report_on(const Target& target) {
+    reports_.push_back({.slot = target.slot});
+    return reports_.back();
+  }
+
+  void read_all() {
+    reports_.reserve(targets_.size());
+    for (std::uint32_t index = 0; index < targets_.size(); ++index) read(index);
+    send_reports();
+  }
+
+  // Returns the partition if the target's offset can be read. Otherwise, it reports the error.
+  Partition* open(const Target& target, PolledPartition& polled) {
+    const auto found = find_main_here(loop_, target.id, known_at_);
+    polled.status = found ? check_serving(**found, target.epoch) : std::unexpected(found.error());
+    if (!polled.status) return nullptr;
+    const PartitionCore& core = (*found)->core();
+    polled.start_offset = core.start_offset();
+    polled.committed_offset = core.committed_offset();
+    if (target.offset >= core.start_offset() && target.offset <= core.end_offset()) return *found;
+    polled.status = fail(
+        ErrorCode::kOffsetOutOfRange,
+        fmt::format("{}: offset {} is out of range; the log has the offsets from {} to {}",
+                    (*found)->describe(), target.offset, core.start_offset(), core.end_offset()));
+    return nullptr;
+  }
+
+  void read(std::uint32_t index) {
+    Target& target = targets_[index];
+    Report& report = report_on(target);
+    Partition* const partition = open(target, report.polled);
+    if (partition == nullptr) return;
+    const Offset committed = report.polled.committed_offset;
+    const std::size_t room = std::min(target.room, room_);
+    if (target.offset < committed && (room > 0 || !has_read_)) {
+      has_read_ = true;
+      auto batches = partition->reader().cached_batches(target.offset, room);
+      if (batches.empty()) return read_storage(index, *partition, room, report);
+      ++loop_.counters().cached_reads;
+      take(target, *partition, std::move(batches), report);
+    }
+    report.has_more = target.offset < committed;
+    if (!report.has_more && bytes_ < wanted_bytes_)
+      partition->reader().watch(weak_from_this(), index);
+  }
+
+  void read_storage(std::uint32_t index, Partition& partition, std::size_t room, Report& report) {
+    ++loop_.counters().stored_reads;
+    report.storage_read_began = true;
+    room_ -= room;
+    partition.reader().read_stored(
+        targets_[index].offset, std::max<std::size_t>(room, 1),
+        [weak = weak_from_this(), index, room,
+         committed = report.polled.committed_offset](Result<std::vector<SharedBytes>> batches) {
+          const auto self = weak.lock();
+          if (!self) return;
+          self->room_ += room;
+          self->storage_read_ended(index, committed, std::move(batches));
+          self->send_reports();
+        });
+  }
+
+  // `committed` is the committed offset at the time when the read began.
+  void storage_read_ended(std::uint32_t index, Offset committed,
+                          Result<std::vector<SharedBytes>> batches) {
+    Target& target = targets_[index];
+    Report& report = report_on(target);
+    report.storage_read_ended = true;
+    Partition* const partition = open(target, report.polled);
+    if (partition == nullptr) return;
+    if (!batches) {
+      report.polled.status = std::unexpected(std::move(batches.error()));
+      return;
+    }
+    // Some clients fail if several responses in a row have no records.
+    if (!batches->empty() && std::ranges::all_of(*batches, is_lost_batch)) {
+      const Offset next = batch::read_header(batches->back().span())->end_offset();
+      if (next < committed) {
+        target.offset = next;
+        has_read_ = bytes_ > 0;
+        return read(index);
+      }
+    }
+    if (!batches->empty()) take(target, *partition, std::move(*batches), report);
+    report.has_more = target.offset < committed;
+    if (!report.has_more && bytes_ < wanted_bytes_) read(index);
+  }
+
+  void take(Target& target, Partition& partition, std::vector<SharedBytes> batches,
+            Report& report) {
+    const std::size_t bytes = total_bytes(batches);
+    target.offset = batch::read_header(batches.back().span())->end_offset();
+    target.room -= std::min(target.room, bytes);
+    room_ -= std::min(room_, bytes);
+    bytes_ += bytes;
+    partition.traffic().add_out(bytes);
+    report.polled.batches = std::move(batches);
+  }
+
+  void send_reports() {
+    home_.run_or_post([weak = poll_, reports = std::exchange(reports_, {}),
+                       first = !std::exchange(has_reported_, true)]() mutable {
+      if (const auto poll = weak.lock()) poll->merge(std::move(reports), first);
+    });
+  }
+
+  CoreLoop& loop_;
+  CoreLoop& home_;
+  const std::weak_ptr<LongPoll> poll_;  // locked only on its own loop
+  const Position known_at_;
+  std::vector<Target> targets_;
+  std::vector<std::uint32_t> changed_;  // indexes into targets_
+  std::vector<Report> reports_;
+  std::size_t room_ = 0, bytes_ = 0, wanted_bytes_ = 0;
+  bool has_read_ = false, has_reported_ = false;
+};
+
+LongPoll::LongPoll(CoreLoop& home) : home_(home), readers_(home.node().loops.size()) {}
+
+void LongPoll::add(const Admitted<Action::kRead>& admitted, const Wanted& wanted) {
+  const auto slot = static_cast<std::uint32_t>(result_.partitions.size());
+  Status& status = result_.partitions.emplace_back().status;
+  const TopicId topic = admitted.resource().topic;
+  const auto record = find_main_record(home_, topic, wanted.partition);
+  status =
+      record ? check_active(*home_.image().find_topic(topic)) : std::unexpected(record.error());
+  if (!status) {
+    wait_over_ = true;
+    return;
+  }
+  CoreLoop& owner = home_.node().loop_of((*record)->partition_id);
+  std::shared_ptr<LoopReader>& reader = readers_[owner.index()];
+  if (!reader) {
+    reader = std::make_shared<LoopReader>(owner, *this);
+    ++silent_readers_;
+  }
+  reader->add({.slot = slot,
+               .id = (*record)->partition_id,
+               .epoch = wanted.epoch,
+               .offset = wanted.offset,
+               .room = wanted.max_bytes});
+}
+
+// Each loop has its own part of the budget. If they shared it, the loop that starts first could
+// starve the partitions of the others.
+void LongPoll::start(const Limits& limits, Finished finished) {
+  const auto keep = shared_from_this();
+  MemoryGovernor& governor = *home_.node().governor;
+  const std::size_t budget = std::min(
+      limits.max_bytes, governor.limits_read_ahead() ? kShortOfMemoryPollBytes : kMaxPollBytes);
+  result_.max_bytes = budget;
+  result_.memory = governor.gate(Share::kSend).charge(0);
+  finished_ = std::move(finished);
+  min_bytes_ = limits.min_bytes;
+  wait_over_ = wait_over_ || limits.max_wait_ms == 0 || result_.partitions.empty();
+
+  const std::size_t partitions = result_.partitions.size();
+  const std::size_t wanted_bytes = wait_over_ ? 0 : min_bytes_;
+  const auto start_reader = [&](LoopReader& reader) {
+    reader.start(std::max(budget * reader.size() / partitions, std::min(budget, kMinLoopBytes)),
+                 wanted_bytes);
+  };
+  // The other loops get their tasks first, so that they read while this one does.
+  std::shared_ptr<LoopReader> local;
+  const auto readers = readers_;  // a copy, because the poll may finish within this loop
+  for (std::size_t index = 0; index < readers.size(); ++index) {
+    if (index == home_.index())
+      local = readers[index];
+    else if (readers[index])
+      start_reader(*readers[index]);
+  }
+  if (local) start_reader(*local);
+  finish_if_ready();
+  if (finished_ && !wait_over_ && !awaits_storage_)
+    set_timer(std::min(limits.max_wait_ms, kMaxPollWaitMs), &LongPoll::wait_over_);
+}
+
+void LongPoll::merge(std::vector<Report> reports, bool first) {
+  if (!finished_) return;
+  if (first) --silent_readers_;
+  for (Report& report : reports) {
+    if (report.storage_read_began) ++storage_reads_;
+    if (report.storage_read_ended) --storage_reads_;
+    if (report.has_more || !report.polled.status) wait_over_ = true;
+    bytes_ += total_bytes(report.polled.batches);
+    PolledPartition& polled = result_.partitions[report.slot];
+    if (report.polled.status && !polled.batches.empty()) {
+      std::ranges::move(report.polled.batches, std::back_inserter(polled.batches));
+      report.polled.batches = std::move(polled.batches);
+    }
+    polled = std::move(report.polled);
+  }
+  result_.memory.resize(bytes_);
+  finish_if_ready();
+}
+
+void LongPoll::finish_if_ready() {
+  if (!finished_ || silent_readers_ > 0 || (!wait_over_ && bytes_ < min_bytes_)) return;
+  if (storage_reads_ > 0 && !(storage_overdue_ && bytes_ > 0)) {
+    if (!std::exchange(awaits_storage_, true))
+      set_timer(kStorageGraceMs, &LongPoll::storage_overdue_);
+    return;
+  }
+  timer_.reset();
+  readers_.clear();
+  std::exchange(finished_, nullptr)(std::move(result_));
+}
+
+void LongPoll::set_timer(std::uint64_t after_ms, bool LongPoll::* flag) {
+  if (!timer_) timer_ = home_.net_loop().timer();
+  timer_->start(after_ms, 0, [this, flag] {
+    const auto keep = shared_from_this();
+    this->*flag = true;
+    finish_if_ready();
+  });
+}
+
+}  // namespace andyx::server

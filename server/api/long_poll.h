@@ -1,0 +1,82 @@
+// Reads many partitions by offset in one operation, and waits until they have enough bytes. The
+// batches are returned as they are stored, whichever protocol wrote them.
+//
+// Each loop that owns some of the partitions gets one task, which reads them and watches those that
+// are at their end. Dropping the last pointer to the poll cancels it.
+//
+// Thread: the session's loop, where it must also be destroyed if it has not finished.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "protocol/base/shared_bytes.h"
+#include "protocol/net/loop.h"
+#include "server/api/admission.h"
+
+namespace andyx::server {
+
+struct PolledPartition {
+  // kUnknownTopic, kUnknownPartition, kTenantInactive, kNotMain, kOffsetOutOfRange, kOverloaded, or
+  // an error of storage. An offset between the committed offset and the log end is not an error.
+  Status status;
+  Offset start_offset = 0, committed_offset = 0;
+  // Committed and ascending. The first may begin below the offset, and some may be lost batches.
+  std::vector<SharedBytes> batches;
+};
+
+struct PollResult {
+  std::vector<PolledPartition> partitions;  // in the order of the calls to add()
+  // What the response may hold. The caller applies this limit and those of the partitions, because
+  // each loop returns at least one batch and the size of a batch depends on the caller's format.
+  std::size_t max_bytes = 0;
+  MemoryCharge memory;  // for the batches
+};
+
+class LongPoll : public std::enable_shared_from_this<LongPoll> {
+ public:
+  struct Wanted {
+    std::uint32_t partition = 0;
+    Offset offset = 0;
+    std::size_t max_bytes = 0;
+    MainEpoch epoch = 0;  // as the client knows it; 0: any
+  };
+  struct Limits {
+    std::size_t min_bytes = 0;
+    std::size_t max_bytes = 0;  // lowered to the node's limit, and further if memory is short
+    std::uint32_t max_wait_ms = 0;
+  };
+  using Finished = std::move_only_function<void(PollResult)>;
+
+  explicit LongPoll(CoreLoop& home);
+
+  // Adds a partition of the token's topic.
+  void add(const Admitted<Action::kRead>& admitted, const Wanted& wanted);
+  // Calls `finished` on this loop, possibly immediately. The wait ends early if a partition fails
+  // or has more than the limits allow.
+  void start(const Limits& limits, Finished finished);
+
+ private:
+  class LoopReader;
+  struct Report;
+
+  void merge(std::vector<Report> reports, bool first);
+  void finish_if_ready();
+  void set_timer(std::uint64_t after_ms, bool LongPoll::* flag);
+
+  CoreLoop& home_;
+  std::vector<std::shared_ptr<LoopReader>> readers_;  // by the index of the loop; null if unused
+  PollResult result_;
+  Finished finished_;
+  std::unique_ptr<net::Loop::Timer> timer_;
+  std::size_t min_bytes_ = 0, bytes_ = 0;
+  std::size_t silent_readers_ = 0;  // have not sent their first report
+  std::size_t storage_reads_ = 0;   // in progress
+  bool wait_over_ = false;
+  bool awaits_storage_ = false, storage_overdue_ = false;
+};
+
+}  // namespace andyx::server

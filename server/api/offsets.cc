@@ -1,0 +1,105 @@
+#include "server/api/offsets.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/time_lookup.h"
+#include "server/broker/routing.h"
+
+namespace andyx::server {
+namespace {
+
+// Calls `work(partition, done)` on the partition's loop if it is serving, and else fails `done`.
+template <typename T, typename Work>
+void with_serving_partition(const Admission& admitted, PartitionAtEpoch wanted, Done<T> done,
+                            Work work) {
+  with_partition(admitted.loop(), admitted.resource().topic, wanted.index,
+                 [epoch = wanted.epoch, done = std::move(done),
+                  work = std::move(work)](Result<Partition*> found) mutable {
+                   if (!found) return done(std::unexpected(found.error()));
+                   if (auto serving = check_serving(**found, epoch); !serving)
+                     return done(std::unexpected(serving.error()));
+                   work(**found, std::move(done));
+                 });
+}
+
+void delete_below(Partition& partition, Offset before, Done<Offset> done) {
+  const PartitionCore& core = partition.core();
+  if (before > core.committed_offset()) {
+    return done(fail(ErrorCode::kOffsetOutOfRange,
+                     fmt::format("{}: offset {} is above the committed offset {}",
+                                 partition.describe(), before, core.committed_offset())));
+  }
+  if (auto may = partition.cursor_log().log().may_append(protocol::Acks::quorum); !may)
+    return done(std::unexpected(may.error()));
+  partition.advance_start(before, true);
+  if (core.start_offset() < before) {
+    return done(fail(ErrorCode::kStorageFailed, "cannot delete messages of " + partition.describe(),
+                     "Check the log of the partition's main for the cause, then try again."));
+  }
+  partition.cursor_log().record_log_start(
+      [start = core.start_offset(), done = std::move(done)](const Status& recorded) mutable {
+        if (recorded) return done(start);
+        done(fail(ErrorCode::kTimedOut,
+                  "the deletion may not have been stored durably: " + recorded.error().message));
+      });
+}
+
+}  // namespace
+
+void describe_offsets(const Admitted<Action::kTopicDescribe>& admitted, PartitionAtEpoch partition,
+                      Done<LogOffsets> done) {
+  with_serving_partition<LogOffsets>(
+      admitted, partition, std::move(done), [](Partition& found, Done<LogOffsets> described) {
+        const PartitionCore& core = found.core();
+        described(LogOffsets{.start = core.start_offset(),
+                             .committed = core.committed_offset(),
+                             .end = core.end_offset(),
+                             .epoch = core.epoch(),
+                             .epochs = found.replicated_log(false).copy().epochs});
+      });
+}
+
+void look_up_timestamp(const Admitted<Action::kOffsetLookup>& admitted, PartitionAtEpoch partition,
+                       std::optional<std::int64_t> timestamp_ms,
+                       Done<std::optional<batch::TimestampedOffset>> done) {
+  with_serving_partition<std::optional<batch::TimestampedOffset>>(
+      admitted, partition, std::move(done), [timestamp_ms](Partition& found, TimeLookupDone ended) {
+        if (timestamp_ms) return find_timestamp(found, *timestamp_ms, std::move(ended));
+        find_max_timestamp(found, std::move(ended));
+      });
+}
+
+void list_kafka_producers(const Admitted<Action::kProducerList>& admitted, std::uint32_t partition,
+                          Done<std::vector<KafkaProducerState>> done) {
+  with_serving_partition<std::vector<KafkaProducerState>>(
+      admitted, {.index = partition}, std::move(done),
+      [](Partition& found, Done<std::vector<KafkaProducerState>> listed) {
+        listed(found.core().producers().kafka_producers());
+      });
+}
+
+void delete_messages(const Admitted<Action::kTopicPurge>& admitted, std::uint32_t partition,
+                     std::optional<Offset> before, Done<Offset> done) {
+  with_serving_partition<Offset>(
+      admitted, {.index = partition}, std::move(done),
+      [before](Partition& found, Done<Offset> deleted) {
+        delete_below(found, before.value_or(found.core().committed_offset()), std::move(deleted));
+      });
+}
+
+std::optional<std::uint64_t> replica_bytes(const Admitted<Action::kTopicDescribe>& admitted,
+                                           std::uint32_t partition) {
+  const Node& node = admitted.loop().node();
+  const PartitionRecord* const record =
+      admitted.image().find_partition(admitted.resource().topic, partition);
+  if (record == nullptr || std::ranges::count(record->replicas, node.config.node_id) == 0)
+    return std::nullopt;
+  const auto state = node.shard->log_state(data_log(record->partition_id));
+  return state ? state->bytes : 0;
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,54 @@
+// Operations on the log of one partition whose main is this node: describing its offsets, epochs
+// and producers, searching it by timestamp, and deleting its oldest messages. They are never passed
+// on to another node, but fail with kNotMain.
+//
+// Called on the session's loop. `done` is called on any loop. The token names the topic by its id,
+// and may be used for several partitions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "server/api/admission.h"
+#include "server/core/batch/views.h"
+#include "server/core/partition/producer_table.h"
+#include "server/core/replication/epoch_table.h"
+#include "server/runtime/done.h"
+
+namespace andyx::server {
+
+struct PartitionAtEpoch {
+  std::uint32_t index = 0;
+  MainEpoch epoch = 0;  // as the client knows it; 0: any
+};
+
+struct LogOffsets {
+  Offset start = 0, committed = 0, end = 0;
+  MainEpoch epoch = 0;  // the current one, which need not have any messages
+  EpochTable epochs;
+};
+void describe_offsets(const Admitted<Action::kTopicDescribe>& admitted, PartitionAtEpoch partition,
+                      Done<LogOffsets> done);
+
+// Finds the first committed message whose producer timestamp is at least `timestamp_ms`, or,
+// without that argument, the first one with the largest timestamp.
+void look_up_timestamp(const Admitted<Action::kOffsetLookup>& admitted, PartitionAtEpoch partition,
+                       std::optional<std::int64_t> timestamp_ms,
+                       Done<std::optional<batch::TimestampedOffset>> done);
+
+void list_kafka_producers(const Admitted<Action::kProducerList>& admitted, std::uint32_t partition,
+                          Done<std::vector<KafkaProducerState>> done);
+
+// Deletes the messages below `before`, or all committed ones without that argument. Returns the new
+// start offset once the deletion is durable on the in-sync set. Returns kOffsetOutOfRange if
+// `before` is above the committed offset. After kTimedOut, the deletion may have taken effect.
+void delete_messages(const Admitted<Action::kTopicPurge>& admitted, std::uint32_t partition,
+                     std::optional<Offset> before, Done<Offset> done);
+
+// Returns the bytes that this node stores for a partition, as its main or as a follower, or nothing
+// if the partition has no replica here.
+std::optional<std::uint64_t> replica_bytes(const Admitted<Action::kTopicDescribe>& admitted,
+                                           std::uint32_t partition);
+
+}  // namespace andyx::server
