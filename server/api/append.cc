@@ -108,6 +108,10 @@ void append(Admitted<Action::kProduce> admitted, AppendRequest request, AppendDo
                  });
 }
 
+void create_producer_id(Admitted<Action::kProducerIdCreate> admitted, Done<ProducerId> done) {
+  admitted.loop().node().producer_ids.take(std::move(done));
+}
+
 void append_from_node(FromNode admitted, TopicId topic, std::uint32_t partition, SharedBytes batch,
                       StatusDone done) {
   with_partition(

@@ -17,6 +17,10 @@ Status check_delivery_time(TimeUs at_us, TimeUs now_us, const Topic* topic);
 // `done` when it is as durable as asked, on the partition's loop as a rule.
 void append(Admitted<Action::kProduce> admitted, AppendRequest request, AppendDone done);
 
+// Returns a new id for an idempotent producer that may write to any topic. `done` is called on any
+// thread.
+void create_producer_id(Admitted<Action::kProducerIdCreate> admitted, Done<ProducerId> done);
+
 // A batch that the server itself has made, on another node: a dead letter. `done` when it is
 // committed, also when it was stored before.
 void append_from_node(FromNode admitted, TopicId topic, std::uint32_t partition, SharedBytes batch,

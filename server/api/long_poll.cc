@@ -206,7 +206,7 @@ class LongPoll::LoopReader final : public CommitWatcher,
 
 LongPoll::LongPoll(CoreLoop& home) : home_(home), readers_(home.node().loops.size()) {}
 
-void LongPoll::add(const Admitted<Action::kRead>& admitted, const Wanted& wanted) {
+void LongPoll::add(const Admitted<Action::kFetch>& admitted, const Wanted& wanted) {
   const auto slot = static_cast<std::uint32_t>(result_.partitions.size());
   Status& status = result_.partitions.emplace_back().status;
   const TopicId topic = admitted.resource().topic;
@@ -290,9 +290,15 @@ void LongPoll::finish_if_ready() {
       set_timer(kStorageGraceMs, &LongPoll::storage_overdue_);
     return;
   }
+  Finished finished = std::move(finished_);
+  cancel();
+  finished(std::move(result_));
+}
+
+void LongPoll::cancel() {
   timer_.reset();
   readers_.clear();
-  std::exchange(finished_, nullptr)(std::move(result_));
+  finished_ = nullptr;
 }
 
 void LongPoll::set_timer(std::uint64_t after_ms, bool LongPoll::* flag) {

@@ -2,9 +2,9 @@
 // batches are returned as they are stored, whichever protocol wrote them.
 //
 // Each loop that owns some of the partitions gets one task, which reads them and watches those that
-// are at their end. Dropping the last pointer to the poll cancels it.
+// are at their end. The caller must keep the poll until it has finished or is cancelled.
 //
-// Thread: the session's loop, where it must also be destroyed if it has not finished.
+// Thread: the session's loop.
 #pragma once
 
 #include <cstddef>
@@ -54,10 +54,12 @@ class LongPoll : public std::enable_shared_from_this<LongPoll> {
   explicit LongPoll(CoreLoop& home);
 
   // Adds a partition of the token's topic.
-  void add(const Admitted<Action::kRead>& admitted, const Wanted& wanted);
+  void add(const Admitted<Action::kFetch>& admitted, const Wanted& wanted);
   // Calls `finished` on this loop, possibly immediately. The wait ends early if a partition fails
   // or has more than the limits allow.
   void start(const Limits& limits, Finished finished);
+  // Ends the poll and destroys `finished` without calling it.
+  void cancel();
 
  private:
   class LoopReader;

@@ -50,7 +50,7 @@ void delete_below(Partition& partition, Offset before, Done<Offset> done) {
 
 }  // namespace
 
-void describe_offsets(const Admitted<Action::kTopicDescribe>& admitted, PartitionAtEpoch partition,
+void describe_offsets(const Admitted<Action::kOffsetList>& admitted, PartitionAtEpoch partition,
                       Done<LogOffsets> done) {
   with_serving_partition<LogOffsets>(
       admitted, partition, std::move(done), [](Partition& found, Done<LogOffsets> described) {
@@ -63,7 +63,7 @@ void describe_offsets(const Admitted<Action::kTopicDescribe>& admitted, Partitio
       });
 }
 
-void look_up_timestamp(const Admitted<Action::kOffsetLookup>& admitted, PartitionAtEpoch partition,
+void look_up_timestamp(const Admitted<Action::kOffsetList>& admitted, PartitionAtEpoch partition,
                        std::optional<std::int64_t> timestamp_ms,
                        Done<std::optional<batch::TimestampedOffset>> done) {
   with_serving_partition<std::optional<batch::TimestampedOffset>>(

@@ -28,12 +28,12 @@ struct LogOffsets {
   MainEpoch epoch = 0;  // the current one, which need not have any messages
   EpochTable epochs;
 };
-void describe_offsets(const Admitted<Action::kTopicDescribe>& admitted, PartitionAtEpoch partition,
+void describe_offsets(const Admitted<Action::kOffsetList>& admitted, PartitionAtEpoch partition,
                       Done<LogOffsets> done);
 
 // Finds the first committed message whose producer timestamp is at least `timestamp_ms`, or,
 // without that argument, the first one with the largest timestamp.
-void look_up_timestamp(const Admitted<Action::kOffsetLookup>& admitted, PartitionAtEpoch partition,
+void look_up_timestamp(const Admitted<Action::kOffsetList>& admitted, PartitionAtEpoch partition,
                        std::optional<std::int64_t> timestamp_ms,
                        Done<std::optional<batch::TimestampedOffset>> done);
 

@@ -1,0 +1,99 @@
+// ListOffsets: the ends of a partition's log, and offsets by timestamp.
+#include <algorithm>
+#include <iterator>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "server/api/offsets.h"
+#include "server/kafka/data/handlers.h"
+#include "server/kafka/data/pending_response.h"
+#include "server/kafka/data/requested_topic.h"
+
+namespace andyx::server::kafka {
+namespace {
+
+using ListedOffset = wire::ListOffsetsResponse::ListOffsetsPartitionResponse;
+using PendingOffsets = std::shared_ptr<PendingResponse<wire::ListOffsetsResponse>>;
+
+// The timestamps with a special meaning. The last two refer to tiered storage, and find nothing.
+constexpr std::int64_t kLatestTimestamp = -1, kEarliestTimestamp = -2, kMaxTimestamp = -3,
+                       kEarliestLocalTimestamp = -4, kLatestTieredTimestamp = -5,
+                       kEarliestPendingUploadTimestamp = -6;
+
+MainEpoch epoch_at_start(const LogOffsets& offsets) {
+  const auto& entries = offsets.epochs.entries();
+  const auto later =
+      std::ranges::upper_bound(entries, offsets.start, {}, &EpochTable::Entry::start);
+  return later == entries.begin() || offsets.start == offsets.end ? offsets.epoch
+                                                                  : std::prev(later)->epoch;
+}
+
+void list_end_of_log(const Admitted<Action::kOffsetList>& admitted, PartitionAtEpoch partition,
+                     std::int64_t timestamp, const PendingOffsets& pending, ListedOffset& result) {
+  describe_offsets(admitted, partition, [pending, timestamp, &result](Result<LogOffsets> offsets) {
+    result.error_code = offsets ? wire::ErrorCode::kNone : read_error_code_of(offsets.error());
+    if (!offsets || timestamp <= kLatestTieredTimestamp) return;
+    const bool latest = timestamp == kLatestTimestamp;
+    result.offset = static_cast<std::int64_t>(latest ? offsets->committed : offsets->start);
+    result.leader_epoch =
+        static_cast<std::int32_t>(latest ? offsets->epoch : epoch_at_start(*offsets));
+  });
+}
+
+void list_by_timestamp(const Admitted<Action::kOffsetList>& admitted, PartitionAtEpoch partition,
+                       std::int64_t timestamp, const PendingOffsets& pending,
+                       ListedOffset& result) {
+  look_up_timestamp(
+      admitted, partition, timestamp == kMaxTimestamp ? std::nullopt : std::optional(timestamp),
+      [pending, &result](Result<std::optional<batch::TimestampedOffset>> found) {
+        result.error_code = found ? wire::ErrorCode::kNone : read_error_code_of(found.error());
+        if (!found || !*found) return;
+        result.offset = static_cast<std::int64_t>((*found)->offset);
+        result.timestamp = (*found)->timestamp_ms;
+        result.leader_epoch = static_cast<std::int32_t>((*found)->epoch);
+      });
+}
+
+}  // namespace
+
+void list_offsets(ExchangePtr exchange, wire::ListOffsetsRequest request) {
+  const auto pending = std::make_shared<PendingResponse<wire::ListOffsetsResponse>>(exchange);
+  std::set<std::pair<TopicId, std::int32_t>> seen;
+  pending->response().topics.reserve(request.topics.size());
+  for (const auto& wanted : request.topics) {
+    const RequestedTopic topic(*exchange, wanted.name);
+    const auto admitted = topic.admit<Action::kOffsetList>();
+    auto& results = pending->response().topics.emplace_back();
+    results.name = wanted.name;
+    results.partitions.reserve(wanted.partitions.size());
+    for (const auto& [index, leader_epoch, timestamp] : wanted.partitions) {
+      ListedOffset& result = results.partitions.emplace_back();
+      result.partition_index = index;
+      result.error_code =
+          admitted ? topic.check_partition(index, leader_epoch) : admitted.error().code;
+      if (result.error_code != wire::ErrorCode::kNone) continue;
+      if (!seen.emplace(topic.topic()->id, index).second) {
+        result.error_code = wire::ErrorCode::kInvalidRequest;
+        continue;
+      }
+      result.error_code = wire::ErrorCode::kNotLeaderOrFollower;
+      const PartitionAtEpoch partition{static_cast<std::uint32_t>(index),
+                                       main_epoch_of(leader_epoch)};
+      switch (timestamp) {
+        case kLatestTimestamp:
+        case kEarliestTimestamp:
+        case kEarliestLocalTimestamp:
+        case kLatestTieredTimestamp:
+        case kEarliestPendingUploadTimestamp:
+          list_end_of_log(*admitted, partition, timestamp, pending, result);
+          break;
+        default:
+          list_by_timestamp(*admitted, partition, timestamp, pending, result);
+      }
+    }
+  }
+}
+
+}  // namespace andyx::server::kafka

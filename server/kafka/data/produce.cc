@@ -1,0 +1,292 @@
+// Produce: verifies the batches on the connection's loop, and appends each on its partition's loop.
+#include <algorithm>
+#include <atomic>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "server/api/append.h"
+#include "server/broker/core_loop.h"
+#include "server/core/batch/kafka_batch.h"
+#include "server/kafka/data/handlers.h"
+#include "server/kafka/data/requested_topic.h"
+#include "server/kafka/data/unconfirmed_batches.h"
+
+namespace andyx::server::kafka {
+namespace {
+
+using ProducedBatch = wire::ProduceRequest::PartitionProduceData;
+using ProduceResult = wire::ProduceResponse::PartitionProduceResponse;
+
+constexpr std::int16_t kProduceZstdVersion = 7, kProduceTopicIdVersion = 13;
+// The timeouts of a connection's requests are checked at this interval.
+constexpr std::uint64_t kProduceTimeoutCheckMs = 250;
+
+std::optional<protocol::Acks> acks_level(std::int16_t acks) {
+  if (acks == 0) return protocol::Acks::none;
+  if (acks == 1) return protocol::Acks::main;
+  if (acks == -1) return protocol::Acks::quorum;
+  return std::nullopt;
+}
+
+wire::ErrorCode fault_code(batch::KafkaFault fault) {
+  switch (fault) {
+    case batch::KafkaFault::kInvalidRecord:
+      return wire::ErrorCode::kInvalidRecord;
+    case batch::KafkaFault::kTooLarge:
+      return wire::ErrorCode::kMessageTooLarge;
+    case batch::KafkaFault::kUnsupportedCompression:
+      return wire::ErrorCode::kUnsupportedCompressionType;
+    case batch::KafkaFault::kCorrupt:
+      break;
+  }
+  return wire::ErrorCode::kCorruptMessage;
+}
+
+struct BatchProducer {
+  std::int64_t id = -1;  // negative: the producer is not idempotent
+  UnconfirmedBatches::Position position{};
+};
+
+// Reads the producer's fields before the batch is verified. Admission needs them, and a batch that
+// fails verification must not be overtaken either.
+BatchProducer producer_of_batch(ByteSpan produced) {
+  constexpr std::size_t kIdAt = 43, kEpochAt = 51, kSequenceAt = 53, kEnd = 57;
+  if (produced.size() < kEnd) return {};
+  const auto big_endian = [&](std::size_t from, std::size_t to) {
+    std::uint64_t value = 0;
+    for (std::size_t at = from; at < to; ++at) value = value << 8 | produced[at];
+    return value;
+  };
+  return {.id = static_cast<std::int64_t>(big_endian(kIdAt, kEpochAt)),
+          .position = {.epoch = static_cast<std::int16_t>(big_endian(kEpochAt, kSequenceAt)),
+                       .sequence = static_cast<std::int32_t>(big_endian(kSequenceAt, kEnd))}};
+}
+
+void reject_batch(ProduceResult& result, Rejection rejection) {
+  result.error_code = rejection.code;
+  result.error_message = std::move(rejection.message);
+}
+
+class ProduceCall;
+
+// What the Produce requests of one connection share.
+class ProduceState : public std::enable_shared_from_this<ProduceState> {
+ public:
+  UnconfirmedBatches& unconfirmed() { return unconfirmed_; }
+  // Makes the call time out unless it finishes before its deadline.
+  void supervise(CoreLoop& loop, std::weak_ptr<ProduceCall> call);
+
+ private:
+  void schedule_check(CoreLoop& loop);
+
+  UnconfirmedBatches unconfirmed_;
+  std::deque<std::weak_ptr<ProduceCall>> calls_;
+  std::shared_ptr<bool> check_scheduled_ = std::make_shared<bool>(false);
+};
+
+// One request. It is used on the connection's loop, except for appended().
+class ProduceCall : public std::enable_shared_from_this<ProduceCall> {
+ public:
+  explicit ProduceCall(ExchangePtr exchange)
+      : exchange_(std::move(exchange)),
+        loop_(exchange_->loop()),
+        state_(exchange_->state<ProduceState>()) {}
+
+  void start(const wire::ProduceRequest& request);
+
+  // Returns whether the call has finished.
+  bool check_timeout() {
+    if (loop_.net_loop().now_ms() >= deadline_ms_) finish();
+    return exchange_ == nullptr;
+  }
+
+ private:
+  struct Part {
+    ProduceResult* result = nullptr;
+    std::optional<UnconfirmedBatches::Stream> stream;
+    bool log_append_time = false;
+    bool submitted = false;
+    // The partition's loop writes `answer` and then sets `answered`.
+    AppendAnswer answer;
+    std::atomic<bool> answered{false};
+  };
+
+  void submit(const RequestedTopic& topic, std::size_t topic_hash, const ProducedBatch& produced,
+              Part& part);
+  void appended(Part& part, AppendAnswer answer);
+  void release();
+  void finish();
+  void complete(Part& part);
+
+  ExchangePtr exchange_;  // null once the call has finished
+  CoreLoop& loop_;
+  ProduceState& state_;  // kept alive by exchange_
+  protocol::Acks acks_ = protocol::Acks::quorum;
+  std::optional<Rejection> rejection_;  // of the whole request
+  std::uint64_t deadline_ms_ = 0;
+  wire::ProduceResponse response_;
+  std::vector<Part> parts_;
+  std::atomic<std::size_t> pending_{1};  // appends in flight, and start() itself
+};
+
+void ProduceState::supervise(CoreLoop& loop, std::weak_ptr<ProduceCall> call) {
+  while (!calls_.empty() && calls_.front().expired()) calls_.pop_front();
+  calls_.push_back(std::move(call));
+  schedule_check(loop);
+}
+
+void ProduceState::schedule_check(CoreLoop& loop) {
+  if (calls_.empty() || std::exchange(*check_scheduled_, true)) return;
+  loop.deadlines().add(loop.net_loop().now_ms() + kProduceTimeoutCheckMs, check_scheduled_,
+                       [&loop, weak = weak_from_this()] {
+                         const auto self = weak.lock();
+                         if (!self) return;
+                         *self->check_scheduled_ = false;
+                         std::erase_if(self->calls_, [](const std::weak_ptr<ProduceCall>& entry) {
+                           const auto call = entry.lock();
+                           return !call || call->check_timeout();
+                         });
+                         self->schedule_check(loop);
+                       });
+}
+
+void ProduceCall::start(const wire::ProduceRequest& request) {
+  if (const auto level = acks_level(request.acks))
+    acks_ = *level;
+  else
+    rejection_ = Rejection{wire::ErrorCode::kInvalidRequiredAcks, "acks must be 0, 1 or -1 (all)"};
+  if (request.transactional_id && !request.transactional_id->empty()) {
+    rejection_ = Rejection{wire::ErrorCode::kTransactionalIdAuthorizationFailed,
+                           "transactions are not supported; remove transactional.id"};
+  }
+  deadline_ms_ =
+      loop_.net_loop().now_ms() +
+      std::max(static_cast<std::uint64_t>(std::max(request.timeout_ms, 0)), kProduceTimeoutCheckMs);
+
+  std::size_t batches = 0;
+  for (const auto& topic : request.topic_data) batches += topic.partition_data.size();
+  parts_ = std::vector<Part>(batches);
+  auto part = parts_.begin();
+  const bool by_id = exchange_->version() >= kProduceTopicIdVersion;
+  response_.responses.reserve(request.topic_data.size());
+  for (const auto& data : request.topic_data) {
+    const RequestedTopic topic =
+        by_id ? RequestedTopic(*exchange_, data.topic_id) : RequestedTopic(*exchange_, data.name);
+    const std::size_t topic_hash = std::hash<std::string_view>()(
+        by_id ? std::string_view(reinterpret_cast<const char*>(data.topic_id.data()),
+                                 data.topic_id.size())
+              : data.name);
+    auto& results = response_.responses.emplace_back();
+    results.name = data.name;
+    results.topic_id = data.topic_id;
+    results.partition_responses.reserve(data.partition_data.size());
+    for (const ProducedBatch& produced : data.partition_data) {
+      part->result = &results.partition_responses.emplace_back();
+      part->result->index = produced.index;
+      part->result->base_offset = -1;
+      submit(topic, topic_hash, produced, *part++);
+    }
+  }
+  state_.supervise(loop_, weak_from_this());
+  release();
+}
+
+void ProduceCall::submit(const RequestedTopic& topic, std::size_t topic_hash,
+                         const ProducedBatch& produced, Part& part) {
+  ProduceResult& result = *part.result;
+  const BatchProducer producer = producer_of_batch(produced.records.span());
+  bool may_overtake = false;
+  if (producer.id >= 0) {
+    part.stream = UnconfirmedBatches::Stream{topic_hash, produced.index, producer.id};
+    may_overtake = state_.unconfirmed().arrived(*part.stream, producer.position);
+  }
+  auto admitted = topic.admit<Action::kProduce>(
+      {.id = static_cast<ProducerId>(std::max<std::int64_t>(producer.id, 0)),
+       .bytes = produced.records.size()});
+  if (!admitted) return reject_batch(result, std::move(admitted.error()));
+  if (rejection_) return reject_batch(result, *rejection_);
+  if (const auto code = topic.check_partition(produced.index); code != wire::ErrorCode::kNone)
+    return reject_batch(result, {code, "the topic has no such partition"});
+
+  part.log_append_time = topic.topic()->effective.log_append_time;
+  auto wrapped = batch::wrap_kafka_batch(
+      produced.records.span(), {.max_message_bytes = max_message_bytes(
+                                    *topic.topic(), loop_.node().config.max_message_bytes),
+                                .allow_zstd = exchange_->version() >= kProduceZstdVersion,
+                                .log_append_time = part.log_append_time});
+  if (!wrapped) {
+    batch::KafkaRejection& invalid = wrapped.error();
+    // The Java client reports every error with record_errors as an InvalidRecordException.
+    if (invalid.record && invalid.fault == batch::KafkaFault::kInvalidRecord)
+      result.record_errors.push_back({static_cast<std::int32_t>(*invalid.record), invalid.message});
+    return reject_batch(result, {fault_code(invalid.fault), std::move(invalid.message)});
+  }
+  part.submitted = true;
+  pending_.fetch_add(1, std::memory_order_relaxed);
+  append(std::move(*admitted),
+         {.partition = static_cast<std::uint32_t>(produced.index),
+          .acks = acks_,
+          .header = wrapped->header,
+          .batch = std::move(wrapped->bytes),
+          .may_overtake = may_overtake},
+         [self = shared_from_this(), &part](AppendAnswer answer) {
+           self->appended(part, std::move(answer));
+         });
+}
+
+void ProduceCall::appended(Part& part, AppendAnswer answer) {
+  part.answer = std::move(answer);
+  part.answered.store(true, std::memory_order_release);
+  release();
+}
+
+// However many partitions there are, only the last one wakes the connection's loop.
+void ProduceCall::release() {
+  if (pending_.fetch_sub(1, std::memory_order_acq_rel) == 1)
+    loop_.run_or_post([self = shared_from_this()] { self->finish(); });
+}
+
+void ProduceCall::complete(Part& part) {
+  ProduceResult& result = *part.result;
+  if (!part.answered.load(std::memory_order_acquire)) {
+    return reject_batch(result, {wire::ErrorCode::kRequestTimedOut,
+                                 "the batch was not acknowledged within the request's timeout, so "
+                                 "it may or may not have been stored"});
+  }
+  if (!part.answer) {
+    const Error& error = part.answer.error().error;
+    return reject_batch(result, {error_code_of(error), error_message_of(error)});
+  }
+  if (part.stream) state_.unconfirmed().stored(*part.stream);
+  result.base_offset = static_cast<std::int64_t>(part.answer->base_offset);
+  result.log_start_offset = static_cast<std::int64_t>(part.answer->start_offset);
+  if (part.log_append_time)
+    result.log_append_time_ms = batch::timestamp_of_time(part.answer->append_time_us);
+}
+
+void ProduceCall::finish() {
+  if (!exchange_) return;
+  const ExchangePtr exchange = std::exchange(exchange_, nullptr);
+  const ProduceResult* failed = nullptr;
+  for (Part& part : parts_) {
+    if (part.submitted) complete(part);
+    if (part.result->error_code != wire::ErrorCode::kNone) failed = part.result;
+  }
+  if (acks_ != protocol::Acks::none) return exchange->respond(response_);
+  if (failed == nullptr) return exchange->respond_nothing();
+  // Closing the connection is the only way to make such a producer refresh its metadata.
+  exchange->close({ErrorCode::kConnectionLost,
+                   "a Produce request with acks=0 failed: " + *failed->error_message});
+}
+
+}  // namespace
+
+void produce(ExchangePtr exchange, wire::ProduceRequest request) {
+  std::make_shared<ProduceCall>(std::move(exchange))->start(request);
+}
+
+}  // namespace andyx::server::kafka
