@@ -110,6 +110,15 @@ int main(int argc, char** argv) {
         "can reach this port can read, write and delete all data",
         {{"listen", parsed.config.listen.text()}});
   }
+  for (const server::KafkaListenerConfig& listener : parsed.config.kafka.listeners) {
+    const bool needs_certificate = listener.requires_tls && !tls.client_authorities.empty();
+    if (!serves_anybody || checks_rights || needs_certificate || net::is_loopback(listener.listen))
+      continue;
+    server::log::warn(
+        "listening for Kafka clients on a non-loopback address without authentication: anyone who "
+        "can reach this port can read, write and delete all data",
+        {{"listen", listener.listen.text()}});
+  }
   if (const net::Address peers = parsed.config.peer_address();
       serves_anybody && !net::is_loopback(peers)) {
     server::log::warn(

@@ -12,6 +12,7 @@ namespace andyx::auth {
 namespace {
 
 constexpr std::size_t kSha256Bytes = 32;
+constexpr std::size_t kSha512Bytes = 64;
 
 unsigned char* bytes_of(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
 const unsigned char* bytes_of(std::string_view text) {
@@ -54,6 +55,19 @@ std::string sha256(std::string_view text) {
 std::string hmac_sha256(std::string_view key, std::string_view text) {
   std::string hash(kSha256Bytes, '\0');
   must(HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), bytes_of(text), text.size(),
+            bytes_of(hash), nullptr) != nullptr);
+  return hash;
+}
+
+std::string sha512(std::string_view text) {
+  std::string hash(kSha512Bytes, '\0');
+  must(EVP_Digest(text.data(), text.size(), bytes_of(hash), nullptr, EVP_sha512(), nullptr) == 1);
+  return hash;
+}
+
+std::string hmac_sha512(std::string_view key, std::string_view text) {
+  std::string hash(kSha512Bytes, '\0');
+  must(HMAC(EVP_sha512(), key.data(), static_cast<int>(key.size()), bytes_of(text), text.size(),
             bytes_of(hash), nullptr) != nullptr);
   return hash;
 }

@@ -160,7 +160,7 @@ Status ScramClient::check(std::string_view last) const {
 
 // ---- Who asks ----
 
-Result<ScramServer> ScramServer::begin(std::string_view first) {
+Result<ScramServer> ScramServer::begin(std::string_view first, ScramHash hash) {
   // "n,[a=NAME],n=NAME,r=NONCE": y and p are of clients that could bind it to the channel.
   const std::size_t mark = first.find(',');
   const std::size_t end = mark == std::string_view::npos ? mark : first.find(',', mark + 1);
@@ -179,7 +179,8 @@ Result<ScramServer> ScramServer::begin(std::string_view first) {
     return not_scram("the client's first message has no valid user name or nonce");
   server.name_ = *name;
   server.acting_for_ = *acting_for;
-  server.nonce_ = fields.at('r');
+  server.nonce_ = server.client_nonce_ = fields.at('r');
+  server.hash_ = hash;
   return server;
 }
 
@@ -204,14 +205,18 @@ Result<std::string> ScramServer::finish(std::string_view answer) const {
   const std::string_view without_proof = answer.substr(0, mark);
   const auto fields = fields_of(without_proof);
   const auto proof = from_base64(answer.substr(mark + 3));
-  if (!proof || !fields.contains('r') || fields.at('r') != nonce_ || !fields.contains('c') ||
+  if (!proof || !fields.contains('r') || !fields.contains('c') ||
       fields.at('c') != to_base64(header_))
     return wrong();
+  // librdkafka before 2.6.1 repeats its own nonce before the complete one.
+  if (fields.at('r') != nonce_ && fields.at('r') != client_nonce_ + nonce_) return wrong();
+  const auto hmac = hash_ == ScramHash::kSha512 ? hmac_sha512 : hmac_sha256;
+  const auto digest = hash_ == ScramHash::kSha512 ? sha512 : sha256;
   const std::string text = signed_text(first_bare_, challenge_, without_proof);
-  const std::string client_key = exclusive_or(hmac_sha256(verifier_.stored_key, text), *proof);
-  if (proof->size() != client_key.size() || !same_secret(sha256(client_key), verifier_.stored_key))
+  const std::string client_key = exclusive_or(hmac(verifier_.stored_key, text), *proof);
+  if (proof->size() != client_key.size() || !same_secret(digest(client_key), verifier_.stored_key))
     return wrong();
-  return "v=" + to_base64(hmac_sha256(verifier_.server_key, text));
+  return "v=" + to_base64(hmac(verifier_.server_key, text));
 }
 
 }  // namespace andyx::auth

@@ -43,10 +43,13 @@ class ScramClient {
   std::string expected_;  // signature of the server
 };
 
+// The server also accepts SCRAM-SHA-512, which Kafka clients use.
+enum class ScramHash : std::uint8_t { kSha256, kSha512 };
+
 class ScramServer {
  public:
   // `first` is what the client has said. kUnauthorized: it is no such thing.
-  static Result<ScramServer> begin(std::string_view first);
+  static Result<ScramServer> begin(std::string_view first, ScramHash hash = ScramHash::kSha256);
 
   const std::string& name() const { return name_; }
   const std::string& acting_for() const { return acting_for_; }
@@ -59,7 +62,8 @@ class ScramServer {
 
  private:
   std::string header_, first_bare_, nonce_, name_, acting_for_;
-  std::string challenge_;
+  std::string client_nonce_, challenge_;
+  ScramHash hash_ = ScramHash::kSha256;
   Verifier verifier_;
 };
 

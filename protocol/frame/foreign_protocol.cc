@@ -44,9 +44,12 @@ Error mistake_of(ForeignProtocol protocol) {
               .specific_remedy =
                   "Connect without TLS, or start the server with a certificate (--tls-cert)."};
     case ForeignProtocol::kKafka:
-      return {.code = ErrorCode::kBadFrame,
-              .message = "this port uses the Andy X protocol, not the Kafka protocol",
-              .specific_remedy = "Connect with an Andy X client. Kafka clients are not supported."};
+      return {
+          .code = ErrorCode::kBadFrame,
+          .message = "this port uses the Andy X protocol, not the Kafka protocol",
+          .specific_remedy =
+              "Connect Kafka clients to the node's Kafka port (--kafka-listen, by default 9092), "
+              "or use an Andy X client."};
   }
   return {};
 }

@@ -1,6 +1,7 @@
 #include "protocol/frame/frame_reader.h"
 
 #include <algorithm>
+#include <bit>
 #include <cassert>
 #include <cstring>
 #include <string>
@@ -20,24 +21,25 @@ constexpr std::size_t kLargeSlabs = 4;  // the largest slab taken ahead, in ordi
 // How far a frame that outgrows its slab may reserve ahead of what has arrived.
 constexpr std::size_t kGrowth = 2;
 
-std::size_t length_at(const std::uint8_t* at) {
-  std::uint32_t length;
-  std::memcpy(&length, at, sizeof length);
-  return length;
-}
-
 }  // namespace
 
-FrameReader::FrameReader(std::size_t max_frame_bytes, std::size_t slab_bytes)
-    : max_frame_bytes_(max_frame_bytes),
+FrameReader::FrameReader(std::size_t max_frame_bytes, std::size_t slab_bytes, Framing framing)
+    : framing_(framing),
+      max_frame_bytes_(max_frame_bytes),
       slab_bytes_(std::max(slab_bytes, std::size_t{64})),
       next_slab_bytes_(std::min(slab_bytes_, kSmallSlabBytes)) {}
+
+std::size_t FrameReader::next_length() const {
+  std::uint32_t length = 0;
+  std::memcpy(&length, slab_.data() + begin_, sizeof length);
+  return framing_ == Framing::kNative ? length : std::byteswap(length);
+}
 
 // Bytes of the frame at begin_ as far as they are known: its prefix only, or all of it.
 std::size_t FrameReader::frame_bytes() const {
   if (buffered_bytes() < kPrefixBytes) return kPrefixBytes;
   // An over-long one is refused by next(); nothing is reserved for it.
-  return kPrefixBytes + std::min(length_at(slab_.data() + begin_), max_frame_bytes_);
+  return kPrefixBytes + std::min(next_length(), max_frame_bytes_);
 }
 
 std::span<std::uint8_t> FrameReader::receive_buffer(std::size_t allowance_bytes) {
@@ -97,13 +99,13 @@ Result<std::optional<SharedBytes>> FrameReader::next() {
     begin_ = end_ = 0;
   }
   if (buffered < kPrefixBytes) return std::nullopt;
-  const std::size_t length = length_at(slab_.data() + begin_);
+  const std::size_t length = next_length();
   if (length > max_frame_bytes_) {
     return fail(ErrorCode::kFrameTooLarge, "the frame's length of " + std::to_string(length) +
                                                " bytes exceeds the limit of " +
                                                std::to_string(max_frame_bytes_));
   }
-  if (length < kMinLength) {
+  if (length < kMinLength && framing_ == Framing::kNative) {
     return fail(ErrorCode::kBadFrame, "the frame's length of " + std::to_string(length) +
                                           " bytes is below the minimum of " +
                                           std::to_string(kMinLength));
@@ -118,7 +120,8 @@ Result<std::optional<SharedBytes>> FrameReader::next() {
   // Where large frames are usual, two of them fit a slab, and few are copied while they arrive.
   next_slab_bytes_ = std::max(next_slab_bytes_, std::min(2 * size, kLargeSlabs * slab_bytes_));
   // Frames of the stock builder are multiples of 8 long; others cost a copy of their own.
-  if (reinterpret_cast<std::uintptr_t>(frame.data()) % kFrameAlignment != 0) {
+  if (reinterpret_cast<std::uintptr_t>(frame.data()) % kFrameAlignment != 0 &&
+      framing_ == Framing::kNative) {
     return SharedBytes::copy_of(frame.span());
   }
   return frame;

@@ -14,10 +14,14 @@
 
 namespace andyx::frame {
 
+// Kafka's frames have a big-endian length, may be empty, and are not aligned.
+enum class Framing : std::uint8_t { kNative, kKafka };
+
 class FrameReader {
  public:
   explicit FrameReader(std::size_t max_frame_bytes = limits::kMaxFrameBytes,
-                       std::size_t slab_bytes = limits::kReceiveSlabBytes);
+                       std::size_t slab_bytes = limits::kReceiveSlabBytes,
+                       Framing framing = Framing::kNative);
 
   // Where the next bytes should be received; never empty. Valid until the next call.
   // If `allowance_bytes` is not 0, new slabs have that size, unless a larger frame outgrows them.
@@ -35,7 +39,8 @@ class FrameReader {
 
   void set_max_frame_bytes(std::size_t bytes) { max_frame_bytes_ = bytes; }
   std::size_t buffered_bytes() const;  // received, not yet handed out
-  std::size_t charged_bytes() const;   // capacity this reader holds
+  ByteSpan buffered() const { return slab_.span().subspan(begin_, buffered_bytes()); }
+  std::size_t charged_bytes() const;  // capacity this reader holds
   // Returns the size of the next frame, or that of a length prefix if the size is not known yet.
   std::size_t frame_bytes() const;
 
@@ -44,7 +49,9 @@ class FrameReader {
 
  private:
   void make_room(std::size_t wanted_bytes);
+  std::size_t next_length() const;
 
+  Framing framing_;
   std::size_t max_frame_bytes_, slab_bytes_;
   std::size_t next_slab_bytes_;        // size of the next slab: small while little arrives
   unsigned small_receives_ = 0;        // in a row

@@ -10,8 +10,10 @@ constexpr std::uint32_t kLastWordsLingerMs = 1'000;
 }  // namespace
 
 FrameConnection::FrameConnection(std::unique_ptr<net::Connection> connection, FrameHandler& handler,
-                                 std::size_t max_frame_bytes)
-    : handler_(handler), reader_(max_frame_bytes), connection_(std::move(connection)) {
+                                 std::size_t max_frame_bytes, frame::Framing framing)
+    : handler_(handler),
+      reader_(max_frame_bytes, limits::kReceiveSlabBytes, framing),
+      connection_(std::move(connection)) {
   connection_->set_handler(this);
 }
 

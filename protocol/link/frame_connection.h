@@ -47,7 +47,8 @@ class FrameConnection final : private net::ConnectionHandler {
  public:
   // Begins to receive. `handler` outlives it, and is called from the loop only.
   FrameConnection(std::unique_ptr<net::Connection> connection, FrameHandler& handler,
-                  std::size_t max_frame_bytes = limits::kMaxFrameBytes);
+                  std::size_t max_frame_bytes = limits::kMaxFrameBytes,
+                  frame::Framing framing = frame::Framing::kNative);
   ~FrameConnection() override;
   FrameConnection(const FrameConnection&) = delete;
   FrameConnection& operator=(const FrameConnection&) = delete;

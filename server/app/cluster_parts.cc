@@ -60,6 +60,10 @@ std::unique_ptr<MetadataLog> ClusterParts::remote_log() {
 }
 
 void ClusterParts::set_controller(Controller& controller) {
+  std::vector<KafkaListener> listeners;
+  for (const KafkaListenerConfig& listener : node_.config.kafka.listeners)
+    listeners.push_back({listener.name, listener.advertise.host, listener.advertise.port});
+  if ((node_.config.roles & kBrokerRole) != 0) kafka_announcer_.set_listeners(std::move(listeners));
   if (node_.raft != nullptr) group_ = std::make_unique<Group>(*node_.raft);
   cluster_ = std::make_unique<ClusterController>(
       loop_, controller, group_.get(), ClusterControllerOptions{.self = node_.config.node_id});
@@ -84,6 +88,7 @@ void ClusterParts::set_controller(Controller& controller) {
     }
     zone_announcer_.announce(controller, node_.config.node_id, node_.incarnation,
                              node_.config.zone);
+    announce_kafka_listeners();
     if (remote_ != nullptr) {
       remote_->tail_is(answer.tail);
       remote_->leader_is(answer.controller);
@@ -130,6 +135,13 @@ void ClusterParts::image(const std::shared_ptr<const Image>& image) {
   cluster_->image(image);
   others_ = other_nodes(*image, node_.config.node_id);
   keep_others();
+  // The controller is in the middle of applying its log.
+  if (!node_.config.kafka.listeners.empty()) loop_.post([this] { announce_kafka_listeners(); });
+}
+
+void ClusterParts::announce_kafka_listeners() {
+  if (heartbeats_)
+    kafka_announcer_.announce(*node_.controller, node_.config.node_id, node_.incarnation);
 }
 
 void ClusterParts::use_addresses() {

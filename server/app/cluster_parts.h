@@ -16,6 +16,7 @@
 #include "server/cluster/cluster_controller.h"
 #include "server/cluster/controller_link.h"
 #include "server/cluster/heartbeats.h"
+#include "server/cluster/kafka_announcer.h"
 #include "server/cluster/member_watch.h"
 #include "server/cluster/membership.h"
 #include "server/cluster/node_links.h"
@@ -57,6 +58,7 @@ class ClusterParts {
  private:
   class Group;
   NodeReport report() const;
+  void announce_kafka_listeners();
   void use_addresses();
   void keep_others();
   void leave();
@@ -74,6 +76,7 @@ class ClusterParts {
   std::unique_ptr<MemberWatch> watch_;
   std::unique_ptr<NodeReplication> replication_;
   ZoneAnnouncer zone_announcer_;
+  KafkaAnnouncer kafka_announcer_;
   RemoteMetadataLog* remote_ = nullptr;   // the controller's, where it has that one
   std::vector<KnownNode> others_, kept_;  // as the image has them; as the disk has them
   bool keeping_ = false;

@@ -30,9 +30,9 @@ app_lib = static_library('andyx_app',
   server_schema_headers,
   include_directories: server_inc,
   override_options: quickly_built,
-  dependencies: [native_dep, http_dep, stores_dep, curl])
+  dependencies: [native_dep, kafka_listener_dep, http_dep, stores_dep, curl])
 app_dep = declare_dependency(
   link_with: app_lib,
   sources: server_schema_headers,
   include_directories: server_inc,
-  dependencies: [native_dep, http_dep, stores_dep])
+  dependencies: [native_dep, kafka_listener_dep, http_dep, stores_dep])

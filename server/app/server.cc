@@ -18,6 +18,8 @@
 #include "server/broker/partition/due_rows.h"
 #include "server/cluster/fallback_metadata_log.h"
 #include "server/core/metadata/metadata_peer.h"
+#include "server/kafka/listener/kafka_door.h"
+#include "server/kafka/listener/listeners.h"
 #include "server/native/native_door.h"
 #include "storage/direct_writer.h"
 #include "storage/disk_reserve.h"
@@ -82,6 +84,9 @@ Result<std::unique_ptr<Server>> Server::start_once(
   server->node_.advertise =
       server->node_.config.advertise.host.empty() ? address : server->node_.config.advertise;
   if (auto prepared = server->prepare_tls(); !prepared) return std::unexpected(prepared.error());
+  auto kafka_claims = kafka::claim_listeners(server->node_.config.kafka, server->node_.advertise);
+  if (!kafka_claims) return std::unexpected(kafka_claims.error());
+  server->kafka_claims_ = std::move(*kafka_claims);
   auto health = HealthListener::start(server->node_);
   if (!health) return std::unexpected(health.error());
   server->health_ = std::move(*health);
@@ -507,6 +512,7 @@ Status Server::start_loops() {
     node_.loops.push_back(std::make_unique<CoreLoop>(node_, index, std::move(*loop)));
   }
   const std::vector<NativeDoor*> doors = NativeDoor::open(node_);
+  const std::vector<kafka::KafkaDoor*> kafka_doors = kafka::KafkaDoor::open(node_);
   for (auto& loop : node_.loops) {
     loop_threads_.emplace_back([loop = loop.get()] { loop->run(); });
     pthread_setname_np(loop_threads_.back().native_handle(),
@@ -551,6 +557,15 @@ Status Server::start_loops() {
       return open && tls_claim_ ? door->listen(tls_claim_->address(), true) : open;
     });
     if (!listening) return listening;
+  }
+  for (kafka::KafkaDoor* door : kafka_doors) {
+    auto listening = run_on<Status>(door->loop().net_loop(), [door] { return door->start(); });
+    if (!listening) return of_setting("--kafka-listen", listening.error());
+  }
+  for (const KafkaListenerConfig& listener : node_.config.kafka.listeners) {
+    log::info("serving Kafka clients", {{"name", listener.name},
+                                        {"listen", listener.listen.text()},
+                                        {"advertise", listener.advertise.text()}});
   }
   const std::string socket = node_.config.data_dir + "/admin.sock";
   const auto to_owner = run_on<Status>(doors.front()->loop().net_loop(),

@@ -80,7 +80,8 @@ class Server {
 
   Node node_;
   std::optional<net::AddressClaim> claim_, tls_claim_;  // as long as the loops may listen
-  std::unique_ptr<HealthListener> health_;              // null if HTTP is off
+  std::vector<net::AddressClaim> kafka_claims_;
+  std::unique_ptr<HealthListener> health_;  // null if HTTP is off
   std::unique_ptr<net::Loop> control_loop_;
   StrayGuard stray_guard_{node_};
   std::unique_ptr<ClusterEntry> entry_;

@@ -222,6 +222,9 @@ std::string contradiction(const Config& config) {
       tls.required || !tls.listen.host.empty() || !tls.client_authorities.empty();
   if (tls.certificate.empty() && serves_tls)
     return "--require-tls, --tls-listen and --tls-client-ca require --tls-cert and --tls-key";
+  if (tls.certificate.empty() &&
+      std::ranges::any_of(config.kafka.listeners, &KafkaListenerConfig::requires_tls))
+    return "--kafka-require-tls requires --tls-cert and --tls-key";
   const AccessConfig& access = config.access;
   if (access.required && !config.join.empty() && access.cluster_secret.empty() &&
       access.node_names.empty()) {
@@ -267,6 +270,9 @@ ParsedConfig parse_config(int argc, const char* const* argv) {
     apply_memory_defaults(app, config);
     take_addresses(config, raw);
     wrong = take_access(config.access, raw);
+    const bool on_default_address = config.listen.text() == Config{}.listen.text();
+    if (auto read = read_kafka_options(raw.kafka, on_default_address, config.kafka); !read)
+      wrong = read.error().message;
     if (wrong.empty()) wrong = contradiction(config);
   }
   if (!wrong.empty()) {

@@ -11,6 +11,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/limits.h"
 #include "protocol/net/tcp.h"
+#include "server/base/kafka_config.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
@@ -94,6 +95,7 @@ struct Config {
   std::uint32_t idle_timeout_ms = limits::kIdleTimeoutMs;
   MetadataStoreConfig metadata_store;
   HttpConfig http;
+  KafkaConfig kafka;
   TlsConfig tls;
   AccessConfig access;
   std::string log_level = "info";

@@ -284,6 +284,44 @@ void add_http_options(CLI::App& app, RawOptions& raw) {
       ->type_name("TEXT" + std::string(kListMark));
 }
 
+void add_kafka_options(CLI::App& app, KafkaConfig& kafka, KafkaOptions& raw) {
+  OptionGroup group(app, "Kafka clients");
+  const std::string list = "TEXT" + std::string(kListMark);
+  group
+      .text("--kafka-listen", "[NAME=]HOST:PORT,...|off", raw.listen,
+            "Addresses on which Kafka clients connect. A listener without a name is called "
+            "default. Use the same names on all nodes. If --listen has its default value, the "
+            "default is 127.0.0.1:9092; if that port is in use, the node logs this and runs "
+            "without it. With another --listen address, the default is off.")
+      ->type_name(list);
+  group
+      .text("--kafka-advertise", "[NAME=]HOST:PORT,...", raw.advertise,
+            "Address that Kafka clients of a listener are told to use for this node. The default "
+            "is the listener's address, with the host of --advertise in place of a wildcard. Port "
+            "0 stands for the listener's port.")
+      ->type_name(list);
+  group
+      .text("--kafka-namespace", "[NAME=]PATH,...", raw.name_space,
+            "Component that contains the topics and groups of a listener's Kafka clients, unless "
+            "their user has its own namespace. The default is default/default/default.")
+      ->type_name(list);
+  group
+      .text("--kafka-require-tls", "NAME,...", raw.require_tls,
+            "Kafka listeners that accept only TLS connections. With --require-tls, all of them do.")
+      ->type_name(list);
+  group.number("--kafka-idle-timeout-ms", kafka.idle_timeout_ms, 1'000, 86'400'000,
+               "Time after which a Kafka connection is closed if it has no requests.",
+               &kInMilliseconds);
+  group.number("--kafka-rebalance-delay-ms", kafka.rebalance_delay_ms, 0, 60'000,
+               "How long the first rebalance of an empty Kafka group waits for more members.",
+               &kInMilliseconds);
+  group.number("--kafka-offsets-retention-ms", kafka.offsets_retention_ms, 1'000,
+               limits::kMaxRetentionMs,
+               "How long the committed offsets of a Kafka group are kept after its last member has "
+               "left. The default is 7 days.",
+               &kInMilliseconds);
+}
+
 void add_tls_options(CLI::App& app, TlsConfig& tls, RawOptions& raw) {
   OptionGroup group(app, "TLS");
   group.text("--tls-cert", "FILE", tls.certificate,
@@ -436,6 +474,7 @@ void add_server_options(CLI::App& app, Config& config, RawOptions& raw) {
   add_cluster_options(app, config, raw);
   add_store_options(app, config.metadata_store);
   add_http_options(app, raw);
+  add_kafka_options(app, config.kafka, raw.kafka);
   add_tls_options(app, config.tls, raw);
   add_access_options(app, config.access, raw);
   add_topic_options(app, config);

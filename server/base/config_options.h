@@ -25,6 +25,7 @@ struct RawOptions {
   std::string join;
   std::string authorization = "false";
   std::string cluster_secret, node_names;
+  KafkaOptions kafka;
 };
 
 // Ends the type name of each option that accepts a list.

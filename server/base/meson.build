@@ -17,6 +17,7 @@ base_lib = static_library('andyx_server_base',
     'config.cc',
     'config_options.cc',
     'disk_trial.cc',
+    'kafka_config.cc',
     'memory_limit.cc',
     'metadata_arguments.cc',
     'process_info.cc',
@@ -24,7 +25,7 @@ base_lib = static_library('andyx_server_base',
   ),
   include_directories: server_inc,
   override_options: quickly_built,
-  dependencies: [log_dep, config_file_dep, metadata_core_dep, storage_dep, net_dep, auth_dep, cli11])
+  dependencies: [log_dep, config_file_dep, metadata_core_dep, storage_dep, net_dep, auth_dep, cli11, fmt])
 base_dep = declare_dependency(
   link_with: [base_lib, jwt_lib],
   include_directories: server_inc,

@@ -17,10 +17,8 @@ constexpr std::uint64_t kSlowedMs = 1'000;
 constexpr std::uint64_t kForgottenMs = 60'000;
 constexpr std::size_t kMostHosts = 10'000;
 
-// Of "127.0.0.1:4711" or "[::1]:4711".
-std::string host_of(const std::string& peer) {
-  const auto address = net::Address::parse(peer);
-  return address ? address->host : "";
+const auth::Verifier& verifier_for(const IdentitySpec& spec, std::string_view named) {
+  return named == mechanism::kScramSha512 ? spec.verifier_sha512 : spec.verifier;
 }
 
 std::unexpected<Error> wrong() {
@@ -31,6 +29,24 @@ std::unexpected<Error> wrong() {
 }
 
 }  // namespace
+
+std::optional<std::string_view> bearer_token_of(std::string_view message) {
+  // "n,,^Aauth=Bearer TOKEN^A^A", which may contain other fields too.
+  constexpr std::string_view kField = "\1auth=Bearer ";
+  const std::size_t at = message.find(kField);
+  if (at == std::string_view::npos) return std::nullopt;
+  message.remove_prefix(at + kField.size());
+  return message.substr(0, message.find('\1'));
+}
+
+std::string peer_host(const Session& session) {
+  const auto address = net::Address::parse(session.peer());
+  return address ? address->host : "";
+}
+
+bool is_confidential(const Session& session) {
+  return session.encrypted() || net::is_loopback({.host = peer_host(session)});
+}
 
 bool has_expired(const Identity& identity) {
   return identity.spec.expires_us != 0 && identity.spec.expires_us <= net::wall_time_us();
@@ -64,15 +80,18 @@ Result<Authentication::Answer> Authentication::begin(Session& session, std::stri
   if (auto fresh = check_metadata_age(node); !fresh && !of_cluster)
     return std::unexpected(fresh.error());
   if (mechanism_ == mechanism::kBearer && node.jwt) return take_bearer(session, data);
-  if (!of_cluster && mechanism_ != mechanism::kScram) {
-    return fail(ErrorCode::kUnauthorized,
-                "unsupported authentication mechanism: this server supports " +
-                    std::string(mechanism::kScram) +
-                    (node.jwt ? " and " + std::string(mechanism::kBearer) : " only"),
-                "Authenticate with a supported mechanism. To use tokens from an identity "
-                "provider, the server must be started with --jwt-keys.");
+  const bool sha512 = mechanism_ == mechanism::kScramSha512;
+  if (!of_cluster && !sha512 && mechanism_ != mechanism::kScram) {
+    return fail(
+        ErrorCode::kUnauthorized,
+        node.jwt
+            ? "unsupported authentication mechanism: this server supports SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER"
+            : "unsupported authentication mechanism: this server supports SCRAM-SHA-256 and SCRAM-SHA-512, and has no identity provider",
+        "Authenticate with a supported mechanism. To use tokens from an identity "
+        "provider, the server must be started with --jwt-keys.");
   }
-  auto begun = auth::ScramServer::begin(data);
+  auto begun =
+      auth::ScramServer::begin(data, sha512 ? auth::ScramHash::kSha512 : auth::ScramHash::kSha256);
   if (!begun) return std::unexpected(begun.error());
   if (begun->name().size() > limits::kMaxNameBytes) return wrong();
   if (!of_cluster && !begun->acting_for().empty() && begun->acting_for() != begun->name())
@@ -84,30 +103,30 @@ Result<Authentication::Answer> Authentication::begin(Session& session, std::stri
   asked_for_ = scram_->name();
   if (of_cluster) return Answer{.data = scram_->challenge(node.cluster_verifier)};
   const auto identity = session.image().identities.find(std::string_view(scram_->name()));
-  const bool known = identity && identity->spec.verifier.iterations != 0;
-  return Answer{.data = scram_->challenge(
-                    known ? identity->spec.verifier
-                          : auth::verifier_of_nobody(node.salt_of_nobody, scram_->name()))};
+  if (identity && verifier_for(identity->spec, mechanism_).iterations != 0)
+    return Answer{.data = scram_->challenge(verifier_for(identity->spec, mechanism_))};
+  if (identity && identity->spec.verifier.iterations != 0 && session.not_reported(mechanism_)) {
+    log::info("a user has no SCRAM-SHA-512 verifier; set the password again, or use SCRAM-SHA-256",
+              {{"user", identity->spec.name}});
+  }
+  // A real user has a different salt for each mechanism, so an unknown one must have that too.
+  const std::string key = sha512 ? node.salt_of_nobody + mechanism_ : node.salt_of_nobody;
+  return Answer{.data = scram_->challenge(auth::verifier_of_nobody(key, scram_->name()))};
 }
 
 Result<Authentication::Answer> Authentication::take_bearer(Session& session,
                                                            std::string_view data) {
-  // "n,,^Aauth=Bearer TOKEN^A^A", where other fields may stand, too.
-  constexpr std::string_view kField = "\1auth=Bearer ";
   asked_for_.clear();
-  const std::size_t at = data.find(kField);
-  if (at == std::string_view::npos)
+  const auto token = bearer_token_of(data);
+  if (!token)
     return fail(ErrorCode::kUnauthorized,
                 "authentication failed: the request contains no bearer token",
                 "Send the token in the field auth=Bearer, as RFC 7628 describes.");
-  // Whoever reads it on the way could use it.
-  if (!session.encrypted() && !net::is_loopback({.host = host_of(session.peer())}))
+  if (!is_confidential(session))
     return fail(ErrorCode::kNotEncrypted,
                 "tokens from an identity provider are accepted only over TLS",
                 "Connect with TLS, so that the token cannot be read in transit.");
-  data.remove_prefix(at + kField.size());
-  const auto claims =
-      session.loop().node().jwt->check(data.substr(0, data.find('\1')), net::wall_time_us());
+  const auto claims = session.loop().node().jwt->check(*token, net::wall_time_us());
   if (!claims) return std::unexpected(claims.error());
   asked_for_ = claims->user;
   if (auto taken = session.speaks_with_roles(claims->user, claims->roles, claims->expires_us);
@@ -130,7 +149,7 @@ Result<Authentication::Answer> Authentication::finish(Session& session, std::str
   }
   // It may have changed since it was asked.
   const auto identity = session.image().identities.find(std::string_view(scram.name()));
-  if (!identity || identity->spec.verifier != scram.verifier()) return wrong();
+  if (!identity || verifier_for(identity->spec, mechanism_) != scram.verifier()) return wrong();
   // Only a client that has proved the secret learns that it has expired.
   if (has_expired(*identity)) return std::unexpected(expired_error(*identity));
   session.speaks_as(identity);
@@ -151,7 +170,7 @@ void authenticate(Session& session, std::string_view mechanism, std::string_view
   Authentication& exchange = session.authentication();
   auto answer = exchange.take(session, mechanism, data);
   const std::uint64_t now_ms = here.net_loop().now_ms();
-  const std::string from = host_of(session.peer()) + ' ' + exchange.counted_as();
+  const std::string from = peer_host(session) + ' ' + exchange.counted_as();
   if (!answer) {
     if (exchange.guessed()) here.failed_attempts().failed(from, now_ms);
     log::info("authentication failed", {{"peer", session.peer()},

@@ -30,6 +30,7 @@ struct Speaker;
 namespace mechanism {
 inline constexpr std::string_view kBearer = "OAUTHBEARER";  // of an identity provider (RFC 7628)
 inline constexpr std::string_view kScram = "SCRAM-SHA-256";
+inline constexpr std::string_view kScramSha512 = "SCRAM-SHA-512";
 // The same with the secret of the cluster: a node speaks, or passes on what a client says.
 inline constexpr std::string_view kCluster = "ANDYX-CLUSTER";
 }  // namespace mechanism
@@ -84,6 +85,13 @@ class FailedAttempts {
 // A certificate that was checked says who speaks, where there is a user of one of its names.
 void know_by_certificate(const Session& session, const std::vector<net::CertifiedName>& names,
                          Speaker& speaker);
+
+// Returns the token in the first message of OAUTHBEARER.
+std::optional<std::string_view> bearer_token_of(std::string_view message);
+// Returns the client's IP address, or an empty string if it has none.
+std::string peer_host(const Session& session);
+// Returns whether the client may send a secret, because nobody can read it in transit.
+bool is_confidential(const Session& session);
 
 bool has_expired(const Identity& identity);
 // Returns the error for a client whose user or token has expired.

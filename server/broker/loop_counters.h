@@ -3,6 +3,9 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
+#include <string_view>
+#include <utility>
 
 #include "server/core/base/latency_histogram.h"
 
@@ -16,6 +19,11 @@ struct LoopCounters {
   std::uint64_t mains = 0;                    // partitions that it has become main of
   // Reads of messages that the cache had, and of others.
   std::uint64_t cached_reads = 0, stored_reads = 0;
+  // The keys are string constants: the name of a request, of a request and a Kafka error code, and
+  // of the error that closed a connection.
+  std::map<std::string_view, std::uint64_t> kafka_requests;
+  std::map<std::pair<std::string_view, std::string_view>, std::uint64_t> kafka_errors;
+  std::map<std::string_view, std::uint64_t> kafka_rejected_connections;
 };
 
 }  // namespace andyx::server

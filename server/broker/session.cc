@@ -156,6 +156,7 @@ Status Session::proved_cluster(std::string_view acting_for) {
     const auto check = std::exchange(when_proved_, nullptr);
     return check ? check() : Status{};
   }
+  speaker_.forwarded = true;
   if (acting_for == local_administrator()->spec.name) {
     set_speaker({.identity = local_administrator(), .encrypted = speaker_.encrypted});
     return {};
@@ -172,6 +173,7 @@ Status Session::proved_cluster(std::string_view acting_for) {
 }
 
 void Session::set_speaker(Speaker speaker) {
+  speaker.forwarded = speaker.forwarded || speaker_.forwarded;
   speaker_ = std::move(speaker);
   roles_.clear();
   usage_.changed();

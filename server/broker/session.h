@@ -37,6 +37,7 @@ struct Speaker {
   std::vector<std::string> roles{};
   bool encrypted = false;  // nobody listens on the way
   TimeUs expires_us = 0;   // so does the certificate that says who it is; 0: none does
+  bool forwarded = false;  // through a proxy or the HTTP gateway, so the peer is not the client
 };
 
 class Session {

@@ -132,7 +132,7 @@ void Usage::take_answer(TopicId topic, std::size_t bytes) {
 
 // ---- Waiting ----
 
-bool Usage::waits() {
+bool Usage::exceeded() {
   if (until_ns_ == 0) return false;
   // Another quota has been set since.
   until_ns_ = std::min(until_ns_, waits_for_->paid_ns(*quota_));

@@ -38,7 +38,12 @@ class Usage {
   void changed();
 
   // The client gets no messages, and its requests wait.
-  bool waits();
+  bool waits() { return exceeded() && !throttled_in_frontend_; }
+  // Returns whether a quota is exceeded.
+  bool exceeded();
+  // Makes waits() return false, for a frontend that delays whole requests by exceeded(). A request
+  // that is admitted in several parts is then not rejected halfway.
+  void throttle_in_frontend() { throttled_in_frontend_ = true; }
   std::uint64_t wait_ms() const;  // from now on
   std::string why() const;        // "quota-bytes-in=1000000 of tenant shop"
 
@@ -67,6 +72,7 @@ class Usage {
 
   const Session& session_;
   bool is_connection_ = true;
+  bool throttled_in_frontend_ = false;
   Share user_;
   std::map<std::string, Share, std::less<>> tenants_;
   std::uint64_t until_ns_ = 0;  // 0: it does not wait

@@ -9,12 +9,11 @@
 #include "server/runtime/done.h"
 
 namespace andyx::server {
+class PasswordHasher;
 class Session;
-}
+}  // namespace andyx::server
 
 namespace andyx::server::http {
-
-class PasswordHasher;
 
 // `authorization`: that field of a request. kUnauthorized, kNotEncrypted, kOverloaded.
 void sign_in(Session& session, PasswordHasher& hasher, std::string_view authorization,

@@ -11,10 +11,10 @@
 #include <utility>
 
 #include "server/api/listening_door.h"
+#include "server/api/password_hasher.h"
 #include "server/broker/memory/connection_memory.h"
 #include "server/http/gateway.h"
 #include "server/http/message.h"
-#include "server/http/password_hasher.h"
 #include "server/http/request_parser.h"
 #include "server/http/routes.h"
 
@@ -84,7 +84,7 @@ class HttpDoor final : public ListeningDoor<HttpConnection> {
  public:
   // `only_local`: names of other machines in a request come from a page that somebody was lured to.
   HttpDoor(CoreLoop& loop, Gateway& gateway, bool only_local)
-      : ListeningDoor(loop), gateway_(gateway), only_local_(only_local), hasher_(loop.net_loop()) {
+      : ListeningDoor(loop), gateway_(gateway), only_local_(only_local) {
     max_reserve_ = kMaxHealthChecksWhenFull;
   }
 

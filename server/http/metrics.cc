@@ -174,6 +174,30 @@ void write_loops(MetricText& text, const Node& node, const NodeMeasures& measure
   }
 }
 
+void write_kafka(MetricText& text, const NodeMeasures& measures) {
+  LoopCounters sum;
+  for (const LoopMeasures& loop : measures.loops) {
+    for (const auto& [key, count] : loop.counters.kafka_requests) sum.kafka_requests[key] += count;
+    for (const auto& [key, count] : loop.counters.kafka_errors) sum.kafka_errors[key] += count;
+    for (const auto& [key, count] : loop.counters.kafka_rejected_connections)
+      sum.kafka_rejected_connections[key] += count;
+  }
+  text.family("andyx_kafka_requests", kCounter,
+              "Number of Kafka protocol requests received, by request type.");
+  for (const auto& [request, count] : sum.kafka_requests)
+    text.add(number(count), {{"request", request}});
+  text.family("andyx_kafka_errors", kCounter,
+              "Number of error codes in Kafka protocol responses, by request type and error code. "
+              "A response can have one for each partition.");
+  for (const auto& [key, count] : sum.kafka_errors)
+    text.add(number(count), {{"request", key.first}, {"error", key.second}});
+  text.family("andyx_kafka_rejected_connections", kCounter,
+              "Number of Kafka connections that the node closed because of an error, such as a "
+              "malformed request or a failed authentication, by error code.");
+  for (const auto& [error, count] : sum.kafka_rejected_connections)
+    text.add(number(count), {{"error", error}});
+}
+
 void write_memory(MetricText& text, const Node& node, const NodeMeasures& measures) {
   // By MemoryKind.
   constexpr std::array<std::string_view, kMemoryKinds> kKinds{
@@ -358,6 +382,7 @@ void render_metrics(Admitted<Action::kMetrics> admitted, MetricsFormat format, R
             write_node(text, loop.node());
             write_cluster(text, loop.node(), loop.image());
             write_loops(text, loop.node(), measures);
+            write_kafka(text, measures);
             write_memory(text, loop.node(), measures);
             // Names of tenants and users are for those who operate the cluster.
             if (still->access().shows_all_quotas(*still)) write_quotas(text, loop.node());

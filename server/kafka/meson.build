@@ -7,8 +7,8 @@ kafka_lib = static_library('andyx_kafka',
     'errors.cc',
     'names.cc',
   ),
-  dependencies: [api_dep, kafka_wire_dep])
-kafka_dep = declare_dependency(link_with: kafka_lib, dependencies: [api_dep, kafka_wire_dep])
+  dependencies: [api_dep, kafka_wire_dep, fmt])
+kafka_dep = declare_dependency(link_with: kafka_lib, dependencies: [api_dep, kafka_wire_dep, fmt])
 
 subdir('admin')
 subdir('data')

@@ -12,7 +12,7 @@
 #include "protocol/auth/crypto.h"
 #include "protocol/auth/scram.h"
 #include "protocol/net/loop.h"
-#include "server/http/fair_queue.h"
+#include "server/api/fair_queue.h"
 #include "tests/integration/support/curl.h"
 #include "tests/integration/support/raw_connection.h"
 #include "tests/integration/support/three_nodes.h"
@@ -234,7 +234,7 @@ TEST_CASE("wrong passwords do not keep other requests waiting, or the server fro
 }
 
 TEST_CASE("the password queue serves hosts and users in turn, and rejects the busiest when full") {
-  server::http::FairQueue<std::string> queue(5);
+  server::FairQueue<std::string> queue(5);
   for (const char* const item : {"a1", "a2", "a3", "a4"})
     CHECK_FALSE(queue.push("proxy", "a", item));
   CHECK_FALSE(queue.push("proxy", "b", "b1"));

@@ -16,8 +16,8 @@ ANSWERS = ["clients/text", "clients/cpp/src", "clients/cpp/include/andyx"]
 SERVER = [
     "server",  # main.cc
     "server/app",
-    "server/native",
     "server/kafka/listener",
+    "server/native",
     "server/kafka/data",
     "server/kafka/groups",
     "server/kafka/admin",

@@ -34,6 +34,20 @@ std::uint8_t with_implied(std::uint8_t roles) {
 
 }  // namespace
 
+Status change_user_settings(IdentitySpec& spec,
+                            std::vector<std::pair<std::string, std::string>> changes) {
+  std::string name_space = spec.kafka_namespace;
+  for (const auto& [key, value] : changes) {
+    if (key != kKafkaNamespaceSetting) continue;
+    if (auto valid = value.empty() ? Status{} : check_namespace(value); !valid) return valid;
+    name_space = value;
+  }
+  std::erase_if(changes, [](const auto& change) { return change.first == kKafkaNamespaceSetting; });
+  if (auto valid = change_quotas(spec.quotas, changes); !valid) return valid;
+  spec.kafka_namespace = std::move(name_space);
+  return {};
+}
+
 Status check_identity_name(std::string_view name) {
   const auto allowed = [](char c) {
     return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "protocol/auth/scram.h"
@@ -43,6 +44,7 @@ struct IdentitySpec {
   std::string producer, subscription;  // the only ones that it may use; empty: any
   Quotas quotas;
   auth::Verifier verifier_sha512{};  // of the same password, for SCRAM-SHA-512; may be none
+  std::string kafka_namespace{};     // of its Kafka connections; empty: that of the listener
 
   bool operator==(const IdentitySpec&) const = default;
 };
@@ -55,6 +57,14 @@ struct Identity {
 struct ByIdentityName {
   static std::string_view key(const Identity& identity) { return identity.spec.name; }
 };
+
+// The one setting of a user or token that is not a quota.
+inline constexpr std::string_view kKafkaNamespaceSetting = "kafka-namespace";
+
+// Changes the quotas and the Kafka namespace. An empty value removes a setting. Returns
+// kBadArgument or kBadName, and leaves `spec` unchanged, if a key or a value is invalid.
+Status change_user_settings(IdentitySpec& spec,
+                            std::vector<std::pair<std::string, std::string>> changes);
 
 // kBadName, kBadArgument.
 Status check_identity_name(std::string_view name);

@@ -9,6 +9,9 @@ namespace andyx::server::kafka::wire {
 
 using Uuid = std::array<std::uint8_t, 16>;
 
+template <typename... Types>
+struct TypeList {};
+
 // Every request struct has one as `kApi`.
 struct Api {
   std::string_view name;  // as in Kafka's documentation, such as "Produce"

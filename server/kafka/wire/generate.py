@@ -178,6 +178,7 @@ def header(apis: list[Api]) -> Iterator[str]:
     for api in apis:
         yield from declaration(api, True)
         yield from declaration(api, False)
+    yield f"using Requests = TypeList<{', '.join(f'{api.name}Request' for api in apis)}>;"
     yield f"}}  // namespace {NAMESPACE}"
 
 

@@ -25,7 +25,7 @@
 namespace andyx::server::kafka::wire {
 
 // These limits apply to all arrays of a request together. The first also bounds the response.
-inline constexpr std::size_t kMaxRequestElements = 250'000;
+inline constexpr std::size_t kMaxRequestElements = 120'000;
 inline constexpr std::size_t kMaxDecodedBytes = std::size_t{16} << 20;
 
 struct RequestHeader {

@@ -1,9 +1,9 @@
-// Derives SCRAM client keys from the passwords and tokens of HTTP requests. PBKDF2 is slow by
+// Derives SCRAM client keys from passwords and tokens that clients send. PBKDF2 is slow by
 // design, so it runs on one dedicated thread, behind a bounded queue. The keys of correct passwords
 // are cached and bypass the queue, so wrong passwords cannot delay clients that have already signed
 // in, even if a proxy opens a new connection for each of their requests.
 //
-// Thread: the HTTP loop. Owned by the HTTP listener.
+// Thread-safe. Owned by a listener.
 #pragma once
 
 #include <cstdint>
@@ -14,11 +14,11 @@
 #include <unordered_map>
 
 #include "protocol/net/loop.h"
-#include "server/http/fair_queue.h"
+#include "server/api/fair_queue.h"
 #include "server/runtime/done.h"
 #include "server/runtime/read_pool.h"
 
-namespace andyx::server::http {
+namespace andyx::server {
 
 struct SaltedPassword {
   std::string password;
@@ -30,19 +30,20 @@ class PasswordHasher {
  public:
   struct Job {
     SaltedPassword input;
+    net::Loop* loop = nullptr;
     std::weak_ptr<void> connection;  // if it has expired, the password is not hashed
-    // Called on the loop with the client key, or with kOverloaded or kConnectionLost.
+    // Called on `loop` with the client key, or with kOverloaded or kConnectionLost.
     Done<std::string> done;
   };
 
-  explicit PasswordHasher(net::Loop& loop);
+  PasswordHasher();
 
   // Completes the job immediately if its key is cached. Otherwise, queues it behind the other jobs
   // of this host and user.
   void derive(const std::string& host, const std::string& user, Job job);
   // Caches the key of a password that has turned out to be correct.
   void remember(const SaltedPassword& input, const std::string& client_key);
-  // Ends the thread. Call it after the connections have ended and before the loop is destroyed.
+  // Ends the thread. Call it before the loop of any job is destroyed.
   void stop() { worker_.stop(); }
 
  private:
@@ -51,7 +52,6 @@ class PasswordHasher {
   Result<std::string> compute(const Job& job);
   void run_next();
 
-  net::Loop& loop_;
   const std::string cache_secret_;  // keeps passwords out of the cache
   std::mutex mutex_;                // guards cache_ and queue_
   std::unordered_map<std::string, std::string> cache_;
@@ -59,4 +59,4 @@ class PasswordHasher {
   ReadPool worker_;  // last, because its thread uses the other members
 };
 
-}  // namespace andyx::server::http
+}  // namespace andyx::server

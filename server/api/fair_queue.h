@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-namespace andyx::server::http {
+namespace andyx::server {
 
 template <typename Item>
 class FairQueue {
@@ -71,4 +71,4 @@ class FairQueue {
   std::list<Host> hosts_;
 };
 
-}  // namespace andyx::server::http
+}  // namespace andyx::server

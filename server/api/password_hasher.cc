@@ -1,10 +1,10 @@
-#include "server/http/password_hasher.h"
+#include "server/api/password_hasher.h"
 
 #include <utility>
 
 #include "protocol/auth/crypto.h"
 
-namespace andyx::server::http {
+namespace andyx::server {
 namespace {
 
 constexpr std::size_t kMaxQueuedPasswords = 1'024;
@@ -13,9 +13,8 @@ constexpr std::size_t kCacheSecretBytes = 32;
 
 }  // namespace
 
-PasswordHasher::PasswordHasher(net::Loop& loop)
-    : loop_(loop),
-      cache_secret_(auth::random_bytes(kCacheSecretBytes)),
+PasswordHasher::PasswordHasher()
+    : cache_secret_(auth::random_bytes(kCacheSecretBytes)),
       queue_(kMaxQueuedPasswords),
       worker_(1, kMaxQueuedPasswords + 1) {}
 
@@ -25,9 +24,12 @@ void PasswordHasher::derive(const std::string& host, const std::string& user, Jo
   auto rejected = queue_.push(host, user, std::move(job));
   lock.unlock();
   if (rejected) {
-    return rejected->done(
-        fail(ErrorCode::kOverloaded, "too many passwords and tokens are waiting to be checked",
-             "Try again. If this persists, check the server's log for failed authentications."));
+    // It may be the job of another loop.
+    rejected->loop->post([done = std::move(rejected->done)]() mutable {
+      done(fail(ErrorCode::kOverloaded, "too many passwords and tokens are waiting to be checked",
+                "Try again. If this persists, check the server's log for failed authentications."));
+    });
+    return;
   }
   // The worker has one task for each queued job, so its own queue is never full.
   worker_.submit([this] { run_next(); });
@@ -68,8 +70,8 @@ void PasswordHasher::run_next() {
   lock.unlock();
   if (!job) return;
   auto key = compute(*job);
-  loop_.post(
+  job->loop->post(
       [done = std::move(job->done), key = std::move(key)]() mutable { done(std::move(key)); });
 }
 
-}  // namespace andyx::server::http
+}  // namespace andyx::server

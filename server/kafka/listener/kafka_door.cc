@@ -1,0 +1,48 @@
+#include "server/kafka/listener/kafka_door.h"
+
+#include <utility>
+
+#include "server/api/password_hasher.h"
+
+namespace andyx::server::kafka {
+
+std::vector<KafkaDoor*> KafkaDoor::open(Node& node) {
+  std::vector<KafkaDoor*> doors;
+  if (node.config.kafka.listeners.empty()) return doors;
+  const auto hasher = std::make_shared<PasswordHasher>();
+  for (const KafkaListenerConfig& listener : node.config.kafka.listeners) {
+    for (auto& loop : node.loops) {
+      auto door = std::make_unique<KafkaDoor>(*loop, listener, hasher);
+      doors.push_back(door.get());
+      loop->add_door(std::move(door));
+    }
+  }
+  return doors;
+}
+
+KafkaDoor::KafkaDoor(CoreLoop& loop, const KafkaListenerConfig& listener,
+                     std::shared_ptr<PasswordHasher> hasher)
+    : ListeningDoor(loop), listener_(listener), hasher_(std::move(hasher)) {}
+
+Status KafkaDoor::start() {
+  return listen(listener_.listen, listener_.requires_tls || loop_.node().tls.required);
+}
+
+void KafkaDoor::short_tick() {
+  for (const std::uint64_t id : std::exchange(throttled_, {})) {
+    if (KafkaConnection* connection = find(id)) connection->advance();
+  }
+}
+
+void KafkaDoor::loop_ended() {
+  ListeningDoor::loop_ended();
+  // The hasher's thread posts to the loops, so it must end while all of them still exist.
+  if (loop_.index() == 0) hasher_->stop();
+}
+
+std::unique_ptr<KafkaConnection> KafkaDoor::make(std::uint64_t id,
+                                                 std::unique_ptr<net::Connection> connection) {
+  return std::make_unique<KafkaConnection>(*this, id, std::move(connection), listener_, *hasher_);
+}
+
+}  // namespace andyx::server::kafka

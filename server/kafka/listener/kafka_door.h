@@ -1,0 +1,43 @@
+// One Kafka listener on one loop, with the connections that it has accepted there.
+//
+// Thread: the loop's. Owned by the loop.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <unordered_set>
+#include <vector>
+
+#include "server/api/listening_door.h"
+#include "server/kafka/listener/kafka_connection.h"
+
+namespace andyx::server::kafka {
+
+class KafkaDoor final : public ListeningDoor<KafkaConnection> {
+ public:
+  // Adds a door to each loop for each listener in the node's configuration. Call it before the
+  // loops run.
+  static std::vector<KafkaDoor*> open(Node& node);
+
+  KafkaDoor(CoreLoop& loop, const KafkaListenerConfig& listener,
+            std::shared_ptr<PasswordHasher> hasher);
+
+  // Starts to accept connections.
+  Status start();
+  // Lets the connection check its quotas again at the next short tick.
+  void add_throttled(std::uint64_t id) { throttled_.insert(id); }
+
+  void short_tick() override;
+  void every_second() override { check_idle(); }
+  void loop_ended() override;
+
+ private:
+  std::unique_ptr<KafkaConnection> make(std::uint64_t id,
+                                        std::unique_ptr<net::Connection> connection) override;
+
+  const KafkaListenerConfig& listener_;
+  const std::shared_ptr<PasswordHasher> hasher_;  // shared by all Kafka doors of the node
+  std::unordered_set<std::uint64_t> throttled_;
+};
+
+}  // namespace andyx::server::kafka
