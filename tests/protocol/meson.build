@@ -1,6 +1,7 @@
 protocol_tests = executable('protocol_tests',
   files(
     'backup_file_test.cc',
+    'batch_nulls_test.cc',
     'batch_slice_test.cc',
     'batch_test.cc',
     'batch_verify_test.cc',

@@ -68,6 +68,18 @@ jwt_tests = executable('jwt_tests', files('base/jwt_keys_test.cc'),
   dependencies: [base_dep, cjose, json, doctest])
 test('jwt', jwt_tests, suite: ['unit', 'tsan'])
 
+# Kafka's record batches: verification, conversion, sequences and look-ups by timestamp.
+kafka_batch_tests = executable('kafka_batch_tests',
+  files(
+    'broker/partition/time_lookup_test.cc',
+    'core/batch/kafka_batch_test.cc',
+    'core/batch/views_test.cc',
+    'core/partition/kafka_producers_test.cc',
+  ),
+  override_options: test_options,
+  dependencies: [broker_dep, snappy, zlib, doctest])
+test('kafka-batch', kafka_batch_tests, timeout: 300, suite: ['unit'])
+
 # Of the pure core alone: it builds without the server.
 subscription_core_tests = executable('subscription_core_tests',
   files(
@@ -159,13 +171,14 @@ test('over-nodes', over_nodes_tests, timeout: 300, suite: ['unit', 'tsan'])
 replicated_partition_tests = executable('replicated_partition_tests',
   files(
     'broker/replication/healing_test.cc',
+    'broker/replication/kafka_replication_test.cc',
     'broker/kept_disk.cc',
     'broker/replication/replicated_partition_test.cc',
     'broker/test_cluster.cc',
   ),
   cpp_args: get_option('b_sanitize') != 'thread' ? ['-DANDYX_ROCKSDB_DISKS'] : [],
   override_options: test_options,
-  dependencies: [server_dep, doctest])
+  dependencies: [server_dep, snappy, zlib, doctest])
 test('replicated-partition', replicated_partition_tests, timeout: 300, suite: ['unit', 'tsan'])
 # Figures, not a test: build-dir/tests/server/due_bench DIRECTORY [ROWS] [PAYLOAD_BYTES]
 executable('due_bench', files('broker/bench/due_bench.cc'), dependencies: [server_dep, doctest],

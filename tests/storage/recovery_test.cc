@@ -218,7 +218,7 @@ TEST_CASE("a directory in use, of a newer format, or with a damaged format file 
     CHECK(open_error(options) == ErrorCode::kCorrupt);
   }
   // The second line is the XXH3-64 of the first.
-  std::ofstream(format) << "andyx storage format 5\n" << "ed5b0f04d39dc0af\nanything else";
+  std::ofstream(format) << "andyx storage format 6\n" << "a8eb0d60fa1c39c2\nanything else";
   CHECK(open_error(options) == ErrorCode::kDataDirVersion);
   std::ofstream(format) << "andyx storage format 1\n" << "4d78f4e2f019bcb3\n";
   CHECK(open_error(options) == ErrorCode::kDataDirVersion);

@@ -188,7 +188,8 @@ void ProduceQueue::give(Waiter waiter) {
                        .append_time_us = produced.append_time_us,
                        .epoch = produced.epoch,
                        .duplicate = produced.duplicate,
-                       .copies = copies(waiter.acks)});
+                       .copies = copies(waiter.acks),
+                       .start_offset = core_.start_offset()});
 }
 
 // On how many nodes that is which is answered now.

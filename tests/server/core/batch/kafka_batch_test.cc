@@ -1,0 +1,261 @@
+#include "server/core/batch/kafka_batch.h"
+
+#include <doctest/doctest.h>
+
+#include <limits>
+
+#include "protocol/batch/byte_order.h"
+#include "server/core/batch/views.h"
+#include "tests/server/core/batch/kafka_samples.h"
+
+namespace andyx::test {
+namespace {
+
+using batch::KafkaFault;
+
+std::optional<KafkaFault> fault_of(const std::string& produced,
+                                   const batch::KafkaRules& rules = {}) {
+  // An exact allocation lets a sanitizer see reads beyond the end.
+  const std::vector<std::uint8_t> exact(produced.begin(), produced.end());
+  const auto wrapped = batch::wrap_kafka_batch(exact, rules);
+  return wrapped ? std::nullopt : std::optional(wrapped.error().fault);
+}
+
+KafkaMessages three_messages() {
+  return {{.timestamp_ms = 2'000, .key = "k"},
+          {.timestamp_ms = 3'000, .headers = {{"h", "v"}}},
+          {.timestamp_ms = 1'000, .value = std::nullopt}};
+}
+
+TEST_CASE("a Kafka batch is stored with its bytes unchanged, whatever its codec") {
+  for (const Codec codec : kCodecs) {
+    CAPTURE(codec);
+    const std::string produced = kafka_batch(
+        three_messages(), {.codec = codec, .producer_id = 7, .producer_epoch = 2, .sequence = 40});
+    const auto wrapped = batch::wrap_kafka_batch(span_of(produced));
+    REQUIRE(wrapped);
+    CHECK(text_of(wrapped->bytes).substr(batch::kHeaderBytes) == produced.substr(16));
+    const auto read = batch::read_header(wrapped->bytes.span());
+    REQUIRE(read);
+    for (const batch::Header& header : {*read, wrapped->header}) {
+      CHECK(batch::verify_checksum(wrapped->bytes.span(), header));
+      CHECK(header.is_kafka());
+      CHECK(header.count == 3);
+      CHECK(header.body_bytes == kafka_records(three_messages()).size());
+      CHECK(header.producer_id == 7);
+      CHECK(header.producer_epoch == 2);
+      CHECK(header.sequence == 40);
+      CHECK(header.first_time_us == 2'000'000);
+      CHECK(header.last_time_us == 3'000'000);
+    }
+  }
+}
+
+TEST_CASE("a batch without a producer id is not idempotent, whatever its sequence") {
+  const auto wrapped =
+      batch::wrap_kafka_batch(span_of(kafka_batch({{}}, {.producer_epoch = 0, .sequence = 5})));
+  REQUIRE(wrapped);
+  CHECK(wrapped->header.producer_id == 0);
+  CHECK(wrapped->header.sequence == 0);
+}
+
+TEST_CASE("native producers and readers reject version 2, and servers reject its reserved kinds") {
+  const SharedBytes stored = stored_kafka_batch(three_messages());
+  CHECK(batch::verify_batch(stored.span()).error().code == ErrorCode::kBadBatch);
+  CHECK(batch::BatchReader::open(stored.span()).error().code == ErrorCode::kBadBatch);
+  const auto is_readable_with = [&](std::size_t at, auto value) {
+    SharedBytes changed = SharedBytes::copy_of(stored.span());
+    batch::store(changed.mutable_data() + at, value);
+    return batch::read_header(changed.span()).has_value();
+  };
+  CHECK(is_readable_with(batch::at::kKind, batch::Kind::kKafka));
+  for (const auto kind :
+       {batch::Kind::kNative, batch::Kind::kSparse, batch::Kind::kGap, batch::Kind::kMarker})
+    CHECK_FALSE(is_readable_with(batch::at::kKind, kind));
+  for (const auto flag :
+       {batch::kFlagTransactional, batch::kFlagDeliverAt, batch::kFlagMessageIds, batch::kFlagLost})
+    CHECK_FALSE(is_readable_with(batch::at::kFlags, flag));
+  CHECK_FALSE(is_readable_with(batch::at::kVersion, batch::kVersion));
+}
+
+TEST_CASE("a wrong maximum timestamp is corrected, together with the CRC") {
+  for (const std::int64_t wrong_ms : {-1, 2'999, 3'001}) {
+    const SharedBytes stored = stored_kafka_batch(three_messages(), {.max_timestamp_ms = wrong_ms});
+    CHECK(text_of(*batch::kafka_view(stored.span())) == kafka_batch(three_messages()));
+  }
+}
+
+TEST_CASE("LogAppendTime replaces every timestamp and keeps both checksums valid") {
+  auto wrapped = batch::wrap_kafka_batch(
+      span_of(kafka_batch(three_messages(), {.codec = Codec::kLz4})), {.log_append_time = true});
+  REQUIRE(wrapped);
+  wrapped->header.append_time_us = 9'000'999;
+  wrapped->header.main_epoch = 4;
+  batch::stamp_log_append_time(wrapped->bytes, wrapped->header);
+  CHECK(batch::verify_checksum(wrapped->bytes.span(), *batch::read_header(wrapped->bytes.span())));
+  CHECK(wrapped->header.last_time_us == 9'000'000);
+  CHECK(text_of(*batch::kafka_view(wrapped->bytes.span())) ==
+        kafka_batch(three_messages(), {.codec = Codec::kLz4,
+                                       .attributes = 0x08,
+                                       .max_timestamp_ms = 9'000,
+                                       .leader_epoch = 4}));
+  const SharedBytes part = *batch::kafka_batch_part(wrapped->bytes.span(), 2, 3);
+  for (const SharedBytes& stored : {wrapped->bytes, part})
+    CHECK(*batch::first_at_or_after(stored.span(), 2, 0) == batch::TimestampedOffset{2, 9'000, 4});
+}
+
+TEST_CASE("every truncation and every changed bit of a batch is rejected") {
+  const std::string produced = kafka_batch(three_messages());
+  CHECK(fault_of("") == KafkaFault::kInvalidRecord);
+  for (std::size_t size = 1; size < produced.size(); ++size)
+    CHECK(fault_of(produced.substr(0, size)) == KafkaFault::kCorrupt);
+  for (std::size_t bit = std::size_t{17} * 8; bit < produced.size() * 8; ++bit) {
+    std::string changed = produced;
+    changed[bit / 8] = static_cast<char>(changed[bit / 8] ^ (1 << bit % 8));
+    CHECK(fault_of(changed) == KafkaFault::kCorrupt);
+  }
+}
+
+TEST_CASE("intact batches that are not supported get the fault that Kafka clients expect") {
+  const auto fault_with = [](const KafkaShape& shape) {
+    return fault_of(kafka_batch(three_messages(), shape));
+  };
+  for (const std::uint16_t attribute : {0x08, 0x10, 0x20, 0x40})
+    CHECK(fault_with({.attributes = attribute}) == KafkaFault::kInvalidRecord);
+  for (const std::uint16_t codec : {5, 6, 7})
+    CHECK(fault_with({.attributes = codec}) == KafkaFault::kUnsupportedCompression);
+  for (const std::int32_t count : {-1, 0, 2, 4})
+    CHECK(fault_with({.count = count}) == KafkaFault::kInvalidRecord);
+  CHECK(fault_with({.count = std::numeric_limits<std::int32_t>::max()}) == KafkaFault::kTooLarge);
+  CHECK(fault_with({.producer_id = 7, .producer_epoch = 0}) == KafkaFault::kInvalidRecord);
+  CHECK(fault_with({.producer_id = 7, .sequence = 0}) == KafkaFault::kInvalidRecord);
+  CHECK(fault_of(kafka_batch({{}}, {.codec = Codec::kZstd}), {.allow_zstd = false}) ==
+        KafkaFault::kUnsupportedCompression);
+  CHECK(fault_of(kafka_batch({{}}) + kafka_batch({{}})) == KafkaFault::kInvalidRecord);
+  std::string old_format = kafka_batch({{}});
+  old_format[16] = 1;
+  CHECK(fault_of(old_format) == KafkaFault::kInvalidRecord);
+}
+
+TEST_CASE("malformed records are rejected, and the first one is named") {
+  const std::string first = kafka_records({{}});
+  const std::string start = '\0' + kafka_varint(0) + kafka_varint(1);
+  const std::string null = kafka_varint(-1), none = kafka_varint(0);
+  const auto wrap_with_second = [&](const std::string& second) {
+    return batch::wrap_kafka_batch(
+        span_of(kafka_batch_around(first + kafka_bytes(second), {{}, {}})));
+  };
+  REQUIRE(wrap_with_second(start + null + null + none));
+  const std::vector<std::string> malformed = {
+      "",
+      '\0' + none + kafka_varint(2) + null + null + none,  // a gap in the offsets
+      start + kafka_varint(-2) + null + none,
+      start + null + kafka_varint(2) + none,
+      start + null + null + null,
+      start + null + null + none + "x",
+      start + null + null + kafka_varint(1) + null + null,  // a null header name
+      start + null + null + std::string("\x80\x80\x80\x80\x80", 5) +
+          none,  // six bytes for an int32
+  };
+  for (const std::string& second : malformed) {
+    const auto wrapped = wrap_with_second(second);
+    REQUIRE_FALSE(wrapped);
+    CHECK(wrapped.error().fault == KafkaFault::kInvalidRecord);
+    CHECK(wrapped.error().record == 1);
+  }
+}
+
+TEST_CASE("headers that native clients could not read are rejected") {
+  const auto fault_with = [](const std::string& name, std::size_t count = 1) {
+    KafkaMessage message;
+    message.headers.assign(count, {name, std::nullopt});
+    return fault_of(kafka_batch({message}));
+  };
+  CHECK_FALSE(fault_with(std::string(1'024, 'n'), 1'000));
+  CHECK_FALSE(fault_with("é€𝄞"));
+  CHECK(fault_with("n", 1'001) == KafkaFault::kInvalidRecord);
+  CHECK(fault_with(std::string(1'025, 'n')) == KafkaFault::kInvalidRecord);
+  for (const char* name :
+       {"", "\x80", "\xC3", "\xC0\x80", "\xED\xA0\x80", "\xF4\x90\x80\x80", "\xFF"})
+    CHECK(fault_with(name) == KafkaFault::kInvalidRecord);
+}
+
+TEST_CASE("the size limits apply to the message before compression and to the batch after it") {
+  const std::string produced =
+      kafka_batch({{.key = "k", .value = std::string(997, 'v'), .headers = {{"h", "v"}}}},
+                  {.codec = Codec::kGzip});
+  CHECK_FALSE(fault_of(produced, {.max_message_bytes = 1'000, .max_batch_bytes = produced.size()}));
+  CHECK(fault_of(produced, {.max_message_bytes = 999}) == KafkaFault::kTooLarge);
+  CHECK(fault_of(produced, {.max_batch_bytes = produced.size() - 1}) == KafkaFault::kTooLarge);
+  CHECK(fault_of(kafka_batch(KafkaMessages(2, {.value = std::string(5 * limits::kMiB, 'v')}))) ==
+        KafkaFault::kTooLarge);
+}
+
+TEST_CASE("decompression stops at its limit, for every codec") {
+  KafkaMessages messages(5, {.value = std::string(6 * limits::kMiB, 'v')});
+  messages.back().value->append(batch::kMaxKafkaRecordsBytes - kafka_records(messages).size(), 'v');
+  messages.back().value->resize(messages.back().value->size() - 1'000);
+  messages.front().value->append(1'000, 'v');
+  const std::string records = kafka_records(messages);
+  REQUIRE(records.size() == batch::kMaxKafkaRecordsBytes);
+  for (const Codec codec : kCodecs) {
+    if (codec == Codec::kNone) continue;
+    CAPTURE(codec);
+    CHECK_FALSE(
+        fault_of(kafka_batch_around(compressed(codec, records), messages, {.codec = codec})));
+    CHECK(fault_of(kafka_batch_around(compressed(codec, records + 'x'), messages,
+                                      {.codec = codec})) == KafkaFault::kTooLarge);
+  }
+}
+
+TEST_CASE("truncated or extended compressed data is rejected, and does not affect the next batch") {
+  const KafkaMessages messages = three_messages();
+  for (const Codec codec : kCodecs) {
+    CAPTURE(codec);
+    const std::string data = compressed(codec, kafka_records(messages));
+    for (std::size_t size = 0; size < data.size(); ++size) {
+      CHECK(fault_of(kafka_batch_around(data.substr(0, size), messages, {.codec = codec})));
+      CHECK_FALSE(fault_of(kafka_batch_around(data, messages, {.codec = codec})));
+    }
+    CHECK(fault_of(kafka_batch_around(data + 'x', messages, {.codec = codec})) ==
+          (codec == Codec::kNone ? KafkaFault::kInvalidRecord : KafkaFault::kCorrupt));
+  }
+}
+
+TEST_CASE("LZ4 with linked blocks is rejected, because Java consumers cannot read it") {
+  const KafkaMessages messages = {{.value = std::string(200'000, 'v')}};
+  CHECK(fault_of(kafka_batch_around(lz4_frame(kafka_records(messages), LZ4F_blockLinked), messages,
+                                    {.codec = Codec::kLz4})) == KafkaFault::kCorrupt);
+}
+
+TEST_CASE("whatever is accepted after random changes to the records can be read natively") {
+  auto random = seeded_generator();
+  std::size_t accepted = 0;
+  for (int round = 0; round < 3'000; ++round) {
+    const Codec codec = kCodecs[random() % std::size(kCodecs)];
+    std::string data = compressed(codec, kafka_records(three_messages()));
+    data[random() % data.size()] = static_cast<char>(random());
+    const auto wrapped = batch::wrap_kafka_batch(
+        span_of(kafka_batch_around(data, three_messages(), {.codec = codec})));
+    if (!wrapped) continue;
+    ++accepted;
+    const auto view = batch::native_view(wrapped->bytes);
+    REQUIRE(view);
+    CHECK(batch::verify_batch(view->front().span()));
+  }
+  CHECK(accepted > 0);
+}
+
+TEST_CASE("timestamps saturate in microseconds, and times round down to milliseconds") {
+  constexpr auto kMax = std::numeric_limits<std::int64_t>::max();
+  constexpr auto kMin = std::numeric_limits<std::int64_t>::min();
+  CHECK(batch::time_of_timestamp(-1) == -1'000);
+  CHECK(batch::time_of_timestamp(kMax / 1'000 + 1) == kMax);
+  CHECK(batch::time_of_timestamp(kMin) == kMin);
+  CHECK(batch::timestamp_of_time(1'999) == 1);
+  CHECK(batch::timestamp_of_time(-1) == -1);
+  CHECK(batch::timestamp_of_time(-1'000) == -1);
+}
+
+}  // namespace
+}  // namespace andyx::test

@@ -1,0 +1,175 @@
+#include "server/core/batch/views.h"
+
+#include <doctest/doctest.h>
+
+#include "protocol/batch/batch_builder.h"
+#include "protocol/batch/lost_batch.h"
+#include "tests/server/core/batch/kafka_samples.h"
+
+namespace andyx::test {
+namespace {
+
+Nullable nullable_of(std::string_view bytes) {
+  return batch::is_null(bytes) ? std::nullopt : Nullable(bytes);
+}
+
+// Checks that the batches are valid and consecutive from `offset` on, and returns their messages.
+KafkaMessages read_natively(const Result<std::vector<SharedBytes>>& batches, Offset offset) {
+  REQUIRE(batches);
+  KafkaMessages messages;
+  for (const SharedBytes& bytes : *batches) {
+    REQUIRE(batch::verify_batch(bytes.span()));
+    const auto reader = batch::BatchReader::open(bytes.span());
+    CHECK(reader->header().base_offset == offset + messages.size());
+    CHECK(reader->header().append_time_us == kKafkaAppendTimeUs);
+    batch::Record record;
+    for (std::uint32_t i = 0; i < reader->count(); ++i) {
+      REQUIRE(reader->read(i, record));
+      KafkaMessage& message = messages.emplace_back();
+      message.timestamp_ms = record.time_us / 1'000;
+      if (record.key) message.key = *record.key;
+      message.value = nullable_of(record.payload);
+      for (const auto& [name, value] : record.headers)
+        message.headers.emplace_back(name, nullable_of(value));
+    }
+  }
+  return messages;
+}
+
+KafkaMessages with_nulls_empty(KafkaMessages messages) {
+  for (KafkaMessage& message : messages) {
+    message.value = message.value.value_or("");
+    for (auto& [name, value] : message.headers) value = value.value_or("");
+  }
+  return messages;
+}
+
+TEST_CASE("random Kafka batches survive the way to the native format and back") {
+  auto random = seeded_generator();
+  for (int round = 0; round < 200; ++round) {
+    const KafkaMessages messages = random_kafka_messages(random);
+    KafkaShape shape{.codec = kCodecs[random() % std::size(kCodecs)],
+                     .base_offset = random() >> 8,
+                     .leader_epoch = 3};
+    const SharedBytes stored = stored_kafka_batch(messages, shape);
+    CHECK(text_of(*batch::kafka_view(stored.span())) == kafka_batch(messages, shape));
+    CHECK(batch::kafka_view_uses_zstd(stored.span(), *batch::read_header(stored.span())) ==
+          (shape.codec == Codec::kZstd));
+
+    const auto native = batch::native_view(stored);
+    CHECK(read_natively(native, shape.base_offset) == messages);
+    REQUIRE(native->size() == 1);
+    shape.codec = Codec::kNone;
+    CHECK(text_of(*batch::kafka_view(native->front().span())) == kafka_batch(messages, shape));
+
+    for (const SharedBytes& source : {stored, native->front()}) {
+      const auto older = batch::native_view(source, {.nulls = false});
+      CHECK(read_natively(older, shape.base_offset) == with_nulls_empty(messages));
+      CHECK_FALSE(batch::read_header(older->front().span())->is_extended());
+    }
+  }
+}
+
+TEST_CASE("a batch that needs no conversion is its own native view") {
+  batch::BatchBuilder builder;
+  REQUIRE(builder.add({.payload = batch::kNull}));
+  for (const SharedBytes& stored : {builder.build({}), batch::make_lost_batches(0, 5, 1, 0)[0]})
+    CHECK(batch::native_view(stored)->front().data() == stored.data());
+}
+
+TEST_CASE("removing nulls keeps delivery times, message ids and the producer id") {
+  batch::BatchBuilder builder;
+  REQUIRE(builder.add(
+      {.payload = batch::kNull, .time_us = 5, .deliver_at_us = 9, .message_id_hash = 7}));
+  const SharedBytes view =
+      batch::native_view(builder.build({.producer_id = 3}), {.nulls = false})->front();
+  const auto header = batch::verify_batch(view.span());
+  REQUIRE(header);
+  CHECK(header->first_time_us == 5);
+  CHECK(header->producer_id == 3);
+  CHECK(batch::deliver_at_us(view.span(), 0) == 9);
+  CHECK(batch::message_id_hash(view.span(), 0) == 7);
+}
+
+TEST_CASE("a batch that decompresses beyond the native limit is split") {
+  KafkaMessages messages(20, {.value = std::string(900'000, 'v')});
+  messages[2].value = std::string(limits::kMaxMessageBytes, 'w');
+  const SharedBytes stored =
+      stored_kafka_batch(messages, {.codec = Codec::kZstd, .base_offset = 100});
+  const auto all = batch::native_view(stored);
+  CHECK(read_natively(all, 100) == messages);
+  REQUIRE(all->size() > 3);
+
+  const auto one = batch::native_view(stored, {.from = 104, .max_bytes = 1});
+  REQUIRE(one->size() == 1);
+  CHECK(text_of(one->front()) == text_of((*all)[2]));
+}
+
+TEST_CASE("the largest number of records in a Kafka batch fits into native batches") {
+  const SharedBytes stored = stored_kafka_batch(
+      KafkaMessages(limits::kMaxBatchRecords, {.key = "", .value = ""}), {.codec = Codec::kZstd});
+  const auto parts = batch::native_view(stored);
+  REQUIRE(parts);
+  for (const SharedBytes& part : *parts) CHECK(batch::verify_batch(part.span()));
+  CHECK(batch::read_header(parts->back().span())->end_offset() == limits::kMaxBatchRecords);
+}
+
+TEST_CASE("a lost batch becomes a Kafka batch that covers its offsets and has no records") {
+  const SharedBytes lost = batch::make_lost_batches(10, 15, 2, 1'000)[0];
+  const std::string view = text_of(*batch::kafka_view(lost.span()));
+  REQUIRE(view.size() == 61);
+  CHECK(batch::kafka_view_bytes(*batch::read_header(lost.span())) == 61);
+  CHECK(view.substr(0, 17) == big_endian<std::int64_t>(10) + big_endian(49) + big_endian(2) + '\2');
+  CHECK(view.substr(17, 4) == big_endian(files::extend_crc32c(0, view.data() + 21, 40)));
+  CHECK(view.substr(23, 4) == big_endian(4));  // the last offset delta
+  CHECK(view.substr(57) == big_endian(0));     // the number of records
+}
+
+TEST_CASE("the pieces of a fetch are the Kafka views, and share the bytes of large batches") {
+  const SharedBytes small = stored_kafka_batch({{}});
+  const SharedBytes large = stored_kafka_batch({{.value = std::string(5'000, 'v')}});
+  const SharedBytes native = batch::native_view(small)->front();
+  const std::vector<SharedBytes> stored = {small, small, large, large, native, small};
+  const auto pieces = batch::fetch_pieces(stored);
+  REQUIRE(pieces);
+  std::string sent, expected;
+  for (const SharedBytes& piece : *pieces) sent += text_of(piece);
+  for (const SharedBytes& bytes : stored) expected += text_of(*batch::kafka_view(bytes.span()));
+  CHECK(sent == expected);
+  REQUIRE(pieces->size() == 6);
+  CHECK((*pieces)[1].data() == large.data() + batch::kHeaderBytes);
+  CHECK(batch::fetch_pieces({})->empty());
+}
+
+TEST_CASE("a part of a Kafka batch has the sequence of its first record, also across the wrap") {
+  const KafkaMessages messages = {{.key = "a"}, {.key = "b"}, {.key = "c"}, {.key = "d"}};
+  KafkaShape shape{.codec = Codec::kGzip,
+                   .producer_id = 7,
+                   .producer_epoch = 1,
+                   .sequence = 0x7FFF'FFFF,
+                   .base_offset = 10,
+                   .leader_epoch = 2};
+  const auto part = batch::kafka_batch_part(stored_kafka_batch(messages, shape).span(), 12, 14);
+  REQUIRE(part);
+  shape.codec = Codec::kNone;
+  shape.sequence = 1;
+  shape.base_offset = 12;
+  CHECK(text_of(*part) == text_of(stored_kafka_batch({messages[2], messages[3]}, shape)));
+}
+
+TEST_CASE("a part of a Kafka batch ends where the next record would exceed the limit") {
+  const KafkaMessages messages(5, {.value = std::string(4 * limits::kMiB, 'v')});
+  const auto part =
+      batch::kafka_batch_part(stored_kafka_batch(messages, {.codec = Codec::kZstd}).span(), 1, 5);
+  REQUIRE(part);
+  CHECK(batch::read_header(part->span())->end_offset() == 3);
+}
+
+TEST_CASE("a damaged batch has no native view") {
+  SharedBytes stored = stored_kafka_batch({{}});
+  stored.mutable_data()[stored.size() - 2] ^= 1;
+  CHECK(batch::native_view(stored).error().code == ErrorCode::kBadChecksum);
+}
+
+}  // namespace
+}  // namespace andyx::test

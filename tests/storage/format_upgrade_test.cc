@@ -1,0 +1,54 @@
+// A directory keeps format 4, which version 0.2.0 can open, until it must or may change.
+#include <doctest/doctest.h>
+
+#include <fstream>
+
+#include "tests/storage/support/open.h"
+
+namespace andyx::storage::test {
+namespace {
+
+std::string format_line_of(const TempDir& directory) {
+  std::ifstream file(directory.path() + "/FORMAT");
+  std::string line;
+  std::getline(file, line);
+  return line;
+}
+
+TEST_CASE("the format rises with the first write that needs it, and the index then has times") {
+  const TempDir directory(TempDir::kMemory);
+  const ShardOptions options{.directory = directory.path(), .min_free_bytes = 1};
+  auto shard = open_or_fail(options);
+  REQUIRE(append(*shard, 1, 0) == ErrorCode::kOk);
+  shard.reset();
+  shard = open_or_fail(options);
+  CHECK(format_line_of(directory) == "andyx storage format 4");
+
+  SUBCASE("on request") {
+    shard->upgrade_format();
+    REQUIRE(append(*shard, 1, 1) == ErrorCode::kOk);
+  }
+  SUBCASE("for a batch that older versions cannot read") {
+    batch::BatchBuilder builder;
+    REQUIRE(builder.add({.payload = batch::kNull, .time_us = 1}));
+    SharedBytes bytes = builder.build({});
+    batch::patch_server_fields(bytes.mutable_data(), 1, 1, 1'000);
+    REQUIRE(write(*shard, {.appends = {{1, bytes}}}) == ErrorCode::kOk);
+  }
+  CHECK(format_line_of(directory) == "andyx storage format 5");
+
+  const TempDir killed(TempDir::kMemory);
+  copy_as_killed(directory.path(), killed.path());
+  shard.reset();
+  for (const TempDir* each : {&directory, &killed}) {
+    const auto stretches = open_or_fail({.directory = each->path()})->producer_times(1);
+    REQUIRE(stretches);
+    REQUIRE(stretches->size() == 2);
+    CHECK(stretches->front().max_time_us == kUnknownMaxTime);
+    CHECK(stretches->back().max_time_us == 1);
+    CHECK(format_line_of(*each) == "andyx storage format 5");
+  }
+}
+
+}  // namespace
+}  // namespace andyx::storage::test
