@@ -56,6 +56,7 @@ type accumulator struct {
 	unsealed     []uint32          // partitions that may have an open batch
 	window       sendWindow
 	inFlight     int // batches of all partitions that are sealed and not answered
+	waking       int // callers of SendAndWait whose message has an outcome and who have not resumed yet
 	lingers      bool
 	closed       *Error
 	failed       *Error // for good: fenced, or its place can't be had again
@@ -182,11 +183,40 @@ func (a *accumulator) beginLinger() {
 func (a *accumulator) lingerForWaiter() bool {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
-	if !a.automatic || a.inFlight == 0 {
+	if !a.automatic || a.isIdle() {
 		return false
 	}
 	a.beginLinger()
 	return true
+}
+
+// isIdle reports whether an automatic linger has nothing to wait for. Callers that are about to resume often send
+// again immediately. If the first of them did not wait for the others, they would wait a round trip for its batch.
+func (a *accumulator) isIdle() bool { return a.inFlight == 0 && a.waking == 0 }
+
+// countWaking counts the callers of SendAndWait among promises that are about to be kept. The mutex must be held.
+func (a *accumulator) countWaking(promises []promise) {
+	for i := range promises {
+		if promises[i].own {
+			a.waking++
+		}
+	}
+}
+
+// removed notes messages that get an outcome before the rest of their batch.
+func (a *accumulator) removed(promises []promise) {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.countWaking(promises)
+}
+
+// waiterResumed notes that the outcome of a SendAndWait was received. If it returns true, the caller must end the
+// linger.
+func (a *accumulator) waiterResumed() bool {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.waking--
+	return a.automatic && a.isIdle() && a.lingers
 }
 
 // Behind others of its partition, whose next answer seals it. Larger batches cost the server less.
@@ -416,7 +446,7 @@ func (a *accumulator) setMaxBatchBytes(bytes int) {
 func (a *accumulator) linger() time.Duration {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
-	if a.automatic && a.inFlight == 0 {
+	if a.automatic && a.isIdle() {
 		return 0
 	}
 	return a.options.Linger
@@ -500,8 +530,9 @@ func (a *accumulator) answered(batch *sealedBatch, stored, untold bool) {
 	slot.buffered -= batch.charged
 	slot.outstanding--
 	a.inFlight--
+	a.countWaking(batch.promises)
 	a.window.answered(batch.flight, stored, a.now())
-	if a.automatic && a.inFlight == 0 && a.lingers {
+	if a.automatic && a.isIdle() && a.lingers {
 		a.endLinger()
 	}
 	if slot.due || slot.builder.SizeBytes() >= a.options.BatchBytes {

@@ -69,3 +69,35 @@ func TestExplicitLingerOutlastsAnAcknowledgement(t *testing.T) {
 		t.Errorf("%d batches were sent, and the linger is %v", len(sent), a.linger())
 	}
 }
+
+func TestCallersThatAreAcknowledgedTogetherShareTheirNextBatch(t *testing.T) {
+	const callers = 3
+	a, first := newTestAccumulator(t, true)
+	sendAndWait := func() {
+		if err := a.add(context.Background(), &OutMessage{Partition: ToPartition(1)}, func(Delivered, error) {}, true, false); err != nil {
+			t.Fatal(err)
+		}
+		if !a.lingerForWaiter() {
+			t.Fatal("a caller does not wait for the others")
+		}
+	}
+	for range callers {
+		sendAndWait()
+	}
+	a.answered(first, true, false)
+	a.answered(&a.takeReady()[0], true, false)
+
+	for range callers - 1 {
+		if a.waiterResumed() {
+			t.Fatal("the linger ends before all callers have resumed")
+		}
+		sendAndWait()
+	}
+	if !a.waiterResumed() {
+		t.Fatal("the last caller does not end the linger")
+	}
+	a.lingerIsOver()
+	if shared := a.takeReady(); len(shared) != 1 || shared[0].count != callers-1 {
+		t.Fatalf("got %+v, want one batch of %d messages", shared, callers-1)
+	}
+}

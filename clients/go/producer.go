@@ -267,10 +267,22 @@ func (p *Producer) SendAndWait(ctx context.Context, message OutMessage) (Deliver
 	}
 	select {
 	case r := <-w.results:
-		waiters.Put(w)
+		p.impl.resumed(w)
 		return r.delivered, r.err
 	case <-ctx.Done():
+		go func() { // every message gets an outcome, at the latest when the producer ends
+			<-w.results
+			p.impl.resumed(w)
+		}()
 		return Delivered{}, errorOfContext(ctx).unsure()
+	}
+}
+
+// resumed releases a waiter whose outcome was received.
+func (p *producerImpl) resumed(w *waiter) {
+	waiters.Put(w)
+	if p.accumulator.waiterResumed() {
+		p.core.loop.do(p.accumulator.lingerIsOver)
 	}
 }
 

@@ -291,6 +291,7 @@ func (s *partitionSender) remove(b *unansweredBatch, outcomes map[uint32]outcome
 		}
 	}
 	b.promises = kept
+	s.producer.accumulator.removed(removed)
 	s.producer.complete(completion{outcome: told, promises: removed, removed: outcomes})
 	return &removal{all: b.count == 0}
 }
