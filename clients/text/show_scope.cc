@@ -76,6 +76,7 @@ std::string retention_line(const client::ScopeInfo& scope) {
     add("size " + tools::short_bytes(static_cast<double>(scope.retention->size_bytes)) +
         " per partition");
   }
+  if (text.empty()) text = "none (messages are kept indefinitely)";
   return "retention: " + text + ", from " + scope.retention_origin + '\n';
 }
 

@@ -1,5 +1,6 @@
 api_lib = static_library('andyx_api',
   files(
+    'acls.cc',
     'admission.cc',
     'append.cc',
     'at_position.cc',

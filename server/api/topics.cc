@@ -162,14 +162,27 @@ void alter_topic(Admitted<Action::kTopicAlter> admitted, TopicAlteration change,
 }
 
 void delete_topic(Admitted<Action::kTopicDelete> admitted, StatusDone done) {
+  if (const auto topic = admitted.image().find_topic(admitted.resource().topic))
+    return propose(admitted.loop(), TopicDeletion{topic->name, topic->id}, std::move(done));
   auto name = TopicName::parse(admitted.resource().path);
   if (!name) return done(std::unexpected(name.error()));
   propose(admitted.loop(), TopicDeletion{std::move(*name)}, std::move(done));
 }
 
+void configure_topic(Admitted<Action::kSettingsSet> admitted, TopicConfigChange change,
+                     StatusDone done) {
+  const auto topic = admitted.image().topic_named(admitted.resource().path);
+  if (!topic) return done(std::unexpected(topic.error()));
+  propose(admitted.loop(), ConfigureTopicCommand{(*topic)->id, std::move(change)}, std::move(done));
+}
+
 // ---- Finding ----
 
 namespace {
+
+TopicProposal automatic_topic(const CoreLoop& here, const TopicName& name) {
+  return {name, here.node().config.default_partitions, IfExists::kAnswer, true};
+}
 
 using Found = std::move_only_function<void(const WantedTopics&)>;
 
@@ -218,6 +231,26 @@ void find_topics(Admitted<Action::kFindTopics> admitted, const std::vector<std::
              "Check the topic name. If it is correct, create the topic before you produce to it.");
   }
   done(*wanted);
+}
+
+bool may_auto_create(const Admitted<Action::kFindTopics>& admitted, const TopicName& name) {
+  Session& session = admitted.session();
+  const CoreLoop& here = admitted.loop();
+  return here.node().config.auto_create_topics &&
+         session.access().permits(session, kAutoCreate,
+                                  Place::of_topic(here.image(), name.path())) &&
+         try_out(here.image(), automatic_topic(here, name)).has_value();
+}
+
+void auto_create_topic(const Admitted<Action::kFindTopics>& admitted, const TopicName& name,
+                       TopicConfigChange config, StatusDone done) {
+  if (!may_auto_create(admitted, name)) {
+    return done(fail(ErrorCode::kCreationNotAllowed,
+                     "topic " + name.path() + " cannot be created automatically"));
+  }
+  TopicProposal topic = automatic_topic(admitted.loop(), name);
+  topic.config = std::move(config);
+  propose(admitted.loop(), std::move(topic), std::move(done));
 }
 
 Result<std::vector<const Topic*>> list_topics(Admitted<Action::kTopicList> admitted,

@@ -43,7 +43,11 @@ void create_topic(Admitted<Action::kTopicCreate> admitted, TopicProposal topic,
 // `done` when its subscriptions have their start on every new partition.
 void alter_topic(Admitted<Action::kTopicAlter> admitted, TopicAlteration change,
                  Done<TopicDescription> done);
+// The token may name the topic by its id.
 void delete_topic(Admitted<Action::kTopicDelete> admitted, StatusDone done);
+// Changes the settings and the retention of a topic together.
+void configure_topic(Admitted<Action::kSettingsSet> admitted, TopicConfigChange change,
+                     StatusDone done);
 void describe_topic(Admitted<Action::kTopicDescribe> admitted, Done<TopicDescription> done);
 
 // Topics by the names that a client has for them. Where it is to produce to them, missing ones are
@@ -55,6 +59,13 @@ struct WantedTopic {
 using WantedTopics = std::vector<WantedTopic>;
 void find_topics(Admitted<Action::kFindTopics> admitted, const std::vector<std::string>& names,
                  bool for_produce, std::move_only_function<void(const WantedTopics&)> done);
+
+// Returns whether the node's options, the settings and the session's permissions all allow a
+// missing topic to be created automatically.
+bool may_auto_create(const Admitted<Action::kFindTopics>& admitted, const TopicName& name);
+// Creates it, unless may_auto_create() is false (kCreationNotAllowed) or it exists by now.
+void auto_create_topic(const Admitted<Action::kFindTopics>& admitted, const TopicName& name,
+                       TopicConfigChange config, StatusDone done);
 
 // Returns up to `most` topics that the session may see, in order, starting after the topic `after`
 // if that is not empty. The pointers are valid until control returns to the loop.

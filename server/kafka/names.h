@@ -41,6 +41,14 @@ bool is_in_namespace(const TopicName& name, std::string_view name_space);
 // Returns the last part of the name if the topic is in the namespace, and otherwise its full path.
 std::string kafka_name(const TopicName& name, std::string_view name_space);
 
+// Calls `visit` with a shared pointer to each topic of the namespace, in the order of their names.
+template <typename Visit>
+void each_topic_in(const Image& image, const std::string& name_space, Visit visit) {
+  for (auto it = image.topics.lower_bound(LevelPath{Level::kComponent, name_space}.topic_name());
+       it != image.topics.end() && is_in_namespace(it->name, name_space); ++it)
+    visit(it.item());
+}
+
 // Returns the id that Kafka clients know a topic by. It is never zero, and a topic that is deleted
 // and created again gets another one.
 TopicUuid topic_uuid(const Image& image, TopicId topic);

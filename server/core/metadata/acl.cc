@@ -1,8 +1,13 @@
 #include "server/core/metadata/acl.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
+#include <array>
 #include <compare>
+#include <optional>
 #include <tuple>
+#include <utility>
 
 #include "protocol/base/limits.h"
 #include "server/core/metadata/level_path.h"
@@ -34,9 +39,18 @@ void each_principal(const AclSubject& subject, Visit visit) {
   for (const std::string& user : subject.users) visit(std::string(kAclUserPrefix) + user);
 }
 
+// One address has several spellings in IPv6, including those of a mapped IPv4 address.
+std::optional<std::array<std::uint8_t, 16>> ip_address(std::string_view text) {
+  const std::string as_ipv6 = (text.contains(':') ? "" : "::ffff:") + std::string(text);
+  std::array<std::uint8_t, 16> address{};
+  if (inet_pton(AF_INET6, as_ipv6.c_str(), address.data()) != 1) return std::nullopt;
+  return address;
+}
+
 bool applies_to_host(const Acl& acl, std::string_view host) {
   if (acl.host == kAclWildcard) return true;
-  return host.empty() ? acl.permission == AclPermission::kDeny : acl.host == host;
+  const auto address = ip_address(host);
+  return address ? ip_address(acl.host) == address : acl.permission == AclPermission::kDeny;
 }
 
 bool applies_to_operation(const Acl& acl, AclOperation operation) {
@@ -98,6 +112,10 @@ Status check_acl(const Acl& acl) {
         ErrorCode::kBadArgument,
         "the principal of an ACL must be User:NAME or User:*, but is " + quoted(acl.principal));
   }
+  if (acl.host != kAclWildcard && !ip_address(acl.host)) {
+    return fail(ErrorCode::kBadArgument,
+                "the host of an ACL must be one IP address or *, but is " + quoted(acl.host));
+  }
   if (acl.resource == AclResource::kCluster && acl.name != kAclClusterName)
     return fail(ErrorCode::kBadArgument, "the name of the Cluster resource must be kafka-cluster");
   if (acl.resource == AclResource::kTopic && acl.name.contains('/')) {
@@ -106,6 +124,29 @@ Status check_acl(const Acl& acl) {
                     ", because it applies only to topics in its own namespace");
   }
   return {};
+}
+
+std::string acl_text(const Acl& acl) {
+  // Both start with the code 2.
+  constexpr std::array kResources = {"Topic", "Group", "Cluster", "TransactionalId"};
+  constexpr std::array kOperations = {"All",
+                                      "Read",
+                                      "Write",
+                                      "Create",
+                                      "Delete",
+                                      "Alter",
+                                      "Describe",
+                                      "ClusterAction",
+                                      "DescribeConfigs",
+                                      "AlterConfigs",
+                                      "IdempotentWrite",
+                                      "CreateTokens",
+                                      "DescribeTokens",
+                                      "TwoPhaseCommit"};
+  return (acl.permission == AclPermission::kAllow ? "allow " : "deny ") + acl.principal + '@' +
+         acl.host + ' ' + kOperations.at(std::to_underlying(acl.operation) - 2U) + ' ' +
+         kResources.at(std::to_underlying(acl.resource) - 2U) +
+         (acl.pattern == AclPattern::kLiteral ? ":LITERAL:" : ":PREFIXED:") + acl.name;
 }
 
 bool matches_name(const Acl& acl, std::string_view name) {

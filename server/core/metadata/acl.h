@@ -67,6 +67,9 @@ std::uint64_t hash_content(const Acl& acl);
 // Returns kBadArgument or kBadName if the ACL cannot be stored.
 Status check_acl(const Acl& acl);
 
+// Describes a valid ACL for the audit log: "allow User:alice@* Read Topic:LITERAL:orders".
+std::string acl_text(const Acl& acl);
+
 // Returns whether the ACL's pattern matches the resource `name`.
 bool matches_name(const Acl& acl, std::string_view name);
 

@@ -4,6 +4,7 @@
 
 #include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
+#include "server/core/metadata/apply.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/placement.h"
 #include "server/core/metadata/subscription_rules.h"
@@ -302,6 +303,17 @@ class Resolver {
 
 Result<Resolved> resolve(const Image& image, const Wish& wish) {
   return std::visit(Resolver(image), wish);
+}
+
+Result<Image> try_out(const Image& image, const Wish& wish) {
+  const auto resolved = resolve(image, wish);
+  if (!resolved) return std::unexpected(resolved.error());
+  Image changed = image;
+  if (!resolved->write) return changed;
+  const Outcome outcome =
+      std::visit([&](const auto& command) { return command.apply(changed, 0); }, resolved->command);
+  if (!outcome.status) return std::unexpected(outcome.status.error());
+  return changed;
 }
 
 }  // namespace andyx::server

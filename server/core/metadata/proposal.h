@@ -31,4 +31,7 @@ struct Resolved {
 // What the image shows already (a node lost, drained, a main) is answered without an entry.
 Result<Resolved> resolve(const Image& image, const Wish& wish);
 
+// Returns the image that `wish` would result in, or the error with which it would be rejected.
+Result<Image> try_out(const Image& image, const Wish& wish);
+
 }  // namespace andyx::server

@@ -51,7 +51,7 @@ export const Settings = {
       askUser({ title: "Change the retention", text: "Leave all fields empty to inherit the policy from the parent scope.", fields, action: "Change", run });
     },
     retentionText() {
-      if (!this.retention) return "Messages are kept indefinitely.";
+      if (Object.values(this.retention ?? {}).every((limit) => limit === null)) return "Messages are kept indefinitely.";
       const { soft_ms, hard_ms, size_bytes } = this.retention;
       return [
         soft_ms !== null && `Acknowledged messages are deleted after ${duration(soft_ms)}.`,

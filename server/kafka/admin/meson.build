@@ -2,8 +2,8 @@
 kafka_admin_lib = static_library('andyx_kafka_admin',
   files(
     'acls.cc',
-    'broker_configs.cc',
     'cluster.cc',
+    'config_keys.cc',
     'configs.cc',
     'metadata.cc',
     'topic_configs.cc',

@@ -1,0 +1,24 @@
+// The ACLs of the namespace that the token names. Called on the session's loop, where `done` runs.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "server/api/admission.h"
+#include "server/core/metadata/acl.h"
+
+namespace andyx::server {
+
+// Receives the outcome for each ACL, in their order, when all nodes know the changes.
+using AclsDone = std::move_only_function<void(std::vector<Status>)>;
+
+// These ignore Acl::name_space. An ACL fails with kUnauthorized if the session does not hold the
+// permissions that it is about.
+void create_acls(Admitted<Action::kAclCreate> admitted, std::vector<Acl> acls, AclsDone done);
+void delete_acls(Admitted<Action::kAclDelete> admitted, std::vector<Acl> acls, AclsDone done);
+
+// The pointers are valid until control returns to the loop.
+std::vector<const Acl*> list_acls(const Admitted<Action::kAclList>& admitted);
+std::vector<const Acl*> list_acls(const Admitted<Action::kAclDelete>& admitted);
+
+}  // namespace andyx::server

@@ -1,0 +1,223 @@
+// Metadata: the brokers, the topics and the leaders of their partitions. It also creates missing
+// topics if the client and the server both allow that.
+#include <algorithm>
+#include <limits>
+#include <set>
+#include <utility>
+
+#include "server/api/topics.h"
+#include "server/broker/routing.h"
+#include "server/kafka/admin/cluster.h"
+#include "server/kafka/admin/handlers.h"
+#include "server/kafka/admin/topic_configs.h"
+#include "server/kafka/errors.h"
+#include "server/kafka/names.h"
+
+namespace andyx::server::kafka {
+namespace {
+
+using TopicMetadata = wire::MetadataResponse::MetadataResponseTopic;
+
+// A client asks again for a topic that is not created within these bounds.
+constexpr std::size_t kMaxCreationsPerRequest = 500;
+constexpr std::uint64_t kMaxCreationWaitMs = 2'000;
+
+constexpr std::int16_t kFirstWithNullTopicName = 12;
+
+// A topic that the request names.
+struct RequestedTopic {
+  std::string_view name;
+  wire::Uuid id{};  // not zero: the topic is requested by its id
+  bool authorized = false;
+  wire::ErrorCode if_missing = wire::ErrorCode::kUnknownTopicOrPartition;
+};
+
+// Tools that read Kafka's internal topics must see that they do not exist here.
+bool is_kafka_internal(std::string_view name) {
+  return name == "__consumer_offsets" || name == "__transaction_state";
+}
+
+std::vector<std::int32_t> broker_ids(const std::vector<NodeId>& nodes) {
+  return {nodes.begin(), nodes.end()};
+}
+
+class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
+ public:
+  MetadataCall(ExchangePtr exchange, wire::MetadataRequest request)
+      : exchange_(std::move(exchange)), loop_(exchange_->loop()), request_(std::move(request)) {}
+
+  void start() {
+    const auto admitted =
+        admit<Action::kFindTopics>(*exchange_->session(), {.bytes = exchange_->request_bytes()});
+    if (!admitted && !is_access_denied(admitted.error())) return exchange_->close(admitted.error());
+    admitted_ = admitted.has_value();
+    collect_topics();
+    if (!admitted) return respond();
+
+    std::vector<RequestedTopic*> missing;
+    for (RequestedTopic& topic : topics_) {
+      const auto found = look_up(topic);
+      if (!found && topic.id != wire::Uuid{}) {
+        topic.authorized = true;
+        continue;
+      }
+      const std::string path = found ? (*found)->name.path() : path_of(topic);
+      topic.authorized = check_topic(*admitted, path, false).has_value();
+      if (topic.authorized && !found && found.error().code == ErrorCode::kUnknownTopic &&
+          request_.allow_auto_topic_creation && !is_kafka_internal(topic.name) &&
+          missing.size() < kMaxCreationsPerRequest)
+        missing.push_back(&topic);
+    }
+    if (missing.empty()) return respond();
+    create(*admitted, missing);
+  }
+
+ private:
+  bool wants_all_topics() const {
+    return !request_.topics || (exchange_->version() == 0 && request_.topics->empty());
+  }
+
+  // Skips repetitions, with which a small request could cause a huge response.
+  void collect_topics() {
+    if (wants_all_topics()) return;
+    std::set<std::pair<wire::Uuid, std::string_view>> seen;
+    for (const auto& topic : *request_.topics) {
+      const std::string_view name = topic.topic_id == wire::Uuid{} ? topic.name.value_or("") : "";
+      if (seen.emplace(topic.topic_id, name).second) topics_.push_back({name, topic.topic_id});
+    }
+  }
+
+  std::string path_of(const RequestedTopic& topic) const {
+    return topic_path(exchange_->name_space(), topic.name);
+  }
+
+  Result<std::shared_ptr<const Topic>> look_up(const RequestedTopic& topic) const {
+    if (topic.id == wire::Uuid{})
+      return find_topic(loop_.image(), exchange_->name_space(), topic.name);
+    if (auto found = find_topic(loop_.image(), topic.id)) return found;
+    return fail(ErrorCode::kUnknownTopic, "there is no topic with this id");
+  }
+
+  void create(const Admitted<Action::kFindTopics>& admitted,
+              const std::vector<RequestedTopic*>& missing) {
+    const auto pending =
+        std::make_shared<OnLastRelease>(loop_, [self = shared_from_this()] { self->respond(); });
+    std::size_t started = 0;
+    for (RequestedTopic* topic : missing) {
+      const auto name = TopicName::parse(path_of(*topic));
+      if (!may_auto_create(admitted, *name)) continue;
+      topic->if_missing = wire::ErrorCode::kLeaderNotAvailable;
+      ++started;
+      auto_create_topic(admitted, *name, new_topic_config(loop_.image(), *name),
+                        [pending](const Status&) {});
+    }
+    if (started == 0) return;
+    // Without a controller, the client must still learn about its other topics. No image reaches
+    // this position, so the callback runs when the time is up.
+    loop_.when_image(std::numeric_limits<Position>::max(),
+                     loop_.net_loop().now_ms() + kMaxCreationWaitMs,
+                     [weak = weak_from_this()](bool) {
+                       if (const auto self = weak.lock()) self->respond();
+                     });
+  }
+
+  void respond() {
+    if (std::exchange(responded_, true) || exchange_->session() == nullptr) return;
+    brokers_ = listed_brokers(*exchange_);
+    // A client without permissions learns only the address that it has connected to.
+    if (!admitted_) {
+      std::erase_if(brokers_, [this](const ListedBroker& broker) {
+        return std::cmp_not_equal(broker.id, loop_.node().config.node_id);
+      });
+    }
+    wire::MetadataResponse response;
+    for (const ListedBroker& broker : brokers_) {
+      response.brokers.push_back(
+          {.node_id = broker.id, .host = broker.host, .port = broker.port, .rack = broker.rack});
+    }
+    response.cluster_id = cluster_id_text(loop_.image());
+    response.controller_id = listed_controller(*exchange_, brokers_);
+    if (admitted_ && wants_all_topics()) list_namespace(response.topics);
+    for (const RequestedTopic& topic : topics_) response.topics.push_back(describe(topic));
+    if (admitted_ && request_.include_cluster_authorized_operations) {
+      response.cluster_authorized_operations =
+          cluster_operations(*exchange_->session(), exchange_->name_space());
+    }
+    exchange_->respond(response);
+  }
+
+  void list_namespace(std::vector<TopicMetadata>& out) const {
+    const Session& session = *exchange_->session();
+    each_topic_in(loop_.image(), exchange_->name_space(), [&](const auto& topic) {
+      if (session.access().shows(session, *topic))
+        out.push_back(describe(topic, topic->name.topic));
+    });
+  }
+
+  TopicMetadata describe(const RequestedTopic& requested) const {
+    const bool by_id = requested.id != wire::Uuid{};
+    const auto found = look_up(requested);
+    if (found && requested.authorized) {
+      return describe(*found, by_id ? kafka_name((*found)->name, exchange_->name_space())
+                                    : std::string(requested.name));
+    }
+    TopicMetadata out;
+    out.topic_id = requested.id;
+    out.name = std::string(requested.name);
+    if (by_id && exchange_->version() >= kFirstWithNullTopicName) out.name.reset();
+    if (!requested.authorized)
+      out.error_code = wire::ErrorCode::kTopicAuthorizationFailed;
+    else if (by_id)
+      out.error_code = wire::ErrorCode::kUnknownTopicId;
+    else if (found.error().code == ErrorCode::kBadName)
+      out.error_code = wire::ErrorCode::kInvalidTopicException;
+    else
+      out.error_code = requested.if_missing;
+    return out;
+  }
+
+  TopicMetadata describe(const std::shared_ptr<const Topic>& topic, std::string name) const {
+    TopicMetadata out;
+    out.name = std::move(name);
+    out.topic_id = topic_uuid(loop_.image(), topic->id);
+    if (request_.include_topic_authorized_operations)
+      out.topic_authorized_operations = topic_operations(*exchange_->session(), topic);
+    out.partitions.reserve(topic->partitions().size());
+    for (const PartitionRecord& record : topic->partitions()) {
+      auto& partition = out.partitions.emplace_back();
+      const bool led = is_listed(static_cast<std::int32_t>(record.main));
+      if (!led) partition.error_code = wire::ErrorCode::kLeaderNotAvailable;
+      partition.partition_index = static_cast<std::int32_t>(record.index);
+      partition.leader_id = led ? static_cast<std::int32_t>(record.main) : -1;
+      partition.leader_epoch = static_cast<std::int32_t>(record.main_epoch);
+      partition.replica_nodes = broker_ids(record.replicas);
+      partition.isr_nodes = broker_ids(record.in_sync);
+      for (const std::int32_t replica : partition.replica_nodes) {
+        if (!is_listed(replica)) partition.offline_replicas.push_back(replica);
+      }
+    }
+    return out;
+  }
+
+  bool is_listed(std::int32_t id) const {
+    return std::ranges::binary_search(brokers_, id, {}, &ListedBroker::id);
+  }
+
+  ExchangePtr exchange_;
+  CoreLoop& loop_;
+  wire::MetadataRequest request_;
+  std::vector<RequestedTopic> topics_;
+  std::vector<ListedBroker> brokers_;
+  bool admitted_ = false;
+  bool responded_ = false;
+};
+
+}  // namespace
+
+void metadata(ExchangePtr exchange, wire::MetadataRequest request) {
+  when_announced(exchange, [call = std::make_shared<MetadataCall>(exchange, std::move(request))] {
+    call->start();
+  });
+}
+
+}  // namespace andyx::server::kafka

@@ -1,0 +1,241 @@
+#include "server/kafka/admin/topic_configs.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "protocol/base/limits.h"
+#include "server/broker/core_loop.h"
+#include "server/core/metadata/effective.h"
+#include "server/kafka/admin/config_keys.h"
+
+namespace andyx::server::kafka {
+namespace {
+
+using ConfigEffect = ConfigKey::Effect;
+
+// Returns the setting that holds the key's value. For the two retention keys, it only records what
+// the client has set, and the retention policy holds the value.
+std::string setting_of(const ConfigKey& key) {
+  switch (key.effect) {
+    case ConfigEffect::kMaxMessageBytes:
+      return std::string(setting::kMaxMessageBytes);
+    case ConfigEffect::kMinInSync:
+      return std::string(setting::kMinInSync);
+    case ConfigEffect::kTimestampType:
+      return std::string(setting::kTimestampType);
+    default:
+      return std::string(setting::kKafkaPrefix).append(key.name);
+  }
+}
+
+bool is_retention(const ConfigKey& key) {
+  return key.effect == ConfigEffect::kRetentionMs || key.effect == ConfigEffect::kRetentionBytes;
+}
+
+// Under soft retention, messages are certain to be kept only until its limit.
+std::int64_t limit_in(const RetentionPolicy& policy, const ConfigKey& key) {
+  if (key.effect == ConfigEffect::kRetentionBytes) return policy.size_bytes;
+  return policy.soft_ms != kNotSet ? policy.soft_ms : policy.hard_ms;
+}
+
+// Kafka accepts 0 and values that mean "practically forever", but a retention policy does not.
+std::int64_t limit_for(const ConfigKey& key, std::string_view value) {
+  const std::uint64_t maximum = key.effect == ConfigEffect::kRetentionMs
+                                    ? limits::kMaxRetentionMs
+                                    : limits::kMaxRetentionBytes;
+  if (value.starts_with('-') || number_of(value) > maximum) return kNotSet;
+  return std::max<std::int64_t>(static_cast<std::int64_t>(number_of(value)), 1);
+}
+
+// Returns the value that one level has for the key. `above` is the policy that it would inherit.
+std::optional<std::string> value_in(const OwnSettings& level, const ConfigKey& key,
+                                    const RetentionPolicy& above) {
+  const auto stored = level.values.find(setting_of(key));
+  const bool is_stored = stored != level.values.end();
+  if (is_retention(key)) {
+    if (!level.retention) return std::nullopt;
+    const std::int64_t limit = limit_in(*level.retention, key);
+    if (is_stored && limit_for(key, stored->second) == limit) return stored->second;
+    if (limit == limit_in(above, key)) return std::nullopt;
+    return std::to_string(limit);
+  }
+  if (!is_stored) return std::nullopt;
+  if (key.effect != ConfigEffect::kTimestampType) return stored->second;
+  return stored->second == "append" ? "LogAppendTime" : "CreateTime";
+}
+
+RetentionPolicy inherited_policy(const ConfigContext& context) {
+  return context.inherited.retention.value_or(RetentionPolicy{});
+}
+
+std::string default_of(const ConfigContext& context, const Topic& topic, const ConfigKey& key) {
+  if (key.effect == ConfigEffect::kMaxMessageBytes)
+    return std::to_string(context.node_max_message_bytes);
+  if (key.effect == ConfigEffect::kMinInSync)
+    return std::to_string(topic.async ? 1 : default_min_in_sync(topic.replication_factor));
+  return std::string(key.default_value);
+}
+
+// Applies the limits of this server, which are narrower than Kafka's.
+AdminResult<> check_supported(const ConfigContext& context, const ConfigKey& key,
+                              const std::string& value) {
+  const auto invalid = [&](const std::string& why) {
+    return admin_error(wire::ErrorCode::kInvalidConfig, std::string(key.name) + why);
+  };
+  if (value.size() + setting_of(key).size() > limits::kMaxKafkaConfigBytes)
+    return invalid(" has a value that is too long");
+  if (key.effect == ConfigEffect::kCleanupPolicy && value != "delete") {
+    return invalid(
+        " must be delete, because Andy X does not support log compaction yet. To keep every "
+        "message instead, set retention.ms=-1.");
+  }
+  if (key.effect == ConfigEffect::kMaxMessageBytes &&
+      number_of(value) > context.node_max_message_bytes) {
+    return invalid(" must be at most " + std::to_string(context.node_max_message_bytes) +
+                   ", which is the server's max-message-bytes");
+  }
+  if (key.effect == ConfigEffect::kMinInSync && number_of(value) > limits::kMaxReplicationFactor)
+    return invalid(" must be at most " + std::to_string(limits::kMaxReplicationFactor));
+  return {};
+}
+
+// Returns the value that a Set, Append or Subtract results in.
+AdminResult<std::string> edited_value(const ConfigKey& key, const ConfigEdit& edit,
+                                      std::string_view present) {
+  if (!edit.value)
+    return admin_error(wire::ErrorCode::kInvalidConfig,
+                       std::string(key.name) + " must not be null");
+  if (edit.operation == ConfigOperation::kSet) return check_config_value(key, *edit.value);
+  if (key.type != ConfigType::kList) {
+    return admin_error(wire::ErrorCode::kInvalidConfig,
+                       std::string(key.name) + " is not a list, so it can only be set or deleted");
+  }
+  std::vector<std::string_view> items = config_list_items(present);
+  const auto listed = config_list_items(*edit.value);
+  std::set<std::string_view> changed(listed.begin(), listed.end());
+  if (edit.operation == ConfigOperation::kSubtract) {
+    std::erase_if(items, [&](std::string_view item) { return changed.contains(item); });
+  } else {
+    for (const std::string_view item : items) changed.erase(item);
+    for (const std::string_view item : listed) {
+      if (changed.erase(item) != 0) items.push_back(item);
+    }
+  }
+  return check_config_value(key, config_list_text(items));
+}
+
+void replace_limits(const ConfigKey& key, const RetentionPolicy& with, TopicConfigChange& change) {
+  if (key.effect == ConfigEffect::kRetentionBytes) {
+    change.size_bytes = with.size_bytes;
+  } else {
+    change.soft_ms = with.soft_ms;
+    change.hard_ms = with.hard_ms;
+  }
+}
+
+AdminResult<> add_edit(const ConfigContext& context, const Topic& topic, const ConfigKey& key,
+                       const ConfigEdit& edit, TopicConfigChange& change) {
+  if (edit.operation == ConfigOperation::kDelete) {
+    change.settings.emplace_back(setting_of(key), "");
+    if (is_retention(key) && topic.own.retention)
+      replace_limits(key, inherited_policy(context), change);
+    return {};
+  }
+  const auto own = value_in(topic.own, key, inherited_policy(context));
+  auto value = edited_value(key, edit, own.value_or(std::string(key.default_value)));
+  if (!value) return std::unexpected(std::move(value.error()));
+  if (auto supported = check_supported(context, key, *value); !supported) return supported;
+  // Tools write back the values that they have read. That must not turn soft retention into hard.
+  if (is_retention(key) && own != *value) {
+    const std::int64_t limit = limit_for(key, *value);
+    replace_limits(key, {.hard_ms = limit, .size_bytes = limit}, change);
+  }
+  if (key.effect == ConfigEffect::kTimestampType)
+    *value = *value == "LogAppendTime" ? "append" : "create";
+  change.settings.emplace_back(setting_of(key), std::move(*value));
+  return {};
+}
+
+// Returns whether a client has set a retention key, and `change` does not delete it.
+bool keeps_retention_key(const Topic& topic, const TopicConfigChange& change) {
+  return std::ranges::any_of(config_keys(), [&](const ConfigKey& key) {
+    if (!is_retention(key)) return false;
+    const std::string name = setting_of(key);
+    const auto changed = std::ranges::find_if(
+        change.settings, [&](const auto& setting) { return setting.first == name; });
+    return changed == change.settings.end() ? topic.own.values.contains(name)
+                                            : !changed->second.empty();
+  });
+}
+
+}  // namespace
+
+ConfigContext config_context(const CoreLoop& loop, const TopicName& name) {
+  const LevelPath component = LevelPath::of(name).parent();
+  ConfigContext context{.node_max_message_bytes = loop.node().config.max_message_bytes,
+                        .node_default_partitions = loop.node().config.default_partitions};
+  for (const std::string_view key :
+       {setting::kMaxMessageBytes, setting::kMinInSync, setting::kTimestampType,
+        setting::kDefaultPartitions, setting::kTopicAutoCreate}) {
+    if (auto found = find_setting_value(loop.image(), component, key))
+      context.inherited.values.emplace(key, std::move(found->value));
+  }
+  if (const auto found = find_retention(loop.image(), component))
+    context.inherited.retention = found->policy;
+  return context;
+}
+
+std::uint32_t default_partitions(const ConfigContext& context) {
+  const auto inherited = context.inherited.values.find(setting::kDefaultPartitions);
+  if (inherited == context.inherited.values.end()) return context.node_default_partitions;
+  return static_cast<std::uint32_t>(number_of(inherited->second));
+}
+
+std::vector<ConfigEntry> topic_configs(const ConfigContext& context, const Topic& topic) {
+  std::vector<ConfigEntry> entries;
+  entries.reserve(config_keys().size());
+  for (const ConfigKey& key : config_keys()) {
+    ConfigEntry entry{key.name, key.type, key.documentation, {}};
+    if (auto own = value_in(topic.own, key, inherited_policy(context)))
+      entry.values.push_back({key.name, std::move(own), ConfigSource::kTopic});
+    if (auto inherited = value_in(context.inherited, key, {}))
+      entry.values.push_back({key.broker_name, std::move(inherited), ConfigSource::kInherited});
+    if (key.effect != ConfigEffect::kRemoved) {
+      entry.values.push_back(
+          {key.broker_name, default_of(context, topic, key), ConfigSource::kDefault});
+    }
+    if (!entry.values.empty()) entries.push_back(std::move(entry));
+  }
+  return entries;
+}
+
+TopicConfigChange new_topic_config(const Image& image, const TopicName& name) {
+  if (find_setting_value(image, LevelPath::of(name).parent(), setting::kPartitioner)) return {};
+  return {.settings = {{std::string(setting::kPartitioner), "murmur2"}}};
+}
+
+AdminResult<TopicConfigChange> edit_topic_configs(const ConfigContext& context, const Topic& topic,
+                                                  std::span<const ConfigEdit> edits,
+                                                  TopicConfigChange change) {
+  std::set<std::string_view> seen;
+  for (const ConfigEdit& edit : edits) {
+    const auto key = std::ranges::find(config_keys(), edit.name, &ConfigKey::name);
+    if (key == config_keys().end()) {
+      return admin_error(wire::ErrorCode::kInvalidConfig,
+                         "there is no topic configuration " + quoted(edit.name));
+    }
+    if (!seen.insert(edit.name).second || edit.operation < ConfigOperation::kSet ||
+        edit.operation > ConfigOperation::kSubtract) {
+      return admin_error(wire::ErrorCode::kInvalidRequest,
+                         std::string(edit.name) + " is listed twice or has an unknown operation");
+    }
+    if (auto added = add_edit(context, topic, *key, edit, change); !added)
+      return std::unexpected(std::move(added.error()));
+  }
+  const bool changes_policy = change.hard_ms != 0 || change.size_bytes != 0;
+  change.prefer_inherited = changes_policy && !keeps_retention_key(topic, change);
+  return change;
+}
+
+}  // namespace andyx::server::kafka
