@@ -32,6 +32,7 @@ Json json_of(const client::UserInfo& user) {
   for (const auto& [key, value] : user.quotas) json["quotas"][key] = std::stoull(value);
   if (!user.producer.empty()) json["producer"] = user.producer;
   if (!user.subscription.empty()) json["subscription"] = user.subscription;
+  if (!user.kafka_namespace.empty()) json["kafka_namespace"] = user.kafka_namespace;
   return json;
 }
 
@@ -39,7 +40,7 @@ Json json_of(const client::UserInfo& user) {
 
 std::string users_table(const std::vector<client::UserInfo>& users, bool tokens) {
   tools::Table table({tokens ? "TOKEN" : "USER", "PERMISSIONS", "EXPIRES", "?RESTRICTED-TO",
-                      "?QUOTAS", "?~DESCRIPTION"});
+                      "?QUOTAS", "?KAFKA-NAMESPACE", "?~DESCRIPTION"});
   for (const client::UserInfo& user : users) {
     std::string rights;
     for (const client::Grant& grant : user.grants)
@@ -53,7 +54,7 @@ std::string users_table(const std::vector<client::UserInfo>& users, bool tokens)
           (quotas.empty() ? "" : ",") + key.substr(std::string_view("quota-").size()) + '=' + value;
     table.add({user.name, rights.empty() ? "-" : rights,
                user.expires_us == 0 ? "never" : tools::format_time_s(user.expires_us), only, quotas,
-               user.description});
+               user.kafka_namespace, user.description});
   }
   return table.text();
 }

@@ -54,6 +54,14 @@ enum class InjectedFault : std::uint8_t {
   // In what a node does around the cores (the simulator's node has them).
   kProducersNotRolledBack,  // truncation leaves the producers' state as it was
   kDurableBeforeSync,       // written counts as durable
+  // In the coordinator of Kafka groups.
+  kGroupRespondsBeforeCommit,    // a response does not wait for the changes that precede it
+  kGroupReadsWithoutProof,       // offsets are returned without proof that the node is still main
+  kGroupSnapshotLacksOffsets,    // a snapshot contains only the members
+  kGroupTrimsPastSnapshot,       // the log is trimmed to the end of a snapshot, not to its start
+  kGroupMembersNotStored,        // a new coordinator does not know the members
+  kGroupStaleGenerationSyncs,    // a member of an earlier generation gets the present assignment
+  kGroupStaleGenerationCommits,  // a member of an earlier generation can commit offsets
   kCount,
 };
 

@@ -61,6 +61,7 @@ class ListeningDoor : public Door {
   Session& take_inner(std::unique_ptr<net::Connection> connection, Speaker speaker) {
     loop_.node().connections.fetch_add(1, std::memory_order_relaxed);
     Session& session = add(std::move(connection)).session();
+    speaker.forwarded = true;
     session.set_speaker(std::move(speaker));
     return session;
   }

@@ -48,6 +48,7 @@ std::vector<std::string> acl_users(const Session& session) {
 
 // Returns the client's IP address, or nothing if the request came through a proxy or over HTTP.
 std::string_view acl_host(const Session& session) {
+  if (session.speaker().forwarded) return {};
   std::string_view host = session.peer();
   host = host.substr(0, host.rfind(':'));
   return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;

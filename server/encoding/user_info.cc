@@ -19,7 +19,8 @@ flatbuffers::Offset<protocol::IdentityInfo> make_info(flatbuffers::FlatBufferBui
   return protocol::CreateIdentityInfoDirect(
       builder, spec.name.c_str(), spec.token, spec.verifier.iterations != 0, &grants,
       spec.description.c_str(), identity.created_us, spec.expires_us, spec.producer.c_str(),
-      spec.subscription.c_str(), &quotas, spec.verifier_sha512.iterations != 0);
+      spec.subscription.c_str(), &quotas, spec.verifier_sha512.iterations != 0,
+      spec.kafka_namespace.empty() ? nullptr : spec.kafka_namespace.c_str());
 }
 
 }  // namespace andyx::server

@@ -17,7 +17,8 @@ constexpr const char* kFooter =
     "specific grant applies. A single name means a tenant or, if there is no such tenant, a "
     "topic.\n"
     "KEY is quota-bytes-in, quota-bytes-out or quota-requests (per second), or quota-connections.\n"
-    "Quotas apply per node.";
+    "Quotas apply per node. The key kafka-namespace sets the TENANT/PRODUCT/COMPONENT that Kafka\n"
+    "topic names refer to.";
 
 void add_places(CLI::App& app, const std::string& name, std::vector<std::string>& places,
                 const std::string& what) {

@@ -132,7 +132,8 @@ UserInfo user_info(const protocol::IdentityInfo& in) {
           .expires_us = in.expires_us(),
           .producer = text_of(in.producer()),
           .subscription = text_of(in.subscription()),
-          .quotas = values(in.quotas(), quota_of)};
+          .quotas = values(in.quotas(), quota_of),
+          .kafka_namespace = text_of(in.kafka_namespace())};
 }
 
 TokenParts random_token() {

@@ -229,7 +229,9 @@ void grow_default_topics(Image& image) {
   const std::uint32_t factor = default_replication_factor(image);
   std::vector<std::shared_ptr<const Topic>> grown;
   for (const Topic& topic : image.topics_by_id) {
-    if (!topic.default_factor || topic.replication_factor >= factor) continue;
+    // Nobody can alter the group topic, so it also shrinks, or it would prevent a drain.
+    const bool shrinks = topic.internal() && topic.replication_factor > factor;
+    if (!topic.default_factor || (topic.replication_factor >= factor && !shrinks)) continue;
     auto changed = std::make_shared<Topic>(topic);
     changed->replication_factor = factor;
     change_min_in_sync(image, *changed, Raise::kWhenInSync);

@@ -7,7 +7,7 @@
 namespace andyx::server {
 
 // Raises the replication factor of every topic with Topic::default_factor to what a new topic would
-// get. It never lowers one. Call it after each change that can increase count_brokers().
+// get. It lowers only that of the group topic. Call it after each change of count_brokers().
 void grow_default_topics(Image& image);
 
 }  // namespace andyx::server

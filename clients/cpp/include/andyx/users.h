@@ -26,6 +26,7 @@ struct Grant {
 };
 
 // "quota-bytes-in" and others, as a tenant's settings have them, and what it may use of each node.
+// In a request, the key "kafka-namespace" sets UserInfo::kafka_namespace.
 using Quotas = std::vector<std::pair<std::string, std::string>>;
 
 struct UserInfo {
@@ -38,6 +39,7 @@ struct UserInfo {
   TimeUs expires_us = 0;                   // 0: never
   std::string producer{}, subscription{};  // the only ones that it may use; empty: any
   Quotas quotas{};                         // those that are set
+  std::string kafka_namespace{};           // of its Kafka connections; empty: that of the listener
 };
 struct UserChange {
   UserInfo user;
