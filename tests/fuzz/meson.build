@@ -20,3 +20,9 @@ foreach target : ['frame', 'message', 'batch']
     dependencies: protocol_dep,
     build_by_default: false)
 endforeach
+
+executable('fuzz_kafka',
+  files('fuzz_kafka.cc'),
+  link_args: '-fsanitize=fuzzer',
+  dependencies: [kafka_wire_dep, batch_core_dep, files_dep],
+  build_by_default: false)

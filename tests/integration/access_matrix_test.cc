@@ -11,6 +11,7 @@
 #include "protocol/auth/crypto.h"
 #include "protocol/auth/scram.h"
 #include "server/native/requests.h"
+#include "tests/integration/support/kafka_requests.h"
 #include "tests/integration/support/native_requests.h"
 #include "tests/integration/support/raw_connection.h"
 #include "tests/server/api/line_client.h"
@@ -94,14 +95,25 @@ constexpr Row kRows[] = {
     {Action::kMetadataBackup, kAdmin},
     {Action::kOverview, kKnown, "GET /api/v3/activities/subscriptions/lagging"},
     {Action::kMetrics, kKnown, "GET /metrics"},
+    {Action::kFetch, kConsumers | kBound},
+    {Action::kOffsetList, kInTenant},
+    {Action::kProducerIdCreate, kKnown},
+    {Action::kGroupConsume, kConsumers},
+    {Action::kGroupDescribe, kInTenant},
+    {Action::kGroupDelete, kAdmins},
+    {Action::kGroupList, kKnown},
+    {Action::kAclCreate, kAdmins},
+    {Action::kAclDelete, kAdmins},
+    {Action::kAclList, kAdmins},
     {Action::kNodeRequest, 0},
 };
 // Authentication precedes every identity, and credit has no response. Diagnostics are a variant of
 // the node status, which support_test.cc covers.
 constexpr Action kWithoutRow[] = {Action::kAuthenticate, Action::kCredit, Action::kDiagnostics};
 constexpr Action kNeverThrottled[] = {
-    Action::kPing,        Action::kSubscribe, Action::kUnsubscribe, Action::kStreamOpen,
-    Action::kStreamClose, Action::kAnswer,    Action::kMetrics,     Action::kNodeRequest};
+    Action::kPing,       Action::kSubscribe,   Action::kUnsubscribe,
+    Action::kStreamOpen, Action::kStreamClose, Action::kAnswer,
+    Action::kMetrics,    Action::kNodeRequest, Action::kGroupConsume};
 
 struct Identity {
   unsigned bit = 0;
@@ -152,7 +164,19 @@ ErrorCode ask_line(std::uint16_t port, const Identity& who, std::string_view req
   return response.starts_with("ERROR overloaded ") ? ErrorCode::kOverloaded : ErrorCode::kOk;
 }
 
-// A server with all three frontends, and the identities.
+ErrorCode ask_kafka(std::uint16_t port, const Identity& who,
+                    const kafka_requests::Example* example) {
+  const kafka_requests::Client client(port);
+  if (!who.name.empty() && !client.sign_in(who.name, who.secret)) return ErrorCode::kConnectionLost;
+  const int code = client.ask(example->key, example->version, example->body, example->error_at);
+  // As in Kafka, a client that has to authenticate first is disconnected.
+  if (code == kafka_requests::Client::kClosed)
+    return who.name.empty() ? ErrorCode::kUnauthorized : ErrorCode::kConnectionLost;
+  // TOPIC_, GROUP_ and CLUSTER_AUTHORIZATION_FAILED.
+  return code >= 29 && code <= 31 ? ErrorCode::kUnauthorized : ErrorCode::kOk;
+}
+
+// A server with all frontends, and the identities.
 class Frontends {
  public:
   Frontends() {
@@ -201,6 +225,11 @@ class Frontends {
       if (!row.line.empty())
         cells.push_back({&row, "line " + std::string(row.line),
                          std::async(std::launch::async, ask_line, line_port_, who, row.line)});
+      for (const kafka_requests::Example& example : kafka_requests::examples()) {
+        if (example.action != row.action) continue;
+        cells.push_back({&row, "Kafka " + std::string(example.name),
+                         std::async(std::launch::async, ask_kafka, kafka_port_, who, &example)});
+      }
     }
     return cells;
   }
@@ -209,9 +238,11 @@ class Frontends {
   void create_victim() const { local_.run({"user", "create", "victim", "--consume=shop"}, "pw\n"); }
 
  private:
-  const std::uint16_t http_port_ = free_port(), line_port_ = free_port();
+  const std::uint16_t http_port_ = free_port(), line_port_ = free_port(), kafka_port_ = free_port();
   ServerProcess server_{
-      {.flags = {"--require-auth", "--http-listen", "127.0.0.1:" + std::to_string(http_port_)},
+      {.flags = {"--require-auth", "--http-listen", "127.0.0.1:" + std::to_string(http_port_),
+                 "--kafka-listen", "127.0.0.1:" + std::to_string(kafka_port_), "--kafka-namespace",
+                 "shop/orders/eu"},
        .environment = {"LINE_PORT=" + std::to_string(line_port_)},
        .program = std::string(std::getenv("ANDYX_BUILD_DIR")) + "/tests/integration/line_server"}};
   const Cli local_{server_.data_dir() + "/admin.sock"};
