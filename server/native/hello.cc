@@ -89,8 +89,8 @@ void know_speaker(ClientConnection& client, const protocol::Hello& body) {
   Session& session = client.session();
   Speaker speaker = session.speaker();
   speaker.encrypted = speaker.encrypted || (client.encrypted() && !body.plain());
-  if (text_of(body.forwarded_for()).empty())
-    know_by_certificate(session, client.certified_names(), speaker);
+  speaker.forwarded = !text_of(body.forwarded_for()).empty();
+  if (!speaker.forwarded) know_by_certificate(session, client.certified_names(), speaker);
   session.set_speaker(std::move(speaker));
   client.bound_frames();
 }
