@@ -11,6 +11,8 @@
 
 namespace andyx::server {
 
+// GroupKey, TopicPartition, CommittedOffset and the views are encoded member by member (see
+// group_record.h). The first two can get no further members, and the others only at the end.
 struct GroupKey {
   std::string name_space;  // the path of a component, such as default/default/default
   std::string id;          // as the client has specified it: any bytes
@@ -86,7 +88,9 @@ struct GroupView {
 };
 
 struct GroupQuery {
-  TopicId topic = 0;         // only groups with offsets on this topic, and only those; 0: all
+  // Selects the groups that have offsets on this topic or a member that is assigned to it, and only
+  // their offsets on this topic; 0: all.
+  TopicId topic = 0;
   std::string name_space{};  // only the groups of this namespace; empty: all
   bool members = true;
   bool offsets = true;

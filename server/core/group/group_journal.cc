@@ -1,0 +1,96 @@
+#include "server/core/group/group_journal.h"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+#include "protocol/base/injected_fault.h"
+
+namespace andyx::server {
+namespace {
+
+// A record exceeds this only if it consists of a single change.
+constexpr std::size_t kGroupRecordBytes = limits::kMiB;
+// A record also takes a batch header in the log.
+constexpr std::size_t kGroupRecordOverheadBytes = 128;
+static_assert(limits::kMaxGroupMemberBytes + limits::kMaxGroupAssignmentBytes + limits::kMiB <=
+              limits::kMaxMessageBytes);
+
+// Appends at least one record, the last of which carries `snapshot_start`.
+void add_group_records(std::vector<std::string>& records, std::vector<GroupChange> changes,
+                       Offset snapshot_start) {
+  GroupRecord record;
+  std::size_t bytes = 0;
+  for (GroupChange& change : changes) {
+    const std::size_t size = stored_bytes(change);
+    if (bytes > 0 && bytes + size > kGroupRecordBytes) {
+      records.push_back(encode_group_record(std::exchange(record, {})));
+      bytes = 0;
+    }
+    bytes += size;
+    record.changes.push_back(std::move(change));
+  }
+  record.snapshot_start = snapshot_start;
+  records.push_back(encode_group_record(record));
+}
+
+}  // namespace
+
+Status GroupJournal::restore(ByteSpan record) {
+  auto decoded = decode_group_record(record);
+  if (!decoded) return std::unexpected(decoded.error());
+  for (GroupChange& change : decoded->changes) table_.restore(std::move(change));
+  bytes_since_snapshot_ += record.size() + kGroupRecordOverheadBytes;
+  if (decoded->snapshot_start != kNoOffset) {
+    last_snapshot_ = decoded->snapshot_start;
+    bytes_since_snapshot_ = 0;
+  }
+  return {};
+}
+
+void GroupJournal::await(Needs needs, Confirmed confirmed) {
+  const bool needs_proof =
+      needs == Needs::kProofOfMain && !injected(InjectedFault::kGroupReadsWithoutProof);
+  if (!needs_proof && injected(InjectedFault::kGroupRespondsBeforeCommit)) return confirmed({});
+  if (needs_proof || table_.has_changes())
+    waiting_.push_back(std::move(confirmed));
+  else if (write_)
+    write_->confirmed.push_back(std::move(confirmed));
+  else
+    confirmed({});
+}
+
+std::vector<std::string> GroupJournal::begin_write(Offset log_end) {
+  assert(wants_write());
+  write_ = Write{.confirmed = std::exchange(waiting_, {})};
+  std::vector<std::string> records;
+  add_group_records(records, table_.take_changes(), kNoOffset);
+  for (const std::string& record : records)
+    bytes_since_snapshot_ += record.size() + kGroupRecordOverheadBytes;
+  if (bytes_since_snapshot_ > std::max(snapshot_after_bytes_, table_.bytes())) {
+    write_->snapshot_start = log_end + records.size();
+    add_group_records(records, table_.snapshot(), *write_->snapshot_start);
+    bytes_since_snapshot_ = 0;
+    if (injected(InjectedFault::kGroupTrimsPastSnapshot)) last_snapshot_ = log_end + records.size();
+  }
+  return records;
+}
+
+std::optional<Offset> GroupJournal::write_committed() {
+  Write write = std::move(*write_);
+  write_.reset();
+  std::optional<Offset> start;
+  if (write.snapshot_start) start = std::exchange(last_snapshot_, write.snapshot_start);
+  for (Confirmed& confirmed : write.confirmed) confirmed({});
+  return start;
+}
+
+void GroupJournal::fail(const Error& error) {
+  const Status failed = std::unexpected(error);
+  if (auto write = std::exchange(write_, std::nullopt)) {
+    for (Confirmed& confirmed : write->confirmed) confirmed(failed);
+  }
+  for (Confirmed& confirmed : std::exchange(waiting_, {})) confirmed(failed);
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,67 @@
+// Decides what a coordinator writes to its partition of the group topic, and when it may respond.
+//
+// One write is in flight at a time, and it carries all changes since the previous one. When the log
+// has grown enough, a snapshot follows the changes. Once that is committed, the log is trimmed to
+// the snapshot before it, so that a corrupt snapshot loses nothing.
+//
+// Pure; one thread. The table must outlive it.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "protocol/base/error.h"
+#include "server/core/group/group_table.h"
+
+namespace andyx::server {
+
+class GroupJournal {
+ public:
+  using Confirmed = std::move_only_function<void(const Status&)>;
+
+  // What a result depends on.
+  enum class Needs : std::uint8_t {
+    kCommittedState,  // the changes up to now
+    // A write that starts from now on. The whole in-sync set accepts it only if no other node has
+    // become main, so the table cannot be outdated.
+    kProofOfMain,
+  };
+
+  explicit GroupJournal(GroupTable& table, std::size_t snapshot_after_bytes = limits::kMiB)
+      : table_(table), snapshot_after_bytes_(snapshot_after_bytes) {}
+
+  // Applies the next record of the log to the table. Returns the errors of decode_group_record().
+  Status restore(ByteSpan record);
+
+  // Calls `confirmed` when a result that was computed from the table may be sent, possibly
+  // immediately, or with the error of fail().
+  void await(Needs needs, Confirmed confirmed);
+
+  bool writing() const { return write_.has_value(); }
+  bool wants_write() const { return !write_ && (table_.has_changes() || !waiting_.empty()); }
+  // Returns the records to append at `log_end`, one message each. Requires wants_write().
+  std::vector<std::string> begin_write(Offset log_end);
+  // Confirms the write, all of which is committed. Returns where the log may begin from now on.
+  std::optional<Offset> write_committed();
+
+  // Passes `error` to everything that waits. The journal and its table must not be used afterwards.
+  void fail(const Error& error);
+
+ private:
+  struct Write {
+    std::vector<Confirmed> confirmed;
+    std::optional<Offset> snapshot_start{};
+  };
+
+  GroupTable& table_;
+  std::size_t snapshot_after_bytes_;
+  std::size_t bytes_since_snapshot_ = 0;
+  std::optional<Offset> last_snapshot_;  // where it begins
+  std::optional<Write> write_;
+  std::vector<Confirmed> waiting_;  // for the next write
+};
+
+}  // namespace andyx::server

@@ -1,0 +1,27 @@
+// The bounds of Kafka groups. The state of one group always fits into one message of the group
+// topic, and its view into one frame. Constants.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "protocol/base/limits.h"
+
+namespace andyx::limits {
+
+inline constexpr std::size_t kMaxGroupIdBytes = 1'024;  // and the id of a static member
+inline constexpr std::size_t kMaxGroupMembers = 10'000;
+inline constexpr std::size_t kMaxGroupProtocols = 32;  // that one member offers
+// Of all members of a group together: their ids and protocol metadata, and their assignments.
+inline constexpr std::size_t kMaxGroupMemberBytes = 4 * kMiB;
+inline constexpr std::size_t kMaxGroupAssignmentBytes = 3 * kMiB;
+inline constexpr std::int32_t kMinSessionTimeoutMs = 1'000;
+inline constexpr std::int32_t kMaxSessionTimeoutMs = 1'800'000;
+
+inline constexpr std::size_t kMaxGroupOffsets = 100'000;
+inline constexpr std::size_t kMaxOffsetMetadataBytes = 4'096;
+
+// The memory for all groups in one partition of the group topic.
+inline constexpr std::size_t kMaxGroupTableBytes = 32 * kMiB;
+
+}  // namespace andyx::limits

@@ -1,0 +1,122 @@
+// All groups in one partition of the group topic, with their members and offsets.
+//
+// Requests change the table immediately, and take_changes() returns what must be written. No result
+// may reach a client before those changes are committed, which GroupJournal ensures. If a write
+// fails, the table is discarded and loaded again.
+//
+// Pure; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/core/group/classic_group.h"
+#include "server/core/group/group_limits.h"
+#include "server/core/group/offset_store.h"
+
+namespace andyx::server {
+
+struct GroupOptions {
+  std::uint32_t initial_delay_ms = 0;  // how long an empty group waits for a further member
+  // How long offsets are kept after their last commit, and after the last member has left.
+  TimeUs offsets_retention_us = TimeUs{7} * 24 * 3'600 * 1'000'000;
+  std::size_t max_bytes = limits::kMaxGroupTableBytes;
+};
+
+// Returns the path of a topic, nothing if it was deleted, or an empty string if it is newer than
+// the caller's metadata.
+using TopicPaths = std::function<std::optional<std::string>(TopicId)>;
+
+// The result of a request with several items: an error for all of them, or one for each.
+struct GroupOutcome {
+  GroupError error = GroupError::kNone;
+  std::vector<GroupError> items{};
+
+  GroupError of(std::size_t item) const { return error != GroupError::kNone ? error : items[item]; }
+};
+
+GroupError check_group_id(const std::string& id);
+
+class GroupTable {
+ public:
+  explicit GroupTable(const GroupOptions& options) : options_(options) {}
+
+  // Applies a change from the log. Call restart_timers() after the last one.
+  void restore(GroupChange change);
+  // Gives all members their full timeouts again.
+  void restart_timers(GroupTime now);
+
+  // ---- Members. The results of join() and sync() come from take_results().
+  void join(const GroupKey& key, GroupTicket ticket, JoinRequest request, GroupTime now);
+  void sync(const GroupKey& key, GroupTicket ticket, SyncRequest request, GroupTime now);
+  GroupError heartbeat(const GroupKey& key, const MemberIdentity& member, std::int32_t generation,
+                       GroupTime now);
+  GroupOutcome leave(const GroupKey& key, std::span<const MemberIdentity> members, GroupTime now);
+
+  // ---- Offsets.
+  // Creates the group if the client is not a member of one.
+  GroupOutcome commit(const GroupKey& key, CommitRequest request, GroupTime now);
+  // Returns those of the wanted offsets that exist, or all offsets of the group.
+  std::vector<CommittedOffset> fetch(
+      const GroupKey& key, const std::optional<std::vector<TopicPartition>>& wanted) const;
+  // Keeps the offsets on topics that a member subscribes to.
+  GroupOutcome delete_offsets(const GroupKey& key, std::span<const TopicPartition> partitions,
+                              const TopicPaths& paths);
+
+  // ---- Administration.
+  GroupError delete_group(const GroupKey& key);
+  // Returns the group with all of its members, or nothing if it does not exist.
+  std::optional<StoredGroup> describe(const GroupKey& key) const;
+  // Returns the matching groups with keys after `after`, up to about a mebibyte.
+  GroupPage list(const GroupQuery& query, const GroupKey& after, const TopicPaths& paths) const;
+
+  // ---- Time.
+  // Handles session and rebalance timeouts. It is cheap if none has passed.
+  void tick(GroupTime now);
+  // Deletes expired offsets, the offsets of deleted topics, and groups that have nothing left. It
+  // visits every offset.
+  void expire(GroupTime now, const TopicPaths& paths);
+
+  // ---- Output.
+  GroupResults take_results() { return std::exchange(results_, {}); }
+  bool has_changes() const { return !changes_.empty() || !changed_groups_.empty(); }
+  std::vector<GroupChange> take_changes();
+  // Returns the changes that create the present state.
+  std::vector<GroupChange> snapshot() const;
+
+  std::size_t bytes() const { return bytes_; }
+
+ private:
+  struct Group {
+    ClassicGroup members;
+    OffsetStore offsets;
+    std::size_t counted_bytes = 0;  // its part of bytes_
+  };
+  using Groups = std::map<GroupKey, Group>;
+
+  Groups::iterator find_or_add(const GroupKey& key);
+  void erase(Groups::iterator group);
+  void recount(Groups::iterator group);
+  void members_changed(Groups::iterator group);
+  std::size_t room_bytes() const;
+  ClassicGroup::Context context(GroupTime now);
+  void expire_offsets(Groups::iterator group, GroupTime now, const TopicPaths& paths);
+
+  GroupOptions options_;
+  Groups groups_;
+  std::size_t bytes_ = 0;
+  std::uint64_t next_deadline_ms_ = kNoGroupDeadline;  // no group has an earlier one
+  std::vector<GroupChange> changes_;
+  std::set<GroupKey> changed_groups_;  // whose members must be written
+  GroupResults results_;
+};
+
+}  // namespace andyx::server
