@@ -21,7 +21,12 @@ namespace andyx::server {
 // operation, such as a list of subscriptions.
 void list_groups(const Admission& admitted, GroupQuery query, Done<std::vector<GroupView>> done);
 
+// Does the same for only the groups that this node coordinates.
+void list_local_groups(Admitted<Action::kGroupList> admitted, GroupQuery query,
+                       Done<std::vector<GroupView>> done);
+
 // Returns the groups after `after` in one partition of the group topic whose main is this node.
+// Unlike above, `done` may be called on any loop.
 void list_groups_here(FromNode admitted, std::uint32_t partition, GroupQuery query, GroupKey after,
                       Done<GroupPage> done);
 

@@ -11,7 +11,9 @@ namespace {
 
 template <typename Change>
 void change_partition(const Admission& admitted, Change change, StatusDone done) {
-  auto topic = TopicName::parse(admitted.resource().path);
+  // The partitions of the hidden group topic can be moved, and may need an election too.
+  const std::string_view path = admitted.resource().path;
+  auto topic = path == group_topic_name().path() ? group_topic_name() : TopicName::parse(path);
   if (!topic) return done(std::unexpected(topic.error()));
   if (change.to == 0) {
     return done(fail(ErrorCode::kBadArgument, "no target node was specified",

@@ -66,6 +66,7 @@ void CoreLoop::run() {
     node_.governor->short_tick(*this, writes_.oldest_awaited_us());
     pulls_.short_tick();
     healing_.short_tick();
+    groups_.short_tick();
     for (auto id : std::exchange(growing_, {})) {
       if (auto* coordinator = find_coordinator(id)) coordinator->grow_again();
     }
@@ -90,6 +91,7 @@ void CoreLoop::release() {
   writes_.abandon();
   cursor_writes_.abandon();
   coordinators_.clear();
+  groups_.release();
   image_waiters_.clear();
   deadlines_.clear();
   healing_.release();
@@ -165,6 +167,7 @@ void CoreLoop::every_second() {
   load_.sample();
   topic_counters_.drop_deleted(*image_);
   healing_.look();
+  groups_.every_second();
   tend_watched();
   // Producer snapshots follow storage's generations: what recovery replays stays within a few of
   // them.
@@ -383,6 +386,7 @@ void CoreLoop::copy_freed(PartitionId id) {
 void CoreLoop::main_lost(TopicId topic, std::uint32_t partition, const Error& reason) {
   const auto of = image_->find_topic(topic);
   if (!of) return;
+  if (of->internal()) groups_.main_lost(partition, reason);
   std::erase_if(coordinators_, [&](const auto& entry) {
     if (entry.second->topic() != topic) return false;
     const auto record = of->subscriptions.find(std::string_view(entry.second->name()));

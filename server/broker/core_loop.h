@@ -16,6 +16,7 @@
 #include "protocol/net/loop.h"
 #include "server/broker/access.h"
 #include "server/broker/door.h"
+#include "server/broker/group/group_coordinators.h"
 #include "server/broker/image_waiters.h"
 #include "server/broker/loop_counters.h"
 #include "server/broker/loop_load.h"
@@ -72,6 +73,7 @@ class CoreLoop {
   PullSessions& pulls() { return pulls_; }
   Healing& healing() { return healing_; }
   FormerMains& former_mains() { return former_mains_; }
+  GroupCoordinators& groups() { return groups_; }
   const Access& access() const { return access_; }
   FailedAttempts& failed_attempts() { return failed_attempts_; }
   const Image& image() const { return *image_; }
@@ -175,6 +177,7 @@ class CoreLoop {
   std::unordered_map<PartitionId, std::shared_ptr<Partition>> partitions_;
   std::unordered_map<PartitionId, std::string> unopened_;
   std::unordered_map<SubscriptionId, std::unique_ptr<Coordinator>> coordinators_;
+  GroupCoordinators groups_{*this};
   ProducerPlaces producer_places_;
   std::unordered_map<std::uint64_t, Session*> sessions_;  // by id
   std::unordered_set<PartitionId> parked_;                // have reads that wait

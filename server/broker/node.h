@@ -20,6 +20,7 @@
 #include "server/base/service_hold.h"
 #include "server/broker/allowance.h"
 #include "server/broker/authentication.h"
+#include "server/broker/group/group_positions.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/producer_ids.h"
 #include "server/broker/replication/node_pace.h"
@@ -81,6 +82,7 @@ struct Node {
   Introductions* introductions = nullptr;     // any thread; null: probes are not answered
   // Connections of a loop to other nodes; empty: there are none. On that loop's thread.
   std::function<std::unique_ptr<NodeLinks>(net::Loop&, NodeLinks::Events&)> make_links;
+  GroupPositions group_positions;
   std::vector<std::unique_ptr<CoreLoop>> loops;
 
   // Of native requests by their bodies, for metrics; set by that way in.

@@ -35,6 +35,7 @@ Made<protocol::NodeStatusReply> make_info(flatbuffers::FlatBufferBuilder& builde
     loops.push_back(protocol::CreateLoopStatus(builder, index, loop.connections, loop.partitions,
                                                loop.mailbox, loop.cached_bytes));
   }
+  const std::size_t topics = image.topics.size() - (image.group_topic_id != 0 ? 1 : 0);
   auto cluster = builder.CreateString(image.cluster_id.text());
   auto version = builder.CreateString(ANDYX_VERSION);
   auto listen = builder.CreateString(node.address.text());
@@ -44,8 +45,8 @@ Made<protocol::NodeStatusReply> make_info(flatbuffers::FlatBufferBuilder& builde
   return protocol::CreateNodeStatusReply(
       builder, node.config.node_id, cluster, node.incarnation, version, listen, advertise,
       (net::monotonic_ns() - node.started_ns) / 1'000'000, rss_bytes(), node.connections.load(),
-      static_cast<std::uint32_t>(image.topics.size()), partitions, image.position, loop_vector,
-      storage, cpu_us());
+      static_cast<std::uint32_t>(topics), partitions, image.position, loop_vector, storage,
+      cpu_us());
 }
 
 }  // namespace andyx::server

@@ -152,6 +152,7 @@ constexpr std::array kRequests{
     node_request<protocol::NodeHeartbeat>("node heartbeat"),
     node_request<protocol::NodeAwait>("node await"),
     node_request<protocol::LaggingList>("lagging list"),
+    node_request<protocol::GroupList>("group list"),
     node_request<protocol::ControllerPropose>("controller propose"),
     node_request<protocol::MetadataPull>("metadata pull"),
     node_request<protocol::MetadataSnapshotPull>("metadata snapshot"),

@@ -17,6 +17,12 @@ Result<std::string> path_of(const std::string& topic) {
   return name->path();
 }
 
+// Operators can also move the partitions of the server's hidden topics, and elect their mains.
+Result<std::string> placed_path_of(const std::string& topic) {
+  if (topic.starts_with(".system/")) return topic;
+  return path_of(topic);
+}
+
 Result<Page<TopicInfo>> topics_of(const ReplyFrame& reply) {
   return page_of(reply.frame->body_as_TopicReply(), &protocol::TopicReply::topics, topic_info);
 }
@@ -415,7 +421,7 @@ Result<StopAdvice> Admin::safe_to_stop(NodeId node) {
 
 Status Admin::partition_move(const std::string& topic, std::uint32_t partition, NodeId to,
                              NodeId from) {
-  const auto path = path_of(topic);
+  const auto path = placed_path_of(topic);
   if (!path) return std::unexpected(path.error());
   return ask_done(*impl_, request(protocol::CreatePartitionMove, *path, partition, to, from),
                   Repeat::kNo);
@@ -423,7 +429,7 @@ Status Admin::partition_move(const std::string& topic, std::uint32_t partition, 
 
 Status Admin::partition_elect(const std::string& topic, std::uint32_t partition, NodeId to,
                               bool accept_data_loss) {
-  const auto path = path_of(topic);
+  const auto path = placed_path_of(topic);
   if (!path) return std::unexpected(path.error());
   return ask_done(*impl_,
                   request(protocol::CreatePartitionElect, *path, partition, to, accept_data_loss),

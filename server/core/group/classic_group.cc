@@ -61,7 +61,7 @@ StoredGroup ClassicGroup::stored() const {
                     .protocol = protocol_,
                     .leader = leader_,
                     .emptied_us = emptied_us_};
-  if (injected(InjectedFault::kGroupMembersNotStored)) return {};
+  if (injected(InjectedFault::kGroupMembersNotStored)) return group;
   for (const auto& [id, member] : members_) {
     if (!member.is_new) group.members.push_back(member.stored);
   }
@@ -306,8 +306,8 @@ void ClassicGroup::complete_join(const Context& context) {
   remove_if([](const Member& member) { return !member.join && member.stored.instance_id.empty(); },
             context);
   phase_deadline_ms_ = rebalance_deadline_ms(context.now);
-  const auto joined = std::ranges::find_if(
-      members_, [](const auto& each) { return each.second.join.has_value(); });
+  const auto joined =
+      std::ranges::find_if(members_, [](const auto& each) { return each.second.join.has_value(); });
   if (joined == members_.end() && !members_.empty()) return;  // nobody could be the leader
 
   generation_ = generation_ == std::numeric_limits<std::int32_t>::max() ? 1 : generation_ + 1;
@@ -487,7 +487,8 @@ void ClassicGroup::tick(const Context& context) {
 }
 
 std::uint64_t ClassicGroup::next_deadline_ms() const {
-  std::uint64_t next_ms = std::min(phase_deadline_ms_, delayed_until_ms_.value_or(kNoGroupDeadline));
+  std::uint64_t next_ms =
+      std::min(phase_deadline_ms_, delayed_until_ms_.value_or(kNoGroupDeadline));
   for (const auto& [id, until_ms] : promised_) next_ms = std::min(next_ms, until_ms);
   for (const auto& [id, member] : members_) {
     if (!member.waits()) next_ms = std::min(next_ms, member.expires_ms);

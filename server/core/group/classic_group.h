@@ -86,7 +86,7 @@ class ClassicGroup {
  private:
   struct Member {
     StoredMember stored;
-    bool is_new = false;  // it has not been in a generation yet
+    bool is_new = false;                          // it has not been in a generation yet
     std::uint64_t expires_ms = kNoGroupDeadline;  // does not apply while a request waits
     std::optional<GroupTicket> join{}, sync{};
 

@@ -47,7 +47,7 @@ struct MemberIdentity {
 };
 
 struct JoinRequest {
-  MemberIdentity member{};     // without a member id if the client is new
+  MemberIdentity member{};      // without a member id if the client is new
   std::string new_member_id{};  // a unique id, which a new client gets
   // The client accepts kMemberIdRequired, so that a repeated request does not add it twice.
   bool requires_member_id = true;
@@ -79,8 +79,8 @@ struct JoinResult {
 struct SyncRequest {
   MemberIdentity member{};
   std::int32_t generation = -1;
-  std::string protocol_type{};  // checked unless empty
-  std::string protocol{};       // likewise
+  std::string protocol_type{};                                     // checked unless empty
+  std::string protocol{};                                          // likewise
   std::vector<std::pair<std::string, std::string>> assignments{};  // by member id, from the leader
 };
 

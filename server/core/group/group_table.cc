@@ -309,7 +309,8 @@ GroupPage GroupTable::list(const GroupQuery& query, const GroupKey& after,
     const auto& [key, group] = *at;
     if (!query.name_space.empty() && key.name_space != query.name_space) continue;
     std::vector<CommittedOffset> offsets;
-    if (query.offsets || query.topic != 0) offsets = show_offsets(group.offsets, query.topic, paths);
+    if (query.offsets || query.topic != 0)
+      offsets = show_offsets(group.offsets, query.topic, paths);
     if (query.topic != 0 && offsets.empty() && !is_assigned(key, group.members, topic_path))
       continue;
     if (bytes >= kGroupPageBytes) {
@@ -367,7 +368,8 @@ void GroupTable::expire_offsets(Groups::iterator group, GroupTime now, const Top
   }
   for (const CommittedOffset& offset : expired) offsets.erase(offset.of);
   recount(group);
-  add_offset_changes(changes_, GroupChange::Kind::kOffsetsDeleted, group->first, std::move(expired));
+  add_offset_changes(changes_, GroupChange::Kind::kOffsetsDeleted, group->first,
+                     std::move(expired));
 }
 
 void GroupTable::expire(GroupTime now, const TopicPaths& paths) {

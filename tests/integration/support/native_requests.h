@@ -194,6 +194,7 @@ inline std::map<Body, client::Fill> make_examples() {
       }));
   add(Body::NodeAwait, request(protocol::CreateNodeAwait));
   add(Body::LaggingList, request(protocol::CreateLaggingList));
+  add(Body::GroupList, made([](Builder& b) { return protocol::CreateGroupList(b); }));
   add(Body::ControllerPropose, made([](Builder& b) {
         return protocol::CreateControllerPropose(b, 1, 2,
                                                  b.CreateVector(std::vector<std::uint8_t>{1}));

@@ -1,0 +1,50 @@
+// Requests about one Kafka group. The token's resource names it: `path` is its namespace, and
+// `name` its id. The caller authorizes topics with check_group_topic().
+//
+// Called on the session's loop. Except for find_group_coordinator(), this node must be the group's
+// coordinator, and `done` is called on any loop. Its error is kNotMain if another node is the
+// coordinator, kOverloaded while the groups are being loaded, kTimedOut if the request may or may
+// not have taken effect, or the reason why the coordinator cannot write.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "server/api/admission.h"
+#include "server/core/group/group_table.h"
+#include "server/runtime/done.h"
+
+namespace andyx::server {
+
+// Returns the node that coordinates the group, and creates the group topic on first use. `done` is
+// called on the session's loop.
+void find_group_coordinator(Admitted<Action::kGroupDescribe> admitted, Done<NodeId> done);
+
+// These two can wait for the other members, at most for the group's rebalance timeout.
+void join_group(Admitted<Action::kGroupConsume> admitted, JoinRequest request,
+                Done<JoinResult> done);
+void sync_group(Admitted<Action::kGroupConsume> admitted, SyncRequest request,
+                Done<SyncResult> done);
+
+void send_group_heartbeat(Admitted<Action::kGroupConsume> admitted, MemberIdentity member,
+                          std::int32_t generation, Done<GroupError> done);
+void leave_group(Admitted<Action::kGroupConsume> admitted, std::vector<MemberIdentity> members,
+                 Done<GroupOutcome> done);
+
+void commit_group_offsets(Admitted<Action::kGroupConsume> admitted, CommitRequest request,
+                          Done<GroupOutcome> done);
+// Returns those of the wanted offsets that exist, or all, in ascending order. The result includes
+// every commit that any node has confirmed before the call.
+void fetch_group_offsets(Admitted<Action::kGroupDescribe> admitted,
+                         std::optional<std::vector<TopicPartition>> wanted,
+                         Done<std::vector<CommittedOffset>> done);
+void delete_group_offsets(Admitted<Action::kGroupDelete> admitted,
+                          std::vector<TopicPartition> partitions, Done<GroupOutcome> done);
+
+// Returns nothing if the group does not exist.
+void describe_group(Admitted<Action::kGroupDescribe> admitted,
+                    Done<std::optional<StoredGroup>> done);
+void delete_group(Admitted<Action::kGroupDelete> admitted, Done<GroupError> done);
+
+}  // namespace andyx::server

@@ -1,0 +1,256 @@
+#include "server/broker/group/group_coordinator.h"
+
+#include <algorithm>
+#include <limits>
+#include <string>
+
+#include "protocol/batch/batch_builder.h"
+#include "server/base/log.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/partition.h"
+
+namespace andyx::server {
+namespace {
+
+// A request waits this long for the log to be loaded, which spares the client its back-off.
+constexpr std::uint64_t kGroupLoadWaitMs = 1'500;
+constexpr std::size_t kMaxGroupLoadWaiters = 10'000;
+constexpr std::size_t kGroupLoadBytes = 256 * limits::kKiB;  // applied in one turn of the loop
+constexpr std::uint64_t kGroupWriteTimeoutMs = 5'000;
+// Members are not blamed for their silence while a write or the loop stalls for this long.
+constexpr std::uint64_t kGroupStallMs = 1'000;
+constexpr std::uint64_t kGroupReloadAfterMs = 250;
+constexpr std::uint64_t kGroupExpiryEveryMs = 30'000;
+
+GroupOptions group_options_of(const Config& config) {
+  const auto retention_ms = std::min<std::uint64_t>(config.kafka.offsets_retention_ms,
+                                                    std::numeric_limits<TimeUs>::max() / 1'000);
+  return {.initial_delay_ms = config.kafka.rebalance_delay_ms,
+          .offsets_retention_us = static_cast<TimeUs>(retention_ms) * 1'000};
+}
+
+}  // namespace
+
+GroupCoordinator::GroupCoordinator(Partition& partition)
+    : loop_(partition.loop()),
+      partition_(partition.shared_from_this()),
+      table_(group_options_of(loop_.node().config)) {}
+
+GroupTime GroupCoordinator::now() const { return {loop_.net_loop().now_ms(), net::wall_time_us()}; }
+
+TopicPaths GroupCoordinator::topic_paths() const {
+  return [image = loop_.image_pointer()](TopicId id) -> std::optional<std::string> {
+    if (const auto topic = image->find_topic(id)) return topic->name.path();
+    if (id >= image->next_topic_id) return std::string();
+    return std::nullopt;
+  };
+}
+
+Error GroupCoordinator::error(ErrorCode code, std::string_view what) const {
+  return {code,
+          "group coordinator " + std::to_string(partition_->index()) + ": " + std::string(what)};
+}
+
+// Another node may have become main while this one has not heard from the controller.
+GroupJournal::Needs GroupCoordinator::needs(GroupUse use) const {
+  return use == GroupUse::kReadLatest || !partition_->replicated_log(false).heard_controller()
+             ? GroupJournal::Needs::kProofOfMain
+             : GroupJournal::Needs::kCommittedState;
+}
+
+Status GroupCoordinator::check_writable() const {
+  const Status may = partition_->replicated_log(false).may_append(protocol::Acks::quorum);
+  if (may) return {};
+  return std::unexpected(error(may.error().code, may.error().message));
+}
+
+// ---- Requests ----
+
+void GroupCoordinator::when_ready(GroupUse use, Ready ready) {
+  if (closed_) return ready(std::unexpected(*closed_));
+  if (phase_ != Phase::kServing) {
+    if (waiters_.size() >= kMaxGroupLoadWaiters)
+      return ready(std::unexpected(error(ErrorCode::kOverloaded, "it is loading its groups")));
+    waiters_.push_back({use, std::move(ready), loop_.net_loop().now_ms() + kGroupLoadWaitMs});
+    return load_if_possible();
+  }
+  // A write that is certain to fail would cost a reload.
+  if (use == GroupUse::kWrite || needs(use) == GroupJournal::Needs::kProofOfMain) {
+    if (auto writable = check_writable(); !writable)
+      return ready(std::unexpected(std::move(writable.error())));
+  }
+  ready(this);
+}
+
+void GroupCoordinator::join(const GroupKey& key, JoinRequest request, Done<JoinResult> done) {
+  const GroupTicket ticket{next_ticket_++};
+  joins_.emplace(ticket, std::move(done));
+  table_.join(key, ticket, std::move(request), now());
+  flush();
+}
+
+void GroupCoordinator::sync(const GroupKey& key, SyncRequest request, Done<SyncResult> done) {
+  const GroupTicket ticket{next_ticket_++};
+  syncs_.emplace(ticket, std::move(done));
+  table_.sync(key, ticket, std::move(request), now());
+  flush();
+}
+
+// ---- Loading ----
+
+// What an earlier coordinator has appended is either committed or gone before the log is read.
+void GroupCoordinator::load_if_possible() {
+  const PartitionCore& log = partition_->core();
+  if (phase_ != Phase::kWaiting || !partition_->serving() ||
+      log.committed_offset() < log.end_offset())
+    return;
+  phase_ = Phase::kLoading;
+  load_from(log.start_offset());
+}
+
+void GroupCoordinator::load_from(Offset offset) {
+  if (offset >= partition_->core().end_offset()) return serve();
+  partition_->reader().fetch(
+      offset, kGroupLoadBytes, [weak = weak_from_this()](Result<std::vector<SharedBytes>> read) {
+        const auto self = weak.lock();
+        if (!self || self->closed_) return;
+        const Result<Offset> next = read ? self->restore(*read) : std::unexpected(read.error());
+        if (next) return self->load_from(*next);
+        log::error("cannot load Kafka groups; retrying",
+                   {{"partition", self->partition_->describe()}, {"error", next.error().message}});
+        self->close(next.error());
+      });
+}
+
+// Returns the offset after the batches.
+Result<Offset> GroupCoordinator::restore(const std::vector<SharedBytes>& batches) {
+  Result<Offset> next = fail(ErrorCode::kCorrupt, "the log of groups is missing its last records");
+  batch::Record record;
+  for (const SharedBytes& bytes : batches) {
+    const auto header = batch::read_header(bytes.span());
+    if (!header) return std::unexpected(header.error());
+    next = header->end_offset();
+    if (header->lost()) {
+      log::error(
+          "changes of Kafka groups are lost, because they were corrupt on every replica; "
+          "some groups may continue from earlier offsets",
+          {{"partition", partition_->describe()}, {"offset", header->base_offset}});
+      continue;
+    }
+    const auto reader = batch::BatchReader::open(bytes.span());
+    if (!reader) return std::unexpected(reader.error());
+    Status restored = reader->read(0, record);
+    if (restored) {
+      restored = journal_.restore(
+          {reinterpret_cast<const std::uint8_t*>(record.payload.data()), record.payload.size()});
+    }
+    if (!restored) return std::unexpected(restored.error());
+  }
+  return next;
+}
+
+void GroupCoordinator::serve() {
+  phase_ = Phase::kServing;
+  ticked_ms_ = loop_.net_loop().now_ms();
+  table_.restart_timers(now());
+  for (Waiter& waiter : std::exchange(waiters_, {}))
+    when_ready(waiter.use, std::move(waiter.ready));
+}
+
+// ---- Writing ----
+
+void GroupCoordinator::flush() {
+  GroupResults results = table_.take_results();
+  for (auto& [ticket, result] : results.joins)
+    await(GroupUse::kWrite, std::move(result), std::move(joins_.extract(ticket).mapped()));
+  for (auto& [ticket, result] : results.syncs)
+    await(GroupUse::kWrite, std::move(result), std::move(syncs_.extract(ticket).mapped()));
+  if (!journal_.wants_write() || std::exchange(write_scheduled_, true)) return;
+  loop_.net_loop().at_end_of_turn([weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->write();
+  });
+}
+
+void GroupCoordinator::write() {
+  write_scheduled_ = false;
+  if (closed_ || !journal_.wants_write()) return;
+  write_began_ms_ = loop_.net_loop().now_ms();
+  const std::vector<std::string> records = journal_.begin_write(partition_->core().end_offset());
+  for (const std::string& record : records) {
+    batch::BatchBuilder builder;
+    if (const Status added = builder.add({.payload = record, .time_us = net::wall_time_us()});
+        !added)
+      return written(added, true);
+    partition_->produce_queue().append_internal(
+        builder.build({}),
+        [weak = weak_from_this(), last = &record == &records.back()](const Status& stored) {
+          if (const auto self = weak.lock()) self->written(stored, last);
+        });
+    if (closed_) return;
+  }
+}
+
+void GroupCoordinator::written(const Status& stored, bool last) {
+  if (closed_) return;
+  if (!stored) return close(stored.error());
+  if (!last) return;
+  if (const auto start = journal_.write_committed()) partition_->advance_start(*start);
+  flush();
+}
+
+// ---- Time ----
+
+void GroupCoordinator::tick() {
+  if (closed_) return;
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  if (journal_.writing() && now_ms - write_began_ms_ > kGroupWriteTimeoutMs)
+    return close(error(ErrorCode::kNotInSync, "its replicas have not confirmed a write in time"));
+  if (loop_.draining() && !journal_.writing() && !journal_.wants_write())
+    return close(error(ErrorCode::kShuttingDown, "the node is shutting down"));
+  if (phase_ == Phase::kServing) return run_timers();
+  while (!waiters_.empty() && waiters_.front().until_ms <= now_ms) {
+    Ready ready = std::move(waiters_.front().ready);
+    waiters_.pop_front();
+    ready(std::unexpected(error(ErrorCode::kOverloaded, "it is loading its groups")));
+  }
+  load_if_possible();
+}
+
+void GroupCoordinator::run_timers() {
+  const GroupTime time = now();
+  const bool loop_stalled =
+      time.steady_ms - std::exchange(ticked_ms_, time.steady_ms) > kGroupStallMs;
+  const bool write_stalls = journal_.writing() && time.steady_ms - write_began_ms_ > kGroupStallMs;
+  if (loop_stalled || write_stalls || !check_writable()) {
+    timers_suspended_ = true;
+    return;
+  }
+  if (std::exchange(timers_suspended_, false)) table_.restart_timers(time);
+  table_.tick(time);
+  if (time.steady_ms >= next_expiry_ms_) {
+    next_expiry_ms_ =
+        time.steady_ms + std::min<std::uint64_t>(kGroupExpiryEveryMs,
+                                                 loop_.node().config.kafka.offsets_retention_ms);
+    table_.expire(time, topic_paths());
+  }
+  flush();
+}
+
+// ---- The end ----
+
+void GroupCoordinator::close(const Error& reason) {
+  if (closed_) return;
+  closed_ = reason;
+  closed_ms_ = loop_.net_loop().now_ms();
+  journal_.fail(
+      {ErrorCode::kTimedOut, "the request may or may not have taken effect: " + reason.message});
+  for (Waiter& waiter : std::exchange(waiters_, {})) waiter.ready(std::unexpected(reason));
+  for (auto& [ticket, done] : std::exchange(joins_, {})) done(std::unexpected(reason));
+  for (auto& [ticket, done] : std::exchange(syncs_, {})) done(std::unexpected(reason));
+}
+
+bool GroupCoordinator::is_replaceable() const {
+  return closed_ && loop_.net_loop().now_ms() - closed_ms_ >= kGroupReloadAfterMs;
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,110 @@
+// The coordinator of the Kafka groups in one partition of the group topic: the shell around
+// GroupTable and GroupJournal on that partition's main. It loads the log before it handles a
+// request, writes with acks quorum, and sends a result only when the state behind it is committed.
+//
+// It closes if a write fails or takes too long, because its table is then ahead of the log. A new
+// coordinator loads the log again.
+//
+// Thread: the partition's loop. Owned by GroupCoordinators.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "protocol/base/shared_bytes.h"
+#include "server/core/group/group_journal.h"
+#include "server/runtime/done.h"
+
+namespace andyx::server {
+
+class CoreLoop;
+class Partition;
+
+// What a request does with the table.
+enum class GroupUse : std::uint8_t {
+  kRead,
+  kReadLatest,  // a node that has been replaced as main without knowing it must not respond
+  kWrite,
+};
+
+class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
+ public:
+  using Ready = Done<GroupCoordinator*>;
+
+  explicit GroupCoordinator(Partition& partition);
+
+  // Calls `ready` when the table may be used, possibly immediately. The error is kOverloaded if
+  // loading takes too long, and otherwise the reason why the partition accepts no writes.
+  void when_ready(GroupUse use, Ready ready);
+
+  // ---- Only from within `ready`, which must end with respond(), join() or sync(). The error of
+  // those is kTimedOut if the request may or may not have taken effect.
+  GroupTable& table() { return table_; }
+  GroupTime now() const;
+  TopicPaths topic_paths() const;
+  template <typename T>
+  void respond(GroupUse use, T result, Done<T> done) {
+    await(use, std::move(result), std::move(done));
+    flush();
+  }
+  void join(const GroupKey& key, JoinRequest request, Done<JoinResult> done);
+  void sync(const GroupKey& key, SyncRequest request, Done<SyncResult> done);
+
+  // Loads the log as soon as that is possible, and handles timeouts. Call it at every short tick.
+  void tick();
+  // Fails all requests that wait.
+  void close(const Error& reason);
+  // Returns true if it has been closed for long enough that another one should try.
+  bool is_replaceable() const;
+
+ private:
+  enum class Phase : std::uint8_t { kWaiting, kLoading, kServing };
+  struct Waiter {
+    GroupUse use;
+    Ready ready;
+    std::uint64_t until_ms;
+  };
+
+  template <typename T>
+  void await(GroupUse use, T result, Done<T> done) {
+    journal_.await(needs(use), [result = std::move(result),
+                                done = std::move(done)](const Status& committed) mutable {
+      if (!committed) return done(std::unexpected(committed.error()));
+      done(std::move(result));
+    });
+  }
+  GroupJournal::Needs needs(GroupUse use) const;
+  Status check_writable() const;
+  Error error(ErrorCode code, std::string_view what) const;
+
+  void load_if_possible();
+  void load_from(Offset offset);
+  Result<Offset> restore(const std::vector<SharedBytes>& batches);
+  void serve();
+  void run_timers();
+
+  void flush();
+  void write();
+  void written(const Status& stored, bool last);
+
+  CoreLoop& loop_;
+  std::shared_ptr<Partition> partition_;
+  GroupTable table_;
+  GroupJournal journal_{table_};
+  Phase phase_ = Phase::kWaiting;
+  std::deque<Waiter> waiters_;  // until it serves
+  std::unordered_map<GroupTicket, Done<JoinResult>> joins_;
+  std::unordered_map<GroupTicket, Done<SyncResult>> syncs_;
+  std::uint64_t next_ticket_ = 1;
+  bool write_scheduled_ = false;
+  bool timers_suspended_ = false;
+  std::uint64_t write_began_ms_ = 0, ticked_ms_ = 0, next_expiry_ms_ = 0, closed_ms_ = 0;
+  std::optional<Error> closed_;
+};
+
+}  // namespace andyx::server

@@ -1,0 +1,48 @@
+#include "server/broker/group/group_coordinators.h"
+
+#include <utility>
+
+#include "server/broker/group/group_coordinator.h"
+#include "server/broker/routing.h"
+
+namespace andyx::server {
+
+std::shared_ptr<GroupCoordinator> GroupCoordinators::of(Partition& partition) {
+  std::shared_ptr<GroupCoordinator>& coordinator = coordinators_[partition.index()];
+  if (!coordinator || coordinator->is_replaceable())
+    coordinator = std::make_shared<GroupCoordinator>(partition);
+  return coordinator;
+}
+
+void GroupCoordinators::every_second() {
+  const auto topic = loop_.image().group_topic();
+  if (!topic || loop_.draining()) return;
+  for (const PartitionRecord& record : topic->partitions()) {
+    if (Partition* partition = loop_.find_partition(record.partition_id)) of(*partition);
+  }
+}
+
+void GroupCoordinators::short_tick() {
+  for (const auto& entry : coordinators_) {
+    // The copy keeps the coordinator alive, whatever its callbacks do.
+    if (const auto coordinator = entry) coordinator->tick();
+  }
+}
+
+void GroupCoordinators::main_lost(std::uint32_t partition, const Error& reason) {
+  if (const auto coordinator = std::exchange(coordinators_[partition], nullptr))
+    coordinator->close(reason);
+}
+
+void with_group_coordinator(CoreLoop& here, std::uint32_t partition, GroupUse use,
+                            Done<GroupCoordinator*> ready) {
+  const TopicId topic = here.image().group_topic_id;
+  if (topic == 0) return ready(fail(ErrorCode::kNotMain, "this node coordinates no groups"));
+  with_partition(here, topic, partition,
+                 [use, ready = std::move(ready)](Result<Partition*> found) mutable {
+                   if (!found) return ready(std::unexpected(std::move(found.error())));
+                   (*found)->loop().groups().of(**found)->when_ready(use, std::move(ready));
+                 });
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,103 @@
+// FindCoordinator.
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/broker/core_loop.h"
+#include "server/kafka/errors.h"
+#include "server/kafka/groups/group_exchange.h"
+#include "server/kafka/groups/handlers.h"
+#include "server/kafka/names.h"
+
+namespace andyx::server::kafka {
+namespace {
+
+constexpr std::int8_t kGroupKeyType = 0, kTransactionKeyType = 1;
+constexpr std::int16_t kFirstVersionWithKeys = 4;
+
+using FoundCoordinator = wire::FindCoordinatorResponse::Coordinator;
+
+void reject_key(FoundCoordinator& result, wire::ErrorCode code, std::string message) {
+  result.node_id = result.port = -1;
+  result.error_code = code;
+  result.error_message = std::move(message);
+}
+
+// librdkafka retries every error but an authorization failure until it times out. For the failure
+// that concerns the transactional id, the Java client would not show the message.
+void reject_key_type(FoundCoordinator& result, std::int8_t key_type) {
+  if (key_type == kTransactionKeyType) {
+    return reject_key(result, wire::ErrorCode::kClusterAuthorizationFailed,
+                      "This server does not support transactions. Remove transactional.id from the "
+                      "producer's configuration.");
+  }
+  reject_key(result, wire::ErrorCode::kInvalidRequest,
+             "This server supports only the coordinators of consumer groups, not of share groups.");
+}
+
+void describe_coordinator(FoundCoordinator& result, const Exchange& exchange,
+                          const Result<NodeId>& node) {
+  if (!node) {
+    return reject_key(result,
+                      is_access_denied(node.error()) ? wire::ErrorCode::kGroupAuthorizationFailed
+                                                     : wire::ErrorCode::kCoordinatorNotAvailable,
+                      error_message_of(node.error()));
+  }
+  const KafkaListener* listener =
+      find_listener(exchange.loop().image(), *node, exchange.listener());
+  if (listener == nullptr) {
+    return reject_key(result, wire::ErrorCode::kCoordinatorNotAvailable,
+                      "The group's coordinator is node " + std::to_string(*node) +
+                          ", which is offline or has no Kafka listener named " +
+                          exchange.listener() + ".");
+  }
+  result.node_id = static_cast<std::int32_t>(*node);
+  result.host = listener->host;
+  result.port = listener->port;
+  result.error_message.reset();
+}
+
+// Earlier versions have the fields of their one coordinator at the top level.
+void finish_key(PartedResponse<wire::FindCoordinatorResponse>& parts,
+                const FoundCoordinator& result) {
+  if (parts.exchange->version() < kFirstVersionWithKeys) {
+    parts.response.error_code = result.error_code;
+    parts.response.error_message = result.error_message;
+    parts.response.node_id = result.node_id;
+    parts.response.host = result.host;
+    parts.response.port = result.port;
+  }
+  parts.finish();
+}
+
+}  // namespace
+
+void find_coordinator(ExchangePtr exchange, wire::FindCoordinatorRequest request) {
+  if (exchange->version() < kFirstVersionWithKeys) request.coordinator_keys = {request.key};
+  const auto parts =
+      std::make_shared<PartedResponse<wire::FindCoordinatorResponse>>(std::move(exchange));
+  parts->response.coordinators.resize(request.coordinator_keys.size());
+  for (std::size_t i = 0; i < request.coordinator_keys.size(); ++i) {
+    FoundCoordinator& result = parts->response.coordinators[i];
+    result.key = request.coordinator_keys[i];
+    parts->add_part();
+    if (request.key_type != kGroupKeyType) {
+      reject_key_type(result, request.key_type);
+      finish_key(*parts, result);
+      continue;
+    }
+    auto done = [parts, &result](const Result<NodeId>& node) {
+      describe_coordinator(result, *parts->exchange, node);
+      finish_key(*parts, result);
+    };
+    if (auto admitted = admit_group<Action::kGroupDescribe>(*parts->exchange, result.key, i == 0))
+      find_group_coordinator(std::move(*admitted), std::move(done));
+    else
+      done(std::unexpected(admitted.error()));
+  }
+  parts->finish();
+}
+
+}  // namespace andyx::server::kafka

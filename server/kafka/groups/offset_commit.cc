@@ -1,0 +1,115 @@
+// OffsetCommit and OffsetDelete.
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/kafka/groups/group_exchange.h"
+#include "server/kafka/groups/handlers.h"
+
+namespace andyx::server::kafka {
+namespace {
+
+constexpr std::int16_t kFirstCommitWithTopicIds = 10;
+
+using FoundGroupTopic = std::expected<std::shared_ptr<const Topic>, wire::ErrorCode>;
+
+wire::ErrorCode check_partition(const FoundGroupTopic& topic, std::int32_t index) {
+  if (!topic) return topic.error();
+  return index >= 0 && static_cast<std::size_t>(index) < (*topic)->partitions().size()
+             ? wire::ErrorCode::kNone
+             : wire::ErrorCode::kUnknownTopicOrPartition;
+}
+
+// The partitions that have no error yet were sent to the coordinator, in this order.
+template <typename Response, typename CodeOf>
+void fill_in_results(Response& response, CodeOf code_of) {
+  std::size_t item = 0;
+  for (auto& topic : response.topics) {
+    for (auto& partition : topic.partitions) {
+      if (partition.error_code == wire::ErrorCode::kNone) partition.error_code = code_of(item++);
+    }
+  }
+}
+
+wire::ErrorCode commit_error_code(const Error& error) {
+  return error.code == ErrorCode::kTimedOut ? wire::ErrorCode::kRequestTimedOut
+                                            : group_error_code(error);
+}
+
+}  // namespace
+
+void offset_commit(ExchangePtr exchange, wire::OffsetCommitRequest request) {
+  auto admitted = admit_group<Action::kGroupConsume>(*exchange, request.group_id);
+  const bool by_id = exchange->version() >= kFirstCommitWithTopicIds;
+  CommitRequest commit{.member = {std::string(request.member_id),
+                                  std::string(request.group_instance_id.value_or(""))},
+                       .generation = request.generation_id_or_member_epoch};
+  wire::OffsetCommitResponse response;
+  for (const auto& wanted : request.topics) {
+    const FoundGroupTopic topic =
+        admitted ? find_group_topic(*admitted, wanted.name, by_id ? &wanted.topic_id : nullptr,
+                                    Right::kConsume)
+                 : std::unexpected(group_error_code(admitted.error()));
+    auto& results = response.topics.emplace_back();
+    results.name = wanted.name;
+    results.topic_id = wanted.topic_id;
+    for (const auto& partition : wanted.partitions) {
+      auto& result = results.partitions.emplace_back();
+      result.partition_index = partition.partition_index;
+      result.error_code = check_partition(topic, partition.partition_index);
+      if (result.error_code != wire::ErrorCode::kNone) continue;
+      commit.offsets.push_back(
+          {.of = {(*topic)->id, static_cast<std::uint32_t>(partition.partition_index)},
+           .offset = partition.committed_offset,
+           .leader_epoch = partition.committed_leader_epoch,
+           .metadata = std::string(partition.committed_metadata.value_or(""))});
+    }
+  }
+  if (commit.offsets.empty()) return exchange->respond(response);
+  commit_group_offsets(std::move(*admitted), std::move(commit),
+                       [exchange = std::move(exchange), response = std::move(response)](
+                           const Result<GroupOutcome>& outcome) mutable {
+                         fill_in_results(response, [&](std::size_t item) {
+                           return outcome ? group_error_code(outcome->of(item))
+                                          : commit_error_code(outcome.error());
+                         });
+                         exchange->respond(response);
+                       });
+}
+
+void offset_delete(ExchangePtr exchange, wire::OffsetDeleteRequest request) {
+  wire::OffsetDeleteResponse response;
+  auto admitted = admit_group<Action::kGroupDelete>(*exchange, request.group_id);
+  if (!admitted) {
+    response.error_code = group_error_code(admitted.error());
+    return exchange->respond(response);
+  }
+  std::vector<TopicPartition> partitions;
+  for (const auto& wanted : request.topics) {
+    const FoundGroupTopic topic =
+        find_group_topic(*admitted, wanted.name, nullptr, Right::kConsume);
+    auto& results = response.topics.emplace_back();
+    results.name = wanted.name;
+    for (const auto& partition : wanted.partitions) {
+      auto& result = results.partitions.emplace_back();
+      result.partition_index = partition.partition_index;
+      result.error_code = check_partition(topic, partition.partition_index);
+      if (result.error_code == wire::ErrorCode::kNone)
+        partitions.push_back({(*topic)->id, static_cast<std::uint32_t>(partition.partition_index)});
+    }
+  }
+  delete_group_offsets(std::move(*admitted), std::move(partitions),
+                       [exchange = std::move(exchange), response = std::move(response)](
+                           const Result<GroupOutcome>& outcome) mutable {
+                         response.error_code = outcome ? group_error_code(outcome->error)
+                                                       : group_error_code(outcome.error());
+                         if (response.error_code != wire::ErrorCode::kNone) response.topics.clear();
+                         fill_in_results(response, [&](std::size_t item) {
+                           return group_error_code(outcome->of(item));
+                         });
+                         exchange->respond(response);
+                       });
+}
+
+}  // namespace andyx::server::kafka

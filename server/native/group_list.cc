@@ -1,0 +1,31 @@
+// Between nodes: the Kafka groups that this node coordinates.
+#include <string>
+#include <utility>
+
+#include "server/api/groups.h"
+#include "server/core/group/group_record.h"
+#include "server/native/handlers.h"
+
+namespace andyx::server {
+
+void handle(FromNode admitted, const protocol::GroupList& body, Reply reply) {
+  list_groups_here(
+      std::move(admitted), body.partition(),
+      {.topic = body.topic_id(),
+       .name_space = std::string(field_text(body.name_space())),
+       .members = body.members(),
+       .offsets = body.offsets()},
+      {std::string(field_text(body.after_name_space())),
+       std::string(field_text(body.after_group()))},
+      [reply = std::move(reply)](Result<GroupPage> page) mutable {
+        if (!page) return reply.error(page.error());
+        const std::string groups = encode_group_views(std::move(page->groups));
+        reply.body(protocol::Body::GroupListReply, [&](flatbuffers::FlatBufferBuilder& builder) {
+          const auto* bytes = reinterpret_cast<const std::uint8_t*>(groups.data());
+          return protocol::CreateGroupListReply(builder, builder.CreateVector(bytes, groups.size()),
+                                                page->more);
+        });
+      });
+}
+
+}  // namespace andyx::server
