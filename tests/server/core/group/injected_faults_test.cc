@@ -1,0 +1,35 @@
+// The simulation finds each of the faults that can be injected into the group cores.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <utility>
+
+#include "protocol/base/injected_fault.h"
+#include "tests/server/core/group/simulation.h"
+
+namespace andyx::server::group_test {
+namespace {
+
+bool is_found(InjectedFault fault, const std::string& violation) {
+  injected_fault = fault;
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    if (simulate_group(seed).violation == violation) return true;
+  }
+  return false;
+}
+
+TEST_CASE("the simulation of groups finds every injected fault") {
+  const std::string lost = "a confirmed offset is lost";
+  CHECK(is_found(InjectedFault::kGroupRespondsBeforeCommit, lost));
+  CHECK(is_found(InjectedFault::kGroupReadsWithoutProof, lost));
+  CHECK(is_found(InjectedFault::kGroupSnapshotLacksOffsets, lost));
+  CHECK(is_found(InjectedFault::kGroupTrimsPastSnapshot, lost));
+  CHECK(is_found(InjectedFault::kGroupMembersNotStored, "a failover caused a rebalance"));
+  CHECK(is_found(InjectedFault::kGroupStaleGenerationSyncs,
+                 "a partition has two owners in a generation"));
+  CHECK(is_found(InjectedFault::kGroupStaleGenerationCommits,
+                 "a member of an earlier generation has committed an offset"));
+}
+
+}  // namespace
+}  // namespace andyx::server::group_test
