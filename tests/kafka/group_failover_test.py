@@ -1,0 +1,113 @@
+"""Consumer groups on three nodes, when their coordinator fails or leaves."""
+
+import itertools
+import signal
+from concurrent.futures import ThreadPoolExecutor
+
+from confluent_kafka import Consumer, KafkaException, TopicPartition
+from confluent_kafka.admin import AdminClient
+from kafka.protocol.consumer import OffsetFetchRequest
+
+from support.groups import NOT_COORDINATOR, RETRIABLE, Member, commit, committed, coordinator_of
+from support.nodes import Cluster, Node
+from support.servers import Servers
+from support.waiting import PATIENCE_S, wait_for
+
+
+def wait_until_replicated(node: Node) -> None:
+    def is_replicated() -> bool:
+        result = node.try_cli("cluster", "safe-to-stop", str(node.id))
+        return result.returncode == 0 and node.cli_json("cluster", "status")["under_replicated"] == 0
+
+    wait_for(is_replicated, "all replicas to be in sync")
+
+
+def test_no_confirmed_offset_is_lost_if_the_coordinator_is_killed(cluster: Cluster, topic: str, group: str) -> None:
+    cluster.create_topic(topic)
+    member = Member(coordinator_of(cluster, group), group).form_group()
+    wait_until_replicated(member.node)
+    for other in cluster:
+        assert other is member.node or commit(other, group, topic, {0: 0}) == [NOT_COORDINATOR]
+    confirmed = 0
+
+    def commit_until_it_fails() -> None:
+        nonlocal confirmed
+        for offset in itertools.count(1):
+            if member.commit(topic, {0: offset}) != [0]:
+                return
+            confirmed = offset
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(commit_until_it_fails)
+        try:
+            wait_for(lambda: confirmed >= 20, "some commits")
+        finally:
+            member.node.kill()
+    member.node = coordinator_of(cluster, group)
+    assert committed(member.node, group)[topic, 0] in (confirmed, confirmed + 1)
+    assert member.heartbeat() == 0
+    assert member.sync().assignment == b"everything"
+
+
+def test_a_consumer_keeps_its_partitions_if_the_coordinator_is_killed(cluster: Cluster, topic: str, group: str) -> None:
+    cluster.create_topic(topic, 2)
+    events: list[str] = []
+    consumer = Consumer({"bootstrap.servers": cluster.kafka, "group.id": group, "heartbeat.interval.ms": 100})
+    consumer.subscribe(
+        [topic], on_assign=lambda *_: events.append("assigned"), on_revoke=lambda *_: events.append("revoked")
+    )
+    wait_for(lambda: consumer.poll(0.05) is None and events, "an assignment")
+    consumer.commit(offsets=[TopicPartition(topic, 0, 1)], asynchronous=False)
+    admin = AdminClient({"bootstrap.servers": cluster.kafka})
+    listed = admin.list_consumer_groups().result(PATIENCE_S)
+    assert [each.group_id for each in listed.valid].count(group) == 1
+
+    wait_until_replicated(cluster[1])
+    coordinator_of(cluster, group).kill()
+
+    def commits() -> bool:
+        consumer.poll(0.05)
+        try:
+            return not consumer.commit(offsets=[TopicPartition(topic, 1, 2)], asynchronous=False)[0].error
+        except KafkaException:
+            return False
+
+    wait_for(commits, "a commit on the new coordinator")
+    assert events == ["assigned"]
+    assert committed(coordinator_of(cluster, group), group) == {(topic, 0): 1, (topic, 1): 2}
+    consumer.close()
+
+
+def test_a_deposed_coordinator_does_not_return_old_offsets(cluster: Cluster, topic: str, group: str) -> None:
+    cluster.create_topic(topic)
+    wait_until_replicated(coordinator_of(cluster, group))
+    deposed = coordinator_of(cluster, group)
+    assert commit(deposed, group, topic, {0: 1}) == [0]
+    assert deposed.process
+    others = [node for node in cluster if node is not deposed]
+    with deposed.connect() as connection:
+        fetch = OffsetFetchRequest(group_id=group, topics=None)
+        assert connection.request(fetch, 7).error_code == 0
+        deposed.process.send_signal(signal.SIGSTOP)
+        try:
+            wait_for(lambda: any(commit(node, group, topic, {0: 2}) == [0] for node in others), "a new coordinator")
+            connection.send(fetch, 7)
+        finally:
+            deposed.process.send_signal(signal.SIGCONT)
+        assert connection.receive().error_code in RETRIABLE
+
+
+def test_groups_follow_a_cluster_that_grows_and_shrinks(servers: Servers) -> None:
+    cluster = servers.new_cluster()
+    cluster[1].start()
+    cluster[1].create_topic("orders")
+    assert commit(coordinator_of(cluster, "g"), "g", "orders", {0: 5}) == [0]
+    cluster.start()
+    wait_until_replicated(cluster[1])
+    assert [node["copies"] for node in cluster[1].cli_json("cluster", "status")["nodes"]] == [17, 17, 17]
+
+    cluster[2].cli("topic", "alter", "orders", "--replication-factor", "2", "--yes")
+    cluster[2].cli("cluster", "drain", "1")
+    wait_for(lambda: cluster[2].try_cli("cluster", "remove", "1", "--yes").returncode == 0, "node 1 to be drained")
+    cluster[1].kill()
+    assert committed(coordinator_of(cluster, "g"), "g") == {("orders", 0): 5}
