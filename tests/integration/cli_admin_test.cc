@@ -203,9 +203,13 @@ TEST_CASE("full and bare names mean the same topic") {
 TEST_CASE("bad names are refused with bad_name, wherever a name is given") {
   const Cli cli(shared_server());
   cli.ok({"topic", "create", "good"});
-  const std::vector<std::string> bad = {
-      ".dot",          "sp ace",        std::string(129, 'x'), "sl/ash",
-      "uml\xC3\xA4ut", "andyx://a/b/c", "andyx://a/b/c/d/e"};
+  const std::vector<std::string> bad = {"..",
+                                        "sp ace",
+                                        std::string(250, 'x'),
+                                        "sl/ash",
+                                        "uml\xC3\xA4ut",
+                                        "andyx://a/b/c",
+                                        "andyx://a/b/c/d/e"};
   for (const std::string& name : bad) {
     INFO("name: ", name);
     cli.refused(ErrorCode::kBadName, {"topic", "create", name});
@@ -213,7 +217,7 @@ TEST_CASE("bad names are refused with bad_name, wherever a name is given") {
     cli.refused(ErrorCode::kBadName, {"read", name});
     cli.refused(ErrorCode::kBadName, {"subscription", "create", "good", name});
   }
-  cli.ok({"topic", "create", std::string(128, 'x')});
+  cli.ok({"topic", "create", std::string(249, 'x')});
 }
 
 TEST_CASE("a topic that exists, one that does not, and a partition that does not") {

@@ -22,11 +22,21 @@ TEST_CASE("a topic is named by its url, its path or alone") {
 TEST_CASE("bad topic names are refused") {
   for (const std::string_view text :
        {"", "/", "a/b", "a/b/c", "a/b/c/d/e", "/a/b/c", "a/b/c/", "a//b/c", "andyx://",
-        "andyx://orders", "andyx:///a/b/c", "http://a/b/c/d", ".hidden", "a/b/c/.d", "a b", "a\nb",
-        "grün", "a/b/c/d?"}) {
+        "andyx://orders", "andyx:///a/b/c", "http://a/b/c/d", "..", "a/b/c/.", "a/b/.c/d", "a b",
+        "a\nb", "grün", "a/b/c/d?"}) {
     CAPTURE(text);
     CHECK(code_of(text) == ErrorCode::kBadName);
   }
+}
+
+TEST_CASE("only the last part of a topic's path follows Kafka's rules") {
+  const std::string longest(249, 'x');
+  for (const std::string& name : {longest, std::string(".hidden"), std::string("...")}) {
+    CHECK(TopicName::parse(name).value().topic == name);
+    CHECK(TopicName::parse("a/b/c/" + name).value().topic == name);
+    CHECK(code_of(name + "/b/c/d") == ErrorCode::kBadName);
+  }
+  CHECK(code_of(longest + 'x') == ErrorCode::kBadName);
 }
 
 TEST_CASE("names end at 128 bytes and take letters, digits, dot, underscore and dash") {

@@ -45,7 +45,8 @@ constexpr const char* kSettingsHelp =
     "  product    component-auto-create\n"
     "  component  topic-auto-create, subscription-auto-create, producer-auto-create,\n"
     "             authorization (true, report, false), schema-validation\n"
-    "  topic      default-partitions, max-message-bytes, dedup-window-ms, min-acks, min-in-sync\n"
+    "  topic      default-partitions, max-message-bytes, dedup-window-ms, min-acks, min-in-sync,\n"
+    "             partitioner (xxh3, murmur2, crc32), timestamp-type (create, append)\n"
     "KEY= removes the value from this scope. If one --set is rejected, none is applied.";
 
 std::string form_of(ScopeLevel level) {

@@ -27,6 +27,17 @@ std::unexpected<AdminError> unsupported_resource() {
                      "Andy X has configurations only for topics and brokers");
 }
 
+std::string advertised_listeners(const CoreLoop& loop) {
+  const auto self = loop.image().find_node(loop.node().config.node_id);
+  if (!self) return {};
+  std::string text;
+  for (const KafkaListener& listener : self->kafka_listeners) {
+    if (!text.empty()) text += ',';
+    text += listener.name + "://" + net::Address{listener.host, listener.port}.text();
+  }
+  return text;
+}
+
 // Returns the defaults for new topics of the namespace, and what tools ask about a broker.
 ConfigEntries broker_configs(const CoreLoop& loop, const std::string& name_space) {
   const Config& config = loop.node().config;
@@ -45,16 +56,26 @@ ConfigEntries broker_configs(const CoreLoop& loop, const std::string& name_space
   const auto allowed = context.inherited.values.find(setting::kTopicAutoCreate);
   const bool auto_create = config.auto_create_topics &&
                            (allowed == context.inherited.values.end() || is_on(allowed->second));
+  add("advertised.listeners", ConfigType::kList, advertised_listeners(loop),
+      "The addresses that this node advertises to Kafka clients.");
   add("auto.create.topics.enable", ConfigType::kBoolean, auto_create ? "true" : "false",
       "Whether a Metadata request may create a topic.");
   for (const std::string_view name : {"broker.id", "node.id"})
     add(name, ConfigType::kInt, std::to_string(config.node_id), "The id of this node.");
   add("broker.rack", ConfigType::kString,
       config.zone.empty() ? std::nullopt : std::optional(config.zone), "The zone of this node.");
+  add("connections.max.idle.ms", ConfigType::kLong, std::to_string(config.kafka.idle_timeout_ms),
+      "How long an idle connection stays open.");
   add("default.replication.factor", ConfigType::kInt,
       std::to_string(unconfigured.replication_factor),
       "The replication factor of a topic that is created without one.");
   add("delete.topic.enable", ConfigType::kBoolean, "true", "Topics can always be deleted.");
+  add("group.initial.rebalance.delay.ms", ConfigType::kInt,
+      std::to_string(config.kafka.rebalance_delay_ms),
+      "How long an empty group waits for more members.");
+  add("offsets.retention.minutes", ConfigType::kInt,
+      std::to_string(config.kafka.offsets_retention_ms / 60'000),
+      "How long an empty group keeps its offsets.");
   add("num.partitions", ConfigType::kInt, std::to_string(default_partitions(context)),
       "The number of partitions of a topic that is created without one.");
   std::ranges::sort(entries, {}, &ConfigEntry::name);

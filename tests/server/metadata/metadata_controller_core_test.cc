@@ -200,7 +200,7 @@ TEST_CASE_FIXTURE(CoreFixture, "what is proposed during an append goes into one 
 
 TEST_CASE_FIXTURE(CoreFixture, "refused proposals never enter the log") {
   const auto before = store->entries.size();
-  CHECK(driver.code(driver.propose(topic(".bad"))) == ErrorCode::kBadName);
+  CHECK(driver.code(driver.propose(topic("bad name"))) == ErrorCode::kBadName);
   CHECK(driver.code(driver.propose(TopicDeletion{topic_name("none")})) == ErrorCode::kUnknownTopic);
   CHECK(driver.code(driver.propose(subscription("none"))) == ErrorCode::kUnknownTopic);
   CHECK(driver.code(driver.propose(TopicProposal{topic_name("t"), 0, IfExists::kRefuse})) ==

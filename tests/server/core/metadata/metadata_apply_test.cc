@@ -147,9 +147,9 @@ TEST_CASE("the memory of command ids is bounded and forgets the oldest") {
 
 TEST_CASE("bad names, values out of range and conflicts are refused with their own codes") {
   History history = History::with_node();
-  CHECK(code_of(history.create_topic(".hidden")) == ErrorCode::kBadName);
+  CHECK(code_of(history.create_topic("..")) == ErrorCode::kBadName);
   CHECK(code_of(history.create_topic("")) == ErrorCode::kBadName);
-  CHECK(code_of(history.create_topic(std::string(129, 'x'))) == ErrorCode::kBadName);
+  CHECK(code_of(history.create_topic(std::string(250, 'x'))) == ErrorCode::kBadName);
   CHECK(code_of(history.apply(CreateTopicCommand{{"a b", "p", "c", "t"}, 1, 1, {1}})) ==
         ErrorCode::kBadName);
   CHECK(code_of(history.create_topic("t", 0)) == ErrorCode::kBadArgument);
