@@ -21,8 +21,8 @@ bool changes_quotas(const Settings& settings) {
       settings, [](const auto& setting) { return setting.first != kKafkaNamespaceSetting; });
 }
 
-// Whoever controls a user also has what ACLs allow that user, so they count as grants on their
-// namespaces.
+// Whoever sets a user's secret gains what ACLs allow that user, so they count as grants on their
+// namespaces. They do not count for other changes, or an ACL could keep a user from being revoked.
 Grants with_acl_namespaces(const Image& image, const std::string& name, Grants grants) {
   if (grants.empty()) return grants;  // this requires an administrator of the cluster anyway
   const std::string principal = std::string(kAclUserPrefix) + name;
@@ -36,8 +36,7 @@ Grants with_acl_namespaces(const Image& image, const std::string& name, Grants g
 
 Status check(Session& session, std::string_view request, const std::string& name,
              const Checked& checked, const std::string& change = {}) {
-  Status may = session.loop().access().check_users(
-      session, with_acl_namespaces(session.image(), name, checked.grants));
+  Status may = session.loop().access().check_users(session, checked.grants);
   if (may && checked.quotas) may = check_quotas(session);
   tell_audit(session, request, name, may, change);
   return may;
@@ -84,7 +83,8 @@ void create_user(Admitted<Action::kUserCreate> admitted, IdentitySpec spec, cons
   if (auto good = change_user_settings(spec, quotas); !good)
     return done(std::unexpected(good.error()));
   if (auto may = check(admitted.session(), spec.token ? "token create" : "user create", spec.name,
-                       {.grants = spec.grants, .quotas = changes_quotas(quotas)},
+                       {.grants = with_acl_namespaces(here.image(), spec.name, spec.grants),
+                        .quotas = changes_quotas(quotas)},
                        text_of(spec.grants, spec.verifier, spec.expires_us, quotas));
       !may)
     return done(std::unexpected(may.error()));
@@ -105,6 +105,8 @@ void alter_user(Admitted<Action::kUserAlter> admitted, AlterIdentityCommand chan
                           change.expires_us < 0 && change.quotas.empty();
   Grants touched = identity->spec.grants;
   touched.insert(touched.end(), change.grants.begin(), change.grants.end());
+  if (change.verifier.iterations != 0)
+    touched = with_acl_namespaces(here.image(), change.name, std::move(touched));
   const std::string text =
       text_of(change.grants, change.verifier, change.expires_us, change.quotas);
   if (own_secret) {
