@@ -4,7 +4,7 @@ import base64
 import json
 import re
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
@@ -103,7 +103,10 @@ def test_kafka_configs_changes_and_describes_settings(tools: Tools, node: Node, 
     assert status == 1 and "InvalidConfigurationException" in output
 
 
-def test_kafka_acls_adds_lists_and_removes_rules(tools: Tools, topic: str, group: str) -> None:
+def test_kafka_acls_adds_lists_and_removes_rules(
+    clients: Clients, jvm: subprocess.Popen[str], start_node: Callable[..., Node], topic: str, group: str
+) -> None:
+    tools = Tools(clients.java, jvm, start_node("--authorization", "report"))
     rules = f"--allow-principal User:alice --consumer --topic {topic} --group {group}"
     tools.run(f"kafka-acls --add {rules}")
     rule = "(principal=User:alice, host=*, operation=READ, permissionType=ALLOW)"
