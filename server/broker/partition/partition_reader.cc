@@ -238,9 +238,9 @@ void PartitionReader::read_native(Offset offset, std::size_t max_bytes, Fetched 
                    .expansion = expansion_});
   }
   if (!found->view.empty()) {
-    return loop_.net_loop().post(
-        [keep = partition_.shared_from_this(), view = found->view,
-         fetched = std::move(fetched)]() mutable { fetched(std::move(view)); });
+    loop_.net_loop().post([keep = partition_.shared_from_this(), view = found->view,
+                           fetched = std::move(fetched)]() mutable { fetched(std::move(view)); });
+    return;
   }
   const auto running = converting_.find(found->base_offset);
   if (running == converting_.end()) return convert_cached(*found, std::move(fetched));
