@@ -3,7 +3,7 @@
 import pytest
 
 from support.clients import CLIENTS, Clients
-from support.groups import committed_offsets
+from support.coordinator import committed_offsets
 from support.ledger import Ledger
 from support.nodes import Node
 

@@ -3,7 +3,7 @@
 import pytest
 
 from support.clients import CLIENTS, Clients, Process
-from support.groups import committed_offsets, find_coordinator
+from support.coordinator import committed_offsets, find_coordinator
 from support.ledger import Ledger
 from support.nodes import Cluster
 from support.waiting import wait_for
