@@ -192,7 +192,9 @@ def test_nothing_overtakes_a_waiting_fetch(node: Node, topic: str) -> None:
         connection.send(fetch(topic, wait_ms=60_000), 11)
         connection.send(produce(topic, b"second" * 6_000), 9)
         assert stored(node.request(produce(topic, b"first"), 9)).base_offset == 0
-        assert [each.value for each in records_of(connection.receive().responses[0].partitions[0].records)] == [b"first"]
+        assert [each.value for each in records_of(connection.receive().responses[0].partitions[0].records)] == [
+            b"first"
+        ]
         assert stored(connection.receive()).base_offset == 1
 
 
@@ -257,7 +259,7 @@ def test_errors_are_counted(node: Node, topic: str) -> None:
 
 def test_clients_on_the_wrong_port_are_told_the_right_one(node: Node) -> None:
     def cli(*options: str) -> str:
-        command = [CLI, "--server", node.kafka, "--timeout", "2000", *options, "topic", "list"]
+        command: list[str | Path] = [CLI, "--server", node.kafka, "--timeout", "2000", *options, "topic", "list"]
         return subprocess.run(command, capture_output=True, text=True, env=ENVIRONMENT, check=False).stderr
 
     assert node.native in cli()
@@ -310,7 +312,15 @@ def test_a_wildcard_listener_advertises_the_host_of_the_node(servers: Servers) -
 
 
 def test_an_address_that_is_in_use_fails_the_start(node: Node, tmp_path: Path) -> None:
-    command = [SERVER, "--data-dir", tmp_path, "--listen", "127.0.0.1:0", "--kafka-listen", node.kafka]
+    command: list[str | Path] = [
+        SERVER,
+        "--data-dir",
+        tmp_path,
+        "--listen",
+        "127.0.0.1:0",
+        "--kafka-listen",
+        node.kafka,
+    ]
     result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, env=ENVIRONMENT, check=False)
     assert result.returncode == 1
     assert "address_in_use: --kafka-listen" in result.stderr
@@ -336,7 +346,7 @@ def test_the_default_listener_is_left_out_if_its_port_is_in_use(tmp_path: Path) 
 
 
 def print_config(*options: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
-    command = [SERVER, "--print-config", *options]
+    command: list[str | Path] = [SERVER, "--print-config", *options]
     return subprocess.run(command, capture_output=True, text=True, env=ENVIRONMENT | variables, check=False)
 
 

@@ -37,7 +37,14 @@ def their_fields(fields: list[Any], parent: Range, common: dict[str, Any], path:
         # The table cannot express these two.
         assert "flexibleVersions" not in field
         assert field.get("taggedVersions", field["versions"]) == field["versions"]
-        yield (name, field["type"], versions, nullable, field.get("tag"), None if default in ("", "0", "false") else default)
+        yield (
+            name,
+            field["type"],
+            versions,
+            nullable,
+            field.get("tag"),
+            None if default in ("", "0", "false") else default,
+        )
         inner = field.get("fields") or common.get(field["type"].removeprefix("[]"), [])
         yield from their_fields(inner, versions, common, name + ".")
 

@@ -77,7 +77,8 @@ def share_structs(fields: list[Field], known: dict[str, list[Field]]) -> None:
             field.fields = known[field.type]
 
 
-def read_table(path: pathlib.Path = pathlib.Path(__file__).with_name("messages.txt")) -> list[Api]:
+def read_table() -> list[Api]:
+    path = pathlib.Path(__file__).with_name("messages.txt")
     apis: list[Api] = []
     parents: list[tuple[list[Field], Versions]] = []  # one for each level of indentation
     for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
