@@ -72,6 +72,10 @@ Status check_bound_names(const Session& session, Action action, const Resource& 
   } else if (action == Action::kStreamOpen && topic != nullptr) {
     const auto subscription = topic->subscriptions.find(only);
     matches = subscription && subscription->id == resource.id;
+  } else if (action == Action::kFetch && topic != nullptr) {
+    // A fetch names no group and can start anywhere. That gives the token nothing new only if it
+    // could also create its subscription at the earliest offset.
+    matches = !topic->subscriptions.find(only) && topic->effective.subscription_auto_create;
   } else if (action == Action::kRead) {
     matches = false;
   }

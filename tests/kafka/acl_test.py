@@ -43,16 +43,15 @@ def acl_filter(name: str | None = None, pattern: str = "any") -> AclBindingFilte
 
 
 class User:
-    def __init__(self, node: Node, name: str, namespace: str, *permissions: str) -> None:
+    def __init__(self, node: Node, name: str, password: str = PASSWORD) -> None:
         self.name = name
         self._node = node
-        node.cli("user", "create", name, *permissions, "--set", f"kafka-namespace={namespace}", stdin=PASSWORD)
         self.options: dict[str, Any] = {
             "bootstrap.servers": node.kafka,
             "security.protocol": "SASL_PLAINTEXT",
             "sasl.mechanism": "SCRAM-SHA-256",
             "sasl.username": name,
-            "sasl.password": PASSWORD,
+            "sasl.password": password,
         }
         self.admin = AdminClient(self.options)
 
@@ -114,7 +113,10 @@ class Tenant:
 
     def user(self, name: str, *permissions: str) -> User:
         """Creates a user in the namespace, by default one without permissions."""
-        return User(self.node, f"{name}-{self.name}", self.namespace, *(permissions or ("--nothing", self.name)))
+        name += f"-{self.name}"
+        options = [*(permissions or ("--nothing", self.name)), "--set", f"kafka-namespace={self.namespace}"]
+        self.node.cli("user", "create", name, *options, stdin=PASSWORD)
+        return User(self.node, name)
 
 
 @pytest.fixture(scope="module")
@@ -136,7 +138,8 @@ def test_acls_are_rejected_while_nothing_would_enforce_them(node: Node) -> None:
 
 
 def test_a_namespace_separates_topics_and_acls(tenant: Tenant) -> None:
-    neighbor = User(tenant.node, f"neighbor-{tenant.name}", f"{tenant.name}/p/d", "--admin", f"{tenant.name}/p/d")
+    neighbor = tenant.user("neighbor", "--admin", f"{tenant.name}/p/d")
+    tenant.node.cli("user", "alter", neighbor.name, "--set", f"kafka-namespace={tenant.name}/p/d")
     users = tenant.node.cli_json("user", "list")["users"]
     assert next(each for each in users if each["user"] == neighbor.name)["kafka_namespace"] == f"{tenant.name}/p/d"
     assert neighbor.topics() == set()
@@ -176,6 +179,16 @@ def test_grants_decide_about_topics_and_groups(tenant: Tenant) -> None:
     assert codes(reader.admin.delete_topics(["orders"]).values()) == [TOPIC_DENIED]
     assert reader.create_acls(acl(reader, "read", "orders")) == [CLUSTER_DENIED]
     assert codes([reader.admin.describe_acls(acl_filter())]) == [CLUSTER_DENIED]
+
+
+def test_a_token_for_one_subscription_gets_only_that_group_and_no_earlier_messages(tenant: Tenant) -> None:
+    assert [tenant.owner.produce("orders"), tenant.owner.produce("secret")] == [0, 0]
+    tenant.node.cli("subscription", "create", f"{tenant.namespace}/secret", "billing")
+    options = ["--consume", "--subscription", "billing", "--set", f"kafka-namespace={tenant.namespace}"]
+    key, secret = tenant.node.cli("token", "create", tenant.namespace, *options).strip().split(":")
+    token = User(tenant.node, key, secret)
+    assert [token.consume("orders", "billing"), token.consume("orders", "other")] == [0, GROUP_DENIED]
+    assert token.consume("secret", "billing") == TOPIC_DENIED
 
 
 def test_an_allow_gives_exactly_its_operation(tenant: Tenant) -> None:
