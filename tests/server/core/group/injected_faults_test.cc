@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include <string>
-#include <utility>
 
 #include "protocol/base/injected_fault.h"
 #include "tests/server/core/group/simulation.h"
@@ -12,10 +11,11 @@ namespace {
 
 bool is_found(InjectedFault fault, const std::string& violation) {
   injected_fault = fault;
-  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
-    if (simulate_group(seed).violation == violation) return true;
-  }
-  return false;
+  bool found = false;
+  for (std::uint64_t seed = 1; seed <= 200 && !found; ++seed)
+    found = simulate_group(seed).violation == violation;
+  injected_fault = InjectedFault::kNoFault;
+  return found;
 }
 
 TEST_CASE("the simulation of groups finds every injected fault") {
