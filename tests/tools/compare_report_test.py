@@ -9,6 +9,7 @@ import xml.etree.ElementTree
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools" / "support"))
 import compare_iggy as iggy  # noqa: E402
+import compare_perf_test as perf_test  # noqa: E402
 import compare_report as report  # noqa: E402
 import compare_workloads as workloads  # noqa: E402
 
@@ -69,6 +70,32 @@ class CompareReport(unittest.TestCase):
         summary = report.summarize(runs)
         self.assertIn("| fixed-rate | Peer | 1 k | 1 k … 1 k | - | 0.5, 1 |", report.table(summary, [], {}))
         self.assertNotIn("fixed-rate", report.plot(summary))
+
+
+class CompareKafka(unittest.TestCase):
+    def test_ratios_refer_to_the_kafka_listener_unless_the_native_protocol_ran(self) -> None:
+        runs = [run(report.KAFKA_REFERENCE, 600.0), run("Apache Kafka", 200.0)]
+        self.assertEqual([row["andyx_ratio"] for row in report.summarize(runs)], [1, 3])
+        runs.append(run(report.REFERENCE, 1200.0))
+        self.assertEqual([row["andyx_ratio"] for row in report.summarize(runs)], [2, 6, 1])
+
+    def test_start_and_memory_are_medians_and_multiples_of_andy_x(self) -> None:
+        starts = [{"contestant": report.KAFKA_REFERENCE, "start_s": 0.2, "idle_bytes": 30e6},
+                  *({"contestant": "Apache Kafka", "start_s": start_s, "idle_bytes": 360e6} for start_s in (4, 9, 5))]
+        self.assertIn("| Apache Kafka | 5.000 | 25.0 | 360 | 12.0 |", report.start_table(starts))
+        self.assertIn("| Apache Kafka | 5.000 | - | 360 | - |", report.start_table(starts[1:]))
+
+    def test_perf_test_counts_its_totals_and_not_its_progress(self) -> None:
+        progress = "700 records sent, 140.0 records/sec (0.01 MB/sec), 9.5 ms avg latency, 80.0 ms max latency.\n"
+        totals = ("1000 records sent, 125.000000 records/sec (0.01 MB/sec), 9.10 ms avg latency, 80.00 ms max latency, "
+                  "7 ms 50th, 30 ms 95th, 52 ms 99th, 79 ms 99.9th.\n")
+        self.assertEqual(perf_test.result(progress + totals),
+                         {"messages": 1000, "elapsed_s": 8, "latency_ms": {"p50": 7, "p99": 52}})
+        self.assertIsNone(perf_test.result(progress))
+
+    def test_half_load_ignores_the_given_rate(self) -> None:
+        selected = workloads.select(["end-to-end", "end-to-end-half"], nodes=3, seconds=10, messages=None, rate=100)
+        self.assertEqual([work.rate for work in selected], [100, 0])
 
 
 class CompareIggy(unittest.TestCase):

@@ -8,16 +8,20 @@ import copy
 import csv
 import dataclasses
 import glob
+import itertools
 import json
 import os
 import pathlib
 import re
 import shutil
+import socket
 import time
 import typing
 
 import compare_iggy
-from compare_workloads import BULK, GO_CLIENTS, Kind, Work
+import compare_perf_test
+from compare_report import KAFKA_REFERENCE
+from compare_workloads import BULK, GO_CLIENTS, KAFKA_ONLY, Kind, Work
 from servers import (
     HOST,
     READY_WITHIN_S,
@@ -32,12 +36,20 @@ from servers import (
 TOPIC = "compare"
 PARTITIONS = 4  # where a system has them
 NATS_MODULE = "github.com/nats-io/nats-server/v2@v2.11.4"
-KAFKA_ARTIFACT = ("org.apache.kafka", "kafka_2.13", "3.9.1")
+KAFKA_VERSION = "4.4.0"
+KAFKA_ARTIFACTS = ("kafka_2.13", "kafka-tools")
+# The heap and collector settings with which Kafka's start script runs a broker.
+KAFKA_JVM_OPTIONS = ("-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+                     "-XX:InitiatingHeapOccupancyPercent=35")
 RABBITMQ_READY_WITHIN_S = 240  # it is 10 s of CPU time on two cores
-KAFKA_CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAA"
+KAFKA_CLUSTER_ID = "Y29tcGFyZS1jbHVzdGVyMQ"
 KAFKA_REQUESTS = 5  # of its own client without a reply; at a fixed rate messages wait for the next one
 BACKLOG_SECONDS = 2  # of publishing, for a backlog that is then consumed repeatedly
 HTTP_PORT_ABOVE = 2000
+START_POLL_S = 0.005
+IDLE_SECONDS = 5  # after the first message, before memory is measured
+PERF_TEST_FIRST_MESSAGES = 2_000_000  # enough for the warm-up to show the rate of a warm JVM
+NATIVE = frozenset(Kind) - KAFKA_ONLY
 
 Result = dict[str, typing.Any]
 
@@ -62,10 +74,22 @@ class Contestant:
         return self.name if self.nodes == 1 else f"{self.name}, {self.nodes} nodes"
 
 
+def await_all(servers: list[Server], said: str | None = None) -> None:
+    """Waits until the servers are ready, and stops all of them if one is not."""
+    try:
+        for server in servers:
+            server.wait_ready(said)
+    except Failed:
+        for server in servers:
+            server.stop()
+        raise
+
+
 class System:
     """What is common to all; a subclass for each."""
 
     key = ""
+    protocol = ""  # what tools/compare_load speaks to it; by default, its key
     contestants: tuple[Contestant, ...] = ()
     installable = True
     connections = 1
@@ -116,6 +140,18 @@ class System:
         """Runs callers that wait for each acknowledgement, in a single-threaded client."""
         raise NotImplementedError
 
+    def measure_start(self, contestant: Contestant, directory: pathlib.Path) -> Result:
+        """Starts and stops a server of its own, and returns start_s and idle_bytes."""
+        raise NotImplementedError
+
+    def publish_with_java(self, server: typing.Any, name: str, work: Work) -> Result:
+        """Runs kafka-producer-perf-test."""
+        raise NotImplementedError
+
+    def deliver(self, server: typing.Any, name: str, work: Work) -> Result:
+        """Runs a producer and a consumer concurrently, and measures the latency between them."""
+        raise NotImplementedError
+
     def fill(self, server: typing.Any, name: str, work: Work, stored: int) -> int:
         """Publishes a backlog unless `stored` messages are there already, and returns its size."""
         filling = dataclasses.replace(work, connections=1, seconds=min(work.seconds, BACKLOG_SECONDS))
@@ -150,7 +186,7 @@ class System:
         return min(work.messages, round(1.25 * rate * work.seconds) if rate else first_guess)
 
     def load(self, server, action, name, messages, seconds, *more):
-        return json.loads(run([str(self.tools.load), self.key, action, "--port", str(server.port),
+        return json.loads(run([str(self.tools.load), self.protocol or self.key, action, "--port", str(server.port),
                                "--name", name, "--messages", str(messages), "--seconds", str(seconds),
                                "--partitions", str(PARTITIONS), *more]))
 
@@ -177,13 +213,12 @@ class System:
 class AndyX(System):
     key = "andyx"
     contestants: tuple[Contestant, ...] = (
-        Contestant("Andy X", "andyx", "fsync before each acknowledgement", True, kinds=frozenset(Kind)),
-        Contestant("Andy X, no fsync", "andyx", "written, not synced", False, variant="no-fsync",
-                   kinds=frozenset(Kind)),
+        Contestant("Andy X", "andyx", "fsync before each acknowledgement", True, kinds=NATIVE),
+        Contestant("Andy X, no fsync", "andyx", "written, not synced", False, variant="no-fsync", kinds=NATIVE),
         Contestant("Andy X, no busy polling", "andyx", "fsync before each acknowledgement", True, variant="no-poll",
                    kinds=frozenset({Kind.ONE})),
         Contestant("Andy X", "andyx", "fsync on all copies, on two before each acknowledgement", True, 3,
-                   kinds=frozenset(Kind) - {Kind.BURSTS}))
+                   kinds=NATIVE - {Kind.BURSTS}))
 
     def find(self):
         for program in (self.tools.server, self.tools.bench, self.tools.cli):
@@ -191,7 +226,7 @@ class AndyX(System):
                 raise Failed(f"{program} is not built")
         return run([str(self.tools.server), "--version"]).split()[-1]
 
-    def start(self, contestant, directory, ready=True):
+    def start(self, contestant, directory, ready=True, flags=()):
         """With `ready`, when it serves; else at once."""
         environment = {name: value for name, value in os.environ.items() if not name.startswith("ANDYX_")}
         environment["ANDYX_BUILD_DIR"] = str(self.tools.build)
@@ -199,7 +234,7 @@ class AndyX(System):
             return AndyCluster(directory / "data", environment)
         port = free_port()
         polling = ["--busy-poll-us", "0"] if contestant.variant == "no-poll" else []
-        server = Server([str(self.tools.server), *polling, "--data-dir", str(directory / "data"),
+        server = Server([str(self.tools.server), *polling, *flags, "--data-dir", str(directory / "data"),
                          "--listen", f"{HOST}:{port}", "--peer-listen", f"{HOST}:0",
                          "--fsync", "true" if contestant.fsync else "false"], port, directory, environment)
         server.nodes = [f"{HOST}:{port}"]
@@ -271,7 +306,7 @@ class Baseline(AndyX):
     key = "baseline"
     installable = False
     contestants = tuple(Contestant("Andy X, baseline", "baseline", "as Andy X", True, nodes,
-                                   kinds=frozenset(Kind) - GO_CLIENTS - {Kind.BURSTS}) for nodes in (1, 3))
+                                   kinds=NATIVE - GO_CLIENTS - {Kind.BURSTS, Kind.FILL}) for nodes in (1, 3))
 
     def find(self) -> str:
         folder = self.tools.programs.get(self.key)
@@ -392,60 +427,161 @@ class Redis(System):
         return self.counted(result, work, messages, messages)
 
 
-class Kafka(System):
+class KafkaProtocol(System):
+    """A system that is loaded by Kafka clients. All such systems get the same clients with the same options."""
+
+    protocol = "kafka"
+    one_node_kinds = BULK | KAFKA_ONLY
+    cluster_kinds = frozenset({Kind.END_TO_END})  # tools/compare_load does not route requests to leaders
+
+    def jars_folder(self) -> pathlib.Path:
+        return pathlib.Path(self.tools.programs.get("kafka") or
+                            self.tools.directory / "programs" / f"kafka-{KAFKA_VERSION}")
+
+    def java(self, *words: str) -> list[str]:
+        if not shutil.which("java") or not any(self.jars_folder().glob("kafka_*.jar")):
+            raise Failed("Java or the jars of Kafka are not installed; tools/compare --install brings them")
+        return ["java", "-cp", f"{self.jars_folder()}/*", *words]
+
+    def launch(self, contestant: Contestant, directory: pathlib.Path) -> Server:
+        """Starts one node and returns immediately. Its port is the Kafka port."""
+        raise NotImplementedError
+
+    def measure_start(self, contestant: Contestant, directory: pathlib.Path) -> Result:
+        """Returns the time from the start of a new node to its first acknowledgement, and its memory once idle."""
+        server = self.launch(contestant, directory)
+        began = time.monotonic()
+        try:
+            for attempt in itertools.count():
+                try:
+                    socket.create_connection((HOST, server.port), timeout=1).close()
+                    self.load(server, "publish", f"{TOPIC}-{attempt}", 1, READY_WITHIN_S)
+                    break
+                except (OSError, Failed) as error:
+                    if server.process.poll() is not None or time.monotonic() - began > READY_WITHIN_S:
+                        raise Failed(f"no message was acknowledged: {error}; {server.last_line()}") from error
+                    time.sleep(START_POLL_S)
+            start_s = time.monotonic() - began
+            time.sleep(IDLE_SECONDS)
+            return {"start_s": start_s, "idle_bytes": server.rss_bytes()}
+        finally:
+            server.stop()
+
+    def publish_with_java(self, server: typing.Any, name: str, work: Work) -> Result:
+        self.load(server, "publish", name, 1, READY_WITHIN_S)  # creates the topic
+        messages = self.messages_to_last(work, PERF_TEST_FIRST_MESSAGES)
+        output = run(self.java(*compare_perf_test.arguments(f"{HOST}:{server.port}", name, messages, work.size)))
+        result = compare_perf_test.result(output)
+        if result is None:
+            raise Failed("kafka-producer-perf-test printed no totals")
+        stored = self.load(server, "consume", name, 1, READY_WITHIN_S)["stored"] - 1
+        return self.counted(result | {"stored": stored}, work, messages, messages)
+
+    def deliver(self, server: typing.Any, name: str, work: Work) -> Result:
+        flags = {"port": server.port, "name": name, "partitions": PARTITIONS, "replicas": work.nodes,
+                 "size": work.size, "rate": work.rate, "messages": work.messages, "duration": f"{work.seconds:.3f}s"}
+        result = json.loads(run([str(self.tools.go_kafka), *(f"-{flag}={value}" for flag, value in flags.items())]))
+        return self.counted(result, work, work.messages, result["messages"])
+
+
+class AndyXKafka(KafkaProtocol):
+    """Andy X through its Kafka listener."""
+
+    key = "andyx-kafka"
+    installable = False
+    contestants = (Contestant(KAFKA_REFERENCE, key, "fsync before each acknowledgement", True,
+                              kinds=KafkaProtocol.one_node_kinds),
+                   Contestant(KAFKA_REFERENCE, key, "fsync on all replicas before each acknowledgement", True, 3,
+                              kinds=KafkaProtocol.cluster_kinds))
+
+    def find(self) -> str:
+        return str(AndyX(self.tools).find())
+
+    def launch(self, contestant: Contestant, directory: pathlib.Path) -> Server:
+        port = free_port()
+        server: Server = AndyX(self.tools).start(contestant, directory, ready=False,
+                                                 flags=("--kafka-listen", f"{HOST}:{port}"))
+        server.port = port
+        return server
+
+    def start(self, contestant: Contestant, directory: pathlib.Path) -> typing.Any:
+        if contestant.nodes == 1:
+            server = self.launch(contestant, directory)
+            await_all([server], said="andyx-server ready on ")
+            return server
+        cluster = AndyX(self.tools).start(contestant, directory)
+        found = re.search(r"serving Kafka clients .*\blisten=\S+:(\d+)", (cluster.directory / "node-1.log").read_text())
+        if not found:
+            cluster.stop()
+            raise Failed("its first node has no Kafka listener")
+        cluster.port = int(found[1])
+        return cluster
+
+
+class Kafka(KafkaProtocol):
     key = "kafka"
     start_s = 12
     warm_up_factor = 3  # the JVM compiles its hot code only under load
-    contestants = (Contestant("Apache Kafka", "kafka", "in the page cache (its default)", False),
-                   Contestant("Apache Kafka, fsync", "kafka", "log.flush.interval.messages=1", True, variant="fsync"))
-
-    def jars(self):
-        given = self.tools.programs.get(self.key)  # a folder
-        folder = given or str(self.tools.directory / "programs" / "kafka")
-        if not glob.glob(f"{folder}/kafka_*.jar"):
-            raise Failed("its jars are not here; tools/compare --install brings them")
-        return folder
+    contestants = tuple(
+        contestant for nodes, kinds in ((1, KafkaProtocol.one_node_kinds), (3, KafkaProtocol.cluster_kinds))
+        for contestant in (
+            Contestant("Apache Kafka", "kafka", "in the page cache (its default)", False, nodes, kinds=kinds),
+            Contestant("Apache Kafka, fsync", "kafka", "log.flush.interval.messages=1", True, nodes, variant="fsync",
+                       kinds=kinds)))
 
     def install(self):
         if not shutil.which("java"):
             self.tools.apt_install("default-jre-headless")
         if not shutil.which("mvn"):
             self.tools.apt_install("maven")
-        folder = (self.tools.directory / "programs" / "kafka").resolve()
+        folder = self.jars_folder().resolve()
         folder.mkdir(parents=True, exist_ok=True)
-        group, artifact, version = KAFKA_ARTIFACT
+        dependencies = "".join(f"<dependency><groupId>org.apache.kafka</groupId><artifactId>{artifact}</artifactId>"
+                               f"<version>{KAFKA_VERSION}</version></dependency>" for artifact in KAFKA_ARTIFACTS)
         (folder / "pom.xml").write_text(
             '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
-            "<groupId>compare</groupId><artifactId>kafka</artifactId><version>1</version><dependencies>"
-            f"<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>"
-            f"<version>{version}</version></dependency></dependencies></project>")
+            "<groupId>compare</groupId><artifactId>kafka</artifactId><version>1</version>"
+            f"<dependencies>{dependencies}</dependencies></project>")
         run(["mvn", "-q", "-B", "dependency:copy-dependencies", f"-DoutputDirectory={folder}",
              "-DincludeScope=runtime"], cwd=folder)
 
     def find(self):
-        if not shutil.which("java"):
-            raise Failed("java is not installed; tools/compare --install brings it")
-        return re.search(r"kafka_[\d.]+-([\d.]+)\.jar", " ".join(glob.glob(f"{self.jars()}/kafka_*.jar")))[1]
+        self.java()
+        return next(self.jars_folder().glob("kafka_*.jar")).stem.split("-", 1)[1]
 
-    def java(self, *words):
-        return ["java", "-Xms1g", "-Xmx1g", "-cp", f"{self.jars()}/*", *words]
+    def launch_nodes(self, contestant: Contestant, directory: pathlib.Path) -> list[Server]:
+        """Formats the directories of the nodes, and starts them. Each one is a broker and a controller."""
+        ports = {node: (free_port(), free_port()) for node in range(1, contestant.nodes + 1)}
+        voters = ",".join(f"{node}@{HOST}:{controller}" for node, (_, controller) in ports.items())
+        configs = {}
+        for node, (port, controller) in ports.items():
+            config = configs[port] = directory / f"node-{node}" / "kafka.properties"
+            config.parent.mkdir()
+            lines = [f"listeners=PLAINTEXT://{HOST}:{port},CONTROLLER://{HOST}:{controller}",
+                     f"advertised.listeners=PLAINTEXT://{HOST}:{port}", "process.roles=broker,controller",
+                     f"node.id={node}", f"controller.quorum.voters={voters}",
+                     "controller.listener.names=CONTROLLER", f"log.dirs={directory}/data/{node}"]
+            if contestant.fsync:
+                lines.append("log.flush.interval.messages=1")
+            config.write_text("\n".join(lines) + "\n")
+            run(self.java("kafka.tools.StorageTool", "format", "-t", KAFKA_CLUSTER_ID, "-c", str(config)))
+        return [Server(self.java(*KAFKA_JVM_OPTIONS, "kafka.Kafka", str(config)), port, config.parent)
+                for port, config in configs.items()]
+
+    def launch(self, contestant: Contestant, directory: pathlib.Path) -> Server:
+        return self.launch_nodes(contestant, directory)[0]
 
     def start(self, contestant, directory):
-        port, controller = free_port(), free_port()
-        config = directory / "kafka.properties"
-        lines = [f"listeners=PLAINTEXT://{HOST}:{port},CONTROLLER://{HOST}:{controller}",
-                 f"advertised.listeners=PLAINTEXT://{HOST}:{port}", "process.roles=broker,controller",
-                 "node.id=1", f"controller.quorum.voters=1@{HOST}:{controller}",
-                 "controller.listener.names=CONTROLLER", f"log.dirs={directory}/data",
-                 "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
-                 "transaction.state.log.min.isr=1"]
-        if contestant.fsync:
-            lines.append("log.flush.interval.messages=1")
-        config.write_text("\n".join(lines) + "\n")
-        run(self.java("kafka.tools.StorageTool", "format", "-t", KAFKA_CLUSTER_ID, "-c", str(config)))
-        server = Server(self.java("kafka.Kafka", str(config)), port, directory)
-        server.wait_ready()
-        return server
+        servers = self.launch_nodes(contestant, directory)
+        await_all(servers)
+        return servers[0] if contestant.nodes == 1 else KafkaCluster(servers)
+
+
+class KafkaCluster(Group):
+    def stop(self) -> None:
+        for server in self.servers:
+            server.process.kill()  # in a clean shutdown, the last node waits for a quorum that is gone
+        super().stop()
 
 
 class RabbitServer(Server):
@@ -477,7 +613,7 @@ class RabbitMq(System):
     window = 40000  # it stops reading at 50,000
     start_s = 25
     contestants = (Contestant("RabbitMQ streams", "rabbitmq", "written, not synced (its only promise)", False,
-                              kinds=BULK | {Kind.READ}),
+                              kinds=BULK | {Kind.FILL, Kind.READ}),
                    Contestant("RabbitMQ streams, fsync", "rabbitmq", "", True, variant="fsync"),
                    *(Contestant("RabbitMQ quorum queues", "rabbitmq", "fsync on a quorum before each confirmation",
                                 True, nodes, variant="quorum", kinds=frozenset({Kind.WORKERS})) for nodes in (1, 3)))
@@ -629,4 +765,5 @@ class Iggy(System):
         return self.counted(result, work, stored, stored)
 
 
-SYSTEMS = (AndyX, Baseline, Nats, Redis, Kafka, RabbitMq, Iggy)
+OURS = (AndyX, Baseline, AndyXKafka)
+SYSTEMS = (*OURS, Nats, Redis, Kafka, RabbitMq, Iggy)

@@ -5,14 +5,21 @@ import statistics
 import typing
 import xml.sax.saxutils
 
-COLORS = {"andyx": "#0072b2", "nats": "#d55e00", "redis": "#009e73", "kafka": "#cc79a7",
+COLORS = {"andyx": "#0072b2", "andyx-kafka": "#0072b2", "nats": "#d55e00", "redis": "#009e73", "kafka": "#cc79a7",
           "rabbitmq": "#e69f00", "iggy": "#56b4e9"}
 REFERENCE = "Andy X"
+KAFKA_REFERENCE = "Andy X, Kafka protocol"
 
 
 def median(values):
     values = [value for value in values if value is not None]
     return statistics.median(values) if values else None
+
+
+def reference_of(rows: list[dict[str, typing.Any]], workload: str) -> str:
+    """Returns the contestant that ratios refer to: Andy X through its own protocol if that ran, else through Kafka's."""
+    native = any(row["workload"] == workload and row["contestant"] == REFERENCE for row in rows)
+    return REFERENCE if native else KAFKA_REFERENCE
 
 
 def summarize(runs):
@@ -30,7 +37,8 @@ def summarize(runs):
             "least": min(rates), "most": max(rates),
             **{field: median([run.get(field) for run in those])
                for field in ("p50_ms", "p99_ms", "cpu_us", "write_factor", "bytes_per_sync")}})
-    reference = {row["workload"]: row for row in summary if row["contestant"] == REFERENCE}
+    reference = {row["workload"]: row for row in summary
+                 if row["contestant"] == reference_of(summary, row["workload"])}
     for row in summary:
         ours = reference.get(row["workload"])
         # At a fixed rate the latencies are what is compared.
@@ -57,7 +65,7 @@ def shares(summary, limits):
     found = []
     for row in summary:
         limit = limits.get(row["workload"])
-        if row["contestant"] != REFERENCE or not limit:
+        if row["contestant"] != reference_of(summary, row["workload"]) or not limit:
             continue
         writing = limit.get("writing")
         found.append({"workload": row["workload"], "limit_share": row["messages_per_s"] / limit["bare"],
@@ -103,6 +111,22 @@ def table(summary, share_rows, not_run):
                          f"{ways or '-'} |")
     for name, why in not_run.items():
         lines.append(f"\nnot run: {name}: {why}")
+    return "\n".join(lines) + "\n"
+
+
+def start_table(starts: list[dict[str, typing.Any]]) -> str:
+    """Returns the medians of the workload `start` as Markdown, each also as a multiple of Andy X's."""
+    if not starts:
+        return ""
+    medians = {name: [median(each[field] for each in starts if each["contestant"] == name)
+                      for field in ("start_s", "idle_bytes")]
+               for name in dict.fromkeys(each["contestant"] for each in starts)}
+    ours = medians.get(KAFKA_REFERENCE)
+    lines = ["", "| start | seconds to the first acknowledgement | times Andy X | idle memory, MB | times Andy X |",
+             "|---|---|---|---|---|"]
+    for name, (start_s, idle_bytes) in medians.items():
+        slower, larger = (f"{start_s / ours[0]:.1f}", f"{idle_bytes / ours[1]:.1f}") if ours else ("-", "-")
+        lines.append(f"| {name} | {start_s:.3f} | {slower} | {idle_bytes / 1e6:.0f} | {larger} |")
     return "\n".join(lines) + "\n"
 
 

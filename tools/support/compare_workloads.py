@@ -11,7 +11,8 @@ class Kind(enum.Enum):
 
     PUBLISH = "publish"  # as fast as acknowledgements allow
     CONSUME = "consume"  # what PUBLISH has stored, in the system's fastest way
-    READ = "read"        # the same, but Andy X sends no acknowledgements
+    FILL = "fill"        # like PUBLISH, but a fixed number of messages
+    READ = "read"        # what FILL has stored, without acknowledgements
     ONE = "one"          # one message in flight
     PACE = "pace"        # at a fixed rate
     BURSTS = "bursts"    # at a fixed rate, in one burst per millisecond
@@ -21,11 +22,16 @@ class Kind(enum.Enum):
     HTTP = "http"        # the same over HTTP
     BACKLOG = "backlog"  # one Go consumer with default settings
     WORKERS = "workers"  # Go consumers that share a subscription
+    START = "start"      # a server of its own: the time to the first acknowledgement, and its idle memory
+    PERF_TEST = "perf-test"    # kafka-producer-perf-test
+    END_TO_END = "end-to-end"  # a Kafka producer and consumer at a fixed rate
 
 
 CONSUMING = frozenset({Kind.CONSUME, Kind.READ, Kind.BACKLOG, Kind.WORKERS})
 GO_CLIENTS = frozenset({Kind.CALL, Kind.HTTP, Kind.READ, Kind.BACKLOG, Kind.WORKERS})
 BULK = frozenset({Kind.PUBLISH, Kind.CONSUME, Kind.ONE, Kind.PACE})
+KAFKA_ONLY = frozenset({Kind.START, Kind.PERF_TEST, Kind.END_TO_END})
+PACED = frozenset({Kind.PACE, Kind.BURSTS, Kind.END_TO_END})
 
 
 @dataclasses.dataclass(frozen=True)
@@ -42,6 +48,7 @@ class Work:
     messages: int = UNLIMITED_MESSAGES
     rate: int = 0  # messages/s; 0: as many as possible
     reads: str = ""  # the workload that publishes its messages
+    half_load: bool = False  # its rate is half of what the contestant reaches at full speed
 
     @property
     def one_at_a_time(self) -> bool:
@@ -59,6 +66,7 @@ class Work:
 
 # In the order in which they run. The latency workloads come before the bulk ones, which leave the disk busy.
 WORKLOADS = (
+    Work("start", Kind.START, "the time from starting a server to its first Kafka acknowledgement, and idle memory"),
     Work("one-at-a-time", Kind.ONE, "one caller that waits for each acknowledgement"),
     Work("fixed-rate", Kind.PACE, "--rate messages per second; measures the time to acknowledgement"),
     Work("fixed-bursts", Kind.BURSTS, "the same in one burst per millisecond, as iggy-bench sends"),
@@ -69,10 +77,14 @@ WORKLOADS = (
     Work("http-64", Kind.HTTP, "64 such callers", callers=64),
     Work("backlog", Kind.BACKLOG, "one default Go consumer reads a backlog and acknowledges each message"),
     Work("workers-8", Kind.WORKERS, "8 Go workers with a prefetch of 10 do the same", connections=8, prefetch=10),
+    Work("end-to-end", Kind.END_TO_END, "latency from a Kafka producer to a consumer, at --rate messages per second"),
+    Work("end-to-end-half", Kind.END_TO_END, "the same at half of each contestant's highest rate", half_load=True),
+    Work("perf-test", Kind.PERF_TEST, "kafka-producer-perf-test with the Java producer's default settings"),
     Work("publish-100", Kind.PUBLISH, "bulk publishing"),
     Work("consume-100", Kind.CONSUME, "bulk reading of those messages; only Andy X acknowledges them",
          reads="publish-100"),
-    Work("read-100", Kind.READ, "the same without acknowledgements, with the Go client", reads="publish-100"),
+    Work("fill-100", Kind.FILL, "bulk publishing of 4 million messages, which fit in the page cache", messages=4_000_000),
+    Work("read-100", Kind.READ, "bulk reading of those without acknowledgements, with the Go client", reads="fill-100"),
     Work("publish-1k", Kind.PUBLISH, "bulk publishing of 1 KB messages", size=1024),
     Work("consume-1k", Kind.CONSUME, "bulk reading of those messages", size=1024, reads="publish-1k"),
     Work("producers-200", Kind.FLOOD, "200 producers at full speed", connections=200),
@@ -89,6 +101,7 @@ def select(names: list[str], nodes: int, seconds: float, messages: int | None, r
     for work in WORKLOADS:
         if work.name in needed:
             limit = max(messages // (1 if work.size == 100 else 10), 1) if messages else UNLIMITED_MESSAGES
-            paced = rate if work.kind in (Kind.PACE, Kind.BURSTS) else 0
+            limit = min(limit, work.messages)
+            paced = rate if work.kind in PACED and not work.half_load else 0
             selected.append(dataclasses.replace(work, nodes=nodes, messages=limit, rate=paced).lasting(seconds))
     return selected

@@ -1,0 +1,199 @@
+// Command compare-kafka measures end-to-end latency for tools/compare, with the Kafka client franz-go. It creates a
+// topic, sends messages to it with an idempotent producer and acks=all, reads them concurrently, and prints one JSON
+// object.
+//
+// With -rate, the latency of a message counts from the time at which it was due, so a producer that falls behind
+// cannot hide its delay.
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log"
+	"math/rand"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// timeoutMargin is the time that a run may take in addition to its duration.
+	timeoutMargin = 2 * time.Minute
+	// A payload begins with the time at which it was due, in nanoseconds since the start of the measurement.
+	stampBytes = 8
+	// messagesPerTurn go to one partition before the next partition gets any.
+	messagesPerTurn = 100
+)
+
+type options struct {
+	port, partitions, replicas int
+	name                       string
+	size                       int
+	rate                       float64
+	messages                   int64
+	duration                   time.Duration
+}
+
+type result struct {
+	Messages  int64              `json:"messages"`
+	ElapsedS  float64            `json:"elapsed_s"`
+	Stored    int64              `json:"stored"`
+	LatencyMs map[string]float64 `json:"latency_ms"`
+}
+
+func main() {
+	log.SetFlags(0)
+	var o options
+	flag.IntVar(&o.port, "port", 0, "Kafka port of a node on 127.0.0.1")
+	flag.StringVar(&o.name, "name", "compare", "name of the topic, which must not exist")
+	flag.IntVar(&o.partitions, "partitions", 4, "partitions of the topic")
+	flag.IntVar(&o.replicas, "replicas", 1, "replicas of the topic")
+	flag.IntVar(&o.size, "size", 100, "payload size in bytes, at least 8")
+	flag.Float64Var(&o.rate, "rate", 0, "messages per second; 0 sends as fast as possible")
+	flag.Int64Var(&o.messages, "messages", 1_000_000, "stop after this many messages")
+	flag.DurationVar(&o.duration, "duration", 10*time.Second, "stop after this time")
+	flag.Parse()
+	if min(o.port, o.partitions, o.replicas) < 1 || o.size < stampBytes || o.rate < 0 || o.messages < 1 || o.duration <= 0 {
+		log.Fatal("usage: compare-kafka -port PORT [FLAGS]; numbers must be positive, and -size must be at least 8")
+	}
+	found, err := measure(&o)
+	if err == nil {
+		err = json.NewEncoder(os.Stdout).Encode(found)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func measure(o *options) (result, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), o.duration+timeoutMargin)
+	defer cancel()
+	seed := kgo.SeedBrokers(fmt.Sprintf("127.0.0.1:%d", o.port))
+	producer, err := kgo.NewClient(seed, kgo.DefaultProduceTopic(o.name), kgo.ProducerLinger(0),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		return result{}, err
+	}
+	defer producer.Close()
+	if err := createTopic(ctx, producer, o); err != nil {
+		return result{}, fmt.Errorf("cannot create %s: %w", o.name, err)
+	}
+	consumer, err := kgo.NewClient(seed, kgo.ConsumeTopics(o.name))
+	if err != nil {
+		return result{}, err
+	}
+	defer consumer.Close()
+	if err := prime(ctx, producer, consumer, o.partitions); err != nil {
+		return result{}, fmt.Errorf("cannot use %s: %w", o.name, err)
+	}
+
+	var sent int64
+	var latencies []time.Duration
+	group, groupCtx := errgroup.WithContext(ctx)
+	begin := time.Now()
+	group.Go(func() (err error) {
+		sent, err = produce(groupCtx, producer, o, begin)
+		return err
+	})
+	group.Go(func() (err error) {
+		latencies, err = consume(groupCtx, consumer, o.partitions, begin)
+		return err
+	})
+	if err := group.Wait(); err != nil {
+		return result{}, err
+	}
+	elapsed := time.Since(begin)
+	if sent == 0 || int64(len(latencies)) != sent {
+		return result{}, fmt.Errorf("%d messages were acknowledged, and %d were received", sent, len(latencies))
+	}
+
+	slices.Sort(latencies)
+	percentile := func(p int) float64 { return latencies[len(latencies)*p/100].Seconds() * 1000 }
+	stored, err := countStored(ctx, producer, o)
+	return result{
+		Messages: sent, ElapsedS: elapsed.Seconds(), Stored: stored - 2*int64(o.partitions), // without the markers
+		LatencyMs: map[string]float64{"p50": percentile(50), "p99": percentile(99)},
+	}, err
+}
+
+// sendMarkers sends an empty message to each partition. Markers precede and follow the measured messages.
+func sendMarkers(ctx context.Context, producer *kgo.Client, partitions int) error {
+	markers := make([]*kgo.Record, partitions)
+	for i := range markers {
+		markers[i] = &kgo.Record{Partition: int32(i), Value: []byte{}}
+	}
+	return producer.ProduceSync(ctx, markers...).FirstErr()
+}
+
+// prime returns when every partition has delivered a message, so that connecting is not measured.
+func prime(ctx context.Context, producer, consumer *kgo.Client, partitions int) error {
+	if err := sendMarkers(ctx, producer, partitions); err != nil {
+		return err
+	}
+	_, err := consume(ctx, consumer, partitions, time.Now())
+	return err
+}
+
+// produce sends the measured messages and then the markers. It returns the number of measured messages.
+func produce(ctx context.Context, producer *kgo.Client, o *options, begin time.Time) (int64, error) {
+	payload := make([]byte, o.size)
+	for i := range payload {
+		payload[i] = byte('0' + rand.Intn(64))
+	}
+	var failure atomic.Pointer[error]
+	done := func(_ *kgo.Record, err error) {
+		if err != nil {
+			first := err // escapes only on failure
+			failure.CompareAndSwap(nil, &first)
+		}
+	}
+	var sent int64
+	for ; sent < o.messages && failure.Load() == nil; sent++ {
+		now := time.Since(begin)
+		if now >= o.duration {
+			break
+		}
+		due := now
+		if o.rate > 0 {
+			due = time.Duration(float64(sent) / o.rate * float64(time.Second))
+			time.Sleep(due - now)
+		}
+		value := slices.Clone(payload)
+		binary.LittleEndian.PutUint64(value, uint64(due))
+		producer.Produce(ctx, &kgo.Record{Partition: int32(sent / messagesPerTurn % int64(o.partitions)), Value: value}, done)
+	}
+	if err := producer.Flush(ctx); err != nil {
+		return 0, err
+	}
+	if err := failure.Load(); err != nil {
+		return 0, *err
+	}
+	return sent, sendMarkers(ctx, producer, o.partitions)
+}
+
+// consume reads until each partition has delivered a marker, and returns the latencies of the other messages.
+func consume(ctx context.Context, consumer *kgo.Client, partitions int, begin time.Time) ([]time.Duration, error) {
+	var latencies []time.Duration
+	for markers := 0; markers < partitions; {
+		fetches := consumer.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, err
+		}
+		now := time.Since(begin)
+		fetches.EachRecord(func(record *kgo.Record) {
+			if len(record.Value) < stampBytes {
+				markers++
+			} else {
+				latencies = append(latencies, now-time.Duration(binary.LittleEndian.Uint64(record.Value)))
+			}
+		})
+	}
+	return latencies, nil
+}
