@@ -220,7 +220,7 @@ TEST_CASE_FIXTURE(Fixture, "a client from the future is answered in the version 
   const Received answer = connection.request<protocol::Hello>(
       [](Builder& builder) { return protocol::CreateHelloDirect(builder, 1, 1'000); });
   REQUIRE(answer.as<protocol::HelloReply>() != nullptr);
-  CHECK(answer.as<protocol::HelloReply>()->version() == 2);
+  CHECK(answer.as<protocol::HelloReply>()->version() == 3);
   connection.ping();
 }
 

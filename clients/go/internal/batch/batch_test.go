@@ -213,7 +213,7 @@ func TestDamagedBatchesAreRefused(t *testing.T) {
 		"trailing byte":  {append(bytes.Clone(good), 0), ErrBadBatch},
 		"flipped bit":    {change(len(good)-1, 'y', false), ErrBadChecksum},
 		"version":        {change(0, 2, false), ErrBadBatch},
-		"unknown flag":   {change(atFlags, 0x10, true), ErrBadBatch},
+		"unknown flag":   {change(atFlags, 0x20, true), ErrBadBatch},
 		"lost":           {change(atFlags, flagLost, true), ErrBadBatch},
 		"no records":     {change(atCount, 0, true), ErrBadBatch},
 		"body_bytes":     {change(atBodyBytes, 1, true), ErrBadBatch},
