@@ -1,5 +1,6 @@
 """What one protocol writes, the others read: Kafka clients, native clients, HTTP and andyx-cli."""
 
+import functools
 import json
 import lzma
 import os
@@ -70,6 +71,10 @@ def kafka_write(node: Node, topic: str, records: Iterable[Record], **settings: A
     producer = confluent_kafka.Producer({"bootstrap.servers": node.kafka, "linger.ms": 10_000, **settings})
     producer.list_topics(topic, PATIENCE_S)
     reports: dict[int, Any] = {}
+
+    def delivered(index: int, _error: object, message: object) -> None:
+        reports[index] = message
+
     for index, record in enumerate(records):
         producer.produce(
             topic,
@@ -77,7 +82,7 @@ def kafka_write(node: Node, topic: str, records: Iterable[Record], **settings: A
             record.key,
             headers=list(record.headers),
             timestamp=record.time_ms,
-            on_delivery=lambda _, message, index=index: reports.update({index: message}),
+            on_delivery=functools.partial(delivered, index),
         )
     assert producer.flush(PATIENCE_S) == 0
     assert [message.error() for message in reports.values() if message.error()] == []
@@ -118,7 +123,7 @@ def native_write(node: Node, topic: str, records: Iterable[Record], **options: A
 
 def native_read(node: Node, topic: str, start: int = 0) -> list[Record]:
     with node.client() as client:
-        return [record_of(message) for message in client.admin.messages(topic, 0, start)]
+        return [record_of(message) for message in client.admin.messages(topic, 0, andyx.Start.offset(start))]
 
 
 def receive(consumer: andyx.blocking.Consumer) -> andyx.Message:
