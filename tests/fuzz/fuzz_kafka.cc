@@ -57,8 +57,8 @@ void check_sealed_batch(ByteSpan produced) {
   std::vector<std::uint8_t> bytes(produced.begin(), produced.end());
   wire::store(bytes.data() + kLengthAt, static_cast<std::uint32_t>(bytes.size() - kCountedFrom));
   wire::store(bytes.data() + kCrcAt,
-              storage::extend_crc32c(0, reinterpret_cast<const char*>(bytes.data()) + kCrcFrom,
-                                     bytes.size() - kCrcFrom));
+              files::extend_crc32c(0, reinterpret_cast<const char*>(bytes.data()) + kCrcFrom,
+                                   bytes.size() - kCrcFrom));
   check_batch(bytes);
 }
 

@@ -43,7 +43,7 @@ inline std::string with_size(const std::string& bytes) {
 inline std::string one_record() {
   const std::string checked = pack(I16{0}, 0, I64{1}, I64{1}, I64{-1}, I16{-1}, -1, 1, I8{12},
                                    I8{0}, I8{0}, I8{0}, I8{1}, I8{0}, I8{0});
-  const std::uint32_t crc = storage::extend_crc32c(0, checked.data(), checked.size());
+  const std::uint32_t crc = files::extend_crc32c(0, checked.data(), checked.size());
   return pack(I64{0}) + with_size(pack(-1, I8{2}, crc) + checked);
 }
 
