@@ -12,7 +12,7 @@
 #include "server/app/held_metadata.h"
 #include "server/app/metadata_group.h"
 #include "server/base/log.h"
-#include "server/broker/authentication.h"
+#include "server/broker/node.h"
 #include "server/core/metadata/command.h"
 #include "server/core/metadata/metadata_peer.h"
 #include "server/metadata/recovered_image.h"
