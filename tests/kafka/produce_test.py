@@ -134,7 +134,7 @@ def test_an_idempotent_producer_is_deduplicated_ordered_and_fenced(node: Node, t
     assert (retry.error_code, retry.base_offset) == (0, 0)
     assert produce(node, topic, record_batch([b"gap"], sequence=4, **producer)).error_code == OUT_OF_ORDER
 
-    bumped = producer | {"producer_epoch": 1}
+    bumped: dict[str, Any] = producer | {"producer_epoch": 1}
     assert produce(node, topic, record_batch([b"d", b"e"], sequence=0, **bumped)).base_offset == 3
     fenced = produce(node, topic, record_batch([b"old"], sequence=3, **producer))
     assert fenced.error_code == errors.InvalidProducerEpochError.errno
