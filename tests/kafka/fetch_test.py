@@ -41,8 +41,17 @@ NOT_LEADER = errors.NotLeaderForPartitionError.errno
 
 @pytest.fixture(scope="module")
 def cold_node(module_servers: Servers) -> Node:
-    """A node with three event loops and a cache that is too small for the batches of these tests."""
-    return module_servers.start_node("--cores", "3", "--tail-cache-bytes", "1")
+    """A node with three event loops and a cache so small that evict() empties it."""
+    node = module_servers.start_node("--cores", "3", "--tail-cache-bytes", str(MEGABYTE))
+    node.create_topic("filler", 3)
+    return node
+
+
+def evict(node: Node) -> None:
+    """Makes the cold node read all earlier batches from its disk."""
+    if "--tail-cache-bytes" in node.options:
+        for partition in [0, 1, 2] * 2:
+            assert produce(node, "filler", record_batch([bytes(MEGABYTE // 5)]), partition).error_code == 0
 
 
 @pytest.fixture(params=["node", "cold_node"])
@@ -81,6 +90,7 @@ def test_every_version_returns_the_batch_that_holds_the_offset(any_node: Node, t
     any_node.create_topic(topic)
     for values in [b"a"], [b"b", b"c"], [b"d"]:
         produce(any_node, topic, record_batch(values))
+    evict(any_node)
     topic_id = topic_metadata(any_node, topic).topic_id
     for version in range(4, 19):
         request = fetch_request(topic_id if version >= 13 else topic, {0: 2}, isolation_level=version % 2)
@@ -112,6 +122,7 @@ def test_a_fetch_waits_for_min_bytes_from_all_partitions(any_node: Node, topic: 
     any_node.create_topic(topic, 3)
     value = b"x" * 1000
     produce(any_node, topic, record_batch([value]), 0)
+    evict(any_node)
     with any_node.connect() as connection:
         connection.socket.settimeout(PATIENCE_S / 2)
         request = fetch_request(topic, {0: 0, 1: 0, 2: 0}, min_bytes=4000, max_wait_ms=FOREVER_MS)
@@ -147,6 +158,7 @@ def test_byte_limits_hold_except_for_the_first_batch(any_node: Node, topic: str)
     batch = record_batch([b"x" * 10_000])
     for partition in [0, 1, 2] * 3:
         produce(any_node, topic, batch, partition)
+    evict(any_node)
 
     def batch_counts(offsets: dict[int, int], **limits: Any) -> list[int]:
         # A partition that has more than fits ends the wait for min_bytes.
@@ -185,6 +197,7 @@ def test_a_consumer_reads_large_native_batches_and_delayed_messages(any_node: No
         producer.send(values[0], deliver_at_us=time.time_ns() // 1000 + 3_600_000_000)
         for value in values[1:]:
             producer.send(value)
+    evict(any_node)
     assert len(values_of(fetch(any_node, topic, 1, partition_max_bytes=250_000))) == 2
 
     consumer = confluent_kafka.Consumer({"bootstrap.servers": any_node.kafka, "group.id": topic})
