@@ -23,6 +23,7 @@ from support.waiting import PATIENCE_S, wait_for
 
 PROGRAMS = Path(__file__).resolve().parents[1] / "programs"
 CLIENTS = ("confluent-kafka", "kafka-python", "franz-go", "kafka-clients", "kafkajs", "kcat")
+ERROR_LINES_SHOWN = 15
 
 
 class Record(NamedTuple):
@@ -83,7 +84,7 @@ class Process:
         with self._process:
             self._process.kill()
         if exception:
-            print(self._process.args, self.errors()[-4000:], sep="\n")
+            print(self._process.args, *self.errors().splitlines()[-ERROR_LINES_SHOWN:], sep="\n")
         self._directory.cleanup()
 
 
