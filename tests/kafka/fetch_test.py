@@ -326,3 +326,32 @@ def test_a_waiting_fetch_ends_when_the_main_moves(cluster: Cluster, topic: str) 
         assert is_waiting(connection)
         main.cli("cluster", "elect", topic, "0", "--to", str(main.id % 3 + 1))
         assert fetched(connection.receive())[0].error_code == NOT_LEADER
+
+
+def test_small_fetches_of_a_growing_topic_deliver_every_partition_in_order(cold_node: Node, topic: str) -> None:
+    partitions, count = 7, 500
+    cold_node.create_topic(topic, partitions)
+    servers = {"bootstrap.servers": cold_node.kafka}
+    limits = {"message.max.bytes": 10_000, "fetch.max.bytes": 30_000, "fetch.min.bytes": 20_000}
+    consumer = confluent_kafka.Consumer({**servers, **limits, "group.id": topic, "fetch.wait.max.ms": 10})
+    consumer.assign([confluent_kafka.TopicPartition(topic, partition, 0) for partition in range(partitions)])
+    producer = confluent_kafka.Producer({**servers, "enable.idempotence": True, "batch.size": 8000})
+    values = [b"%1000d" % number for number in range(count)]
+    for value in values:
+        for partition in range(partitions):
+            producer.produce(topic, value, partition=partition)
+    assert producer.flush(PATIENCE_S) == 0
+    messages = consumer.consume(partitions * count, PATIENCE_S)
+    consumer.close()
+    for partition in range(partitions):
+        assert [message.value() for message in messages if message.partition() == partition] == values
+
+
+def test_a_deactivated_tenant_can_neither_produce_nor_fetch(node: Node, topic: str) -> None:
+    path = f"{topic}/p/c/t"
+    node.cli("produce", path, stdin="first\n")
+    node.cli("tenant", "deactivate", topic)
+    assert produce(node, path, record_batch([b"x"])).error_code == errors.PolicyViolationError.errno
+    assert fetch(node, path).error_code == errors.TopicAuthorizationFailedError.errno
+    node.cli("tenant", "activate", topic)
+    assert values_of(fetch(node, path)) == [b"first"]

@@ -62,6 +62,13 @@ TEST_CASE("a cut record, or one of another kind, is corrupt") {
   CHECK_FALSE(decode_cursor_record(noise).has_value());
 }
 
+TEST_CASE("a record carries the start of the log, and the latest epoch decides") {
+  constexpr RecordedLogStart kStart{.epoch = 3, .offset = 70};
+  CHECK(decode_cursor_record(encode_cursor_record({}, {}, 0, {}, kStart))->log_start == kStart);
+  CHECK(decode_cursor_record(encode_cursor_record({}))->log_start == RecordedLogStart{});
+  CHECK(kStart < RecordedLogStart{.epoch = 4, .offset = 5});
+}
+
 TEST_CASE("ranges that make no sense are corrupt") {
   const auto refused = [](CursorChange change) {
     const auto record = decode_cursor_record(encode_cursor_record({&change, 1}));
