@@ -8,7 +8,7 @@ from typing import Any
 
 import andyx
 import pytest
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicCollection
+from confluent_kafka import Consumer, KafkaError, Producer, TopicCollection
 from confluent_kafka.admin import (
     AclBinding,
     AclBindingFilter,
@@ -17,6 +17,7 @@ from confluent_kafka.admin import (
     ConfigResource,
     NewTopic,
 )
+from kafka.protocol.admin import DescribeAclsRequest
 
 from support.nodes import Node
 from support.servers import Servers
@@ -40,6 +41,19 @@ def acl(user: "User", operation: str, name: str, kind: str = "topic", **parts: s
 
 def acl_filter(name: str | None = None, pattern: str = "any") -> AclBindingFilter:
     return AclBindingFilter("any", name, pattern, None, None, "any", "any")  # type: ignore[arg-type]
+
+
+def describe_all() -> DescribeAclsRequest:
+    """Returns a raw request, because librdkafka reports a failed DescribeAcls as an empty list."""
+    return DescribeAclsRequest(
+        resource_type_filter=1,
+        resource_name_filter=None,
+        pattern_type_filter=1,
+        principal_filter=None,
+        host_filter=None,
+        operation=1,
+        permission_type=1,
+    )
 
 
 class User:
@@ -132,9 +146,8 @@ def tenant(secured: Node, topic: str) -> Tenant:
 def test_acls_are_rejected_while_nothing_would_enforce_them(node: Node) -> None:
     admin = AdminClient({"bootstrap.servers": node.kafka})
     rule = AclBinding("topic", "t", "literal", "User:*", "*", "read", "deny")
-    assert codes([*admin.create_acls([rule]).values(), admin.describe_acls(acl_filter())]) == (
-        [KafkaError.SECURITY_DISABLED] * 2
-    )
+    assert codes(admin.create_acls([rule]).values()) == [KafkaError.SECURITY_DISABLED]
+    assert node.request(describe_all(), 3).error_code == KafkaError.SECURITY_DISABLED
 
 
 def test_a_namespace_separates_topics_and_acls(tenant: Tenant) -> None:
@@ -178,7 +191,8 @@ def test_grants_decide_about_topics_and_groups(tenant: Tenant) -> None:
     assert codes(reader.admin.delete_consumer_groups(["g"]).values()) == [GROUP_DENIED]
     assert codes(reader.admin.delete_topics(["orders"]).values()) == [TOPIC_DENIED]
     assert reader.create_acls(acl(reader, "read", "orders")) == [CLUSTER_DENIED]
-    assert codes([reader.admin.describe_acls(acl_filter())]) == [CLUSTER_DENIED]
+    assert tenant.owner.create_acls(acl(writer, "read", "secret")) == [0]
+    assert reader.acls() == set()
 
 
 def test_a_token_for_one_subscription_gets_only_that_group_and_no_earlier_messages(tenant: Tenant) -> None:
@@ -235,8 +249,7 @@ def test_a_delegate_can_pass_on_only_what_it_has(tenant: Tenant) -> None:
     assert tenant.owner.create_acls(*rules, acl(other, "write", "secret", permission="deny")) == [0, 0, 0]
     wanted = [acl(other, "read", "orders"), acl(delegate, "write", "orders"), acl(delegate, "read", "*")]
     assert delegate.create_acls(*wanted) == [0, CLUSTER_DENIED, CLUSTER_DENIED]
-    (rejected,) = delegate.delete_acls("secret")
-    assert isinstance(rejected, KafkaException | KafkaError)
+    assert codes(delegate.admin.delete_acls([acl_filter("secret")]).values()) == [CLUSTER_DENIED]
     assert len(tenant.owner.acls("secret")) == 1
 
 

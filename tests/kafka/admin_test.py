@@ -138,7 +138,8 @@ def test_metadata_creates_a_topic_only_if_the_client_and_the_settings_allow_it(n
     assert described(node, "no spaces", create=True).error_code == KafkaError.TOPIC_EXCEPTION
     assert described(node, "__consumer_offsets", create=True).error_code == KafkaError.UNKNOWN_TOPIC_OR_PART
 
-    node.cli("tenant", "create", topic, "--set", "default-partitions=3", "--set", "partitioner=crc32")
+    node.cli("tenant", "create", topic)
+    node.cli("tenant", "settings", topic, "--set", "default-partitions=3", "--set", "partitioner=crc32")
     assert len(described(node, f"{topic}/p/c/first", create=True).partitions) == 3
     assert setting(node, f"{topic}/p/c/first", "partitioner") == "crc32"
     node.cli("tenant", "settings", topic, "--set", "topic-auto-create=false")

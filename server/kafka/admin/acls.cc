@@ -158,7 +158,12 @@ AdminResult<> start_acl_deletion(const ExchangePtr& exchange,
       [exchange, response = std::move(response)](const std::vector<Status>& outcomes) mutable {
         auto outcome = outcomes.begin();
         for (auto& result : response.filter_results) {
-          for (auto& match : result.matching_acls) report_outcome(match, acl_outcome(*outcome++));
+          for (auto& match : result.matching_acls) {
+            const AdminResult<> deleted = acl_outcome(*outcome++);
+            report_outcome(match, deleted);
+            // confluent-kafka ignores the error of a match, and would report the ACL as deleted.
+            if (!deleted) report_outcome(result, deleted);
+          }
         }
         exchange->respond(response);
       });
