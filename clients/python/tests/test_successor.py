@@ -73,7 +73,8 @@ async def test_a_consumer_that_blocks_its_loop_notices_a_take_over(
 @coroutine
 async def test_a_proxy_does_not_renew_the_lease_of_a_silent_node(nodes: list[Node]) -> None:
     async with connect(nodes[0]) as client:
-        await client.admin.create_topic("t", replication_factor=3)
+        while len((await client.admin.cluster_status()).voters) < 3:  # noqa: ASYNC110
+            await asyncio.sleep(0.05)
         await fill(client, "t", 100)
         main = (await client.admin.describe_topic("t")).partitions[0].main
     other = nodes[main % 3]
