@@ -367,12 +367,7 @@ Result<bool> Reclaimer::copy_step(const RunRow& row, RunRow& rest) {
                          [&](const BatchKey&, const SharedBytes& bytes) {
                            if (step->bytes != 0 && step->bytes + bytes.size() > kCopyStepBytes)
                              return false;
-                           const auto header = batch::read_header(bytes.span());
-                           step->infos.push_back({.base = header->base_offset,
-                                                  .end = header->end_offset(),
-                                                  .epoch = header->main_epoch,
-                                                  .append_time_us = header->append_time_us,
-                                                  .size_bytes = header->size_bytes});
+                           step->infos.push_back(info_of(*batch::read_header(bytes.span())));
                            step->batches.push_back(bytes);
                            step->bytes += bytes.size();
                            return true;

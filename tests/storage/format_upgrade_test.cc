@@ -3,6 +3,7 @@
 
 #include <fstream>
 
+#include "tests/integration/support/wait_until.h"
 #include "tests/storage/support/open.h"
 
 namespace andyx::storage::test {
@@ -48,6 +49,21 @@ TEST_CASE("the format rises with the first write that needs it, and the index th
     CHECK(stretches->back().max_time_us == 1);
     CHECK(format_line_of(*each) == "andyx storage format 5");
   }
+}
+
+TEST_CASE("batches that the reclaimer moves keep their producer times in the index") {
+  const TempDir directory(TempDir::kMemory);
+  const ShardOptions options{.directory = directory.path(), .min_free_bytes = 1};
+  for (Offset offset = 0; offset < 12; ++offset) {  // small generations, which are merged
+    const auto shard =
+        open_or_fail({.directory = directory.path(), .min_free_bytes = 1, .reclaims_space = false});
+    REQUIRE(append(*shard, 1, offset) == ErrorCode::kOk);
+  }
+  const auto shard = open_or_fail(options);
+  REQUIRE(andyx::test::wait_until([&] { return shard->status().copied_bytes > 0; }));
+  const auto stretches = shard->producer_times(1);
+  REQUIRE(stretches);
+  CHECK(std::ranges::min(*stretches, {}, &TimedStretch::max_time_us).max_time_us == 1);
 }
 
 }  // namespace

@@ -105,13 +105,15 @@ TEST_CASE("a batch that decompresses beyond the native limit is split") {
   CHECK(text_of(one->front()) == text_of((*all)[2]));
 }
 
-TEST_CASE("the largest number of records in a Kafka batch fits into native batches") {
-  const SharedBytes stored = stored_kafka_batch(
-      KafkaMessages(limits::kMaxBatchRecords, {.key = "", .value = ""}), {.codec = Codec::kZstd});
+TEST_CASE("empty records count toward the size of a native batch") {
+  constexpr std::size_t kRecords = 100'000;
+  const SharedBytes stored = stored_kafka_batch(KafkaMessages(kRecords, {.key = "", .value = ""}),
+                                                {.codec = Codec::kZstd});
   const auto parts = batch::native_view(stored);
   REQUIRE(parts);
+  CHECK(parts->size() == 2);
   for (const SharedBytes& part : *parts) CHECK(batch::verify_batch(part.span()));
-  CHECK(batch::read_header(parts->back().span())->end_offset() == limits::kMaxBatchRecords);
+  CHECK(batch::read_header(parts->back().span())->end_offset() == kRecords);
 }
 
 TEST_CASE("a lost batch becomes a Kafka batch that covers its offsets and has no records") {
