@@ -64,22 +64,22 @@ void find_group_coordinator(Admitted<Action::kGroupDescribe> admitted, Done<Node
           });
 }
 
-void join_group(Admitted<Action::kGroupConsume> admitted, JoinRequest request,
-                Done<JoinResult> done) {
-  on_group_coordinator<JoinResult>(
+void join_group(Admitted<Action::kGroupConsume> admitted, GroupJoinRequest request,
+                Done<GroupJoinResult> done) {
+  on_group_coordinator<GroupJoinResult>(
       admitted, GroupUse::kWrite, std::move(done),
       [request = std::move(request)](GroupCoordinator& coordinator, const GroupKey& key,
-                                     Done<JoinResult> then) mutable {
+                                     Done<GroupJoinResult> then) mutable {
         coordinator.join(key, std::move(request), std::move(then));
       });
 }
 
-void sync_group(Admitted<Action::kGroupConsume> admitted, SyncRequest request,
-                Done<SyncResult> done) {
-  on_group_coordinator<SyncResult>(
+void sync_group(Admitted<Action::kGroupConsume> admitted, GroupSyncRequest request,
+                Done<GroupSyncResult> done) {
+  on_group_coordinator<GroupSyncResult>(
       admitted, GroupUse::kWrite, std::move(done),
       [request = std::move(request)](GroupCoordinator& coordinator, const GroupKey& key,
-                                     Done<SyncResult> then) mutable {
+                                     Done<GroupSyncResult> then) mutable {
         coordinator.sync(key, std::move(request), std::move(then));
       });
 }
@@ -102,7 +102,7 @@ void leave_group(Admitted<Action::kGroupConsume> admitted, std::vector<MemberIde
       });
 }
 
-void commit_group_offsets(Admitted<Action::kGroupConsume> admitted, CommitRequest request,
+void commit_group_offsets(Admitted<Action::kGroupConsume> admitted, GroupCommitRequest request,
                           Done<GroupOutcome> done) {
   ask_group_coordinator<GroupOutcome>(
       admitted, GroupUse::kWrite, std::move(done),

@@ -22,17 +22,17 @@ namespace andyx::server {
 void find_group_coordinator(Admitted<Action::kGroupDescribe> admitted, Done<NodeId> done);
 
 // These two can wait for the other members, at most for the group's rebalance timeout.
-void join_group(Admitted<Action::kGroupConsume> admitted, JoinRequest request,
-                Done<JoinResult> done);
-void sync_group(Admitted<Action::kGroupConsume> admitted, SyncRequest request,
-                Done<SyncResult> done);
+void join_group(Admitted<Action::kGroupConsume> admitted, GroupJoinRequest request,
+                Done<GroupJoinResult> done);
+void sync_group(Admitted<Action::kGroupConsume> admitted, GroupSyncRequest request,
+                Done<GroupSyncResult> done);
 
 void send_group_heartbeat(Admitted<Action::kGroupConsume> admitted, MemberIdentity member,
                           std::int32_t generation, Done<GroupError> done);
 void leave_group(Admitted<Action::kGroupConsume> admitted, std::vector<MemberIdentity> members,
                  Done<GroupOutcome> done);
 
-void commit_group_offsets(Admitted<Action::kGroupConsume> admitted, CommitRequest request,
+void commit_group_offsets(Admitted<Action::kGroupConsume> admitted, GroupCommitRequest request,
                           Done<GroupOutcome> done);
 // Returns those of the wanted offsets that exist, or all, in ascending order. The result includes
 // every commit that any node has confirmed before the call.

@@ -82,14 +82,16 @@ void GroupCoordinator::when_ready(GroupUse use, Ready ready) {
   ready(this);
 }
 
-void GroupCoordinator::join(const GroupKey& key, JoinRequest request, Done<JoinResult> done) {
+void GroupCoordinator::join(const GroupKey& key, GroupJoinRequest request,
+                            Done<GroupJoinResult> done) {
   const GroupTicket ticket{next_ticket_++};
   joins_.emplace(ticket, std::move(done));
   table_.join(key, ticket, std::move(request), now());
   flush();
 }
 
-void GroupCoordinator::sync(const GroupKey& key, SyncRequest request, Done<SyncResult> done) {
+void GroupCoordinator::sync(const GroupKey& key, GroupSyncRequest request,
+                            Done<GroupSyncResult> done) {
   const GroupTicket ticket{next_ticket_++};
   syncs_.emplace(ticket, std::move(done));
   table_.sync(key, ticket, std::move(request), now());

@@ -52,8 +52,8 @@ class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
     await(use, std::move(result), std::move(done));
     flush();
   }
-  void join(const GroupKey& key, JoinRequest request, Done<JoinResult> done);
-  void sync(const GroupKey& key, SyncRequest request, Done<SyncResult> done);
+  void join(const GroupKey& key, GroupJoinRequest request, Done<GroupJoinResult> done);
+  void sync(const GroupKey& key, GroupSyncRequest request, Done<GroupSyncResult> done);
 
   // Loads the log as soon as that is possible, and handles timeouts. Call it at every short tick.
   void tick();
@@ -98,8 +98,8 @@ class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
   GroupJournal journal_{table_};
   Phase phase_ = Phase::kWaiting;
   std::deque<Waiter> waiters_;  // until it serves
-  std::unordered_map<GroupTicket, Done<JoinResult>> joins_;
-  std::unordered_map<GroupTicket, Done<SyncResult>> syncs_;
+  std::unordered_map<GroupTicket, Done<GroupJoinResult>> joins_;
+  std::unordered_map<GroupTicket, Done<GroupSyncResult>> syncs_;
   std::uint64_t next_ticket_ = 1;
   bool write_scheduled_ = false;
   bool timers_suspended_ = false;

@@ -19,7 +19,7 @@ bool offers(const StoredMember& member, const std::string& protocol) {
 }
 
 // Moves the member's description out of the request. A protocol that is listed twice counts once.
-StoredMember take_member(JoinRequest& request) {
+StoredMember take_member(GroupJoinRequest& request) {
   const bool is_new = request.member.member_id.empty();
   StoredMember member{.member_id = is_new ? request.new_member_id : request.member.member_id,
                       .instance_id = request.member.instance_id,
@@ -118,10 +118,10 @@ void ClassicGroup::reject_waiting(Member& member, GroupError error, const Contex
   if (member.waits()) member.heard(context.now);
   if (const auto ticket = std::exchange(member.join, std::nullopt)) {
     context.results.joins.emplace_back(
-        *ticket, JoinResult{.error = error, .member_id = member.stored.member_id});
+        *ticket, GroupJoinResult{.error = error, .member_id = member.stored.member_id});
   }
   if (const auto ticket = std::exchange(member.sync, std::nullopt))
-    context.results.syncs.emplace_back(*ticket, SyncResult{.error = error});
+    context.results.syncs.emplace_back(*ticket, GroupSyncResult{.error = error});
 }
 
 GroupError ClassicGroup::check_member(const MemberIdentity& identity) const {
@@ -149,7 +149,7 @@ ClassicGroup::Member* ClassicGroup::find_joining(const MemberIdentity& identity)
   return found == members_.end() ? nullptr : &found->second;
 }
 
-GroupError ClassicGroup::check_join(const JoinRequest& request, const StoredMember& wanted,
+GroupError ClassicGroup::check_join(const GroupJoinRequest& request, const StoredMember& wanted,
                                     const Member* before, const Context& context) const {
   if (wanted.session_timeout_ms < limits::kMinSessionTimeoutMs ||
       wanted.session_timeout_ms > limits::kMaxSessionTimeoutMs)
@@ -183,13 +183,13 @@ GroupError ClassicGroup::check_join(const JoinRequest& request, const StoredMemb
   return GroupError::kNone;
 }
 
-void ClassicGroup::join(GroupTicket ticket, JoinRequest request, const Context& context) {
+void ClassicGroup::join(GroupTicket ticket, GroupJoinRequest request, const Context& context) {
   StoredMember wanted = take_member(request);
   Member* const before = find_joining(request.member);
   if (const GroupError error = check_join(request, wanted, before, context);
       error != GroupError::kNone) {
     context.results.joins.emplace_back(
-        ticket, JoinResult{.error = error, .member_id = request.member.member_id});
+        ticket, GroupJoinResult{.error = error, .member_id = request.member.member_id});
     return;
   }
   const bool has_id = !request.member.member_id.empty();
@@ -201,7 +201,8 @@ void ClassicGroup::join(GroupTicket ticket, JoinRequest request, const Context& 
         context.now.steady_ms + static_cast<std::uint64_t>(wanted.session_timeout_ms);
     member_bytes_ += kPromiseBytes + wanted.member_id.size();
     context.results.joins.emplace_back(
-        ticket, JoinResult{.error = GroupError::kMemberIdRequired, .member_id = wanted.member_id});
+        ticket,
+        GroupJoinResult{.error = GroupError::kMemberIdRequired, .member_id = wanted.member_id});
     return;
   }
   protocol_type_ = std::move(request.protocol_type);
@@ -256,7 +257,7 @@ void ClassicGroup::replace_static(GroupTicket ticket, Member& before, StoredMemb
   if (!keeps_assignment) return await_generation(ticket, member, context);
 
   member.heard(context.now);
-  JoinResult result = join_result(member);
+  GroupJoinResult result = join_result(member);
   if (result.leader == result.member_id) {
     // A stable group would ignore a new assignment. A client that cannot be told to skip it must
     // not learn that it is the leader.
@@ -349,12 +350,12 @@ std::string ClassicGroup::select_protocol() const {
   return std::ranges::max_element(votes, {}, [](const auto& each) { return each.second; })->first;
 }
 
-JoinResult ClassicGroup::join_result(const Member& member) const {
-  JoinResult result{.member_id = member.stored.member_id,
-                    .generation = generation_,
-                    .protocol_type = protocol_type_,
-                    .protocol = protocol_,
-                    .leader = leader_};
+GroupJoinResult ClassicGroup::join_result(const Member& member) const {
+  GroupJoinResult result{.member_id = member.stored.member_id,
+                         .generation = generation_,
+                         .protocol_type = protocol_type_,
+                         .protocol = protocol_,
+                         .leader = leader_};
   if (result.member_id != leader_) return result;
   for (const auto& [id, each] : members_) {
     result.members.push_back({.identity = {id, each.stored.instance_id},
@@ -363,13 +364,13 @@ JoinResult ClassicGroup::join_result(const Member& member) const {
   return result;
 }
 
-SyncResult ClassicGroup::sync_result(const Member& member) const {
+GroupSyncResult ClassicGroup::sync_result(const Member& member) const {
   return {.protocol_type = protocol_type_,
           .protocol = protocol_,
           .assignment = member.stored.assignment};
 }
 
-GroupError ClassicGroup::check_sync(const SyncRequest& request) const {
+GroupError ClassicGroup::check_sync(const GroupSyncRequest& request) const {
   const bool any_generation = injected(InjectedFault::kGroupStaleGenerationSyncs);
   if (const GroupError error =
           check_generation(request.member, any_generation ? generation_ : request.generation);
@@ -382,9 +383,9 @@ GroupError ClassicGroup::check_sync(const SyncRequest& request) const {
   return GroupError::kNone;
 }
 
-void ClassicGroup::sync(GroupTicket ticket, SyncRequest request, const Context& context) {
+void ClassicGroup::sync(GroupTicket ticket, GroupSyncRequest request, const Context& context) {
   if (const GroupError error = check_sync(request); error != GroupError::kNone) {
-    context.results.syncs.emplace_back(ticket, SyncResult{.error = error});
+    context.results.syncs.emplace_back(ticket, GroupSyncResult{.error = error});
     return;
   }
   Member& member = members_.at(request.member.member_id);
@@ -401,7 +402,7 @@ void ClassicGroup::sync(GroupTicket ticket, SyncRequest request, const Context& 
 }
 
 // Returns false, and changes nothing, if the leader's assignment is too large.
-bool ClassicGroup::assign(SyncRequest& request, const Context& context) {
+bool ClassicGroup::assign(GroupSyncRequest& request, const Context& context) {
   std::size_t bytes = 0;
   for (const auto& [id, assignment] : request.assignments) bytes += assignment.size();
   if (bytes > std::min(limits::kMaxGroupAssignmentBytes, context.room_bytes)) return false;

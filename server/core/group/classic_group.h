@@ -43,8 +43,8 @@ class ClassicGroup {
   explicit ClassicGroup(StoredGroup stored);
 
   // These add the result to `context.results`, now or in a later event.
-  void join(GroupTicket ticket, JoinRequest request, const Context& context);
-  void sync(GroupTicket ticket, SyncRequest request, const Context& context);
+  void join(GroupTicket ticket, GroupJoinRequest request, const Context& context);
+  void sync(GroupTicket ticket, GroupSyncRequest request, const Context& context);
 
   GroupError heartbeat(const MemberIdentity& identity, std::int32_t generation, GroupTime now);
   // Removes a member. An administrator specifies only the instance id of a static member.
@@ -98,9 +98,9 @@ class ClassicGroup {
 
   GroupError check_member(const MemberIdentity& identity) const;
   GroupError check_generation(const MemberIdentity& identity, std::int32_t generation) const;
-  GroupError check_join(const JoinRequest& request, const StoredMember& wanted,
+  GroupError check_join(const GroupJoinRequest& request, const StoredMember& wanted,
                         const Member* before, const Context& context) const;
-  GroupError check_sync(const SyncRequest& request) const;
+  GroupError check_sync(const GroupSyncRequest& request) const;
   Member* find_joining(const MemberIdentity& identity);
 
   void join_new(GroupTicket ticket, StoredMember wanted, const Context& context);
@@ -120,11 +120,11 @@ class ClassicGroup {
   void prepare_rebalance(const Context& context);
   void complete_join_if_ready(const Context& context);
   void complete_join(const Context& context);
-  bool assign(SyncRequest& request, const Context& context);
+  bool assign(GroupSyncRequest& request, const Context& context);
   std::uint64_t rebalance_deadline_ms(GroupTime now) const;
   std::string select_protocol() const;
-  JoinResult join_result(const Member& member) const;
-  SyncResult sync_result(const Member& member) const;
+  GroupJoinResult join_result(const Member& member) const;
+  GroupSyncResult sync_result(const Member& member) const;
 
   GroupState state_ = GroupState::kEmpty;
   std::int32_t generation_ = 0;

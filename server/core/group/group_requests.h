@@ -46,7 +46,7 @@ struct MemberIdentity {
   std::string instance_id{};  // empty unless the member is static
 };
 
-struct JoinRequest {
+struct GroupJoinRequest {
   MemberIdentity member{};      // without a member id if the client is new
   std::string new_member_id{};  // a unique id, which a new client gets
   // The client accepts kMemberIdRequired, so that a repeated request does not add it twice.
@@ -65,7 +65,7 @@ struct JoinedMember {
   std::string metadata;
 };
 
-struct JoinResult {
+struct GroupJoinResult {
   GroupError error = GroupError::kNone;
   std::string member_id{};
   std::int32_t generation = -1;
@@ -76,7 +76,7 @@ struct JoinResult {
   std::vector<JoinedMember> members{};  // only for the leader
 };
 
-struct SyncRequest {
+struct GroupSyncRequest {
   MemberIdentity member{};
   std::int32_t generation = -1;
   std::string protocol_type{};                                     // checked unless empty
@@ -84,14 +84,14 @@ struct SyncRequest {
   std::vector<std::pair<std::string, std::string>> assignments{};  // by member id, from the leader
 };
 
-struct SyncResult {
+struct GroupSyncResult {
   GroupError error = GroupError::kNone;
   std::string protocol_type{};
   std::string protocol{};
   std::string assignment{};
 };
 
-struct CommitRequest {
+struct GroupCommitRequest {
   MemberIdentity member{};
   std::int32_t generation = -1;  // negative if the client is not a member
   std::vector<CommittedOffset> offsets{};
@@ -102,8 +102,8 @@ enum class GroupTicket : std::uint64_t {};
 
 // The results of join and sync requests. Each ticket appears exactly once.
 struct GroupResults {
-  std::vector<std::pair<GroupTicket, JoinResult>> joins;
-  std::vector<std::pair<GroupTicket, SyncResult>> syncs;
+  std::vector<std::pair<GroupTicket, GroupJoinResult>> joins;
+  std::vector<std::pair<GroupTicket, GroupSyncResult>> syncs;
 };
 
 }  // namespace andyx::server

@@ -176,9 +176,10 @@ std::vector<GroupChange> GroupTable::snapshot() const {
 
 // ---- Members ----
 
-void GroupTable::join(const GroupKey& key, GroupTicket ticket, JoinRequest request, GroupTime now) {
+void GroupTable::join(const GroupKey& key, GroupTicket ticket, GroupJoinRequest request,
+                      GroupTime now) {
   if (const GroupError error = check_group_id(key.id); error != GroupError::kNone) {
-    results_.joins.emplace_back(ticket, JoinResult{.error = error});
+    results_.joins.emplace_back(ticket, GroupJoinResult{.error = error});
     return;
   }
   const bool existed = groups_.contains(key);
@@ -188,10 +189,11 @@ void GroupTable::join(const GroupKey& key, GroupTicket ticket, JoinRequest reque
   if (!existed && group->second.members.unused()) erase(group);
 }
 
-void GroupTable::sync(const GroupKey& key, GroupTicket ticket, SyncRequest request, GroupTime now) {
+void GroupTable::sync(const GroupKey& key, GroupTicket ticket, GroupSyncRequest request,
+                      GroupTime now) {
   const auto group = groups_.find(key);
   if (group == groups_.end()) {
-    results_.syncs.emplace_back(ticket, SyncResult{.error = GroupError::kUnknownMember});
+    results_.syncs.emplace_back(ticket, GroupSyncResult{.error = GroupError::kUnknownMember});
     return;
   }
   group->second.members.sync(ticket, std::move(request), context(now));
@@ -218,7 +220,7 @@ GroupOutcome GroupTable::leave(const GroupKey& key, std::span<const MemberIdenti
 
 // ---- Offsets ----
 
-GroupOutcome GroupTable::commit(const GroupKey& key, CommitRequest request, GroupTime now) {
+GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request, GroupTime now) {
   // Like Kafka, this accepts an empty group id, which old clients without a group use.
   if (key.id.size() > limits::kMaxGroupIdBytes) return {.error = GroupError::kInvalidGroupId};
   const bool existed = groups_.contains(key);

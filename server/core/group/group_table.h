@@ -55,15 +55,15 @@ class GroupTable {
   void restart_timers(GroupTime now);
 
   // ---- Members. The results of join() and sync() come from take_results().
-  void join(const GroupKey& key, GroupTicket ticket, JoinRequest request, GroupTime now);
-  void sync(const GroupKey& key, GroupTicket ticket, SyncRequest request, GroupTime now);
+  void join(const GroupKey& key, GroupTicket ticket, GroupJoinRequest request, GroupTime now);
+  void sync(const GroupKey& key, GroupTicket ticket, GroupSyncRequest request, GroupTime now);
   GroupError heartbeat(const GroupKey& key, const MemberIdentity& member, std::int32_t generation,
                        GroupTime now);
   GroupOutcome leave(const GroupKey& key, std::span<const MemberIdentity> members, GroupTime now);
 
   // ---- Offsets.
   // Creates the group if the client is not a member of one.
-  GroupOutcome commit(const GroupKey& key, CommitRequest request, GroupTime now);
+  GroupOutcome commit(const GroupKey& key, GroupCommitRequest request, GroupTime now);
   // Returns those of the wanted offsets that exist, or all offsets of the group.
   std::vector<CommittedOffset> fetch(
       const GroupKey& key, const std::optional<std::vector<TopicPartition>>& wanted) const;

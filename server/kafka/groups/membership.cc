@@ -35,7 +35,7 @@ std::string new_member_id(std::string_view instance_id, std::string_view client_
          Uuid::random().text();
 }
 
-void respond_to_join(Exchange& exchange, std::string member_id, Result<JoinResult> result) {
+void respond_to_join(Exchange& exchange, std::string member_id, Result<GroupJoinResult> result) {
   wire::JoinGroupResponse response;
   response.error_code = result ? group_error_code(result->error) : group_error_code(result.error());
   response.member_id = result ? std::move(result->member_id) : std::move(member_id);
@@ -57,7 +57,7 @@ void respond_to_join(Exchange& exchange, std::string member_id, Result<JoinResul
   exchange.respond(response);
 }
 
-void respond_to_sync(Exchange& exchange, Result<SyncResult> result) {
+void respond_to_sync(Exchange& exchange, Result<GroupSyncResult> result) {
   wire::SyncGroupResponse response;
   response.error_code = result ? group_error_code(result->error) : group_error_code(result.error());
   if (response.error_code == wire::ErrorCode::kNone) {
@@ -89,17 +89,17 @@ void respond_to_leave(Exchange& exchange, const std::vector<MemberIdentity>& mem
 }  // namespace
 
 void join_group(ExchangePtr exchange, wire::JoinGroupRequest request) {
-  JoinRequest join{.member = identity_of(request),
-                   .requires_member_id = exchange->version() >= kFirstJoinWithMemberIdRequired,
-                   .can_skip_assignment = exchange->version() >= kFirstJoinWithSkipAssignment,
-                   .client_id = std::string(exchange->client_id()),
-                   .client_host = exchange->client_host(),
-                   .session_timeout_ms = request.session_timeout_ms,
-                   .rebalance_timeout_ms = request.rebalance_timeout_ms,
-                   .protocol_type = std::string(request.protocol_type)};
+  GroupJoinRequest join{.member = identity_of(request),
+                        .requires_member_id = exchange->version() >= kFirstJoinWithMemberIdRequired,
+                        .can_skip_assignment = exchange->version() >= kFirstJoinWithSkipAssignment,
+                        .client_id = std::string(exchange->client_id()),
+                        .client_host = exchange->client_host(),
+                        .session_timeout_ms = request.session_timeout_ms,
+                        .rebalance_timeout_ms = request.rebalance_timeout_ms,
+                        .protocol_type = std::string(request.protocol_type)};
   auto admitted = admit_group<Action::kGroupConsume>(*exchange, request.group_id);
   auto done = [exchange = std::move(exchange),
-               member_id = join.member.member_id](Result<JoinResult> result) mutable {
+               member_id = join.member.member_id](Result<GroupJoinResult> result) mutable {
     respond_to_join(*exchange, std::move(member_id), std::move(result));
   };
   if (!admitted) return done(std::unexpected(admitted.error()));
@@ -116,14 +116,14 @@ void join_group(ExchangePtr exchange, wire::JoinGroupRequest request) {
 void sync_group(ExchangePtr exchange, wire::SyncGroupRequest request) {
   auto admitted = admit_group<Action::kGroupConsume>(*exchange, request.group_id);
   if (!admitted) return respond_to_sync(*exchange, std::unexpected(admitted.error()));
-  SyncRequest sync{.member = identity_of(request),
-                   .generation = request.generation_id,
-                   .protocol_type = std::string(request.protocol_type.value_or("")),
-                   .protocol = std::string(request.protocol_name.value_or(""))};
+  GroupSyncRequest sync{.member = identity_of(request),
+                        .generation = request.generation_id,
+                        .protocol_type = std::string(request.protocol_type.value_or("")),
+                        .protocol = std::string(request.protocol_name.value_or(""))};
   for (const auto& each : request.assignments)
     sync.assignments.emplace_back(each.member_id, each.assignment);
   server::sync_group(std::move(*admitted), std::move(sync),
-                     [exchange = std::move(exchange)](Result<SyncResult> result) {
+                     [exchange = std::move(exchange)](Result<GroupSyncResult> result) {
                        respond_to_sync(*exchange, std::move(result));
                      });
 }

@@ -42,9 +42,9 @@ wire::ErrorCode commit_error_code(const Error& error) {
 void offset_commit(ExchangePtr exchange, wire::OffsetCommitRequest request) {
   auto admitted = admit_group<Action::kGroupConsume>(*exchange, request.group_id);
   const bool by_id = exchange->version() >= kFirstCommitWithTopicIds;
-  CommitRequest commit{.member = {std::string(request.member_id),
-                                  std::string(request.group_instance_id.value_or(""))},
-                       .generation = request.generation_id_or_member_epoch};
+  GroupCommitRequest commit{.member = {std::string(request.member_id),
+                                       std::string(request.group_instance_id.value_or(""))},
+                            .generation = request.generation_id_or_member_epoch};
   wire::OffsetCommitResponse response;
   for (const auto& wanted : request.topics) {
     const FoundGroupTopic topic =

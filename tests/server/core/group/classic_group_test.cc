@@ -25,7 +25,7 @@ TEST_CASE("only the leader learns the members, and each member gets its own assi
 
 TEST_CASE("a new member is added only when it returns with the id that it was given") {
   TestGroup group;
-  JoinRequest request = group.request("a");
+  GroupJoinRequest request = group.request("a");
   request.requires_member_id = true;
   group.join(request);
   CHECK(group.joined.at("a").error == GroupError::kMemberIdRequired);
@@ -57,7 +57,7 @@ TEST_CASE("members that start together share the first generation") {
 
 TEST_CASE("a rejected join leaves no group behind") {
   TestGroup group;
-  JoinRequest request = group.request("a");
+  GroupJoinRequest request = group.request("a");
   GroupError expected = GroupError::kInconsistentProtocol;
   SUBCASE("no protocols") { request.protocols.clear(); }
   SUBCASE("no protocol type") { request.protocol_type.clear(); }
@@ -86,7 +86,7 @@ TEST_CASE("a rejected join leaves no group behind") {
 TEST_CASE("the group uses the common protocol with the most votes") {
   TestGroup group({.initial_delay_ms = 1});
   const auto join = [&](const std::string& id, std::vector<GroupProtocol> protocols) {
-    JoinRequest request = group.request(id);
+    GroupJoinRequest request = group.request(id);
     request.protocols = std::move(protocols);
     group.join(request);
   };
@@ -107,7 +107,7 @@ TEST_CASE("a repeated join starts a rebalance only for the leader or with new me
   CHECK(group.joined.at("b").generation == 2);
   CHECK(group.state() == GroupState::kStable);
 
-  JoinRequest request = group.request("b");
+  GroupJoinRequest request = group.request("b");
   SUBCASE("new metadata") { request.protocols[0].metadata += "owned partitions"; }
   SUBCASE("the leader") { request = group.request("a"); }
   group.join(request);
@@ -122,7 +122,7 @@ TEST_CASE("a silent member expires, but one that waits for its generation does n
   group.pass(1);
   CHECK(group.heartbeat("a") == GroupError::kUnknownMember);
 
-  JoinRequest request = group.request("c");
+  GroupJoinRequest request = group.request("c");
   request.session_timeout_ms = limits::kMinSessionTimeoutMs;
   group.join(request);
   group.pass(kRebalanceMs - 1);
@@ -171,7 +171,7 @@ TEST_CASE("a restarted static member keeps its assignment and fences its previou
 TEST_CASE("a restarted static leader does not compute an assignment") {
   TestGroup group;
   group.form("one", "two");
-  JoinRequest request = group.request("a2", "one");
+  GroupJoinRequest request = group.request("a2", "one");
   SUBCASE("it can be told so") {
     group.join(request);
     CHECK(group.joined.at("a2").skip_assignment);
@@ -189,7 +189,7 @@ TEST_CASE("a restarted static leader does not compute an assignment") {
 TEST_CASE("a static member that restarts with other topics starts a rebalance") {
   TestGroup group;
   group.form("one", "two");
-  JoinRequest request = group.request("b2", "two");
+  GroupJoinRequest request = group.request("b2", "two");
   request.protocols[0].metadata = subscription_to("payments");
   group.join(request);
   CHECK(group.state() == GroupState::kPreparingRebalance);

@@ -68,12 +68,12 @@ TEST_CASE_FIXTURE(JournalFixture, "the log stays short, and survives the loss of
 }
 
 TEST_CASE_FIXTURE(JournalFixture, "the largest group and commit fit into messages") {
-  JoinRequest request = group.request("a");
+  GroupJoinRequest request = group.request("a");
   request.protocols[0].metadata.resize(limits::kMaxGroupMemberBytes - 1'000);
   group.join(request);
   group.sync("a", {{"a", std::string(limits::kMaxGroupAssignmentBytes, 'x')}});
   REQUIRE(group.state() == GroupState::kStable);
-  CommitRequest commit{.member = {"a"}, .generation = 1};
+  GroupCommitRequest commit{.member = {"a"}, .generation = 1};
   for (std::uint32_t i = 0; i < 3'000; ++i)
     commit.offsets.push_back({.of = {1, i}, .metadata = std::string(4'096, 'm')});
   group.table.commit(group.key, std::move(commit), group.now);

@@ -97,7 +97,7 @@ TEST_CASE("the offsets of a subscribed topic cannot be deleted") {
     CHECK(topics_with_offsets(group) == std::vector{kOrders});
   }
   SUBCASE("members whose subscriptions are unknown") {
-    JoinRequest request = group.request("a");
+    GroupJoinRequest request = group.request("a");
     request.protocol_type = "connect";
     group.join(request);
     CHECK(group.table.delete_offsets(group.key, both, test_path).error == GroupError::kNotEmpty);

@@ -25,8 +25,8 @@ struct SimCoordinator {
   GroupTable table{{.initial_delay_ms = 100}};
   GroupJournal journal{table, 4'096};
   std::vector<std::string> writing;
-  std::map<GroupTicket, std::function<void(const JoinResult&)>> joins;
-  std::map<GroupTicket, std::function<void(const SyncResult&)>> syncs;
+  std::map<GroupTicket, std::function<void(const GroupJoinResult&)>> joins;
+  std::map<GroupTicket, std::function<void(const GroupSyncResult&)>> syncs;
 };
 
 struct SimClient {
@@ -185,7 +185,8 @@ class GroupSimulation {
 
   void join(SimClient& client) {
     const std::uint64_t request = client.request;
-    client.coordinator->joins[GroupTicket{request}] = [&client, request](const JoinResult& result) {
+    client.coordinator->joins[GroupTicket{request}] = [&client,
+                                                       request](const GroupJoinResult& result) {
       if (client.request == request) client.identity.member_id = result.member_id;
       if (!accept(client, request, result.error)) return;
       client.phase = SimClient::Phase::kSyncing;
@@ -203,7 +204,7 @@ class GroupSimulation {
   }
 
   void sync(SimClient& client) {
-    SyncRequest sync{.member = client.identity, .generation = client.generation};
+    GroupSyncRequest sync{.member = client.identity, .generation = client.generation};
     for (const JoinedMember& member : client.members)
       sync.assignments.emplace_back(member.identity.member_id, "");
     for (std::uint32_t i = 0; i < kSimPartitions && !client.members.empty(); ++i)
@@ -211,7 +212,7 @@ class GroupSimulation {
 
     const std::uint64_t request = client.request;
     client.coordinator->syncs[GroupTicket{request}] = [this, &client,
-                                                       request](const SyncResult& result) {
+                                                       request](const GroupSyncResult& result) {
       if (!accept(client, request, result.error)) return;
       client.phase = SimClient::Phase::kConsuming;
       client.partitions = result.assignment;

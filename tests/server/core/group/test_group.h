@@ -33,7 +33,7 @@ struct TestGroup {
   explicit TestGroup(const GroupOptions& options = {}) : table(options) {}
 
   // Returns the request of a client that gets the id `id`, or that has it if it is a member.
-  JoinRequest request(const std::string& id, const std::string& instance = "") const {
+  GroupJoinRequest request(const std::string& id, const std::string& instance = "") const {
     return {.member = {has_member(id) ? id : "", instance},
             .new_member_id = id,
             .requires_member_id = false,
@@ -44,7 +44,7 @@ struct TestGroup {
   }
 
   // The results appear in `joined` and `synced`, under the id of the member.
-  void join(JoinRequest join) {
+  void join(GroupJoinRequest join) {
     const GroupTicket ticket = ticket_for(join.new_member_id);
     joined.erase(join.new_member_id);
     table.join(key, ticket, std::move(join), now);
@@ -110,8 +110,8 @@ struct TestGroup {
   GroupTable table;
   GroupKey key{"t/p/c", "billing"};
   GroupTime now{.steady_ms = 1, .wall_us = 1'700'000'000'000'000};
-  std::map<std::string, JoinResult> joined;
-  std::map<std::string, SyncResult> synced;
+  std::map<std::string, GroupJoinResult> joined;
+  std::map<std::string, GroupSyncResult> synced;
 
  private:
   GroupTicket ticket_for(const std::string& id) {
