@@ -75,19 +75,22 @@ async def test_a_proxy_does_not_renew_the_lease_of_a_silent_node(nodes: list[Nod
     async with connect(nodes[0]) as client:
         while len((await client.admin.cluster_status()).voters) < 3:  # noqa: ASYNC110
             await asyncio.sleep(0.05)
-        await fill(client, "t", 100)
-        main = (await client.admin.describe_topic("t")).partitions[0].main
-    other = nodes[main % 3]
-    async with connect(other, front_door=True) as proxied, connect(other) as direct:
-        consumer = await proxied.subscribe("t", "s", start="earliest")
+        mains = {}
+        for topic in "abc":
+            await fill(client, topic, 100)
+            mains[(await client.admin.describe_topic(topic)).partitions[0].main] = topic
+    main, topic = max(mains.items())
+    assert main != 1  # node 1 is the proxy, and goes on responding to pings
+    async with connect(nodes[0], front_door=True) as proxied, connect(nodes[0]) as direct:
+        consumer = await proxied.subscribe(topic, "s", start="earliest")
         first = await consumer.receive()
         nodes[main - 1].process.send_signal(signal.SIGSTOP)
-        successor = await attach_successor(direct)
+        successor = await attach_successor(direct, topic)
         assert (await successor.receive()).offset == 0
         assert await offsets_handed_out(consumer, first) == []
 
 
-async def attach_successor(client: andyx.Client) -> andyx.Consumer:
+async def attach_successor(client: andyx.Client, topic: str) -> andyx.Consumer:
     while True:
         with contextlib.suppress(andyx.Unavailable):
-            return await client.subscribe("t", "s", take_over=True)
+            return await client.subscribe(topic, "s", take_over=True)
