@@ -46,7 +46,7 @@ func TestTheProducerFollowsThePartitionerOfItsTopic(t *testing.T) {
 	client := connect(t, andyx.ClientOptions{})
 	for partitioner, want := range map[string]uint32{"murmur2": 0, "crc32": 5} {
 		topic := newTopic(t, client, 7)
-		must(client.Admin().Scopes().SetSettings(within(t, patience), topic, []andyx.Setting{{Key: "partitioner", Value: partitioner}}))(t)
+		must(client.Admin().Scopes().SetSettings(within(t, patience), "default/default/default/"+topic, []andyx.Setting{{Key: "partitioner", Value: partitioner}}))(t)
 		producer := openProducer(t, client, andyx.ProducerOptions{Topic: topic})
 		if got := must(producer.SendAndWait(within(t, patience), andyx.OutMessage{Key: []byte("ab")}))(t); got.Partition != want {
 			t.Errorf("%s: got partition %d, want %d", partitioner, got.Partition, want)

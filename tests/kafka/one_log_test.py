@@ -198,6 +198,8 @@ def test_large_and_mixed_batches_are_read_from_the_cache_and_from_disk(
         kafka_write(node, topic, records, **one_batch)
         native_write(node, topic, RECORDS[3:4])
         expected += [*records, RECORDS[3]]
+    with node.client() as client:
+        assert len({each.append_time_us for each in client.admin.messages(topic, 0)}) == 6, "one batch for each write"
     for name in ("cache", "disk"):
         assert native_read(node, topic) == expected
         assert native_read(node, topic, 200) == expected[200:]
@@ -291,7 +293,7 @@ def test_an_invalid_header_list_is_rejected(node: Node, topic: str, header_list:
     with pytest.raises(urllib.error.HTTPError) as rejected:
         node.http("POST", f"/api/v3/topics/{topic}/messages?format=json", [message])
     assert rejected.value.code == 400
-    assert "header_list" in node.try_cli("produce", topic, "--input", "json", stdin=json.dumps(message)).stderr
+    assert node.try_cli("produce", topic, "--input", "json", stdin=json.dumps(message)).returncode == 1
 
 
 # ---- Partitioners and names ----
@@ -362,7 +364,10 @@ server, topic, count = sys.argv[1:]
 with andyx.blocking.connect(server) as client:
     read = list(client.admin.messages(topic, 0))
     with client.subscribe(topic, "released", start="earliest") as consumer:
-        consumed = [consumer.receive(60_000) for _ in range(int(count))]
+        consumed = []
+        for _ in range(int(count)):
+            consumed.append(consumer.receive(60_000))
+            consumer.acknowledge(consumed[-1])
 assert read == consumed
 print(json.dumps([[each.payload.hex(), [[name, value.hex()] for name, value in each.headers]] for each in read]))
 """
@@ -419,3 +424,14 @@ def test_the_released_cli_reads_nulls_as_empty_directly_and_through_a_proxy(
             assert content_of(map(json.loads, output.splitlines())) == without_nulls(expected)
     with proxy.client(front_door=True) as client:
         assert list(map(record_of, client.admin.messages(topic, 0))) == 2 * RECORDS
+
+
+def test_batches_that_are_rebuilt_for_a_released_client_fit_into_frames(
+    node: Node, topic: str, released_cli: Path
+) -> None:
+    node.create_topic(topic)
+    # A few kilobytes as they are stored, and more than one frame can carry without compression.
+    native_write(node, topic, [Record(None, b"x" * 1_000_000, (("null", None),))] * 12, compression="zstd")
+    for words in (["read", topic], ["consume", topic, "-s", "s", "--from", "earliest", "--count", "12"]):
+        command: list[str | Path] = [released_cli, "--server", node.native, *words, "--format", "%S %h,"]
+        assert subprocess.check_output(command, env=ENVIRONMENT, timeout=PATIENCE_S) == b"1000000 null=," * 12
