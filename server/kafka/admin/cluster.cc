@@ -37,8 +37,9 @@ bool is_announced(const CoreLoop& loop) {
 Error not_announced(const Image& image) {
   if (image.feature_level >= FeatureLevel::kSafeDefaults)
     return {ErrorCode::kNoController, "this node's Kafka listeners are not in the metadata yet"};
-  return {ErrorCode::kUnsupportedVersion,
-          "Kafka clients are served only after all nodes run version 0.3.0 or later"};
+  return {.code = ErrorCode::kUnsupportedVersion,
+          .message = "Kafka clients are served only after all nodes run version 0.3.0 or later",
+          .specific_remedy = "Upgrade all nodes, and start or remove those that are offline."};
 }
 
 void await_announcement(const ExchangePtr& exchange, std::uint64_t until_ms,
