@@ -109,6 +109,7 @@ def test_every_advertised_version_of_every_request_is_answered(node: Node) -> No
             kind = classes[api.api_key]
             for version in range(max(api.min_version, 3 * (kind is ProduceRequest)), api.max_version + 1):
                 if version <= kind.max_version:
+                    print(kind.__name__, version)
                     connection.request(kind(acks=1) if kind is ProduceRequest else kind(), version)
 
 
@@ -211,6 +212,29 @@ def test_a_request_may_be_larger_than_a_native_frame(node: Node, topic: str) -> 
     node.create_topic(topic, 12)
     response = node.request(produce(topic, bytes(1_000_000), partitions=12), 9)
     assert [each.error_code for each in response.responses[0].partition_responses] == [0] * 12
+
+
+def test_large_requests_take_turns_if_memory_is_short(start_node: Callable[..., Node]) -> None:
+    node = start_node("--memory-limit", "128MB")
+    node.create_topic("t", 4)
+    node.create_topic("empty")
+    with node.connect() as waiting, ThreadPoolExecutor(13) as threads:
+        large = waiting.encode(produce("t", bytes(2_000_000), partitions=4), 3)
+        # This request is stuck behind a long poll, and must not keep the others from being received.
+        waiting.send(fetch("empty", wait_ms=60_000), 11)
+        threads.submit(waiting.socket.sendall, large)
+
+        def send_two(_: int) -> None:
+            with node.connect() as connection:
+                connection.socket.sendall(large * 2)
+                connection.receive_frame()
+                connection.receive_frame()
+
+        list(threads.map(send_two, range(12)))
+        assert [each["committed_offset"] for each in node.partitions("t")] == [24] * 4
+        stored(node.request(produce("empty", b"x"), 9))
+        waiting.receive()
+        waiting.receive_frame()
 
 
 def test_a_client_that_does_not_read_is_not_served_further(node: Node, topic: str) -> None:

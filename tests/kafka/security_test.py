@@ -20,8 +20,8 @@ from kafka.protocol.metadata import ApiVersionsRequest, MetadataRequest
 from kafka.protocol.producer import ProduceRequest
 from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 
-from support.nodes import Node, free_address
-from support.packages import SERVER
+from support.nodes import ENVIRONMENT, Node, free_address
+from support.packages import SERVER, program
 from support.raw import Connection, record_batch
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
@@ -220,6 +220,24 @@ def test_other_mechanisms_are_rejected_with_the_list(mechanism: str, secure: Nod
         assert response.error_code == UNSUPPORTED_SASL_MECHANISM
         assert set(response.mechanisms) == {*PASSWORD_MECHANISMS, "OAUTHBEARER"}
         assert connection.is_closed_by_server()
+
+
+def test_a_secret_is_not_requested_from_another_machine_without_tls(tmp_path: Path) -> None:
+    if subprocess.run(["unshare", "-rn", "ip", "link", "set", "lo", "up"], check=False).returncode != 0:
+        pytest.skip("network namespaces are not available")
+    # In this network namespace, the client has an address that is not a loopback address.
+    script = """
+        ip link set lo up; ip address add 192.0.2.1/32 dev lo
+        "$0" --dev --require-auth --kafka-listen 192.0.2.1:9092 >log 2>&1 &
+        until grep -qs "ready on" log; do sleep 0.05; kill -0 $! || exit; done
+        "$1" -b 192.0.2.1:9092 -L -d security -m 30 -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN \\
+            -X sasl.username=alice -X sasl.password=secret 2>client & client=$!
+        until grep -qs "supported mechanisms" client; do sleep 0.05; kill -0 $client || break; done
+        kill -9 $client; kill $(jobs -p); wait
+    """
+    command: list[str | Path] = ["unshare", "-rn", "bash", "-c", script, SERVER, program("kcat")]
+    subprocess.run(command, cwd=tmp_path, env=ENVIRONMENT, check=True)
+    assert "supported mechanisms: SCRAM-SHA-256,SCRAM-SHA-512 " in (tmp_path / "client").read_text()
 
 
 def test_sasl_requests_out_of_order_are_rejected(secure: Node, node: Node) -> None:

@@ -164,7 +164,9 @@ void KafkaConnection::start_next() {
   }
   if (!readable) {
     return pending->close(
-        {ErrorCode::kBadFrame, "the request header is malformed: " + readable.error().message});
+        {.code = ErrorCode::kBadFrame,
+         .message = "the request header is malformed: " + readable.error().message,
+         .specific_remedy = kMalformedRemedy});
   }
   if (api == nullptr) {
     return pending->close(

@@ -121,8 +121,10 @@ Status start_request(const ServedApi& api, const PendingRequestPtr& pending, wir
   if (version >= api.first_version && version <= api.last_version) {
     Status started = api.start(pending, reader);
     if (started) return started;
-    return fail(ErrorCode::kBadFrame, fmt::format("the {} request of version {} is malformed: {}",
-                                                  api.api.name, version, started.error().message));
+    return fail(ErrorCode::kBadFrame,
+                fmt::format("the {} request of version {} is malformed: {}", api.api.name, version,
+                            started.error().message),
+                kMalformedRemedy);
   }
   if (api.api.key != wire::ApiVersionsRequest::kApi.key) {
     return fail(ErrorCode::kUnsupportedVersion,

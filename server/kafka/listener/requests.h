@@ -31,6 +31,9 @@ struct ServedApi {
   }
 };
 
+inline constexpr const char* kMalformedRemedy =
+    "Check that the client uses the Kafka protocol and that no proxy alters the traffic.";
+
 // Returns null if the API is not served.
 const ServedApi* find_api(std::int16_t key);
 
