@@ -70,7 +70,7 @@ def test_api_versions_offers_what_old_clients_look_for(node: Node) -> None:
     # librdkafka turns off compression, groups or SASL unless these start at 0.
     assert [ranges[key].min_version for key in (PRODUCE, 10, 11, SASL_HANDSHAKE)] == [0, 0, 0, 0]
     # Transactions, the consumer group protocol and share groups.
-    assert not ranges.keys() & {24, 25, 26, 28, 68, 76}
+    assert not ranges.keys() & {24, 25, 26, 28, 69, 76}
 
 
 def test_api_versions_of_a_future_version_is_answered_in_version_0(node: Node) -> None:

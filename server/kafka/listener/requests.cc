@@ -20,6 +20,16 @@ namespace {
 
 void api_versions(const PendingRequestPtr& pending, const wire::ApiVersionsRequest& request);
 
+// Kafka responds like this if the protocol is disabled. If the API were not advertised at all,
+// librdkafka would retry forever without reporting an error.
+void reject_consumer_protocol(const PendingRequestPtr& pending,
+                              const wire::ConsumerGroupHeartbeatRequest&) {
+  wire::ConsumerGroupHeartbeatResponse response;
+  response.error_code = wire::ErrorCode::kUnsupportedVersion;
+  response.error_message = "This server supports only group.protocol=classic.";
+  pending->respond(response);
+}
+
 // Only its type is used.
 template <typename Pointer, typename Request>
 Request request_of(void (*handler)(Pointer, Request));
@@ -75,6 +85,7 @@ constexpr auto kServedApis = std::to_array<ServedApi>({
     serve<offset_delete>(0, 0),
     serve<describe_cluster>(0, 2),
     serve<describe_producers>(0, 0),
+    serve<reject_consumer_protocol>(0, 1),
 });
 static_assert(std::ranges::all_of(kServedApis, [](const ServedApi& served) {
   return served.last_version <= served.api.last_version;

@@ -87,6 +87,9 @@ def guarded(condition: str, statement: str) -> str:
 def transfer(field: Field, stream: str) -> str:
     """Returns the statement that reads or writes a field. Reader and Writer have the same methods."""
     arguments = f"value.{field.name}"
+    if field.is_struct and not field.is_array and field.nullable is not None:
+        # A byte says whether the struct follows. Only responses have such fields.
+        return f"out.fixed<std::int8_t>({arguments} ? 1 : -1); if ({arguments}) transfer(out, *{arguments});"
     if field.nullable is not None and is_optional(field):
         arguments += f", {version_test(field.nullable, field.versions, stream) or 'true'}"
     if field.is_struct:
