@@ -25,7 +25,7 @@ def check_contents(packages: Packages, work: pathlib.Path) -> None:
     explained = set(re.findall(r"(?m)^# .*\n#?([\w-]+) = ", configuration.read_text()))
     expect(options == explained, f"server.toml and --help differ in these options: {options ^ explained}")
     # The file shows the true defaults if enabling every line that has no placeholder changes nothing.
-    enabled = write(work / "all.toml", re.sub(r'(?m)^#(?=[\w-]+ = (?!"[A-Z]))', "", configuration.read_text()))
+    enabled = write(work / "all.toml", re.sub(r'(?m)^#(?=[\w-]+ = (?!"\[?[A-Z]))', "", configuration.read_text()))
     effective = [run(server, "--config", file, "--print-config", with_stderr=True) for file in (configuration, enabled)]
     expect(effective[0] == effective[1], f"server.toml does not show the defaults:\n{effective[1]}")
 
