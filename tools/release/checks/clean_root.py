@@ -29,6 +29,8 @@ def as_older_version(package: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
     run("dpkg-deb", "--raw-extract", package, tree)
     control = tree / "DEBIAN/control"
     write(control, control.read_text().replace(f"Version: {version()}\n", f"Version: {version()}~older\n"))
+    for unit in tree.glob(f"**/{SERVICE}.service"):
+        write(unit, unit.read_text().replace("Description=", "Description=Older "))
     run("dpkg-deb", "-Znone", "--build", tree, work / package.name)
     return work / package.name
 
@@ -105,6 +107,7 @@ def use_packages(inside: list[Argument], root: pathlib.Path, upgrades: list[str]
     edited = write(configuration, configuration.read_text() + "default-partitions = 2\n").read_text()
     run(*inside, "dpkg", "--install", *upgrades)
     expect(show("MainPID") == pid, "the upgrade restarted the server")
+    expect("Older" not in show("Description"), "systemd still uses the unit of the older package")
     expect(configuration.read_text() == edited, "the upgrade replaced the configuration")
     systemctl("restart")
     print("after an upgrade and a restart:", consume_all(cli, "upgraded"))
