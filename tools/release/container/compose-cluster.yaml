@@ -7,13 +7,14 @@
 #
 #   andyx-cli --front-door --server 127.0.0.1:6540,127.0.0.1:6541,127.0.0.1:6542 cluster status
 #
-# Kafka clients connect to localhost:9092 from the host, and to node1:19092 from other containers.
+# Kafka clients connect to 127.0.0.1:9092 from the host, and to node1:19092 from other containers.
 name: andyx-cluster
 
 x-node: &node
   image: localhost/andyx:0.3.0
   pull_policy: never
   restart: unless-stopped
+  stop_grace_period: 1m
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -28,17 +29,17 @@ x-node: &node
 services:
   node1:
     <<: *node
-    command: [--node-id=1, "--advertise=node1:6540", "--kafka-advertise=host=localhost:9092"]
+    command: [--node-id=1, "--advertise=node1:6540", "--kafka-advertise=host=127.0.0.1:9092"]
     ports: ["127.0.0.1:6540:6540", "127.0.0.1:8540:8540", "127.0.0.1:9092:9092"]
     volumes: ["node1:/var/lib/andyx"]
   node2:
     <<: *node
-    command: [--node-id=2, "--advertise=node2:6540", "--kafka-advertise=host=localhost:9093"]
+    command: [--node-id=2, "--advertise=node2:6540", "--kafka-advertise=host=127.0.0.1:9093"]
     ports: ["127.0.0.1:6541:6540", "127.0.0.1:8541:8540", "127.0.0.1:9093:9092"]
     volumes: ["node2:/var/lib/andyx"]
   node3:
     <<: *node
-    command: [--node-id=3, "--advertise=node3:6540", "--kafka-advertise=host=localhost:9094"]
+    command: [--node-id=3, "--advertise=node3:6540", "--kafka-advertise=host=127.0.0.1:9094"]
     ports: ["127.0.0.1:6542:6540", "127.0.0.1:8542:8540", "127.0.0.1:9094:9092"]
     volumes: ["node3:/var/lib/andyx"]
 
