@@ -66,10 +66,21 @@ std::string find_cli_archive() {
   skip(path + " is missing");
 }
 
+// Removes the member that 0.3.0 added for repeated headers. Everything else must be as released.
+std::string without_header_lists(const std::string& text) {
+  std::string kept;
+  for (std::string line : split_lines(text)) {
+    if (const auto at = line.find(R"(,"header_list":[)"); at != std::string::npos)
+      line.erase(at, line.find(R"(,"payload)", at) - at);
+    kept += line + '\n';
+  }
+  return kept;
+}
+
 void check_messages(const Released& released, const ServerProcess& server) {
   const Cli cli(server);
   const auto read = [&](const std::string& topic) {
-    return Released::sorted(cli.ok({"read", topic, "--print", "json"}));
+    return Released::sorted(without_header_lists(cli.ok({"read", topic, "--print", "json"})));
   };
   CHECK(read("shop/orders/web/placed") == released.expected("all"));
   for (const char* topic : {"plain", "jobs", "jobs.dead"})
