@@ -57,6 +57,13 @@ serviceMonitor:
   # With auth.required, a Secret whose key token holds a token with the monitor permission. This needs TLS.
   tokenSecretName: ""
 
+# The user and group of the server, and the group of its volume. On OpenShift, which assigns these ids
+# and rejects pods that choose their own, set this to null.
+userId: 65532
+
+# Whether the nodes listen on IPv6 as well as IPv4. This is required if the pods' primary addresses are IPv6.
+ipv6: false
+
 clusterDomain: cluster.local
 nodeSelector: {}
 tolerations: []

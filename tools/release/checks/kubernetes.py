@@ -44,6 +44,9 @@ def check_templates(packages: Packages, work: pathlib.Path) -> None:
     expect(endpoint["scheme"] == "https", "the ServiceMonitor would send its token without TLS")
     single = render(packages, [*MINIMAL, "--set=replicas=1"])["ConfigMap"]["data"]["server.toml"]
     expect("join" not in single, "a single node with a join list would wait for ever")
+    pod = render(packages, [*MINIMAL, "--set=userId=null,ipv6=true"])["StatefulSet"]["spec"]["template"]["spec"]
+    expect(not {"runAsUser", "runAsGroup", "fsGroup"} & set(pod["securityContext"]), "OpenShift would reject the pod")
+    expect("--http-listen=[::]:8540" in pod["containers"][0]["args"], "probes would fail in an IPv6 cluster")
     for mistake in ("image.repository=", "auth.required=true", "options.node-id=1", "replicas=0", "replica=3"):
         expect(not succeeds(helm, "template", chart, *MINIMAL, f"--set={mistake}"), f"the chart accepts {mistake}")
 

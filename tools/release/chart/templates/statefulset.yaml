@@ -35,9 +35,11 @@ spec:
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
+        {{- with .Values.userId }}
+        runAsUser: {{ int64 . }}
+        runAsGroup: {{ int64 . }}
+        fsGroup: {{ int64 . }}
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       {{- if eq .Values.spread.hosts "DoNotSchedule" }}
@@ -79,6 +81,11 @@ spec:
             - --data-dir=/var/lib/andyx/data
             - --node-id=$(POD_INDEX)
             - --advertise=$(POD_NAME).{{ include "andyx.nodeDomain" . }}:6540
+            {{- if .Values.ipv6 }}
+            - --listen=[::]:6540
+            - --http-listen=[::]:8540
+            - --kafka-listen=[::]:9092
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
