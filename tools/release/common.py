@@ -90,10 +90,10 @@ def copy(source: Argument, target: pathlib.Path) -> pathlib.Path:
 def write_tar(
     target: pathlib.Path, folder: pathlib.Path, name: str, gzip_level: int | None, owners: dict[str, int] | None = None
 ) -> pathlib.Path:
-    """Archives `folder` as `name`. Files belong to root, unless `owners` has a user id for their path."""
+    """Archives `folder` as `name`. Files belong to root:root, unless `owners` has a user id for their path."""
 
     def normalize(entry: tarfile.TarInfo) -> tarfile.TarInfo:
-        entry.uid = entry.gid = (owners or {}).get(entry.name, 0)
+        entry.uid, entry.gid = (owners or {}).get(entry.name, 0), 0
         entry.uname = entry.gname = ""
         entry.mtime = source_date()
         return entry

@@ -77,7 +77,8 @@ def write_root(stage: Stage, root: pathlib.Path) -> None:
     )
     write(root / "etc/group", f"root:x:0:\nandyx:x:{USER_ID}:\n")
     write(root / "etc/nsswitch.conf", "hosts: files dns\n")
-    for name, mode in (("var/lib/andyx", 0o700), ("tmp", 0o1777)):
+    # OpenShift and `docker run --user UID` run the server as an arbitrary user in group 0.
+    for name, mode in (("var/lib/andyx", 0o770), ("tmp", 0o1777)):
         (root / name).mkdir()
         (root / name).chmod(mode)
 

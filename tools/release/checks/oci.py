@@ -57,6 +57,8 @@ def check_single_node(packages: Packages, work: pathlib.Path) -> None:
     with Runtime(packages["image"][0], work) as runtime:
         programs = sorted(path.name for path in runtime.root.glob("**/*bin/*"))
         expect(programs == ["andyx-cli", "andyx-server"], f"the image has unexpected programs: {programs}")
+        data = (runtime.root / "var/lib/andyx").stat()
+        expect((data.st_gid, data.st_mode & 0o777) == (0, 0o770), "an arbitrary user in group 0 could not store data")
         (node,) = start_services(runtime, "compose.yaml")
         round_trip(host_cli(runtime, [node]))
         try_kafka(runtime, [node], "andyx")
