@@ -150,3 +150,5 @@ def check_wheel(packages: Packages, work: pathlib.Path) -> None:
     write(work / "test_orders.py", clients.first_example("tools/release/wheel/README.md", "python") + FIXTURE_TESTS)
     print("pytest:", run(sys.executable, "-m", "pytest", "--quiet", cwd=work, env=environment).splitlines()[-1])
     expect(not any(temporary.glob("andyx*")), "the fixtures left data behind")
+    run(sys.executable, "-c", "import andyx_server, os; server = andyx_server.Server(); os._exit(0)", env=environment)
+    wait_until(lambda: not any(temporary.glob("*/*/FORMAT")), "the server of a killed test deletes its data")

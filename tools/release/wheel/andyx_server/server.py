@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import pathlib
 import re
@@ -14,6 +15,9 @@ from .programs import program
 
 _ANY_PORTS = ("--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", "--kafka-listen=127.0.0.1:0")
 _STOP_TIMEOUT_S = 10
+# Stops the server if Python ends without running its finalizers, for example after a signal or a test
+# timeout. Only Python holds the other end of the standard input, so the read returns when Python ends.
+_GUARD_SCRIPT = 'read -r line; kill "$1"'
 
 
 class ServerError(Exception):
@@ -45,8 +49,18 @@ class Server:
                 stdout=log,
                 stderr=log,
             )
-        self._finalizer = weakref.finalize(self, _stop, self._process, directory)
+        cleanup = contextlib.ExitStack()
+        cleanup.callback(_stop, self._process, directory)
+        self._finalizer = weakref.finalize(self, cleanup.close)
         try:
+            guard = subprocess.Popen(
+                ["/bin/sh", "-c", _GUARD_SCRIPT, "andyx-server-guard", str(self._process.pid)],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+            )
+            cleanup.enter_context(guard)
+            cleanup.callback(guard.kill)
             self.address = self._wait_until_ready(timeout)
         except BaseException:
             self.stop()
@@ -60,7 +74,7 @@ class Server:
         return self._log.read_text(errors="replace")
 
     def stop(self) -> None:
-        """Stops the server and deletes its data. This also happens when Python exits."""
+        """Stops the server and deletes its data. This also happens when Python exits or is killed."""
         self._finalizer()
 
     def __enter__(self) -> Server:
