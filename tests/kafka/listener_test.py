@@ -28,6 +28,7 @@ from support.waiting import PATIENCE_S, wait_for
 UNSUPPORTED_VERSION = 35
 REBOOTSTRAP_REQUIRED = 129
 PRODUCE, METADATA, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE = 0, 3, 17, 18, 36
+CONSUMER_GROUP_HEARTBEAT = 68
 
 
 def frame(key: int, version: int, body: bytes = b"") -> bytes:
@@ -69,7 +70,7 @@ def test_api_versions_offers_what_old_clients_look_for(node: Node) -> None:
     ranges = {each.api_key: each for each in node.request(ApiVersionsRequest(), 0).api_keys}
     # librdkafka turns off compression, groups or SASL unless these start at 0.
     assert [ranges[key].min_version for key in (PRODUCE, 10, 11, SASL_HANDSHAKE)] == [0, 0, 0, 0]
-    # Transactions, the consumer group protocol and share groups.
+    # Transactions, ConsumerGroupDescribe and share groups.
     assert not ranges.keys() & {24, 25, 26, 28, 69, 76}
 
 
@@ -104,7 +105,8 @@ def test_every_advertised_version_of_every_request_is_answered(node: Node) -> No
     }
     with node.connect() as connection:
         for api in connection.request(ApiVersionsRequest(), 0).api_keys:
-            if api.api_key in (SASL_HANDSHAKE, SASL_AUTHENTICATE):
+            # security_test.py and unsupported_test.py cover these.
+            if api.api_key in (SASL_HANDSHAKE, SASL_AUTHENTICATE, CONSUMER_GROUP_HEARTBEAT):
                 continue
             kind = classes[api.api_key]
             for version in range(max(api.min_version, 3 * (kind is ProduceRequest)), api.max_version + 1):
