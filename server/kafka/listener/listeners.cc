@@ -4,6 +4,7 @@
 
 #include <array>
 #include <climits>
+#include <cstdlib>
 #include <string>
 #include <utility>
 
@@ -17,6 +18,9 @@ namespace {
 std::string advertised_host(const net::Address& listen, const net::Address& node_address) {
   if (!is_wildcard_host(listen.host)) return listen.host;
   if (!is_wildcard_host(node_address.host)) return node_address.host;
+  // The image sets this conventional variable. A container's host name does not resolve on the
+  // host, where clients connect through a mapped port.
+  if (std::getenv("container") != nullptr) return "127.0.0.1";
   std::array<char, HOST_NAME_MAX + 1> name{};
   return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "localhost";
 }
