@@ -8,7 +8,7 @@ from confluent_kafka import Consumer, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kafka.protocol.consumer import OffsetFetchRequest
 
-from support.groups import NOT_COORDINATOR, RETRIABLE, Member, commit, committed, coordinator_of
+from support.groups import GROUP_TOPIC, NOT_COORDINATOR, RETRIABLE, Member, commit, committed, coordinator_of
 from support.nodes import Cluster, Node
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
@@ -95,6 +95,24 @@ def test_a_deposed_coordinator_does_not_return_old_offsets(cluster: Cluster, top
         finally:
             deposed.process.send_signal(signal.SIGCONT)
         assert connection.receive().error_code in RETRIABLE
+
+
+def test_a_replica_that_missed_a_trimmed_log_can_become_coordinator(cluster: Cluster, topic: str, group: str) -> None:
+    cluster.create_topic(topic, 64)
+    wait_until_replicated(coordinator_of(cluster, group))
+    coordinator = coordinator_of(cluster, group)
+    absent = next(node for node in cluster if node is not coordinator)
+    absent.kill()
+    wait_for(lambda: commit(coordinator, group, topic, {0: 1}) == [0], "a commit without the absent replica")
+    # These 5 MB are enough for several snapshots.
+    for offset in range(20):
+        assert not any(commit(coordinator, group, topic, dict.fromkeys(range(1, 64), offset), "m" * 4_096))
+    cluster.start()
+    wait_until_replicated(absent)
+    for partition in range(16):
+        absent.cli("cluster", "elect", GROUP_TOPIC, str(partition), "--to", str(absent.id))
+    expected = {(topic, index): 19 for index in range(64)} | {(topic, 0): 1}
+    assert committed(coordinator_of(cluster, group), group) == expected
 
 
 def test_groups_follow_a_cluster_that_grows_and_shrinks(servers: Servers) -> None:

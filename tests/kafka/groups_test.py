@@ -15,6 +15,7 @@ from kafka.protocol.metadata import FindCoordinatorRequest, MetadataRequest
 from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 
 from support.groups import (
+    GROUP_TOPIC,
     MEMBER_ID_REQUIRED,
     Member,
     commit,
@@ -33,7 +34,6 @@ INVALID_GROUP_ID, UNKNOWN_MEMBER_ID, INVALID_SESSION_TIMEOUT = 24, 25, 26
 TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED = 29, 30, 31
 INVALID_REQUEST, NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND, FENCED_INSTANCE_ID = 42, 68, 69, 82
 GROUP_SUBSCRIBED_TO_TOPIC = 86
-GROUP_TOPIC = ".system/kafka/internal/groups"
 
 
 def consumer_of(node: Node, topic: str, group: str, revoked: list[int], **settings: str) -> Consumer:

@@ -18,6 +18,7 @@ from support.waiting import wait_for
 REQUEST_TIMED_OUT, LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR = 7, 14, 15, 16
 RETRIABLE = (REQUEST_TIMED_OUT, LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR)
 MEMBER_ID_REQUIRED = 79
+GROUP_TOPIC = ".system/kafka/internal/groups"
 
 
 def commit_request(group: str, topic: str, offsets: dict[int, int], metadata: str = "", **member: Any) -> Any:
