@@ -208,7 +208,12 @@ std::string contradiction(const Config& config) {
   }
   if (config.dev && (!config.join.empty() || !config.metadata_store.is_raft()))
     return "--dev runs a single node, and cannot be combined with --join or --metadata-store";
-  const bool member = std::filesystem::exists(config.data_dir + "/FORMAT");
+  std::error_code unreadable;
+  const bool member = std::filesystem::exists(config.data_dir + "/FORMAT", unreadable);
+  if (unreadable) {
+    return "--data-dir: cannot access " + config.data_dir + ": " + unreadable.message() +
+           "; the user that runs the server must be able to read and write this directory";
+  }
   if ((config.roles & kMetadataRole) == 0 && config.join.empty() && !member) {
     return "--roles: a node without the metadata role cannot create a cluster; specify --join";
   }
