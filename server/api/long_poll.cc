@@ -107,6 +107,13 @@ class LongPoll::LoopReader final : public CommitWatcher,
     polled.start_offset = core.start_offset();
     polled.committed_offset = core.committed_offset();
     if (target.offset >= core.start_offset() && target.offset <= core.end_offset()) return *found;
+    // If another node has become the main, the offset may be valid there. A consumer that is told
+    // that it is out of range resets its position, and so skips or repeats messages.
+    if (target.offset > core.end_offset() && !(*found)->replicated_log(false).heard_controller()) {
+      polled.status =
+          fail(ErrorCode::kNotMain, (*found)->describe() + ": this node may no longer be the main");
+      return nullptr;
+    }
     polled.status = fail(
         ErrorCode::kOffsetOutOfRange,
         fmt::format("{}: offset {} is out of range; the log has the offsets from {} to {}",

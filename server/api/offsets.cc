@@ -59,7 +59,8 @@ void describe_offsets(const Admitted<Action::kOffsetList>& admitted, PartitionAt
                              .committed = core.committed_offset(),
                              .end = core.end_offset(),
                              .epoch = core.epoch(),
-                             .epochs = found.replicated_log(false).copy().epochs});
+                             .epochs = found.replicated_log(false).copy().epochs,
+                             .may_be_replaced = !found.replicated_log(false).heard_controller()});
       });
 }
 

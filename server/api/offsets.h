@@ -27,6 +27,7 @@ struct LogOffsets {
   Offset start = 0, committed = 0, end = 0;
   MainEpoch epoch = 0;  // the current one, which need not have any messages
   EpochTable epochs;
+  bool may_be_replaced = false;  // the main has lost contact with the controller
 };
 void describe_offsets(const Admitted<Action::kOffsetList>& admitted, PartitionAtEpoch partition,
                       Done<LogOffsets> done);

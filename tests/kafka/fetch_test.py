@@ -3,6 +3,7 @@
 import random
 import re
 import select
+import signal
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -78,11 +79,14 @@ def delete_records(node: Node, topic: str, offset: int) -> Any:
     return node.request(request, 2).topics[0].partitions[0]
 
 
-def end_of_epoch(node: Node, topic: str, epoch: int, current: int = -1) -> tuple[int, int, int]:
+def epoch_request(topic: str, epoch: int, current: int = -1) -> Any:
     wanted = OffsetForLeaderEpochRequest.OffsetForLeaderTopic
     partitions = [wanted.OffsetForLeaderPartition(partition=0, leader_epoch=epoch, current_leader_epoch=current)]
-    request = OffsetForLeaderEpochRequest(replica_id=-1, topics=[wanted(topic=topic, partitions=partitions)])
-    result = node.request(request, 4).topics[0].partitions[0]
+    return OffsetForLeaderEpochRequest(replica_id=-1, topics=[wanted(topic=topic, partitions=partitions)])
+
+
+def end_of_epoch(node: Node, topic: str, epoch: int, current: int = -1) -> tuple[int, int, int]:
+    result = node.request(epoch_request(topic, epoch, current), 4).topics[0].partitions[0]
     return result.error_code, result.leader_epoch, result.end_offset
 
 
@@ -314,6 +318,28 @@ def test_a_failover_raises_the_epoch_and_keeps_a_deletion(cluster: Cluster, topi
         assert list_offset(main, topic, LATEST, epoch=epoch).error_code == error.errno
         assert end_of_epoch(main, topic, old, epoch)[0] == error.errno
     assert values_of(fetch(main, topic, 3, epoch=new)) == [b"d"]
+
+
+def test_a_deposed_main_does_not_make_consumers_reset_their_position(cluster: Cluster, topic: str) -> None:
+    cluster.create_topic(topic)
+    batch = record_batch([b"a", b"b"])
+    on_main(cluster, topic, lambda node: produce(node, topic, batch))
+    deposed = cluster.main_of(topic)
+    assert deposed.process
+    others = [node for node in cluster if node is not deposed]
+    epoch = list_offset(deposed, topic, LATEST).leader_epoch
+    with deposed.connect() as fetching, deposed.connect() as validating:
+        for each in fetching, validating:
+            assert fetched(each.request(fetch_request(topic, {0: 0}), FETCH_VERSION))[0].error_code == 0
+        deposed.process.send_signal(signal.SIGSTOP)
+        try:
+            wait_for(lambda: any(produce(node, topic, batch).error_code == 0 for node in others), "a new main")
+            fetching.send(fetch_request(topic, {0: 4}), FETCH_VERSION)
+            validating.send(epoch_request(topic, epoch + 1), 4)
+        finally:
+            deposed.process.send_signal(signal.SIGCONT)
+        results = [fetched(fetching.receive())[0], validating.receive().topics[0].partitions[0]]
+        assert [each.error_code for each in results] == [NOT_LEADER, NOT_LEADER]
 
 
 def test_a_waiting_fetch_ends_when_the_main_moves(cluster: Cluster, topic: str) -> None:

@@ -52,6 +52,10 @@ void offset_for_leader_epoch(ExchangePtr exchange, wire::OffsetForLeaderEpochReq
             if (const auto end = end_of_epoch(*offsets, leader_epoch)) {
               result.leader_epoch = static_cast<std::int32_t>(end->epoch);
               result.end_offset = static_cast<std::int64_t>(end->end);
+            } else if (offsets->may_be_replaced) {
+              // The epoch may be that of a later main. Without an offset, the consumer would reset
+              // its position.
+              result.error_code = wire::ErrorCode::kNotLeaderOrFollower;
             }
           });
     }
