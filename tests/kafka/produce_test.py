@@ -3,6 +3,7 @@
 import signal
 import time
 import uuid
+from collections.abc import Callable
 from typing import Any
 
 import confluent_kafka
@@ -167,6 +168,17 @@ def test_an_unknown_producer_cannot_overtake_its_rejected_batch(
         for batch in one, two:
             connection.send(produce_request(topic, {0: batch}), PRODUCE_VERSION)
         assert [produced(connection.receive())[0].base_offset for _ in range(2)] == [0, 1]
+
+
+def test_a_rejection_does_not_reveal_the_name_behind_a_topic_id(start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    path = "bank/p/c/secret"
+    node.cli("produce", path, stdin="first\n")
+    topic_id = topic_metadata(node, path).topic_id
+    node.cli("tenant", "settings", "bank", "--set", "authorization=true")
+    result = produce(node, topic_id, record_batch([b"x"]))
+    assert result.error_code == errors.TopicAuthorizationFailedError.errno
+    assert "secret" not in result.error_message
 
 
 def test_a_producer_continues_in_a_recreated_topic(node: Node, topic: str) -> None:

@@ -16,8 +16,15 @@ RequestedTopic::RequestedTopic(const Exchange& exchange, std::string_view name)
 }
 
 RequestedTopic::RequestedTopic(const Exchange& exchange, const TopicUuid& id)
-    : session_(*exchange.session()), topic_(find_topic(session_.image(), id)) {
+    : session_(*exchange.session()), by_id_(true), topic_(find_topic(session_.image(), id)) {
   if (!topic_) missing_ = {wire::ErrorCode::kUnknownTopicId, "there is no topic with this id"};
+}
+
+// Topic ids can be guessed, so a client without permission must not learn the name behind one.
+Rejection RequestedTopic::rejection_of(const Error& error) const {
+  return {error_code_of(error), by_id_ && is_access_denied(error)
+                                    ? "you do not have permission to use the topic with this id"
+                                    : error_message_of(error)};
 }
 
 wire::ErrorCode RequestedTopic::check_partition(std::int32_t index,

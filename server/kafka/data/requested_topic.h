@@ -38,10 +38,7 @@ class RequestedTopic {
     resource.path = missing_path_;
     resource.topic = topic_ ? topic_->id : 0;
     auto admitted = server::admit<action>(session_, std::move(resource));
-    if (!admitted) {
-      return std::unexpected(
-          Rejection{error_code_of(admitted.error()), error_message_of(admitted.error())});
-    }
+    if (!admitted) return std::unexpected(rejection_of(admitted.error()));
     if (!topic_) return std::unexpected(missing_);
     return std::move(*admitted);
   }
@@ -51,7 +48,10 @@ class RequestedTopic {
   wire::ErrorCode check_partition(std::int32_t index, std::int32_t leader_epoch = -1) const;
 
  private:
+  Rejection rejection_of(const Error& error) const;
+
   Session& session_;
+  bool by_id_ = false;
   std::shared_ptr<const Topic> topic_;
   std::string missing_path_;
   Rejection missing_;
