@@ -21,6 +21,9 @@ constexpr std::size_t kMinLoopBytes = limits::kMiB;
 // A poll that has batches waits this long for its other reads from storage. They may be waiting for
 // a repair, or for the memory that the poll itself holds.
 constexpr std::uint64_t kStorageGraceMs = 1'000;
+// A read from storage returns at least one batch, however little room it has reserved. This limit
+// for each loop therefore bounds how far a poll can exceed its budget.
+constexpr std::size_t kMaxStorageReads = 8;
 
 bool is_lost_batch(const SharedBytes& stored) { return batch::read_header(stored.span())->lost(); }
 
@@ -141,8 +144,10 @@ class LongPoll::LoopReader final : public CommitWatcher,
   }
 
   void read_storage(std::uint32_t index, Partition& partition, std::size_t room, Report& report) {
-    ++loop_.counters().stored_reads;
     report.storage_read_began = true;
+    if (storage_reads_ == kMaxStorageReads) return postponed_.push_back(index);
+    ++storage_reads_;
+    ++loop_.counters().stored_reads;
     room_ -= room;
     partition.reader().read_stored(
         targets_[index].offset, std::max<std::size_t>(room, 1),
@@ -151,9 +156,19 @@ class LongPoll::LoopReader final : public CommitWatcher,
           const auto self = weak.lock();
           if (!self) return;
           self->room_ += room;
+          --self->storage_reads_;
           self->storage_read_ended(index, committed, std::move(batches));
+          self->read_postponed();
           self->send_reports();
         });
+  }
+
+  void read_postponed() {
+    while (storage_reads_ < kMaxStorageReads && next_postponed_ < postponed_.size()) {
+      const std::uint32_t index = postponed_[next_postponed_++];
+      report_on(targets_[index]).storage_read_ended = true;  // read() reports what happens instead
+      read(index);
+    }
   }
 
   // `committed` is the committed offset at the time when the read began.
@@ -205,7 +220,9 @@ class LongPoll::LoopReader final : public CommitWatcher,
   const std::weak_ptr<LongPoll> poll_;  // locked only on its own loop
   const Position known_at_;
   std::vector<Target> targets_;
-  std::vector<std::uint32_t> changed_;  // indexes into targets_
+  std::vector<std::uint32_t> changed_;    // indexes into targets_
+  std::vector<std::uint32_t> postponed_;  // from next_postponed_ on, they wait to read from storage
+  std::size_t next_postponed_ = 0, storage_reads_ = 0;
   std::vector<Report> reports_;
   std::size_t room_ = 0, bytes_ = 0, wanted_bytes_ = 0;
   bool has_read_ = false, has_reported_ = false;
