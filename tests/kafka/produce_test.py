@@ -72,6 +72,22 @@ def test_pipelined_requests_keep_their_order_at_every_acks_level(node: Node, top
         assert values_of(fetch(node, topic, 0, partition)) == [b"%d" % number for number in range(60)]
 
 
+def test_decompression_lets_other_connections_through_and_keeps_the_order(start_node: Callable[..., Node]) -> None:
+    node = start_node("--cores", "1")
+    partitions = 20
+    node.create_topic("t", partitions)
+    expanding = record_batch([bytes(1_000_000)] * 30, codec="zstd")
+    last = partitions - 1
+    with node.connect() as busy, node.connect() as other:
+        assert send(other, "t", record_batch([b"first"])).base_offset == 0
+        busy.send(produce_request("t", dict.fromkeys(range(partitions), expanding)), PRODUCE_VERSION)
+        busy.send(produce_request("t", {last: record_batch([b"pipelined"])}), PRODUCE_VERSION)
+        other.send(produce_request("t", {last: record_batch([b"other"])}), PRODUCE_VERSION)
+        assert produced(other.receive())[0].base_offset == 0
+        assert [each.base_offset for each in produced(busy.receive())] == [1] + [0] * (partitions - 2) + [1]
+        assert produced(busy.receive())[0].base_offset == 31
+
+
 def test_a_failure_without_acks_closes_the_connection(node: Node, topic: str) -> None:
     with node.connect() as connection:
         connection.send(produce_request(topic, {0: record_batch([b"x"])}, acks=0), PRODUCE_VERSION)
@@ -192,6 +208,31 @@ def test_a_producer_continues_in_a_recreated_topic(node: Node, topic: str) -> No
         node.cli("topic", "delete", topic)
         node.create_topic(topic)
     assert failures == [None, None]
+
+
+def test_a_batch_that_was_retried_elsewhere_does_not_block_a_recreated_topic(node: Node, topic: str) -> None:
+    node.create_topic(topic)
+    producer = new_producer(node)
+    one, two = (record_batch([b"%d" % number], sequence=number, **producer) for number in range(2))
+    with node.connect() as connection:
+        assert send(connection, topic, one[:-1] + b"\x01").error_code == errors.CorruptRecordError.errno
+        assert produce(node, topic, one).error_code == 0
+        node.cli("topic", "delete", topic)
+        node.create_topic(topic)
+        assert send(connection, topic, two).error_code == 0
+
+
+def test_the_connection_quota_is_a_retriable_error(node: Node, topic: str) -> None:
+    path = f"{topic}/p/c/t"
+    node.cli("produce", path, stdin="first\n")
+    node.cli("tenant", "settings", topic, "--set", "quota-connections=1")
+    batch = record_batch([b"x"])
+    with node.connect() as second:
+        with node.connect() as first:
+            wait_for(lambda: send(first, path, batch).error_code == 0, "the first connection to be admitted")
+            assert send(second, path, batch).error_code == errors.NotLeaderForPartitionError.errno
+            assert fetch(node, path).error_code == errors.NotLeaderForPartitionError.errno
+        wait_for(lambda: send(second, path, batch).error_code == 0, "the second connection to be admitted")
 
 
 def test_a_byte_quota_throttles_without_rejecting_a_partition(node: Node) -> None:

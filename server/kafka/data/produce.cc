@@ -10,6 +10,7 @@
 
 #include "server/api/append.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/memory/memory_governor.h"
 #include "server/core/batch/kafka_batch.h"
 #include "server/kafka/data/handlers.h"
 #include "server/kafka/data/requested_topic.h"
@@ -24,6 +25,8 @@ using ProduceResult = wire::ProduceResponse::PartitionProduceResponse;
 constexpr std::int16_t kProduceZstdVersion = 7, kProduceTopicIdVersion = 13;
 // The timeouts of a connection's requests are checked at this interval.
 constexpr std::uint64_t kProduceTimeoutCheckMs = 250;
+// After this much work on a connection's compressed batches, the loop serves its other connections.
+constexpr std::uint64_t kDecompressionNsPerTurn = 2'000'000;
 
 std::optional<protocol::Acks> acks_level(std::int16_t acks) {
   if (acks == 0) return protocol::Acks::none;
@@ -66,6 +69,12 @@ BatchProducer producer_of_batch(ByteSpan produced) {
                        .sequence = static_cast<std::int32_t>(big_endian(kSequenceAt, kEnd))}};
 }
 
+bool is_compressed_batch(ByteSpan produced) {
+  constexpr std::size_t kCodecAt = 22;
+  constexpr std::uint8_t kCodecMask = 0x07;
+  return produced.size() > kCodecAt && (produced[kCodecAt] & kCodecMask) != 0;
+}
+
 void reject_batch(ProduceResult& result, Rejection rejection) {
   result.error_code = rejection.code;
   result.error_message = std::move(rejection.message);
@@ -79,24 +88,41 @@ class ProduceState : public std::enable_shared_from_this<ProduceState> {
   UnconfirmedBatches& unconfirmed() { return unconfirmed_; }
   // Makes the call time out unless it finishes before its deadline.
   void supervise(CoreLoop& loop, std::weak_ptr<ProduceCall> call);
+  // Submits the batches of the call after those of all earlier calls, immediately if possible.
+  void submit_in_order(CoreLoop& loop, std::shared_ptr<ProduceCall> call);
+
+  void add_decompression_time(std::uint64_t ns) { decompression_ns_ += ns; }
+  bool must_yield() const { return decompression_ns_ >= kDecompressionNsPerTurn; }
 
  private:
   void schedule_check(CoreLoop& loop);
+  void resume_in_next_turn(CoreLoop& loop);
+  void resume(CoreLoop& loop);
 
   UnconfirmedBatches unconfirmed_;
   std::deque<std::weak_ptr<ProduceCall>> calls_;
   std::shared_ptr<bool> check_scheduled_ = std::make_shared<bool>(false);
+  std::deque<std::shared_ptr<ProduceCall>> waiting_;  // have batches that are not submitted yet
+  std::uint64_t turn_ms_ = 0;                         // identifies a turn of the loop
+  std::uint64_t decompression_ns_ = 0;                // spent in that turn
 };
 
 // One request. It is used on the connection's loop, except for appended().
 class ProduceCall : public std::enable_shared_from_this<ProduceCall> {
  public:
-  explicit ProduceCall(ExchangePtr exchange)
+  ProduceCall(ExchangePtr exchange, wire::ProduceRequest request)
       : exchange_(std::move(exchange)),
+        request_(std::move(request)),
         loop_(exchange_->loop()),
         state_(exchange_->state<ProduceState>()) {}
 
-  void start(const wire::ProduceRequest& request);
+  void start();
+  // Submits batches until the connection must yield. Returns whether none are left.
+  bool submit_batches();
+  // Counts the request as memory in use until all its batches have been admitted.
+  void charge_while_waiting() {
+    waiting_memory_ = loop_.node().governor->gate(Share::kWrite).charge(exchange_->request_bytes());
+  }
 
   // Returns whether the call has finished.
   bool check_timeout() {
@@ -122,7 +148,8 @@ class ProduceCall : public std::enable_shared_from_this<ProduceCall> {
   void finish();
   void complete(Part& part);
 
-  ExchangePtr exchange_;  // null once the call has finished
+  ExchangePtr exchange_;          // null once the call has finished
+  wire::ProduceRequest request_;  // valid until all its batches have been submitted
   CoreLoop& loop_;
   ProduceState& state_;  // kept alive by exchange_
   protocol::Acks acks_ = protocol::Acks::quorum;
@@ -130,7 +157,9 @@ class ProduceCall : public std::enable_shared_from_this<ProduceCall> {
   std::uint64_t deadline_ms_ = 0;
   wire::ProduceResponse response_;
   std::vector<Part> parts_;
-  std::atomic<std::size_t> pending_{1};  // appends in flight, and start() itself
+  std::size_t next_topic_ = 0, next_in_topic_ = 0, next_part_ = 0;  // the next batch to submit
+  MemoryCharge waiting_memory_;
+  std::atomic<std::size_t> pending_{1};  // appends in flight, and one until all are submitted
 };
 
 void ProduceState::supervise(CoreLoop& loop, std::weak_ptr<ProduceCall> call) {
@@ -154,32 +183,51 @@ void ProduceState::schedule_check(CoreLoop& loop) {
                        });
 }
 
-void ProduceCall::start(const wire::ProduceRequest& request) {
-  if (const auto level = acks_level(request.acks))
+void ProduceState::submit_in_order(CoreLoop& loop, std::shared_ptr<ProduceCall> call) {
+  if (waiting_.empty()) {
+    const std::uint64_t now_ms = loop.net_loop().now_ms();
+    if (std::exchange(turn_ms_, now_ms) != now_ms) decompression_ns_ = 0;
+    if (call->submit_batches()) return;
+  }
+  call->charge_while_waiting();
+  waiting_.push_back(std::move(call));
+  if (waiting_.size() == 1) resume_in_next_turn(loop);
+}
+
+// A task that is posted from another posted task would run before the loop polls its sockets.
+void ProduceState::resume_in_next_turn(CoreLoop& loop) {
+  loop.net_loop().at_end_of_turn([&loop, self = shared_from_this()] {
+    if (!loop.net_loop().post([&loop, self] { self->resume(loop); }))
+      self->waiting_.clear();  // the calls keep this object alive
+  });
+}
+
+void ProduceState::resume(CoreLoop& loop) {
+  turn_ms_ = loop.net_loop().now_ms();
+  decompression_ns_ = 0;
+  while (!waiting_.empty() && waiting_.front()->submit_batches()) waiting_.pop_front();
+  if (!waiting_.empty()) resume_in_next_turn(loop);
+}
+
+void ProduceCall::start() {
+  if (const auto level = acks_level(request_.acks))
     acks_ = *level;
   else
     rejection_ = Rejection{wire::ErrorCode::kInvalidRequiredAcks, "acks must be 0, 1 or -1 (all)"};
-  if (request.transactional_id && !request.transactional_id->empty()) {
+  if (request_.transactional_id && !request_.transactional_id->empty()) {
     rejection_ = Rejection{wire::ErrorCode::kTransactionalIdAuthorizationFailed,
                            "transactions are not supported; remove transactional.id"};
   }
-  deadline_ms_ =
-      loop_.net_loop().now_ms() +
-      std::max(static_cast<std::uint64_t>(std::max(request.timeout_ms, 0)), kProduceTimeoutCheckMs);
+  deadline_ms_ = loop_.net_loop().now_ms() +
+                 std::max(static_cast<std::uint64_t>(std::max(request_.timeout_ms, 0)),
+                          kProduceTimeoutCheckMs);
 
   std::size_t batches = 0;
-  for (const auto& topic : request.topic_data) batches += topic.partition_data.size();
+  for (const auto& topic : request_.topic_data) batches += topic.partition_data.size();
   parts_ = std::vector<Part>(batches);
   auto part = parts_.begin();
-  const bool by_id = exchange_->version() >= kProduceTopicIdVersion;
-  response_.responses.reserve(request.topic_data.size());
-  for (const auto& data : request.topic_data) {
-    const RequestedTopic topic =
-        by_id ? RequestedTopic(*exchange_, data.topic_id) : RequestedTopic(*exchange_, data.name);
-    const std::size_t topic_hash = std::hash<std::string_view>()(
-        by_id ? std::string_view(reinterpret_cast<const char*>(data.topic_id.data()),
-                                 data.topic_id.size())
-              : data.name);
+  response_.responses.reserve(request_.topic_data.size());
+  for (const auto& data : request_.topic_data) {
     auto& results = response_.responses.emplace_back();
     results.name = data.name;
     results.topic_id = data.topic_id;
@@ -188,11 +236,33 @@ void ProduceCall::start(const wire::ProduceRequest& request) {
       part->result = &results.partition_responses.emplace_back();
       part->result->index = produced.index;
       part->result->base_offset = -1;
-      submit(topic, topic_hash, produced, *part++);
+      ++part;
     }
   }
+  state_.submit_in_order(loop_, shared_from_this());
+}
+
+bool ProduceCall::submit_batches() {
+  if (exchange_->session() == nullptr) return true;  // the rest can no longer be admitted
+  const bool by_id = exchange_->version() >= kProduceTopicIdVersion;
+  for (; next_topic_ < request_.topic_data.size(); ++next_topic_, next_in_topic_ = 0) {
+    const auto& data = request_.topic_data[next_topic_];
+    const RequestedTopic topic =
+        by_id ? RequestedTopic(*exchange_, data.topic_id) : RequestedTopic(*exchange_, data.name);
+    const std::size_t topic_hash = std::hash<std::string_view>()(
+        by_id ? std::string_view(reinterpret_cast<const char*>(data.topic_id.data()),
+                                 data.topic_id.size())
+              : data.name);
+    while (next_in_topic_ < data.partition_data.size()) {
+      if (state_.must_yield()) return false;
+      submit(topic, topic_hash, data.partition_data[next_in_topic_++], parts_[next_part_++]);
+    }
+  }
+  request_ = {};
+  waiting_memory_ = {};
   state_.supervise(loop_, weak_from_this());
   release();
+  return true;
 }
 
 void ProduceCall::submit(const RequestedTopic& topic, std::size_t topic_hash,
@@ -202,7 +272,9 @@ void ProduceCall::submit(const RequestedTopic& topic, std::size_t topic_hash,
   bool may_overtake = false;
   if (producer.id >= 0) {
     part.stream = UnconfirmedBatches::Stream{topic_hash, produced.index, producer.id};
-    may_overtake = state_.unconfirmed().arrived(*part.stream, producer.position);
+    may_overtake = state_.unconfirmed().arrived(*part.stream, producer.position,
+                                                topic.topic() ? topic.topic()->id : 0,
+                                                loop_.net_loop().now_ms());
   }
   auto admitted = topic.admit<Action::kProduce>(
       {.id = static_cast<ProducerId>(std::max<std::int64_t>(producer.id, 0)),
@@ -213,11 +285,14 @@ void ProduceCall::submit(const RequestedTopic& topic, std::size_t topic_hash,
     return reject_batch(result, {code, "the topic has no such partition"});
 
   part.log_append_time = topic.topic()->effective.log_append_time;
+  const bool compressed = is_compressed_batch(produced.records.span());
+  const std::uint64_t began_ns = compressed ? net::monotonic_ns() : 0;
   auto wrapped = batch::wrap_kafka_batch(
       produced.records.span(), {.max_message_bytes = max_message_bytes(
                                     *topic.topic(), loop_.node().config.max_message_bytes),
                                 .allow_zstd = exchange_->version() >= kProduceZstdVersion,
                                 .log_append_time = part.log_append_time});
+  if (compressed) state_.add_decompression_time(net::monotonic_ns() - began_ns);
   if (!wrapped) {
     batch::KafkaRejection& invalid = wrapped.error();
     // The Java client reports every error with record_errors as an InvalidRecordException.
@@ -286,7 +361,7 @@ void ProduceCall::finish() {
 }  // namespace
 
 void produce(ExchangePtr exchange, wire::ProduceRequest request) {
-  std::make_shared<ProduceCall>(std::move(exchange))->start(request);
+  std::make_shared<ProduceCall>(std::move(exchange), std::move(request))->start();
 }
 
 }  // namespace andyx::server::kafka

@@ -22,6 +22,9 @@ RequestedTopic::RequestedTopic(const Exchange& exchange, const TopicUuid& id)
 
 // Topic ids can be guessed, so a client without permission must not learn the name behind one.
 Rejection RequestedTopic::rejection_of(const Error& error) const {
+  // The connection quota is a temporary condition, but clients do not retry POLICY_VIOLATION.
+  if (error.code == ErrorCode::kLimitReached)
+    return {wire::ErrorCode::kNotLeaderOrFollower, error_message_of(error)};
   return {error_code_of(error), by_id_ && is_access_denied(error)
                                     ? "you do not have permission to use the topic with this id"
                                     : error_message_of(error)};

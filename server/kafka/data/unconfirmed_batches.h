@@ -5,6 +5,9 @@
 // producer's first batch and accepted the second one, which was already on its way, the first could
 // never be stored in order. This table recognizes such a second batch.
 //
+// The first batch may have been stored through another connection in the meantime. An entry is
+// therefore replaced if it is old, or if its topic has been recreated.
+//
 // Pure; the connection's loop.
 #pragma once
 
@@ -29,22 +32,37 @@ class UnconfirmedBatches {
     std::int32_t sequence = 0;
   };
 
-  // Records a batch that has arrived. Returns true if it may overtake an earlier one.
-  bool arrived(const Stream& stream, Position position) {
+  // Records a batch that has arrived. Returns true if it may overtake an earlier one. `topic_id`
+  // is 0 if the topic does not exist.
+  bool arrived(const Stream& stream, Position position, std::uint64_t topic_id,
+               std::uint64_t now_ms) {
     overflowed_ = overflowed_ || first_.size() >= kMaxStreams;
     if (overflowed_) return true;
-    Position& first = first_.try_emplace(stream, position).first->second;
-    if (first.epoch != position.epoch) first = position;
-    return first.sequence != position.sequence;
+    const Entry entry{position, topic_id, now_ms};
+    Entry& first = first_.try_emplace(stream, entry).first->second;
+    const bool recreated = first.topic_id != 0 && topic_id != 0 && first.topic_id != topic_id;
+    const bool obsolete = recreated || first.position.epoch != position.epoch ||
+                          now_ms - first.arrived_ms > kMaxAgeMs;
+    if (!obsolete && first.position.sequence != position.sequence) return true;
+    first = entry;
+    return false;
   }
 
   // Records that a batch has been stored, so that its partition knows the producer.
   void stored(const Stream& stream) { first_.erase(stream); }
 
  private:
-  static constexpr std::size_t kMaxStreams = 20'000;
+  struct Entry {
+    Position position;
+    std::uint64_t topic_id = 0;
+    std::uint64_t arrived_ms = 0;  // of the latest attempt
+  };
 
-  std::map<Stream, Position> first_;
+  static constexpr std::size_t kMaxStreams = 20'000;
+  // A client that still has the batch retries it much sooner.
+  static constexpr std::uint64_t kMaxAgeMs = 600'000;
+
+  std::map<Stream, Entry> first_;
   bool overflowed_ = false;
 };
 
