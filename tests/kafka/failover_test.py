@@ -9,6 +9,8 @@ from support.nodes import Cluster
 from support.waiting import wait_for
 
 PARTITIONS = 3
+# A slow client must not fall far behind. kcat holds back about 100 lines of its input.
+MAX_IN_FLIGHT = 150
 
 
 def send_until_every_partition_delivers(ledger: Ledger, producer: Process, consumer: Process) -> None:
@@ -16,8 +18,10 @@ def send_until_every_partition_delivers(ledger: Ledger, producer: Process, consu
     first = ledger.sent
 
     def have_delivered() -> bool:
-        ledger.send(producer, 5)
-        return len({record.partition for record in consumer.records() if int(record.value) >= first}) == PARTITIONS
+        records = consumer.records()
+        if ledger.sent - len(records) < MAX_IN_FLIGHT:
+            ledger.send(producer, 5)
+        return len({record.partition for record in records if int(record.value) >= first}) == PARTITIONS
 
     wait_for(have_delivered, "new records from every partition")
 
@@ -38,7 +42,7 @@ def test_nothing_is_lost_or_duplicated_if_the_main_and_coordinator_is_killed(
             victim.cli("cluster", "elect", topic, "0", "--to", str(victim.id))
             send_until_every_partition_delivers(ledger, producer, consumer)
 
-        ledger.send(producer, 200)
+        ledger.send(producer, 50)
         victim.kill()
         send_until_every_partition_delivers(ledger, producer, consumer)
 

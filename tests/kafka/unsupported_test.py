@@ -1,5 +1,7 @@
 """A client that needs a missing feature reports an error instead of retrying until it times out."""
 
+import re
+
 import pytest
 from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
@@ -13,7 +15,8 @@ def test_transactions_are_rejected(client: str, clients: Clients, node: Node, to
     node.create_topic(topic)
     with clients.start(client, "transact", node.kafka, topic) as producer:
         assert producer.wait() == 1
-        print(producer.errors())
+        # Only some clients pass on the server's explanation.
+        assert re.search("does not support transactions|cluster.?authorization", producer.errors(), re.IGNORECASE)
     assert node.partitions(topic)[0]["committed_offset"] == 0
 
 
