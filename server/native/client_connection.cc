@@ -458,8 +458,11 @@ void ClientConnection::on_stream_error(link::FrameConnection& connection, const 
       hello_done_ ? std::nullopt : frame::foreign_protocol(connection.take_unread().span());
   if (!foreign) return close_with_error(error);
   Error reason = frame::mistake_of(*foreign);
-  if (not_said_lately(*foreign))
-    log::warn("connection rejected", {{"peer", session_.peer()}, {"message", reason.message}});
+  if (not_said_lately(*foreign)) {
+    log::warn("connection rejected", {{"peer", session_.peer()},
+                                      {"message", reason.message},
+                                      {"remedy", reason.specific_remedy}});
+  }
   connection.send(*foreign == frame::ForeignProtocol::kHttp
                       ? frame::http_refusal(reason.message + ". " + reason.specific_remedy)
                       : error_frame(0, reason));

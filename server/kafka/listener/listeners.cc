@@ -29,6 +29,8 @@ std::string advertised_host(const net::Address& listen, const net::Address& node
 
 Result<std::vector<net::AddressClaim>> claim_listeners(KafkaConfig& config,
                                                        const net::Address& node_address) {
+  if (config.listeners.empty())
+    log::info("not accepting Kafka connections; to accept them, set --kafka-listen");
   std::vector<net::AddressClaim> claims;
   for (KafkaListenerConfig& listener : config.listeners) {
     auto claim = net::claim_address(listener.listen);
