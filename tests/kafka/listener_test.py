@@ -296,6 +296,7 @@ def test_clients_on_the_wrong_port_are_told_the_right_one(node: Node) -> None:
     with Connection(node.native) as connection:
         connection.send(ApiVersionsRequest(), 3)
         wait_for(lambda: "not the Kafka protocol" in node.log(), "the log line")
+    assert re.search("not the Kafka protocol.*remedy=.*--kafka-listen", node.log())
 
 
 def test_an_idle_connection_is_closed_but_a_waiting_one_is_not(start_node: Callable[..., Node]) -> None:
@@ -369,6 +370,7 @@ def test_the_default_listener_is_left_out_if_its_port_is_in_use(tmp_path: Path) 
     assert "running without a Kafka listener" in (tmp_path / "second").read_text()
     for name in ("off", "elsewhere", "second"):
         assert "serving Kafka clients" not in (tmp_path / name).read_text()
+        assert "--kafka-listen" in (tmp_path / name).read_text()
 
 
 def print_config(*options: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
