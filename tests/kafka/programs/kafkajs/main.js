@@ -33,6 +33,8 @@ async function consume(kafka, topic, groupId) {
   });
   await once(process.stdin.resume(), "end");
   await consumer.disconnect();
+  // After a connection error, KafkaJS can leave a socket open that would keep the process alive.
+  process.exit(0);
 }
 
 async function transact(kafka, topic) {
