@@ -39,7 +39,8 @@ def test_nothing_is_lost_or_duplicated_if_the_main_and_coordinator_is_killed(
         send_until_every_partition_delivers(ledger, producer, consumer)
         victim = cluster[find_coordinator(cluster[1], group).node_id]
         if victim.id not in {each["main"] for each in victim.partitions(topic)}:
-            victim.cli("cluster", "elect", topic, "0", "--to", str(victim.id))
+            elect = ("cluster", "elect", topic, "0", "--to", str(victim.id))
+            wait_for(lambda: victim.try_cli(*elect).returncode == 0, "the coordinator to be in sync and elected")
             send_until_every_partition_delivers(ledger, producer, consumer)
 
         ledger.send(producer, 50)

@@ -41,7 +41,7 @@ def test_share_groups_are_rejected(clients: Clients, node: Node, topic: str, gro
 
 @pytest.mark.parametrize("policy", ["compact", "compact,delete"])
 def test_a_compacted_topic_is_rejected(policy: str, node: Node, topic: str) -> None:
-    admin = AdminClient({"bootstrap.servers": node.kafka})
+    admin = AdminClient({"bootstrap.servers": node.kafka, "log_level": 0})
     with pytest.raises(KafkaException) as raised:
         admin.create_topics([NewTopic(topic, 1, config={"cleanup.policy": policy})])[topic].result()
     assert raised.value.args[0].code() == KafkaError.INVALID_CONFIG
