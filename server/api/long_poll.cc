@@ -309,7 +309,7 @@ void LongPoll::merge(std::vector<Report> reports, bool first) {
 
 void LongPoll::finish_if_ready() {
   if (!finished_ || silent_readers_ > 0 || (!wait_over_ && bytes_ < min_bytes_)) return;
-  if (storage_reads_ > 0 && !(storage_overdue_ && bytes_ > 0)) {
+  if (storage_reads_ > 0 && (!storage_overdue_ || bytes_ == 0)) {
     if (!std::exchange(awaits_storage_, true))
       set_timer(kStorageGraceMs, &LongPoll::storage_overdue_);
     return;

@@ -25,8 +25,8 @@ void delete_topics(ExchangePtr exchange, wire::DeleteTopicsRequest request);
 void create_partitions(ExchangePtr exchange, wire::CreatePartitionsRequest request);
 
 // Version 0.
-void list_partition_reassignments(ExchangePtr exchange,
-                                  wire::ListPartitionReassignmentsRequest request);
+void list_partition_reassignments(const ExchangePtr& exchange,
+                                  const wire::ListPartitionReassignmentsRequest& request);
 
 // Versions 1 to 4.
 void describe_configs(ExchangePtr exchange, wire::DescribeConfigsRequest request);

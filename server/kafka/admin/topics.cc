@@ -339,8 +339,8 @@ void create_partitions(ExchangePtr exchange, wire::CreatePartitionsRequest reque
              });
 }
 
-void list_partition_reassignments(ExchangePtr exchange,
-                                  wire::ListPartitionReassignmentsRequest request) {
+void list_partition_reassignments(const ExchangePtr& exchange,
+                                  const wire::ListPartitionReassignmentsRequest& request) {
   wire::ListPartitionReassignmentsResponse response;
   report_outcome(response, fill_reassignments(*exchange, request, response));
   exchange->respond(response);

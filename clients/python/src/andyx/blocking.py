@@ -261,6 +261,11 @@ class Producer(_Face[producers.Producer]):
     send_many = _waits(producers.Producer.send_many)
 
     @property
+    def topic_id(self) -> int:
+        """The id of the topic. It changes if the topic is deleted and created again."""
+        return self._inner.topic_id
+
+    @property
     def has_room(self) -> bool:
         """Whether `drain` would return immediately and without an error."""
         return self._waiting_bytes < _DRAINED_BYTES and self._inner.has_room

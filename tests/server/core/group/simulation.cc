@@ -237,8 +237,8 @@ class GroupSimulation {
 
   // The offsets increase in the order in which the coordinators receive them.
   void commit(SimClient& client) {
-    const auto partition =
-        static_cast<std::uint32_t>(client.partitions[rng_.below(client.partitions.size())]);
+    const std::uint32_t partition =
+        static_cast<unsigned char>(client.partitions[rng_.below(client.partitions.size())]);
     const auto offset = static_cast<std::int64_t>(client.request);
     const GroupOutcome outcome =
         client.coordinator->table.commit(key_,
