@@ -80,7 +80,7 @@ async def test_a_proxy_does_not_renew_the_lease_of_a_silent_node(nodes: list[Nod
             await fill(client, topic, 100)
             mains[(await client.admin.describe_topic(topic)).partitions[0].main] = topic
     main, topic = max(mains.items())
-    assert main != 1  # node 1 is the proxy, and goes on responding to pings
+    assert main != 1  # node 1 is the proxy, and keeps responding to pings
     async with connect(nodes[0], front_door=True) as proxied, connect(nodes[0]) as direct:
         consumer = await proxied.subscribe(topic, "s", start="earliest")
         first = await consumer.receive()
