@@ -292,7 +292,7 @@ TEST_CASE_FIXTURE(Fixture,
                   code);
     CHECK(connection.wait_closed());
   };
-  refused(3, 0, ErrorCode::kUnsupportedVersion);
+  refused(4, 0, ErrorCode::kUnsupportedVersion);
   RawConnection client = open_local(*node);
   refused(1, 1 + 5, ErrorCode::kWrongCluster);  // of any cluster, perhaps
   client.create_topic("before", 1);
