@@ -184,6 +184,10 @@ class Kafka final : public Peer {
         consumed.bytes += found->bytes;
       }
     }
+    // The deadline has passed with a fetch in flight. The next request must not get its reply.
+    if (consumed.messages < messages) {
+      if (const auto unread = await_reply(); !unread) return std::unexpected(unread.error());
+    }
     return consumed;
   }
 
