@@ -99,7 +99,7 @@ var codes = map[Code]codeText{
 	ErrNotEncrypted:         {"not_encrypted", "TLS is required, or the TLS handshake failed", "Check that both sides use TLS, that the client trusts the CA that signed the server's certificate, and that it presents a client certificate if the server requires one.", false, false},
 	ErrUnknownIdentity:      {"unknown_identity", "the user or token does not exist", "Check the user name or the token's key.", false, false},
 	ErrIdentityExists:       {"identity_exists", "a user or token with this name already exists", "Use the existing user or token, or choose another name.", false, false},
-	ErrBadName:              {"bad_name", "the name is not valid", "Use 1 to 128 letters (A-Z, a-z), digits, dots, underscores or hyphens, and do not start with a dot. Specify a topic as NAME or as andyx://TENANT/PRODUCT/COMPONENT/NAME.", false, false},
+	ErrBadName:              {"bad_name", "the name is not valid", "Use 1 to 128 letters (A-Z, a-z), digits, dots, underscores or hyphens, and do not start with a dot. A topic's name may start with a dot and have up to 249 characters. Specify a topic as NAME or as andyx://TENANT/PRODUCT/COMPONENT/NAME.", false, false},
 	ErrUnknownTopic:         {"unknown_topic", "the topic does not exist", "Check the topic name, or create the topic first.", false, false},
 	ErrTopicExists:          {"topic_exists", "a topic with this name already exists", "Use the existing topic, choose another name, or delete the topic first.", false, false},
 	ErrUnknownPartition:     {"unknown_partition", "the partition does not exist", "Check how many partitions the topic has. Partitions are numbered from 0.", false, false},

@@ -96,7 +96,7 @@ ERROR_CODES: dict[str, ErrorCode] = {
     ),
     "bad_name": ErrorCode(
         20,
-        "Use 1 to 128 letters (A-Z, a-z), digits, dots, underscores or hyphens, and do not start with a dot. Specify a topic as NAME or as andyx://TENANT/PRODUCT/COMPONENT/NAME.",
+        "Use 1 to 128 letters (A-Z, a-z), digits, dots, underscores or hyphens, and do not start with a dot. A topic's name may start with a dot and have up to 249 characters. Specify a topic as NAME or as andyx://TENANT/PRODUCT/COMPONENT/NAME.",
         False,
         False,
     ),
