@@ -340,7 +340,7 @@ def test_the_crc32_partitioner_places_keys_like_librdkafka(node: Node, topic: st
     assert partitions_by_client(node, topic) == {"python": expected, "http": expected, "cli": expected}
 
 
-@pytest.mark.parametrize("name", ["." + "x" * 248, "...", "__a.b-c"], ids=["longest", "dots", "underscores"])
+@pytest.mark.parametrize("name", ["." + "x" * 248, ".....", "__a.b-c"], ids=["longest", "dots", "underscores"])
 def test_native_clients_accept_every_kafka_topic_name(node: Node, name: str) -> None:
     node.create_topic(name)
     kafka_write(node, name, RECORDS[:1])
