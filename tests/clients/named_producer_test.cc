@@ -265,7 +265,7 @@ TEST_CASE("messages that the server has are delivered with its offset, the other
 TEST_CASE("the time to deliver at goes into the batch") {
   FakeServer server;
   auto client = client_of(server);
-  auto producer = client.producer({.topic = "t"}).value();
+  auto producer = client.producer({.topic = "t", .linger_ms = 10'000}).value();  // one batch
   REQUIRE(producer.send({.payload = "now"}));
   REQUIRE(producer.send({.payload = "later", .deliver_at_us = 4'000'000'000'000'000}));
   REQUIRE(producer.flush());
