@@ -1,0 +1,102 @@
+#include "tools/cli/consume_options.h"
+
+#include "protocol/base/limits.h"
+#include "tools/cli/print_options.h"
+#include "tools/common/options.h"
+
+namespace andyx::cli {
+namespace {
+
+using tools::add_choice;
+using tools::add_integer;
+using tools::add_number;
+using tools::add_parsed;
+
+void add_consumer(CLI::App& app, Consume& consume) {
+  app.add_option("--consumer", consume.consumer,
+                 "Name of this consumer, which must be unique within the subscription (default: a "
+                 "random name)")
+      ->type_name("NAME");
+  add_integer(app, "--priority", consume.priority, "N",
+              "With --type failover, partitions go to the consumers with the highest priority, and "
+              "the others stand by (default 0)");
+  add_number<std::uint32_t>(
+      app, "--ack-timeout", consume.ack_timeout_ms, "MS",
+      "Redeliver a message that is not acknowledged within this many milliseconds (default: "
+      "the subscription's timeout, if any). Time spent waiting for the reader of the output does not count",
+      1, limits::kMaxAckTimeoutMs);
+  add_number<std::uint64_t>(
+      app, "--prefetch", consume.prefetch, "N",
+      "Total number of messages to prefetch, divided among the partitions (at least one each). Other consumers cannot "
+      "receive them (default: adaptive with --type queue, 100 with --type shared, otherwise 1000000)",
+      1, limits::kMaxCreditMessages);
+  add_number<std::uint32_t>(
+      app, "--max-unconfirmed-acks", consume.max_unconfirmed_acks, "N",
+      "In a resilient unique or failover subscription, pause while N acknowledgements of a partition "
+      "are not durable yet. A crash repeats at most N messages per partition. 0 turns prefetching "
+      "off (default 4096)");
+  add_number<std::uint32_t>(app, "--max-deliveries", consume.max_deliveries, "N",
+                            "Move a message to the dead-letter topic after N failed deliveries "
+                            "(default: the subscription's limit, if any). See andyx-cli help dead",
+                            1);
+  app.add_flag(
+      "--key-ordered", consume.key_ordered,
+      "For a new shared subscription or queue, deliver messages with the same key in order");
+  app.add_flag("--take-over", consume.take_over,
+               "Disconnect the current consumer of a unique subscription, or the consumer with the "
+               "same name");
+}
+
+}  // namespace
+
+void add_consume(CLI::App& parent, Consume& consume, Chosen& chosen) {
+  CLI::App& app = add_command(
+      parent, "consume", "Print and acknowledge the messages of a subscription", chosen, consume);
+  add_topic_name(app, consume.topic);
+  app.add_option("-s,--subscription", consume.subscription,
+                 "Name of the subscription. It is created if it does not exist")
+      ->required()
+      ->type_name("NAME");
+  add_choice(app, "--type", consume.type, tools::type_choices(),
+             std::string(kTypeMeaning) +
+                 "The default is the subscription's type, or unique for a new one");
+  add_choice(app, "--mode", consume.mode, tools::mode_choices(),
+             std::string(kModeMeaning) +
+                 "The default is the subscription's mode, or resilient for a new one");
+  add_parsed(app, "--from", consume.from, &tools::parse_start, kStartType,
+             "Where a new subscription starts (default latest, which delivers only new messages). "
+             "An existing subscription continues from its position");
+  add_number<std::uint64_t>(app, "-n,--count", consume.count, "N",
+                            "Exit after N messages. If no message arrives for --idle-exit (or "
+                            "--timeout) before that, exit with status 4");
+  add_number<std::uint32_t>(
+      app, "--idle-exit", consume.idle_exit_ms, "MS",
+      "Exit if no message arrives for this many milliseconds (default: keep waiting)");
+  add_choice(
+      app, "--answer", consume.answer, tools::answer_choices(),
+      "How to acknowledge each message. ack: processed. skip: not processed, and not to be "
+      "redelivered. unack: to be redelivered. dead: to be moved to the dead-letter topic (default ack)");
+  add_number<std::uint32_t>(
+      app, "--delay", consume.delay_ms, "MS",
+      "With --answer unack, wait this many milliseconds before redelivery (default: the subscription's back-off, if any)",
+      0, limits::kMaxRedeliveryDelayMs);
+  app.add_option("--reason", consume.reason,
+                 "With --answer dead, the reason to store with each dead letter")
+      ->type_name("TEXT");
+  add_consumer(app, consume);
+  add_print(app, consume);
+  app.footer(
+      "Examples:\n"
+      "  andyx-cli consume orders -s billing --from earliest\n"
+      "  andyx-cli consume jobs -s workers --type queue    (run one for each worker)\n"
+      "  andyx-cli consume orders -s billing --count 5 --print json");
+  app.callback([&chosen, &consume] {
+    if (consume.delay_ms > 0 && consume.answer != client::AnswerKind::kUnacknowledge)
+      throw CLI::ValidationError("--delay", "requires --answer unack");
+    if (!consume.reason.empty() && consume.answer != client::AnswerKind::kDeadLetter)
+      throw CLI::ValidationError("--reason", "requires --answer dead");
+    chosen = consume;
+  });
+}
+
+}  // namespace andyx::cli
