@@ -1,0 +1,7 @@
+#include "server/http/routes.h"
+
+namespace andyx::server::http {
+
+void add_history(std::vector<Route>&) {}
+
+}  // namespace andyx::server::http

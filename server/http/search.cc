@@ -1,0 +1,7 @@
+#include "server/http/routes.h"
+
+namespace andyx::server::http {
+
+void add_search(std::vector<Route>&) {}
+
+}  // namespace andyx::server::http
