@@ -26,6 +26,8 @@ std::vector<Route> make_routes() {
   add_subscriptions(routes);
   add_messages(routes);
   add_subscribed(routes);
+  add_search(routes);
+  add_history(routes);
   add_overviews(routes);
   add_operations(routes);
   add_dead_letters(routes);

@@ -47,6 +47,8 @@ void add_console(std::vector<Route>& routes);
 void add_publishing(std::vector<Route>& routes);
 void add_messages(std::vector<Route>& routes);
 void add_subscribed(std::vector<Route>& routes);
+void add_search(std::vector<Route>& routes);
+void add_history(std::vector<Route>& routes);
 
 // ---- Their paths
 inline constexpr std::string_view kTenant = "/api/v3/tenants/{tenant}";
