@@ -70,12 +70,13 @@ Result<client::Start> parse_start(std::string_view text, TimeUs now_us) {
     }
     return client::Start::offset(static_cast<Offset>(offset));
   }
-  const Result<TimeUs> time = parse_time(text, now_us);
+  const Result<TimeUs> time = parse_past_time(text, now_us);
   if (!time) {
-    return fail(ErrorCode::kBadArgument,
-                "'" + std::string(text) +
-                    "' is not a position: use earliest, latest, offset:N, an RFC 3339 time "
-                    "(2024-03-01T12:30:00Z) or a relative time (-1h, +1h)");
+    return fail(
+        ErrorCode::kBadArgument,
+        "'" + std::string(text) +
+            "' is not a position: use earliest, latest, offset:N, an RFC 3339 time "
+            "(2024-03-01T12:30:00Z), a day in UTC (2024-03-01) or a relative time (1h or -1h for an hour ago, +1h)");
   }
   return client::Start::time(*time);
 }

@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <chrono>
 #include <cstdio>
 #include <optional>
+
+#include "protocol/base/size_text.h"
 
 namespace andyx::tools {
 namespace {
@@ -17,40 +18,29 @@ constexpr TimeUs kLatestUs = 253'402'300'799'999'999;    // 9999-12-31T23:59:59.
 std::unexpected<Error> bad_time(std::string_view text, std::string_view why) {
   return fail(ErrorCode::kBadArgument,
               "'" + std::string(text) + "' is not a time: " + std::string(why) +
-                  "; use RFC 3339 (2024-03-01T12:30:00Z, 2024-03-01T12:30:00.5+01:00) or a "
-                  "relative time (-30s, -15m, +1h, +2d)");
+                  "; use RFC 3339 (2024-03-01T12:30:00Z, 2024-03-01T12:30:00.5+01:00), a day in "
+                  "UTC (2024-03-01) or a relative time (-30s, -1h30m, +2d)");
 }
 
-struct TimeUnit {
-  std::string_view name;
-  std::int64_t us;
-};
-constexpr std::array<TimeUnit, 6> kUnits{{{"ms", 1'000},
-                                          {"s", kSecondUs},
-                                          {"m", 60 * kSecondUs},
-                                          {"h", 3600 * kSecondUs},
-                                          {"d", 86'400 * kSecondUs},
-                                          {"w", 7 * 86'400 * kSecondUs}}};
+// Returns true for a text such as 90s or 1h30m, as opposed to a date or a number without a unit.
+bool looks_like_duration(std::string_view text) {
+  return !text.empty() && text.front() >= '0' && text.front() <= '9' && text.back() > '9' &&
+         !text.contains('-');
+}
 
-Result<TimeUs> parse_relative(std::string_view text, TimeUs now_us) {
-  const std::string_view rest = text.substr(1);
-  std::int64_t amount = 0;
-  const auto [end, error] = std::from_chars(rest.data(), rest.data() + rest.size(), amount);
-  if (error != std::errc{} || amount < 0) return bad_time(text, "a number must follow the sign");
-  const std::string_view name = rest.substr(static_cast<std::size_t>(end - rest.data()));
-  for (const TimeUnit& unit : kUnits) {
-    if (unit.name != name) continue;
-    std::int64_t by_us = 0, at_us = 0;
-    const bool far = __builtin_mul_overflow(amount, unit.us, &by_us);
-    if (text.front() == '+') {
-      if (far || __builtin_add_overflow(now_us, by_us, &at_us) || at_us > kLatestUs)
-        return bad_time(text, "it is after the year 9999");
-      return at_us;
-    }
-    if (far || by_us > now_us) return bad_time(text, "it is before 1970");
-    return now_us - by_us;
+// Returns the time that is `duration` before or after now. `text` is what the user wrote.
+Result<TimeUs> parse_relative(std::string_view text, std::string_view duration, bool future,
+                              TimeUs now_us) {
+  const Result<std::int64_t> by_ms = parse_duration_ms(duration);
+  if (!by_ms || !looks_like_duration(duration))
+    return bad_time(text,
+                    "a relative time consists of integers with the units ms, s, m, h, d or w");
+  if (future) {
+    if (*by_ms > (kLatestUs - now_us) / 1'000) return bad_time(text, "it is after the year 9999");
+    return now_us + (*by_ms * 1'000);
   }
-  return bad_time(text, "the unit must be ms, s, m, h, d or w");
+  if (*by_ms > now_us / 1'000) return bad_time(text, "it is before 1970");
+  return now_us - (*by_ms * 1'000);
 }
 
 // Takes exactly `digits` digits off the front of `text`.
@@ -107,6 +97,7 @@ Result<TimeUs> parse_rfc3339(std::string_view text) {
   if (!month || !take_char(rest, "-")) return bad_time(text, "it must start with YYYY-MM-DD");
   const auto day = take_number(rest, 2);
   if (!day) return bad_time(text, "it must start with YYYY-MM-DD");
+  if (rest.empty()) rest = "T00:00:00Z";
   if (!take_char(rest, "Tt ")) return bad_time(text, "'T' and hh:mm:ss must follow the date");
   const auto hour = take_number(rest, 2);
   if (!hour || !take_char(rest, ":")) return bad_time(text, "the time of day must be hh:mm:ss");
@@ -137,7 +128,18 @@ Result<TimeUs> parse_rfc3339(std::string_view text) {
 
 Result<TimeUs> parse_time(std::string_view text, TimeUs now_us) {
   const bool relative = text.starts_with('-') || text.starts_with('+');
-  return relative ? parse_relative(text, now_us) : parse_rfc3339(text);
+  if (!relative) return parse_rfc3339(text);
+  return parse_relative(text, text.substr(1), text.front() == '+', now_us);
+}
+
+Result<TimeUs> parse_past_time(std::string_view text, TimeUs now_us) {
+  if (!looks_like_duration(text)) return parse_time(text, now_us);
+  return parse_relative(text, text, false, now_us);
+}
+
+Result<TimeUs> parse_future_time(std::string_view text, TimeUs now_us) {
+  if (!looks_like_duration(text)) return parse_time(text, now_us);
+  return parse_relative(text, text, true, now_us);
 }
 
 Result<TimeUs> parse_message_time(std::string_view text, TimeUs now_us) {

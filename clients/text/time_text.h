@@ -9,9 +9,14 @@
 
 namespace andyx::tools {
 
-// RFC 3339 (`2024-03-01T12:30:00.25+01:00`, `…Z`), or a time before or after now: `-30s`, `-15m`,
-// `-1h`, `-2d`, `-1w`, `+500ms`. kBadArgument with the accepted forms otherwise.
+// Parses RFC 3339 (`2024-03-01T12:30:00.25+01:00`, `…Z`), a day (`2024-03-01`, which means midnight
+// UTC), or a time before or after now (`-30s`, `-1h30m`, `+2d`). Otherwise returns kBadArgument
+// with the accepted forms.
 Result<TimeUs> parse_time(std::string_view text, TimeUs now_us);
+// Like parse_time(), but a duration without a sign lies in the past: `1h` is an hour ago.
+Result<TimeUs> parse_past_time(std::string_view text, TimeUs now_us);
+// Like parse_time(), but a duration without a sign lies in the future: `10s` is in ten seconds.
+Result<TimeUs> parse_future_time(std::string_view text, TimeUs now_us);
 // Parses the timestamp of a message. Unlike parse_time(), it also accepts the text that
 // append_time() writes for the Kafka timestamp -1, which means "none".
 Result<TimeUs> parse_message_time(std::string_view text, TimeUs now_us);

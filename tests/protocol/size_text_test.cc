@@ -15,6 +15,16 @@ TEST_CASE("lengths of time, in every unit and without one") {
   CHECK(parse_duration_ms("2w") == 1'209'600'000);
 }
 
+TEST_CASE("the terms of a compound duration are added, and each needs a unit") {
+  CHECK(parse_duration_ms("1h30m") == 5'400'000);
+  CHECK(parse_duration_ms("1m1s500ms") == 61'500);
+  CHECK(parse_duration_us("1ms200us") == 1'200);
+  for (const char* bad : {"1h30", "1h-30m", "1h 30m", "h30m", "9223372036854775807ms1ms"}) {
+    CAPTURE(bad);
+    CHECK_FALSE(parse_duration_ms(bad));
+  }
+}
+
 TEST_CASE("a duration in microseconds accepts the same units, and us") {
   CHECK(parse_duration_us("200") == 200);
   CHECK(parse_duration_us("200us") == 200);

@@ -6,6 +6,8 @@
 
 using andyx::tools::format_duration_ms;
 using andyx::tools::format_time;
+using andyx::tools::parse_future_time;
+using andyx::tools::parse_past_time;
 using andyx::tools::parse_time;
 
 namespace {
@@ -48,6 +50,25 @@ TEST_CASE("a plus counts on from now") {
   CHECK(parse_time("+2d", kNow) == kNow + 2 * 86'400 * kSecond);
 }
 
+TEST_CASE("a plain day starts at midnight UTC") {
+  CHECK(parse_time("2024-02-29", kNow) == 1'709'164'800 * kSecond);
+  CHECK(parse_past_time("2024-02-29", kNow) == 1'709'164'800 * kSecond);
+  CHECK(parse_future_time("2024-02-29T00:00:00Z", kNow) == 1'709'164'800 * kSecond);
+}
+
+TEST_CASE("a duration without a sign goes in the direction of its option") {
+  CHECK(parse_past_time("1h30m", kNow) == kNow - (5'400 * kSecond));
+  CHECK(parse_future_time("10s", kNow) == kNow + (10 * kSecond));
+  CHECK(parse_past_time("+1m1s", kNow) == kNow + (61 * kSecond));
+  CHECK(parse_future_time("-10s", kNow) == kNow - (10 * kSecond));
+  // A year or a timestamp must not be read as a number of milliseconds ago.
+  for (const char* text : {"2024", "1709164800000", "1h30", "1y", "1.5h", "9999999w", ""}) {
+    CAPTURE(text);
+    CHECK_FALSE(parse_past_time(text, kNow));
+    CHECK_FALSE(parse_future_time(text, kNow));
+  }
+}
+
 TEST_CASE("what is no time is refused with the accepted forms") {
   for (const char* text : {"",
                            "-",
@@ -71,7 +92,8 @@ TEST_CASE("what is no time is refused with the accepted forms") {
                            "2024-02-30T00:00:00Z",
                            "2023-02-29T00:00:00Z",
                            "2024-13-01T00:00:00Z",
-                           "2024-02-29",
+                           "2024-02-30",
+                           "-1h30",
                            "2024-02-29T12:30Z",
                            "2024-02-29T12:30:00",
                            "2024-02-29T24:00:00Z",

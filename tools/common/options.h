@@ -12,11 +12,13 @@
 #include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
 
 #include "andyx/client.h"
 #include "clients/text/choices.h"
 #include "clients/text/time_text.h"
 #include "protocol/base/environment_options.h"
+#include "protocol/base/size_text.h"
 #include "protocol/net/loop.h"
 #include "tools/common/credentials.h"
 #include "tools/common/exit_status.h"
@@ -133,7 +135,48 @@ CLI::Option* add_number(CLI::App& app, const std::string& name, Target& target,
   return app.add_option(name, set, what)->type_name(type)->expected(1);
 }
 
-// The same for a whole number that may be negative.
+// Adds an option for an amount that `parse` converts to a number of `unit`, from `least` to `most`.
+template <typename Number, typename Target>
+CLI::Option* add_with_unit(CLI::App& app, const std::string& name, Target& target,
+                           Result<std::int64_t> (*parse)(std::string_view), const char* unit,
+                           const std::string& what, Number least, Number most) {
+  const auto set = [&target, name, parse, unit, least, most](const CLI::results_t& words) {
+    const Result<std::int64_t> value = parse(words.back());
+    if (!value) throw CLI::ValidationError(name, value.error().message);
+    if (std::cmp_less(*value, least) || std::cmp_greater(*value, most)) {
+      throw CLI::ValidationError(name, "'" + words.back() + "' is outside the range from " +
+                                           std::to_string(least) + " to " + std::to_string(most) +
+                                           ' ' + unit);
+    }
+    target = static_cast<Number>(*value);
+    return true;
+  };
+  return app.add_option(name, set, what)->expected(1);
+}
+
+// Adds an option for a duration such as 30s or 1h30m. A number without a unit, the target and the
+// bounds are in milliseconds.
+template <typename Number, typename Target>
+CLI::Option* add_duration(
+    CLI::App& app, const std::string& name, Target& target_ms, const std::string& what,
+    std::type_identity_t<Number> least_ms = 0,
+    std::type_identity_t<Number> most_ms = std::numeric_limits<Number>::max()) {
+  return add_with_unit(app, name, target_ms, &parse_duration_ms, "milliseconds", what, least_ms,
+                       most_ms)
+      ->type_name("DURATION");
+}
+
+// Adds an option for a size such as 10MB or 512KiB. A number without a unit, the target and the
+// bounds are in bytes.
+template <typename Number, typename Target>
+CLI::Option* add_size(CLI::App& app, const std::string& name, Target& target_bytes,
+                      const std::string& what, std::type_identity_t<Number> least = 0,
+                      std::type_identity_t<Number> most = std::numeric_limits<Number>::max()) {
+  return add_with_unit(app, name, target_bytes, &parse_bytes, "bytes", what, least, most)
+      ->type_name("SIZE");
+}
+
+// Adds an option for a whole number that may be negative.
 inline CLI::Option* add_integer(CLI::App& app, const std::string& name, std::int32_t& target,
                                 const std::string& type, const std::string& what) {
   const auto set = [&target, name](const CLI::results_t& words) {
