@@ -85,6 +85,7 @@ struct Config {
   bool direct_io = true;
   bool accept_data_loss = false;
   bool auto_create_topics = true;
+  std::uint32_t history_interval_ms = 10'000;  // between the samples of the traffic history
   std::uint32_t default_partitions = 1;
   std::uint32_t max_connections = limits::kMaxConnections;
   std::uint64_t max_message_bytes = limits::kMaxMessageBytes;

@@ -33,6 +33,7 @@
 
 namespace andyx::server {
 
+class ActivityRecorder;
 class Cleaner;
 class ClusterController;
 class Introductions;
@@ -85,6 +86,7 @@ struct Node {
   // Connections of a loop to other nodes; empty: there are none. On that loop's thread.
   std::function<std::unique_ptr<NodeLinks>(net::Loop&, NodeLinks::Events&)> make_links;
   GroupPositions group_positions;
+  std::shared_ptr<ActivityRecorder> activity;  // null: no history is recorded
   std::vector<std::unique_ptr<CoreLoop>> loops;
 
   // Of native requests by their bodies, for metrics; set by that way in.

@@ -5,6 +5,7 @@
 // Thread: the loop's. Owned by CoreLoop.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <unordered_map>
@@ -25,14 +26,37 @@ struct TrafficCounts {
   }
 };
 
+// The latencies of batches since the traffic history last took them.
+struct RecentLatency {
+  std::uint64_t batches = 0, sum_us = 0, max_us = 0;
+
+  // Counts a negative time, which a clock adjustment can cause, as 0.
+  void add(TimeUs took_us) {
+    const auto us = static_cast<std::uint64_t>(std::max<TimeUs>(took_us, 0));
+    ++batches;
+    sum_us += us;
+    max_us = std::max(max_us, us);
+  }
+};
+
+// What the traffic history has not sampled yet. Each sample resets it.
+struct RecentDeliveries {
+  std::uint64_t messages = 0, bytes = 0;
+  RecentLatency latency;
+};
+
 struct SubscriptionCounts {
   std::uint64_t redelivered = 0, dead_lettered = 0, expired = 0;
+  RecentDeliveries recent;
 };
 
 struct TopicCounts {
   TrafficCounts traffic;
   std::uint64_t expired_dead_letters = 0;
   std::map<SubscriptionId, SubscriptionCounts> subscriptions;
+  // For the traffic history. operator+= ignores these, and the `recent` of each subscription.
+  TrafficCounts sampled;             // `traffic` at the latest sample
+  RecentLatency published, fetched;  // `fetched`: by Kafka consumers
 
   TopicCounts& operator+=(const TopicCounts& other);
 };
@@ -44,6 +68,7 @@ class TopicCounters {
     return topics_[topic].subscriptions[subscription];
   }
   const std::unordered_map<TopicId, TopicCounts>& all() const { return topics_; }
+  std::unordered_map<TopicId, TopicCounts>& all() { return topics_; }
 
   // Drops the counts of topics and subscriptions that are not in the image.
   void drop_deleted(const Image& image);

@@ -84,6 +84,9 @@ class Users {
   Result<UserChange> remove(const std::string& name);
   Result<std::vector<UserInfo>> list();
   Result<std::vector<UserInfo>> list_tokens();
+  // Returns the user or token that this client has authenticated as, with its effective grants. The
+  // name is empty if it is anonymous. kUnsupportedVersion if the server is older than 0.3.0.
+  Result<UserInfo> current();
 
  private:
   friend class Admin;

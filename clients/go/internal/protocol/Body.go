@@ -130,6 +130,8 @@ const (
 	BodyCoordinatorList        Body = 120
 	BodyTransactionMarkers     Body = 121
 	BodyCoordinatorReply       Body = 122
+	BodyActivityRequest        Body = 123
+	BodyActivityReply          Body = 124
 )
 
 var EnumNamesBody = map[Body]string{
@@ -256,6 +258,8 @@ var EnumNamesBody = map[Body]string{
 	BodyCoordinatorList:        "CoordinatorList",
 	BodyTransactionMarkers:     "TransactionMarkers",
 	BodyCoordinatorReply:       "CoordinatorReply",
+	BodyActivityRequest:        "ActivityRequest",
+	BodyActivityReply:          "ActivityReply",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -382,6 +386,8 @@ var EnumValuesBody = map[string]Body{
 	"CoordinatorList":        BodyCoordinatorList,
 	"TransactionMarkers":     BodyTransactionMarkers,
 	"CoordinatorReply":       BodyCoordinatorReply,
+	"ActivityRequest":        BodyActivityRequest,
+	"ActivityReply":          BodyActivityReply,
 }
 
 func (v Body) String() string {

@@ -53,14 +53,29 @@ func (rcv *IdentityList) After() []byte {
 	return nil
 }
 
+func (rcv *IdentityList) Current() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *IdentityList) MutateCurrent(n bool) bool {
+	return rcv._tab.MutateBoolSlot(8, n)
+}
+
 func IdentityListStart(builder *flatbuffers.Builder) {
-	builder.StartObject(2)
+	builder.StartObject(3)
 }
 func IdentityListAddTokens(builder *flatbuffers.Builder, tokens bool) {
 	builder.PrependBoolSlot(0, tokens, false)
 }
 func IdentityListAddAfter(builder *flatbuffers.Builder, after flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(1, flatbuffers.UOffsetT(after), 0)
+}
+func IdentityListAddCurrent(builder *flatbuffers.Builder, current bool) {
+	builder.PrependBoolSlot(2, current, false)
 }
 func IdentityListEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -126,3 +126,5 @@ class Body(object):
     CoordinatorList = 120
     TransactionMarkers = 121
     CoordinatorReply = 122
+    ActivityRequest = 123
+    ActivityReply = 124

@@ -38,7 +38,14 @@ class IdentityList(object):
             return self._tab.String(o + self._tab.Pos)
         return None
 
-def IdentityListStart(builder): builder.StartObject(2)
+    # IdentityList
+    def Current(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(8))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def IdentityListStart(builder): builder.StartObject(3)
 def Start(builder):
     return IdentityListStart(builder)
 def IdentityListAddTokens(builder, tokens): builder.PrependBoolSlot(0, tokens, 0)
@@ -47,6 +54,9 @@ def AddTokens(builder, tokens):
 def IdentityListAddAfter(builder, after): builder.PrependUOffsetTRelativeSlot(1, flatbuffers.number_types.UOffsetTFlags.py_type(after), 0)
 def AddAfter(builder, after):
     return IdentityListAddAfter(builder, after)
+def IdentityListAddCurrent(builder, current): builder.PrependBoolSlot(2, current, 0)
+def AddCurrent(builder, current):
+    return IdentityListAddCurrent(builder, current)
 def IdentityListEnd(builder): return builder.EndObject()
 def End(builder):
     return IdentityListEnd(builder)
