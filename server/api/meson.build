@@ -1,6 +1,7 @@
 api_lib = static_library('andyx_api',
   files(
     'acls.cc',
+    'activity.cc',
     'admission.cc',
     'append.cc',
     'at_position.cc',

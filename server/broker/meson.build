@@ -1,6 +1,9 @@
 broker_lib = static_library('andyx_broker',
   files(
     'access.cc',
+    'activity/activity_history.cc',
+    'activity/activity_recorder.cc',
+    'activity/activity_survey.cc',
     'allowance.cc',
     'authentication.cc',
     'core_loop.cc',

@@ -1,5 +1,6 @@
 native_lib = static_library('andyx_native',
   files(
+    'activity.cc',
     'authenticate.cc',
     'client_connection.cc',
     'cluster_admin.cc',

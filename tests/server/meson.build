@@ -6,6 +6,7 @@ endif
 
 server_tests = executable('server_tests',
   files(
+    'broker/activity/activity_history_test.cc',
     'http/search_governor_test.cc',
     'native/relay_route_test.cc',
     'core/subscription/coordinator_core_random_test.cc',
