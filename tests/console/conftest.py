@@ -17,6 +17,28 @@ BUILD = pathlib.Path(os.environ.get("ANDYX_BUILD_DIR", REPOSITORY / "build")).re
 
 expect.set_options(timeout=20_000)
 
+TOPIC = "/tenants/default/products/default/components/default/topics"
+AT = "topics/default/default/default"
+# If a page treats this text as markup, the browser requests an image or runs a script.
+MARKUP = "<img src=x onerror=alert(1)>\"'&amp;"
+
+
+def field(page, label):
+    return page.get_by_label(label, exact=True)
+
+
+def press(page, name):
+    page.get_by_role("button", name=name, exact=True).first.click()
+
+
+def dialog(page):
+    return page.locator("dialog")
+
+
+def submit(page, name):
+    dialog(page).get_by_role("button", name=name, exact=True).click()
+    expect(dialog(page)).to_have_count(0)
+
 
 class Server:
     """One node. Its ports are the same when it starts again."""
@@ -102,6 +124,14 @@ def server(tmp_path_factory):
 
 
 @pytest.fixture
+def topic(server, request):
+    """Creates a topic with two partitions that is named after the test, and returns its name."""
+    name = request.node.name.removeprefix("test_").replace("[", "-").replace("]", "")[:100]
+    server.ask("PUT", f"{TOPIC}/{name}", {"partitions": 2})
+    return name
+
+
+@pytest.fixture
 def own_server(tmp_path):
     servers = []
 
@@ -124,15 +154,35 @@ def browser():
         chromium.close()
 
 
+@pytest.fixture(scope="session")
+def fresh_bundle(tmp_path_factory):
+    """If ANDYX_CONSOLE_FROM_SOURCE is set, bundles the sources, so that the server need not be rebuilt."""
+    if not os.environ.get("ANDYX_CONSOLE_FROM_SOURCE"):
+        return None
+    directory = tmp_path_factory.mktemp("bundle")
+    libraries = ["/usr/share/nodejs", "/usr/share/javascript"]
+    subprocess.run([REPOSITORY / "tools/support/bundle_console.py", "esbuild", directory, *libraries], check=True)
+    return directory
+
+
 @pytest.fixture
-def look(browser):
+def look(browser, fresh_bundle):
     """look(url, hash) opens a page of the console. It must ask nobody else, and throw nothing."""
     contexts, faults = [], []
 
     def open_page(url, at="", clock=None, **options):
         context = browser.new_context(**options)
         contexts.append(context)
+        if fresh_bundle:
+            context.route("**/console/app.js", lambda route: route.fulfill(path=fresh_bundle / "app.js"))
+            context.route("**/console/*.css", lambda route: route.fulfill(path=fresh_bundle / "app.css"))
+            if context.request.get(f"{url}/api/v3/whoami").status == 404:  # A server that predates the route.
+                anonymous = {"user": None, "checked": False, "sign_in_required": False, "grants": []}
+                names = "produce read consume administer create alter delete configure manage_acls manage_users operate"
+                anonymous["can"] = dict.fromkeys(names.split(), True)
+                context.route("**/api/v3/whoami*", lambda route: route.fulfill(json=anonymous))
         page = context.new_page()
+        page.on("console", lambda line: "Content Security Policy" in line.text and faults.append(line.text))
         page.on("pageerror", lambda error: faults.append(f"thrown: {error}"))
         page.on("dialog", lambda dialog: (faults.append(f"a script ran: {dialog.message}"), dialog.dismiss()))
         page.on(

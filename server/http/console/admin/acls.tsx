@@ -1,0 +1,3 @@
+export function Acls() {
+  return <h1>Acls</h1>;
+}

@@ -1,0 +1,3 @@
+export function Scopes() {
+  return <h1>Scopes</h1>;
+}

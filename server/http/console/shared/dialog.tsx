@@ -1,0 +1,68 @@
+// The modal dialog, and the notice that reports its result.
+import { type ReactNode, useEffect, useId, useRef } from "react";
+import { Form, type FormProps } from "./form";
+import { refreshAll } from "./polling";
+import { Store, useStore } from "./store";
+
+export interface DialogOptions<Name extends string> extends Omit<FormProps<Name>, "onSubmit" | "onCancel"> {
+  title: string;
+  text?: ReactNode;
+  // Performs the action. If it throws, the dialog shows the error and stays open. If it returns a text,
+  // that becomes the notice. `signal` is aborted if the user closes the dialog. A dialog without `run`
+  // only informs, and has no "Cancel" button.
+  run?: (values: Record<Name, string>, signal: AbortSignal) => Promise<string | void>;
+}
+
+interface OpenDialog {
+  id: number;
+  options: DialogOptions<string>;
+  controller: AbortController;
+}
+
+const current = new Store<OpenDialog | null>(null);
+let lastId = 0;
+
+// The text at the top of the page. It disappears when the user opens another page or dialog.
+export const notice = new Store("");
+
+export function openDialog<Name extends string = never>(options: DialogOptions<Name>) {
+  closeDialog();
+  notice.set("");
+  current.set({ id: ++lastId, options, controller: new AbortController() });
+}
+
+export function closeDialog() {
+  current.get()?.controller.abort();
+  current.set(null);
+}
+
+function Dialog({ options: { title, text, run, ...form }, controller: { signal } }: OpenDialog) {
+  const element = useRef<HTMLDialogElement>(null);
+  const titleId = useId();
+  useEffect(() => element.current?.showModal(), []);
+
+  function close() {
+    element.current?.close(); // This returns the focus to the button that opened the dialog.
+    if (!signal.aborted) closeDialog();
+  }
+
+  async function submit(values: Record<string, string>) {
+    const result = await run?.(values, signal);
+    if (!signal.aborted && result) notice.set(result);
+    close();
+    refreshAll();
+  }
+
+  return (
+    <dialog ref={element} aria-labelledby={titleId} onClose={close}>
+      <h2 id={titleId}>{title}</h2>
+      {typeof text === "string" ? <p>{text}</p> : text}
+      <Form {...form} onSubmit={submit} onCancel={run && close} />
+    </dialog>
+  );
+}
+
+export function DialogHost() {
+  const dialog = useStore(current);
+  return dialog && <Dialog key={dialog.id} {...dialog} />;
+}

@@ -1,0 +1,120 @@
+// A form that is described by a list of fields, sends one request, and shows its error.
+import { type FormEvent, Fragment, type ReactNode, useId, useState } from "react";
+import { type Problem, toProblem } from "./api";
+import { ErrorBox } from "./boxes";
+import { Button } from "./button";
+
+export interface FieldOptions {
+  label: string;
+  hint?: string;
+  // An input type, or "textarea". It is ignored if there are options to choose from.
+  type?: string;
+  options?: readonly string[];
+  required?: boolean;
+  min?: number;
+  step?: number | string;
+  placeholder?: string;
+  autoComplete?: string;
+}
+
+interface FieldProps extends FieldOptions {
+  value: string;
+  onChange: (value: string) => void;
+}
+
+export function Field({ label, hint, type = "text", options, value, onChange, required, ...input }: FieldProps) {
+  const id = useId();
+  const control = {
+    id,
+    value,
+    required,
+    "aria-describedby": hint ? `${id}-hint` : undefined,
+    onChange: (event: { target: { value: string } }) => onChange(event.target.value),
+  };
+  return (
+    <div className="field">
+      <label htmlFor={id}>{label}</label>
+      {options ? (
+        <select {...control}>
+          {options.map((option) => (
+            <option key={option}>{option}</option>
+          ))}
+        </select>
+      ) : type === "textarea" ? (
+        <textarea {...control} placeholder={input.placeholder} spellCheck={false} />
+      ) : (
+        <input {...control} type={type} autoComplete="off" spellCheck={false} {...input} />
+      )}
+      {hint && <small id={`${id}-hint`}>{hint}</small>}
+    </div>
+  );
+}
+
+export interface FormField<Name extends string> extends FieldOptions {
+  name: Name;
+  // The initial value. By default, it is the first option or empty.
+  value?: string;
+  // Shows the field only if this returns true.
+  shown?: (values: Record<string, string>) => boolean;
+  // Replaces the label and the input with other controls.
+  render?: (value: string, onChange: (value: string) => void) => ReactNode;
+}
+
+export interface FormProps<Name extends string> {
+  fields?: FormField<Name>[];
+  // The label of the submit button.
+  action: string;
+  danger?: boolean;
+  // The text that the user must type before the form can be submitted.
+  confirm?: string;
+  onSubmit: (values: Record<Name, string>) => Promise<void>;
+  onCancel?: () => void;
+}
+
+export function Form<Name extends string>({ fields = [], action, danger, confirm, onSubmit, onCancel }: FormProps<Name>) {
+  const initial = fields.map((field) => [field.name, field.value ?? field.options?.[0] ?? ""]);
+  const [values, setValues] = useState(Object.fromEntries(initial) as Record<Name, string>);
+  const [typed, setTyped] = useState("");
+  const [busy, setBusy] = useState(false);
+  const [problem, setProblem] = useState<Problem>();
+  const disabled = busy || (confirm !== undefined && typed !== confirm);
+
+  function submit(event: FormEvent) {
+    event.preventDefault();
+    if (disabled) return;
+    setBusy(true);
+    setProblem(undefined);
+    onSubmit(values)
+      .catch((error: unknown) => setProblem(toProblem(error)))
+      .finally(() => setBusy(false));
+  }
+
+  return (
+    <form onSubmit={submit} aria-busy={busy}>
+      {fields.map(({ name, shown, render, ...options }) => {
+        if (shown && !shown(values)) return null;
+        const change = (value: string) => setValues((previous) => ({ ...previous, [name]: value }));
+        return (
+          <Fragment key={name}>
+            {render ? render(values[name], change) : <Field {...options} value={values[name]} onChange={change} />}
+          </Fragment>
+        );
+      })}
+      {confirm !== undefined && (
+        <label className="field">
+          <span>
+            Type <code>{confirm}</code> to confirm
+          </span>
+          <input autoComplete="off" spellCheck={false} value={typed} onChange={(event) => setTyped(event.target.value)} />
+        </label>
+      )}
+      <ErrorBox problem={problem} />
+      <div className="buttons">
+        {onCancel && <Button onClick={onCancel}>Cancel</Button>}
+        <Button type="submit" primary danger={danger} disabled={disabled}>
+          {action}
+        </Button>
+      </div>
+    </form>
+  );
+}

@@ -1,0 +1,3 @@
+export function Subscriptions() {
+  return <h1>Subscriptions</h1>;
+}
