@@ -53,7 +53,12 @@ async function problemOf(response: Response): Promise<Problem> {
   return new Problem(message, body.remedy, body.title, response.status);
 }
 
-async function send<T>(method: string, path: string, options: RequestOptions, read: (response: Response) => Promise<T>) {
+async function send<T>(
+  method: string,
+  path: string,
+  options: RequestOptions,
+  read: (response: Response) => Promise<T>,
+) {
   const authorization = options.authorization ?? sessionStorage.getItem(kCredentialsKey);
   const controller = new AbortController();
   const abort = () => controller.abort();

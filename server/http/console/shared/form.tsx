@@ -71,7 +71,14 @@ export interface FormProps<Name extends string> {
   onCancel?: () => void;
 }
 
-export function Form<Name extends string>({ fields = [], action, danger, confirm, onSubmit, onCancel }: FormProps<Name>) {
+export function Form<Name extends string>({
+  fields = [],
+  action,
+  danger,
+  confirm,
+  onSubmit,
+  onCancel,
+}: FormProps<Name>) {
   const initial = fields.map((field) => [field.name, field.value ?? field.options?.[0] ?? ""]);
   const [values, setValues] = useState(Object.fromEntries(initial) as Record<Name, string>);
   const [typed, setTyped] = useState("");
@@ -105,7 +112,12 @@ export function Form<Name extends string>({ fields = [], action, danger, confirm
           <span>
             Type <code>{confirm}</code> to confirm
           </span>
-          <input autoComplete="off" spellCheck={false} value={typed} onChange={(event) => setTyped(event.target.value)} />
+          <input
+            autoComplete="off"
+            spellCheck={false}
+            value={typed}
+            onChange={(event) => setTyped(event.target.value)}
+          />
         </label>
       )}
       <ErrorBox problem={problem} />

@@ -46,14 +46,25 @@ export function duration(ms: number): string {
 
 type Units = Record<string, number>;
 const kDurationUnits: Units = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
-const kSizeUnits: Units = { B: 1, KB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 };
+const kSizeUnits: Units = {
+  B: 1,
+  KB: 1e3,
+  MB: 1e6,
+  GB: 1e9,
+  TB: 1e12,
+  KiB: 2 ** 10,
+  MiB: 2 ** 20,
+  GiB: 2 ** 30,
+  TiB: 2 ** 40,
+};
 
 // Parses a text such as "7d" or "10GB". Returns null if it is empty, and throws if it is invalid.
 function parse(text: string, units: Units, examples: string): number | null {
   if (text.trim() === "") return null;
   const [, number, unit] = /^\s*([\d.]+)\s*([a-z]*)\s*$/i.exec(text) ?? [];
   const factor = Object.entries(units).find(([name]) => name.toLowerCase() === unit?.toLowerCase())?.[1];
-  if (!factor || Number.isNaN(Number(number))) throw new Error(`"${text}" is not valid. Enter a value such as ${examples}.`);
+  if (!factor || Number.isNaN(Number(number)))
+    throw new Error(`"${text}" is not valid. Enter a value such as ${examples}.`);
   return Math.round(Number(number) * factor);
 }
 

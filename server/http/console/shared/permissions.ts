@@ -21,13 +21,18 @@ const kRequiredGrants = {
 
 export type Permission = keyof typeof kRequiredGrants;
 
+export interface Grant {
+  place: string;
+  roles: string;
+}
+
 export interface Identity {
   user: string | null;
   token: boolean;
   sign_in_required: boolean;
   checked: boolean;
   namespace: string | null;
-  grants: { place: string; roles: string }[];
+  grants: Grant[];
   can: Record<Permission, boolean>;
 }
 

@@ -8,6 +8,8 @@ export interface Column<Row> {
   right?: boolean;
   // Omits the column in a narrow window.
   wide?: boolean;
+  // Gives the value a line of its own in a narrow window.
+  long?: boolean;
   // Makes the heading a button that selects this sort key.
   sort?: string;
 }
@@ -28,8 +30,10 @@ interface TableProps<Row> {
   onSort?: (sort: Sort) => void;
 }
 
-function classOf<Row>({ title, right, wide, sort }: Column<Row>) {
-  return [right && "right", wide && "wide", sort && "sortable", !title && "row-actions"].filter(Boolean).join(" ");
+function classOf<Row>({ title, right, wide, long, sort }: Column<Row>) {
+  return [right && "right", wide && "wide", long && "long", sort && "sortable", !title && "row-actions"]
+    .filter(Boolean)
+    .join(" ");
 }
 
 export function Table<Row>({ columns, rows, rowKey, empty, sort, onSort }: TableProps<Row>) {

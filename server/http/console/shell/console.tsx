@@ -2,6 +2,7 @@
 import { useEffect } from "react";
 import { unauthenticated } from "../shared/api";
 import { ErrorBox } from "../shared/boxes";
+import { Button } from "../shared/button";
 import { DialogHost, notice } from "../shared/dialog";
 import type { Identity } from "../shared/permissions";
 import { usePolling } from "../shared/polling";
@@ -21,7 +22,8 @@ function CurrentPage({ who }: { who: Identity }) {
     document.title = page?.path ? `${page.title} · Andy X` : "Andy X";
   }, [page]);
   useEffect(() => {
-    if (rejected) openSignInDialog(who.user === null ? "This request requires you to sign in." : "Your session has ended.");
+    if (rejected)
+      openSignInDialog(who.user === null ? "This request requires you to sign in." : "Your session has ended.");
   }, [rejected, who.user]);
   const Content = names.length > 0 ? page?.detail : page?.list;
   return (
@@ -29,12 +31,19 @@ function CurrentPage({ who }: { who: Identity }) {
       <Menu current={page} who={who} />
       <main>
         {noticeText && (
-          <div className="box good" role="status">
-            {noticeText}
+          <div className="box good notice">
+            <p role="status">{noticeText}</p>
+            <Button plain onClick={() => notice.set("")}>
+              Dismiss
+            </Button>
           </div>
         )}
         <ErrorBoundary key={`${key} ${who.user ?? ""}`}>
-          {Content ? <Content names={names} /> : <p className="empty">This page does not exist. Choose a page from the menu.</p>}
+          {Content ? (
+            <Content names={names} />
+          ) : (
+            <p className="empty">This page does not exist. Choose a page from the menu.</p>
+          )}
         </ErrorBoundary>
       </main>
       <DialogHost />

@@ -19,7 +19,8 @@ const kFields: FormField<Name>[] = [
 
 async function submit({ user, password, token }: Record<Name, string>) {
   if (!token.trim() && !user) throw new Problem("Enter a user and a password, or a token.");
-  if (/[^ -~]/.test(token.trim())) throw new Problem("The token contains an invalid character.", "Copy the token again.");
+  if (/[^ -~]/.test(token.trim()))
+    throw new Problem("The token contains an invalid character.", "Copy the token again.");
   await signIn(token.trim() ? `Bearer ${token.trim()}` : basicAuthorization(user, password));
 }
 

@@ -1,0 +1,32 @@
+// The response of /clusters.
+
+export interface ClusterNode {
+  node_id: number;
+  host: string;
+  port: number;
+  status: string;
+  alive: boolean;
+  draining: boolean;
+  controller: boolean;
+  zone?: string | null;
+  server_version: string | null;
+  note: string;
+  mains: number;
+  copies: number;
+  // These are null if the node has not reported them.
+  in_rate: number | null;
+  out_rate: number | null;
+  disk_bytes: number | null;
+  disk_free_bytes: number | null;
+}
+
+export interface ClusterStatus {
+  status: string;
+  partitions: number;
+  moves: number;
+  balancing_paused: boolean;
+  feature_level: number;
+  metadata_store: string;
+  notes: string[];
+  nodes: ClusterNode[];
+}

@@ -1,0 +1,104 @@
+// The problems on the overview. The server reports each cause once, together with its effects.
+import { useState } from "react";
+import { partsOf } from "../shared/api";
+import { Button } from "../shared/button";
+import { bytes, duration, subject } from "../shared/format";
+import { hrefOf } from "../shared/router";
+import type { ClusterNode } from "./cluster_status";
+import { forecastFullDisk } from "./disk_forecast";
+
+const kInitiallyShown = 5;
+
+interface ClusterProblem {
+  id: string;
+  code: string;
+  severity: "error" | "warning";
+  summary: string;
+  effects: string[];
+  remedy: string;
+  nodes: number[];
+  topic?: string;
+  subscription?: string;
+}
+
+// The response of /activities/problems.
+export interface ProblemReport {
+  problems: ClusterProblem[];
+  omitted: number;
+  waiting_dead_letters: number;
+}
+
+// Adds a problem for each disk that is filling up. It replaces the server's warning about the same disk.
+export function withDiskForecasts(report: ProblemReport, nodes: ClusterNode[]): ProblemReport {
+  let { problems } = report;
+  for (const { node_id: id, alive, disk_bytes: used, disk_free_bytes: free } of nodes) {
+    const remainingMs = alive && used && free !== null ? forecastFullDisk(id, free) : undefined;
+    if (remainingMs === undefined) continue;
+    const forecast: ClusterProblem = {
+      id: `disk_forecast:${id}`,
+      code: "disk_forecast",
+      severity: "error",
+      summary: `The disk of node ${id} has ${bytes(free ?? 0)} free and will be full in about ${duration(remainingMs)} at the current rate.`,
+      effects: [],
+      remedy: "Add disk space, shorten the retention, or delete subscriptions that are no longer needed.",
+      nodes: [id],
+    };
+    problems = [forecast, ...problems.filter(({ code, nodes }) => code !== "low_disk" || !nodes.includes(id))];
+  }
+  return { ...report, problems };
+}
+
+function detailsOf({ code, topic, subscription }: ClusterProblem): string {
+  if (!topic) return hrefOf(["cluster"]);
+  const parts = partsOf(topic);
+  if (code === "dead_letters") return hrefOf(["dead-letters"], { match: parts.at(-1) });
+  return hrefOf(subscription ? ["subscriptions", ...parts, subscription] : ["topics", ...parts]);
+}
+
+function Banner({ problem }: { problem: ClusterProblem }) {
+  return (
+    <div className={problem.severity === "error" ? "box bad" : "box warn"}>
+      <p>
+        <strong>{problem.summary}</strong> <a href={detailsOf(problem)}>Details</a>
+      </p>
+      {problem.effects.length > 0 && (
+        <ul>
+          {problem.effects.map((effect) => (
+            <li key={effect}>{effect}</li>
+          ))}
+        </ul>
+      )}
+      {problem.remedy && <p className="remedy">{problem.remedy}</p>}
+    </div>
+  );
+}
+
+export function Problems({ report: { problems, omitted } }: { report: ProblemReport }) {
+  const [expanded, setExpanded] = useState(false);
+  if (problems.length === 0) {
+    return (
+      <div className="box good" role="status">
+        No problems found.
+      </div>
+    );
+  }
+  const shown = expanded ? problems : problems.slice(0, kInitiallyShown);
+  const hidden = problems.length - shown.length + omitted;
+  return (
+    <section aria-label="What needs attention">
+      {shown.map((problem) => (
+        <Banner key={problem.id} problem={problem} />
+      ))}
+      {hidden > 0 && (
+        <p className="about">
+          {subject(hidden, "more problem", "is", "are")} not shown.{" "}
+          {!expanded && (
+            <Button plain onClick={() => setExpanded(true)}>
+              Show more
+            </Button>
+          )}
+        </p>
+      )}
+    </section>
+  );
+}
