@@ -1,0 +1,188 @@
+#include "clients/text/field_condition.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <utility>
+
+#include "clients/text/json_path.h"
+#include "clients/text/text_search.h"
+
+namespace andyx::tools {
+namespace {
+
+class ConditionParser {
+ public:
+  explicit ConditionParser(std::string_view text) : rest_(text) {}
+
+  Result<std::vector<FieldCondition>> parse() {
+    std::vector<FieldCondition> conditions;
+    do {
+      FieldCondition& condition = conditions.emplace_back();
+      Status parsed = parse_field(condition);
+      if (parsed) parsed = parse_operator(condition);
+      if (parsed) parsed = parse_value(condition);
+      if (!parsed) return std::unexpected(parsed.error());
+    } while (take_word("and"));
+    if (rest_.empty()) return conditions;
+    return expected("'and' or the end",
+                    "Join conditions with 'and'; 'or' is not supported. If a value contains "
+                    "spaces or any of = ! < > & |, put it in quotes: name = \"Ann Lee\".");
+  }
+
+ private:
+  using Operator = FieldCondition::Operator;
+  using Step = FieldCondition::Step;
+
+  static constexpr std::size_t kMaxSteps = 16;
+  static constexpr std::string_view kSpaces = " \t\r\n";
+  static constexpr std::string_view kEndsValue = " \t\r\n=!<>&|\"";
+  static constexpr std::string_view kEndsName = " \t\r\n=!<>&|\"'.[]()~";
+  static constexpr std::string_view kPathRemedy =
+      "Write a field as total, customer.name, items[0].sku, items[*].sku, \"odd name\", @key or "
+      "@header.NAME.";
+
+  std::unexpected<Error> expected(std::string_view what, std::string_view remedy) const {
+    return fail(ErrorCode::kBadArgument,
+                "invalid condition: expected " + std::string(what) +
+                    (rest_.empty() ? " at the end" : " at '" + std::string(rest_) + "'"),
+                std::string(remedy));
+  }
+
+  void skip_spaces() {
+    rest_.remove_prefix(std::min(rest_.find_first_not_of(kSpaces), rest_.size()));
+  }
+
+  bool take(std::string_view text) {
+    if (!rest_.starts_with(text)) return false;
+    rest_.remove_prefix(text.size());
+    return true;
+  }
+
+  std::string_view peek_until(std::string_view ends) const {
+    return rest_.substr(0, rest_.find_first_of(ends));
+  }
+
+  // Takes the next word if it is `word` in any case.
+  bool take_word(std::string_view word) {
+    skip_spaces();
+    const std::string_view next = peek_until(kEndsName);
+    std::string scratch;
+    return fold_case(next, scratch) == word && take(next);
+  }
+
+  bool at_quote() const { return rest_.starts_with('"') || rest_.starts_with('\''); }
+
+  // Parses a JSON string, or text in single quotes, which has no escapes.
+  Status parse_quoted(std::string& out) {
+    const bool is_json = rest_.starts_with('"');
+    const std::size_t last = is_json ? json_value(rest_).size() - 1 : rest_.find('\'', 1);
+    if (last == std::string_view::npos)
+      return expected("a closing quote for the text", "End the text with the quote that opens it.");
+    const std::string_view inner = rest_.substr(1, last - 1);
+    std::string scratch;
+    out = is_json ? json_unescape(inner, scratch) : inner;
+    rest_.remove_prefix(last + 1);
+    return {};
+  }
+
+  Status parse_name(std::string& name) {
+    if (at_quote()) return parse_quoted(name);
+    name = peek_until(kEndsName);
+    if (name.empty()) return expected("a field name", kPathRemedy);
+    take(name);
+    return {};
+  }
+
+  // Parses what follows an opening bracket.
+  Status parse_index(Step& step) {
+    step.kind = Step::Kind::kAnyElement;
+    if (take("*]") || take("]")) return {};
+    step.kind = Step::Kind::kElement;
+    const auto [end, error] =
+        std::from_chars(rest_.data(), rest_.data() + rest_.size(), step.index);
+    if (error != std::errc{}) return expected("an array index or *", kPathRemedy);
+    rest_.remove_prefix(end - rest_.data());
+    if (!take("]")) return expected("']'", kPathRemedy);
+    return {};
+  }
+
+  Status parse_field(FieldCondition& condition) {
+    Status parsed;
+    if (take_word("@key")) {
+      condition.source = FieldCondition::Source::kKey;
+    } else if (take_word("@header")) {
+      condition.source = FieldCondition::Source::kHeader;
+      if (!take(".")) return expected("a dot and a header name", kPathRemedy);
+      parsed = parse_name(condition.header);
+    } else {
+      // Users of JSONPath and jq start a path with $ or a dot.
+      if (rest_.starts_with("$.") || rest_.starts_with("$[")) take("$");
+      take(".");
+      if (!rest_.starts_with('[')) parsed = parse_name(condition.path.emplace_back().name);
+    }
+    while (parsed && condition.path.size() <= kMaxSteps) {
+      if (take(".")) {
+        parsed = parse_name(condition.path.emplace_back().name);
+      } else if (take("[")) {
+        parsed = parse_index(condition.path.emplace_back());
+      } else {
+        return {};
+      }
+    }
+    if (!parsed) return parsed;
+    return fail(ErrorCode::kBadArgument,
+                "invalid condition: a path has more than " + std::to_string(kMaxSteps) + " parts",
+                "Search for the value as text instead.");
+  }
+
+  Status parse_operator(FieldCondition& condition) {
+    static constexpr auto kSymbols = std::to_array<std::pair<std::string_view, Operator>>({
+        {"=", Operator::kEqual},
+        {"==", Operator::kEqual},
+        {"!=", Operator::kNotEqual},
+        {"<", Operator::kLess},
+        {"<=", Operator::kLessOrEqual},
+        {">", Operator::kGreater},
+        {">=", Operator::kGreaterOrEqual},
+    });
+    if (take_word("contains")) {
+      condition.op = Operator::kContains;
+      return {};
+    }
+    const std::string_view next = rest_.substr(0, rest_.find_first_not_of("=!<>~"));
+    for (const auto& [symbol, op] : kSymbols) {
+      if (next != symbol) continue;
+      condition.op = op;
+      take(symbol);
+      return {};
+    }
+    return expected("an operator",
+                    "Write a field, an operator and a value, such as 'total > 100'. The operators "
+                    "are =, !=, <, <=, >, >= and contains. In a shell, quote the whole condition.");
+  }
+
+  Status parse_value(FieldCondition& condition) {
+    skip_spaces();
+    condition.quoted = at_quote();
+    if (condition.quoted) return parse_quoted(condition.value);
+    condition.value = peek_until(kEndsValue);
+    if (condition.value.empty() || rest_.starts_with('[') || rest_.starts_with('{')) {
+      return expected("a value",
+                      "Compare the field with a number, true, false, null, a word, or text in "
+                      "quotes. Write an empty string as \"\".");
+    }
+    take(condition.value);
+    return {};
+  }
+
+  std::string_view rest_;
+};
+
+}  // namespace
+
+Result<std::vector<FieldCondition>> parse_conditions(std::string_view text) {
+  return ConditionParser(text).parse();
+}
+
+}  // namespace andyx::tools

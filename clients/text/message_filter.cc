@@ -1,0 +1,190 @@
+#include "clients/text/message_filter.h"
+
+#include <algorithm>
+#include <compare>
+#include <ranges>
+#include <utility>
+
+#include "clients/text/decimal_text.h"
+#include "clients/text/json_path.h"
+#include "clients/text/text_search.h"
+
+namespace andyx::tools {
+namespace {
+
+using FieldOperator = FieldCondition::Operator;
+
+// Values of different types are unordered, so they satisfy only "not equal".
+bool order_satisfies(std::partial_ordering order, FieldOperator op) {
+  switch (op) {
+    case FieldOperator::kEqual:
+      return std::is_eq(order);
+    case FieldOperator::kNotEqual:
+      return std::is_neq(order);
+    case FieldOperator::kLess:
+      return std::is_lt(order);
+    case FieldOperator::kLessOrEqual:
+      return std::is_lteq(order);
+    case FieldOperator::kGreater:
+      return std::is_gt(order);
+    case FieldOperator::kGreaterOrEqual:
+      return std::is_gteq(order);
+    case FieldOperator::kContains:
+      break;
+  }
+  return false;
+}
+
+std::partial_ordering compare_numbers(std::string_view text, const DecimalText& other) {
+  const auto number = DecimalText::parse(text);
+  if (!number) return std::partial_ordering::unordered;
+  return *number <=> other;
+}
+
+std::optional<DecimalText> number_in(const FieldCondition& condition) {
+  return condition.quoted ? std::nullopt : DecimalText::parse(condition.value);
+}
+
+std::unexpected<Error> filter_too_long(std::string_view what) {
+  return fail(ErrorCode::kBadArgument,
+              std::string(what) + " is longer than " +
+                  std::to_string(MessageFilter::kMaxTextBytes) + " bytes",
+              "Search for a shorter part of it.");
+}
+
+}  // namespace
+
+Result<MessageParts> MessageParts::parse(std::string_view list) {
+  MessageParts parts{.payload = false, .key = false, .headers = false};
+  bool is_valid = !list.empty();
+  for (const auto word : std::views::split(list, ',')) {
+    const std::string_view name(word);
+    if (name == "payload") {
+      parts.payload = true;
+    } else if (name == "key") {
+      parts.key = true;
+    } else if (name == "headers") {
+      parts.headers = true;
+    } else {
+      is_valid = false;
+    }
+  }
+  if (is_valid) return parts;
+  return fail(ErrorCode::kBadArgument, "'" + std::string(list) + "' is not a list of message parts",
+              "Specify payload, key or headers, or several of them separated by commas.");
+}
+
+Result<MessageFilter> MessageFilter::create(FilterOptions options) {
+  MessageFilter filter;
+  filter.options_ = std::move(options);
+  for (std::string& text : filter.options_.texts) {
+    if (text.size() > kMaxTextBytes) return filter_too_long("the search text");
+    text = std::string(filter.folded(text));
+  }
+  for (const std::string& text : filter.options_.conditions) {
+    if (text.size() > kMaxTextBytes) return filter_too_long("the condition");
+    auto conditions = parse_conditions(text);
+    if (!conditions) return std::unexpected(conditions.error());
+    for (FieldCondition& condition : *conditions) {
+      condition.value = std::string(filter.folded(condition.value));
+      filter.conditions_.push_back(std::move(condition));
+    }
+  }
+  if (filter.conditions_.size() <= kMaxConditions) return filter;
+  return fail(ErrorCode::kBadArgument,
+              "the search has more than " + std::to_string(kMaxConditions) + " conditions",
+              "Keep only the most selective conditions.");
+}
+
+bool MessageFilter::matches(const client::Message& message) {
+  if (options_.key && message.key != *options_.key) return false;
+  for (const std::string& text : options_.texts) {
+    if (!has_text(message, text)) return false;
+  }
+  for (const FieldCondition& condition : conditions_) {
+    if (!meets(message, condition)) return false;
+  }
+  return true;
+}
+
+std::string_view MessageFilter::folded(std::string_view text) {
+  return options_.ignore_case ? fold_case(text, folded_) : text;
+}
+
+bool MessageFilter::has_text(const client::Message& message, std::string_view text) {
+  const MessageParts& parts = options_.parts;
+  if (parts.payload && has_text(message.payload, text)) return true;
+  if (parts.key && message.key && has_text(*message.key, text)) return true;
+  return parts.headers && std::ranges::any_of(message.headers, [&](const client::Header& header) {
+           return has_text(header.name, text) || has_text(header.value, text);
+         });
+}
+
+bool MessageFilter::has_text(std::string_view bytes, std::string_view text) {
+  if (contains_bytes(folded(bytes), text)) return true;
+  return bytes.contains('\\') && contains_bytes(folded(json_unescape(bytes, unescaped_)), text);
+}
+
+bool MessageFilter::meets(const client::Message& message, const FieldCondition& condition) {
+  if (condition.source == FieldCondition::Source::kPayload)
+    return bytes_meet(message.payload, condition);
+  if (condition.source == FieldCondition::Source::kKey)
+    return message.key && bytes_meet(*message.key, condition);
+  return std::ranges::any_of(message.headers, [&](const client::Header& header) {
+    return header.name == condition.header && bytes_meet(header.value, condition);
+  });
+}
+
+bool MessageFilter::bytes_meet(std::string_view bytes, const FieldCondition& condition) {
+  if (!condition.path.empty()) return path_meets(json_root(bytes), condition.path, condition);
+  if (client::is_null(bytes)) return value_meets("null", condition.op, condition);
+  return string_meets(bytes, condition.op, condition);
+}
+
+bool MessageFilter::path_meets(std::string_view position, Path path,
+                               const FieldCondition& condition) {
+  using Kind = FieldCondition::Step::Kind;
+  if (position.empty()) return false;
+  if (path.empty()) return value_meets(json_value(position), condition.op, condition);
+  const FieldCondition::Step& step = path.front();
+  const Path rest = path.subspan(1);
+  if (step.kind == Kind::kMember)
+    return path_meets(json_member(position, step.name, unescaped_), rest, condition);
+  std::size_t index = 0;
+  for (auto at = json_first_element(position); !at.empty(); at = json_next_element(at), ++index) {
+    if (step.kind == Kind::kElement && index == step.index) return path_meets(at, rest, condition);
+    if (step.kind == Kind::kAnyElement && path_meets(at, rest, condition)) return true;
+  }
+  return false;
+}
+
+bool MessageFilter::value_meets(std::string_view value, FieldOperator op,
+                                const FieldCondition& condition) {
+  if (value.empty()) return false;
+  if (value.front() == '"')
+    return string_meets(json_unescape(value.substr(1, value.size() - 2), unescaped_), op,
+                        condition);
+  if (op == FieldOperator::kContains) {
+    for (auto at = json_first_element(value); !at.empty(); at = json_next_element(at)) {
+      if (value_meets(json_value(at), FieldOperator::kEqual, condition)) return true;
+    }
+    return false;
+  }
+  if (const auto number = number_in(condition))
+    return order_satisfies(compare_numbers(value, *number), op);
+  const bool is_equal = !condition.quoted && value == condition.value;  // true, false or null
+  return op == (is_equal ? FieldOperator::kEqual : FieldOperator::kNotEqual);
+}
+
+bool MessageFilter::string_meets(std::string_view text, FieldOperator op,
+                                 const FieldCondition& condition) {
+  if (op == FieldOperator::kContains) return contains_bytes(folded(text), condition.value);
+  // Amounts are often stored as strings. Equality stays textual, so version "1.1" is not 1.10.
+  if (op != FieldOperator::kEqual && op != FieldOperator::kNotEqual) {
+    if (const auto number = number_in(condition))
+      return order_satisfies(compare_numbers(text, *number), op);
+  }
+  return order_satisfies(folded(text) <=> std::string_view(condition.value), op);
+}
+
+}  // namespace andyx::tools

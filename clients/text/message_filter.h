@@ -1,0 +1,69 @@
+// Decides whether a message matches a search. `andyx-cli read` and the HTTP API share it. A value
+// that one thread uses at a time: it reuses its buffers, so that it does not allocate per message.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "andyx/message_batch.h"
+#include "clients/text/field_condition.h"
+
+namespace andyx::tools {
+
+// The parts of a message in which text is searched.
+struct MessageParts {
+  bool payload = true, key = true, headers = true;
+
+  // Parses a list such as "payload,key". Returns kBadArgument if it is not valid.
+  static Result<MessageParts> parse(std::string_view list);
+};
+
+// A message must meet all of these criteria.
+struct FilterOptions {
+  std::vector<std::string> texts{};
+  MessageParts parts{};
+  std::vector<std::string> conditions{};  // each in the syntax of parse_conditions()
+  bool ignore_case = false;               // applies to texts and conditions
+  std::optional<std::string> key{};
+};
+
+class MessageFilter {
+ public:
+  static constexpr std::size_t kMaxTextBytes = 1'024;  // of each text and each list of conditions
+  static constexpr std::size_t kMaxConditions = 16;
+
+  // Returns kBadArgument if a condition is not valid or a limit is exceeded.
+  static Result<MessageFilter> create(FilterOptions options);
+
+  bool matches_everything() const {
+    return !options_.key && options_.texts.empty() && conditions_.empty();
+  }
+  bool matches(const client::Message& message);
+
+  // Returns the memory that the buffers occupy.
+  std::size_t buffer_bytes() const { return unescaped_.capacity() + folded_.capacity(); }
+
+ private:
+  using Path = std::span<const FieldCondition::Step>;
+
+  std::string_view folded(std::string_view text);
+  bool has_text(const client::Message& message, std::string_view text);
+  bool has_text(std::string_view bytes, std::string_view text);
+  bool meets(const client::Message& message, const FieldCondition& condition);
+  bool bytes_meet(std::string_view bytes, const FieldCondition& condition);
+  bool path_meets(std::string_view position, Path path, const FieldCondition& condition);
+  bool value_meets(std::string_view value, FieldCondition::Operator op,
+                   const FieldCondition& condition);
+  bool string_meets(std::string_view text, FieldCondition::Operator op,
+                    const FieldCondition& condition);
+
+  FilterOptions options_;
+  std::vector<FieldCondition> conditions_;
+  std::string unescaped_, folded_;
+};
+
+}  // namespace andyx::tools
