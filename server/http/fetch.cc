@@ -1,5 +1,7 @@
 // Messages that are read by HTTP, without a subscription. What was read is remembered by whoever
 // reads: "next" is where he goes on in each partition.
+#include "server/http/fetch.h"
+
 #include <algorithm>
 #include <charconv>
 #include <memory>
@@ -60,25 +62,6 @@ std::string_view beginning(std::string_view payload, std::size_t bytes) {
   return payload.substr(0, end);
 }
 
-std::string text_of(client::Message message, std::size_t preview) {
-  const std::size_t size_bytes = message.payload.size();
-  message.payload = beginning(message.payload, preview);
-  std::string line;
-  cli::append_message(line, cli::Print::kJson, message);
-  if (preview != ~std::size_t{0})
-    line.insert(line.size() - 2, ",\"size_bytes\":" + std::to_string(size_bytes));
-  return line;
-}
-
-// Includes the framing of each record and header, so that empty messages count too.
-std::size_t searched_size(const client::Message& message) {
-  constexpr std::size_t kFramingBytes = 8;
-  std::size_t bytes = kFramingBytes + message.payload.size() + message.key.value_or("").size();
-  for (const auto& [name, value] : message.headers)
-    bytes += kFramingBytes + name.size() + value.size();
-  return bytes;
-}
-
 // As many as are wanted; `next` behind the last one.
 Status add_all(Found& found, client::ReadResult& read, const Wanted& wanted, Offset& next,
                HttpMemory& memory) {
@@ -92,7 +75,7 @@ Status add_all(Found& found, client::ReadResult& read, const Wanted& wanted, Off
     decompressed.resize(read.messages.decompressed_bytes());
     found.searched_bytes += searched_size(message);
     if (!wanted.key || message.key == *wanted.key)
-      add(found, text_of(message, wanted.preview), wanted.lines);
+      add(found, message_line(message, wanted.preview), wanted.lines);
     next = message.offset + 1;
   }
   return {};
@@ -300,6 +283,24 @@ void follow(const std::shared_ptr<Caller>& caller, const Request& request, Respo
 }
 
 }  // namespace
+
+std::string message_line(client::Message message, std::size_t preview) {
+  const std::size_t size_bytes = message.payload.size();
+  message.payload = beginning(message.payload, preview);
+  std::string line;
+  cli::append_message(line, cli::Print::kJson, message);
+  if (preview != ~std::size_t{0})
+    line.insert(line.size() - 2, ",\"size_bytes\":" + std::to_string(size_bytes));
+  return line;
+}
+
+std::size_t searched_size(const client::Message& message) {
+  constexpr std::size_t kFramingBytes = 8;
+  std::size_t bytes = kFramingBytes + message.payload.size() + message.key.value_or("").size();
+  for (const auto& [name, value] : message.headers)
+    bytes += kFramingBytes + name.size() + value.size();
+  return bytes;
+}
 
 void add_messages(std::vector<Route>& routes) {
   add_publishing(routes);

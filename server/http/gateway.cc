@@ -241,7 +241,8 @@ Gateway::Gateway(Node& node, CoreLoop& loop)
                            .memory = {node.memory, *node.governor},
                            .waiting = {kWaitingWorkers, kMostQueued},
                            .reading = {reading_threads(*node.governor), kMostQueued},
-                           .quick = {kQuickWorkers, kMostQueued}}) {}
+                           .quick = {kQuickWorkers, kMostQueued}}),
+      searches_(node.config.cores) {}
 
 void Gateway::close() {
   std::vector<std::shared_ptr<Caller>> callers;
@@ -294,7 +295,7 @@ struct Gateway::Job {
   Request request;
   Respond respond;
   Kind kind{};
-  Work work = nullptr;
+  Task work;
   HttpMemory::RequestCharge body;
   std::uint64_t session = 0;
 
@@ -303,12 +304,12 @@ struct Gateway::Job {
   }
 };
 
-void Gateway::ask(const Session& session, Request request, Respond respond, Kind kind, Work work) {
+void Gateway::ask(const Session& session, Request request, Respond respond, Kind kind, Task work) {
   auto caller = caller_of(session, request.place("tenant"));
   auto body = memory().charge_request(request.body.size());
   const auto job =
       std::make_shared<Job>(Job{std::move(caller), std::move(request), std::move(respond), kind,
-                                work, std::move(body), session.id()});
+                                std::move(work), std::move(body), session.id()});
   if (!job->caller || (kind == Kind::kReading && waiting_reads_.size() >= kMostQueued))
     return job->reject();
   if (kind != Kind::kReading) return submit(job);

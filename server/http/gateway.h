@@ -11,12 +11,14 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "andyx/client.h"
 #include "server/broker/session.h"
 #include "server/http/http_memory.h"
 #include "server/http/message.h"
+#include "server/http/search_governor.h"
 #include "server/runtime/read_pool.h"
 
 namespace andyx::server {
@@ -123,14 +125,16 @@ class Gateway {
   // On a thread of one of the pools.
   using Work = void (*)(const std::shared_ptr<Caller>& caller, const Request& request,
                         Respond respond);
+  using Task = std::function<std::remove_pointer_t<Work>>;  // the same, with state
   enum class Kind : std::uint8_t {
     kQuick,    // never waits
     kWaiting,  // waits for the cluster
     kReading,  // also needs memory for messages
   };
   HttpMemory& memory() { return workers_->memory; }
+  SearchGovernor& searches() { return searches_; }  // on the loop
   // All three on the loop.
-  void ask(const Session& session, Request request, Respond respond, Kind kind, Work work);
+  void ask(const Session& session, Request request, Respond respond, Kind kind, Task work);
   void every_second();
   // Starts the reads for which there is memory now. Call it periodically.
   void start_reads();
@@ -152,6 +156,7 @@ class Gateway {
   bool closed_ = false;
   std::map<std::string, Known> callers_;
   std::vector<std::shared_ptr<Job>> waiting_reads_;  // for memory; used only on the loop
+  SearchGovernor searches_;
 };
 
 }  // namespace andyx::server::http
