@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "andyx/types.h"
+#include "clients/text/message_filter.h"
 #include "clients/text/message_text.h"
 #include "tools/cli/message_format.h"
 
@@ -16,9 +17,10 @@ struct Read {
   std::vector<std::string> topics;  // names and patterns
   std::optional<std::uint32_t> partition;
   std::optional<Offset> offset;
-  std::optional<TimeUs> since;
+  std::optional<TimeUs> since, until;
   std::optional<std::uint64_t> last;
   std::optional<std::string> key;  // only messages with it
+  tools::FilterOptions filter;     // the other criteria
   std::optional<std::uint64_t> count;
   bool follow = false;
   std::optional<Print> print;           // not given: values, or JSON with --output json

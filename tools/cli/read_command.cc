@@ -14,6 +14,7 @@
 #include "tools/cli/message_printer.h"
 #include "tools/cli/session.h"
 #include "tools/cli/topic_pattern.h"
+#include "tools/cli/transfer_progress.h"
 #include "tools/common/output.h"
 
 namespace andyx::cli {
@@ -26,6 +27,9 @@ constexpr std::uint32_t kMinWaitMs = 5;
 constexpr std::uint64_t kFailoverWaitMs = 2'000;
 constexpr std::chrono::milliseconds kFailoverPoll{100};
 constexpr std::uint64_t kRecheckOfflineMs = 2'000;  // with --follow
+// How long --follow continues after --until, for messages that were not yet committed.
+constexpr TimeUs kUntilGraceUs = 1'000'000;
+constexpr std::uint64_t kMinFilteredOffsets = 1'024;  // of the first range that --last searches
 
 struct Source {
   std::string topic;
@@ -37,7 +41,7 @@ struct Cursor {
   const Source* source = nullptr;
   std::uint32_t partition = 0;
   Offset next = 0;
-  Offset end = 0;         // committed when reading began
+  Offset end = 0;         // committed when reading began, or the offset of --until
   Offset print_from = 0;  // --offset may lie beyond what there is yet
   bool located = false;   // the offsets above have been looked up
   bool offline = false;   // the partition is skipped
@@ -45,12 +49,18 @@ struct Cursor {
 
 class Reading {
  public:
-  Reading(Session& session, const Read& command)
+  Reading(Session& session, const Read& command, tools::MessageFilter filter)
       : admin_(session.client.admin()),
         timeout_ms_(session.options.timeout_ms),
         command_(command),
         printer_(session, command, are_several(command.topics)),
-        output_(STDOUT_FILENO) {}
+        output_(STDOUT_FILENO),
+        filter_(std::move(filter)),
+        following_(command.follow && !until_has_passed()),
+        transfer_(
+            filter_.matches_everything() ? "exported" : "scanned",
+            !following_ && !command.last &&
+                (output_is_file() || (!filter_.matches_everything() && prints_to_terminal_))) {}
 
   // Messages that are damaged on the disk are missing in what was printed.
   bool damaged() const { return damaged_; }
@@ -78,6 +88,7 @@ class Reading {
       ends.push_back(cursors_.size());
     }
     if (Status there = check_offset(); !there) return there;
+    for (const Cursor& cursor : cursors_) total_ += cursor.end - std::min(cursor.next, cursor.end);
     std::size_t begin = 0;
     for (const std::size_t end : ends) {
       const Cursors of_topic = Cursors(cursors_).subspan(begin, end - begin);
@@ -86,10 +97,10 @@ class Reading {
       if (command_.last) {
         if (Status last = read_last(of_topic, *command_.last); !last) return last;
       }
-      if (command_.follow) continue;
+      if (following_) continue;
       if (Status read = read_on(of_topic); !read) return read;
     }
-    return command_.follow ? read_on(cursors_) : Status{};
+    return following_ ? read_on(cursors_) : Status{};
   }
 
   Status read_on(Cursors cursors) {
@@ -109,11 +120,36 @@ class Reading {
       idle_ = position_ == printed_before;
       if (Status flushed = output_.flush(); !flushed) return flushed;
       output_.watch_reader({});
-      if (command_.follow) {
+      if (following_) {
         if (Status resumed = resume_offline(); !resumed) return resumed;
+        if (Status stopped = stop_following_after_until(); !stopped) return stopped;
       }
-      if (Status moves = check_progress(!idle_ || command_.follow); !moves) return moves;
+      if (Status moves = check_progress(!idle_ || following_); !moves) return moves;
     }
+    return {};
+  }
+
+  bool until_has_passed() const {
+    return command_.until && net::wall_time_us() - kUntilGraceUs >= *command_.until;
+  }
+
+  // Leaves only the messages before --until to be read.
+  Status stop_following_after_until() {
+    if (!until_has_passed()) return {};
+    for (Cursor& cursor : cursors_) {
+      if (cursor.offline) continue;
+      if (Status found = end_at_until(cursor); !found) return found;
+    }
+    following_ = false;
+    progress_ms_ = now_ms();
+    return {};
+  }
+
+  Status end_at_until(Cursor& cursor) {
+    const auto found = admin_.lookup_offset(cursor.source->topic, cursor.partition,
+                                            client::Start::time(*command_.until));
+    if (!found) return skip_if_offline(cursor, found.error());
+    cursor.end = found->offset;
     return {};
   }
 
@@ -169,6 +205,9 @@ class Reading {
     if (!found) return skip_if_offline(cursor, found.error());
     cursor.next = found->offset;
     cursor.end = found->committed_offset;
+    if (command_.until) {
+      if (Status ended = end_at_until(cursor); !ended || cursor.offline) return ended;
+    }
     cursor.located = true;
     if (!command_.offset) return {};
     any_in_range_ |= *command_.offset <= found->committed_offset;
@@ -198,7 +237,7 @@ class Reading {
                     bool (*is_offline)(const client::PartitionInfo&)) {
     std::vector<std::uint32_t> partitions;
     for (Cursor& cursor : cursors_) {
-      const bool complete = cursor.located && !command_.follow && cursor.next >= cursor.end;
+      const bool complete = cursor.located && !following_ && cursor.next >= cursor.end;
       if (cursor.source != &source || cursor.offline || complete ||
           cursor.partition >= topic.partitions.size() ||
           !is_offline(topic.partitions[cursor.partition]))
@@ -207,6 +246,7 @@ class Reading {
       partitions.push_back(cursor.partition);
     }
     if (partitions.empty()) return;
+    transfer_.clear();
     std::fprintf(stderr, "andyx-cli: skipping offline %s of '%s': %s\n",
                  partitions_text(partitions).c_str(), source.topic.c_str(),
                  topic.partitions[partitions.front()].note.c_str());
@@ -258,7 +298,7 @@ class Reading {
   // ---- Reading ----
 
   Status check_offset() const {
-    if (!command_.offset || any_in_range_ || command_.follow || incomplete()) return {};
+    if (!command_.offset || any_in_range_ || following_ || incomplete()) return {};
     std::string topics;
     for (const std::string& topic : command_.topics)
       topics += (topics.empty() ? "'" : ", '") + topic + "'";
@@ -310,7 +350,8 @@ class Reading {
                                                     std::uint64_t count) {
     std::deque<LastMessages::Place> places;
     Offset end = cursor.end;
-    std::uint64_t offsets = command_.key ? end : count;
+    std::uint64_t offsets =
+        filter_.matches_everything() ? count : std::max(count, kMinFilteredOffsets);
     for (; end > cursor.next && places.size() < count && !cursor.offline; offsets *= 2) {
       Cursor look = cursor;
       const Offset begin = look.next = std::max(cursor.next, end - std::min(end, offsets));
@@ -366,14 +407,16 @@ class Reading {
   // One block; `take` gets each message that is wanted.
   template <typename Take>
   Status read_some(Cursor& cursor, std::uint32_t wait_ms, Take take) {
-    if (cursor.offline || (!command_.follow && cursor.next >= cursor.end)) return {};
+    if (cursor.offline || (!following_ && cursor.next >= cursor.end)) return {};
     auto read =
         admin_.read(cursor.source->topic, cursor.partition, cursor.next, kReadBytes, wait_ms);
     if (!read && read.error().go_on_at > cursor.next) return pass_damage(cursor, read.error());
     if (!read) return skip_if_offline(cursor, read.error());
     client::Message message;
     while (!enough() && read->messages.next(message)) {
-      if (!command_.follow && message.offset >= cursor.end) break;
+      if (!following_ && message.offset >= cursor.end) break;
+      ++read_messages_;
+      read_bytes_ += message.payload.size();
       if (message.offset < cursor.print_from || !wanted(message)) continue;
       if (Status taken = take(message); !taken) return taken;
     }
@@ -382,6 +425,20 @@ class Reading {
     if (read->next_offset == cursor.next) cursor.end = std::min(cursor.end, read->committed_offset);
     position_ += read->next_offset - cursor.next;
     cursor.next = read->next_offset;
+    return show_progress();
+  }
+
+  Status show_progress() {
+    // Matches must reach the terminal before the progress line is drawn below them.
+    if (prints_to_terminal_) {
+      if (Status flushed = output_.flush(); !flushed) return flushed;
+    }
+    double fraction = static_cast<double>(position_) / static_cast<double>(total_ + 1);
+    if (command_.count)
+      fraction =
+          std::max(fraction, static_cast<double>(printed_) /
+                                 static_cast<double>(std::max<std::uint64_t>(*command_.count, 1)));
+    transfer_.update(read_messages_, read_bytes_, std::min(fraction, 1.0));
     return {};
   }
 
@@ -391,6 +448,7 @@ class Reading {
     const Offset last = error.go_on_at - 1;
     if (last >= cursor.print_from) {
       damaged_ = true;
+      transfer_.clear();
       const std::string of_topic =
           sources_.size() > 1 ? " of '" + cursor.source->topic + "'" : std::string();
       std::fprintf(stderr, "andyx-cli: partition %u%s: offsets %llu to %llu are missing: %s\n",
@@ -402,11 +460,13 @@ class Reading {
     return {};
   }
 
-  bool wanted(const client::Message& message) const {
-    return !command_.key || message.key == *command_.key;
+  bool wanted(const client::Message& message) {
+    return (!command_.until || message.append_time_us < *command_.until) &&
+           filter_.matches(message);
   }
 
   Status print(const Source& source, const client::Message& message) {
+    if (prints_to_terminal_) transfer_.clear();
     printer_.append(output_.buffer(), source.label, message);
     ++printed_;
     return output_.written();
@@ -418,7 +478,7 @@ class Reading {
 
   bool finished(std::span<const Cursor> cursors) const {
     if (enough()) return true;
-    return !command_.follow && std::ranges::all_of(cursors, [](const Cursor& cursor) {
+    return !following_ && std::ranges::all_of(cursors, [](const Cursor& cursor) {
       return cursor.offline || cursor.next >= cursor.end;
     });
   }
@@ -428,11 +488,17 @@ class Reading {
   const Read& command_;
   const MessagePrinter printer_;
   tools::Output output_;
+  tools::MessageFilter filter_;
+  bool following_;  // --follow, until --until has passed
+  const bool prints_to_terminal_ = isatty(STDOUT_FILENO) == 1;
+  TransferProgress transfer_;
   std::vector<Source> sources_;
   std::vector<Cursor> cursors_;  // in the order of their topics
   bool any_in_range_ = false;    // --offset lies in one of them
   std::uint64_t printed_ = 0;
   std::uint64_t position_ = 0;  // how far all cursors have moved
+  std::uint64_t total_ = 0;     // how far they have to move
+  std::uint64_t read_messages_ = 0, read_bytes_ = 0;
   std::uint64_t progress_ms_ = 0;
   const TimeUs started_us_ = net::wall_time_us();
   std::uint64_t failover_deadline_ms_ = 0;  // 0: no partition has been waited for yet
@@ -444,7 +510,15 @@ class Reading {
 }  // namespace
 
 Outcome run_command(Session& session, const Read& command) {
-  Reading reading(session, command);
+  if (command.since && command.until && *command.since >= *command.until) {
+    return fail(ErrorCode::kBadArgument, "the time range is empty: --until is not after --since",
+                "Specify a later time for --until, which is not included in the range.");
+  }
+  tools::FilterOptions criteria = command.filter;
+  criteria.key = command.key;
+  auto filter = tools::MessageFilter::create(std::move(criteria));
+  if (!filter) return std::unexpected(filter.error());
+  Reading reading(session, command, std::move(*filter));
   if (Status done = reading.run(); !done) return std::unexpected(done.error());
   if (reading.damaged()) return tools::kRefused;
   return reading.incomplete() ? tools::kTimedOut : tools::kDone;
