@@ -54,7 +54,7 @@ SERVER = [
 ]
 CLIENT = [*ANSWERS, *PROTOCOL]
 # These folders and server/broker call each other, so they form one layer.
-BROKER_PARTS = ["server/broker/compaction", "server/broker/group", "server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/subscription", "server/broker/transaction"]
+BROKER_PARTS = ["server/broker/activity", "server/broker/compaction", "server/broker/group", "server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/subscription", "server/broker/transaction"]
 
 # The only server files that may use the embedded client, which is how HTTP reaches the messages on other nodes.
 # Everything else calls server/api, and may use only the client's values and their text.
