@@ -69,6 +69,7 @@ std::string duration(std::int64_t ms) {
 std::string retention_line(const client::ScopeInfo& scope) {
   if (!scope.retention && scope.retention_suspended)
     return "retention: none (compaction keeps the last message of each key)\n";
+  if (!scope.retention && scope.path == "*") return "retention: the cluster has no default\n";
   if (!scope.retention) return "retention: none (messages are kept indefinitely)\n";
   std::string text;
   const auto add = [&text](const std::string& part) { text += (text.empty() ? "" : ", ") + part; };
@@ -79,7 +80,9 @@ std::string retention_line(const client::ScopeInfo& scope) {
         " per partition");
   }
   if (text.empty()) text = "none (messages are kept indefinitely)";
-  return "retention: " + text + ", from " + scope.retention_origin + '\n' +
+  const std::string origin =
+      scope.retention_origin == "*" ? "the cluster's default" : scope.retention_origin;
+  return "retention: " + text + ", from " + origin + '\n' +
          note_line(scope.retention_suspended
                        ? "this policy does not apply while cleanup-policy is compact; to apply it, "
                          "set cleanup-policy=compact,delete"

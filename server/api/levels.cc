@@ -6,6 +6,7 @@
 #include "server/broker/follow.h"
 #include "server/broker/routing.h"
 #include "server/broker/session.h"
+#include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/proposal.h"
 #include "server/core/metadata/setting_keys.h"
 
@@ -92,6 +93,11 @@ LevelDescription outline_level(const Image& image, const LevelPath& path) {
 
 Result<LevelDescription> describe(const CoreLoop& here, const LevelPath& path) {
   const Image& image = here.image();
+  if (path == cluster_scope()) {
+    LevelDescription cluster{.path = path};
+    cluster.retention = default_retention(image);
+    return cluster;
+  }
   const Status there = check_exists(image, path);
   if (!there && !is_pending_default(image, path)) return std::unexpected(there.error());
   LevelDescription out = there ? outline_level(image, path) : LevelDescription{.path = path};
@@ -118,9 +124,15 @@ Result<LevelDescription> describe(const Admission& admitted) {
   return describe(admitted.loop(), *path);
 }
 
+// Unlike settings, a retention policy can also belong to the cluster.
+Result<LevelPath> retention_path(const Admission& admitted) {
+  const std::string_view path = admitted.resource().path;
+  return path == kClusterPath ? cluster_scope() : LevelPath::parse(path);
+}
+
 void set_retention(const Admission& admitted, std::optional<RetentionPolicy> policy,
                    Done<LevelDescription> done) {
-  const auto path = LevelPath::parse(admitted.resource().path);
+  const auto path = retention_path(admitted);
   if (!path) return done(std::unexpected(path.error()));
   CoreLoop& here = admitted.loop();
   with_level(here, *path, then_describe(here, *path, std::move(done)),
@@ -151,7 +163,9 @@ Result<LevelDescription> show_settings(Admitted<Action::kSettingsShow> admitted)
 }
 
 Result<LevelDescription> show_retention(Admitted<Action::kRetentionShow> admitted) {
-  return describe(admitted);
+  const auto path = retention_path(admitted);
+  if (!path) return std::unexpected(path.error());
+  return describe(admitted.loop(), *path);
 }
 
 Result<std::vector<LevelDescription>> list_levels(Admitted<Action::kLevelList> admitted,

@@ -10,6 +10,7 @@
 #include "server/app/applied_metadata.h"
 #include "server/app/held_metadata.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/metadata_peer.h"
 #include "server/metadata/snapshot.h"
 
@@ -92,7 +93,8 @@ std::string counts_of(const Image& image) {
                 " (as of that version), ";
   return users + count_text(image.topics.size(), "topic") + ", " +
          count_text(image.subscription_count, "subscription") + " and " +
-         count_text(image.scopes.size(), "scope") + " (tenants, products and components)";
+         count_text(image.scopes.size() - (default_retention(image) ? 1 : 0), "scope") +
+         " (tenants, products and components)";
 }
 
 }  // namespace andyx::server

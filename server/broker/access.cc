@@ -8,6 +8,7 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/dead_letter_access.h"
 #include "server/broker/session.h"
+#include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/setting_keys.h"
 
@@ -262,6 +263,7 @@ Place Place::of_topic(const Image& image, TopicId id) {
 }
 
 Place Place::of_level(std::string_view path) {
+  if (path == kClusterPath) return cluster();
   auto parsed = LevelPath::parse(path);
   if (!parsed) return {.kind = Kind::kUnknown};
   return {.kind = Kind::kLevel, .path = std::move(parsed->path)};

@@ -5,6 +5,7 @@
 #include "common_generated.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/aligned.h"
+#include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/struct_table.h"
 
@@ -305,7 +306,8 @@ bool fill(SharedIndex<T, KeyOf>& index, std::vector<std::shared_ptr<const T>> it
 bool read_scopes(const wire::ImageSnapshot& from, Image& image) {
   std::vector<std::shared_ptr<const Scope>> scopes;
   for (const wire::ScopeSnapshot* s : *from.scopes()) {
-    auto where = LevelPath::parse(s->path()->string_view(), Level::kComponent);
+    const std::string_view path = s->path()->string_view();
+    auto where = path == kClusterPath ? cluster_scope() : LevelPath::parse(path, Level::kComponent);
     if (!where) return false;
     scopes.push_back(std::make_shared<const Scope>(Scope{
         std::move(*where), s->description()->str(), s->active(), s->created_us(), read_own(*s)}));

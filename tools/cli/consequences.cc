@@ -174,15 +174,16 @@ std::uint32_t min_in_sync_after(client::Admin& admin, const std::string& path,
 // Lists the topics at or below `path` for which `loss_of` returns a text or an error.
 std::string losses_below(client::Admin& admin, const std::string& path, std::string_view heading,
                          const std::function<Result<std::string>(const std::string&)>& loss_of) {
-  const auto topics = admin.list_topics(path);
+  const bool of_cluster = path == "*";
+  const auto topics = admin.list_topics(of_cluster ? "" : path);
   if (!topics) {
-    return "The topics of " + path + " could not be checked (" + topics.error().message +
-           "). The change may delete messages immediately.\n";
+    return "The topics of " + (of_cluster ? "the cluster" : path) + " could not be checked (" +
+           topics.error().message + "). The change may delete messages immediately.\n";
   }
   std::string lines;
   std::size_t listed = 0;
   for (const client::TopicInfo& topic : *topics) {
-    if (topic.topic != path && !topic.topic.starts_with(path + '/')) continue;
+    if (!of_cluster && topic.topic != path && !topic.topic.starts_with(path + '/')) continue;
     const auto loss = loss_of(topic.topic);
     if (is_missing(loss) || (loss && loss->empty())) continue;
     if (++listed > kMaxListedTopics) {
@@ -237,14 +238,19 @@ Result<std::string> loss_by_policy(client::Admin& admin, const std::string& topi
     return "of " + count_text(messages, "message") +
            ", all but the last one of each key, even if they have not been consumed";
   }
-  if (!after.contains("delete") || before.contains("delete")) return "";
-  const auto scope = admin.scopes().retention(topic);
+  if (!after.contains("delete") || !before.contains("compact")) return "";
+  auto scope = admin.scopes().retention(topic);
+  if (scope && scope->retention && before.contains("delete")) return "";
+  // The cluster's default starts to apply when compaction ends.
+  if (scope && !scope->retention && !after.contains("compact"))
+    scope = admin.scopes().retention("*");
   if (!scope) return std::unexpected(scope.error());
   if (!scope->retention || *scope->retention == client::RetentionPolicy{}) return "";
   const auto excess = excess_of(admin, topic, *scope->retention, std::nullopt);
   if (!excess) return excess;
   return (excess->empty() ? "later" : *excess) + ", because the retention policy of " +
-         scope->retention_origin + " will apply even to the last message of a key";
+         (scope->retention_origin == "*" ? "the cluster" : scope->retention_origin) +
+         " will apply even to the last message of a key";
 }
 
 // A setting whose change can affect stored messages.
@@ -315,7 +321,8 @@ std::string remaining_dead_letters(client::Admin admin, const std::string& topic
     text += "It holds " + counted(letters->waiting, "dead letter") +
             ", which dead redrive would send to a new topic of the same name. ";
   }
-  return text + "To delete it, run andyx-cli topic delete " + topic_name(dead);
+  return text + "To delete it, run andyx-cli topic delete " +
+         (topic.contains('/') ? topic_url(dead) : topic_name(dead));
 }
 
 Result<std::string> consequences_of(client::Admin admin, const TopicAlter& command) {
@@ -405,12 +412,18 @@ Result<std::string> consequences_of(client::Admin admin, const SubscriptionReset
 }
 
 std::string consequences_of_retention(client::Admin admin, const std::string& path,
-                                      const client::RetentionPolicy& policy) {
+                                      const client::RetentionPolicy& policy, bool is_default) {
   return losses_below(
       admin, path, kDeletionHeading, [&](const std::string& topic) -> Result<std::string> {
         const auto current = admin.scopes().retention(topic);
-        const bool has_nearer_policy = current && current->retention_origin.starts_with(path + '/');
+        const std::string origin = current ? current->retention_origin : "";
+        const bool has_nearer_policy =
+            path == "*" ? !origin.empty() && origin != "*" : origin.starts_with(path + '/');
         if (has_nearer_policy || (current && current->retention_suspended)) return "";
+        if (is_default) {
+          const auto described = admin.describe_topic(topic);
+          if (described && described->compacted) return "";
+        }
         return excess_of(admin, topic, policy, current ? current->retention : std::nullopt);
       });
 }

@@ -30,9 +30,10 @@ std::string consequences_of_deleting(client::Admin admin,
 
 // Describes the stored messages that are deleted immediately if `policy` becomes the policy of the
 // scope or topic `path`, and the delayed messages that may be deleted before they are due. Returns
-// an empty string if there are none.
+// an empty string if there are none. `is_default` means that `policy` is the cluster's default,
+// which does not apply to compacted topics. `path` is * for the cluster.
 std::string consequences_of_retention(client::Admin admin, const std::string& path,
-                                      const client::RetentionPolicy& policy);
+                                      const client::RetentionPolicy& policy, bool is_default);
 
 // Describes the stored messages that compaction or retention may delete if `set` changes the
 // cleanup policy of the scope or topic `path`, and those that a new partitioner would leave behind

@@ -10,6 +10,8 @@
 namespace andyx::cli {
 namespace {
 
+std::string scope_text(const std::string& path) { return path == "*" ? "the cluster" : path; }
+
 // One name alone is a tenant; where there is none of that name, the topic that other commands mean
 // by it.
 template <typename Ask>
@@ -59,8 +61,10 @@ bool warn_of_small(const client::RetentionPolicy& policy) {
 Result<std::string> consequences_of_set(Session& session, const RetentionSet& command, bool small) {
   const auto scope = current_policy(session, command.path);
   if (!scope) return std::unexpected(scope.error());
-  std::string text = consequences_of_retention(session.client.admin(), scope->path, command.policy);
-  if (small) text += "New messages in " + scope->path + " will be deleted almost immediately.\n";
+  std::string text = consequences_of_retention(session.client.admin(), scope->path, command.policy,
+                                               scope->path == "*");
+  if (small)
+    text += "New messages in " + scope_text(scope->path) + " will be deleted almost immediately.\n";
   return text;
 }
 
@@ -69,16 +73,19 @@ Result<std::string> consequences_of_delete(Session& session, const RetentionDele
   const auto scope = current_policy(session, command.path);
   if (!scope) return std::unexpected(scope.error());
   const std::size_t slash = scope->path.rfind('/');
-  if (scope->retention_origin != scope->path || slash == std::string::npos) return "";
+  if (scope->retention_origin != scope->path || scope->path == "*") return "";
   client::Admin admin = session.client.admin();
-  const std::string parent = scope->path.substr(0, slash);
+  const std::string parent = slash == std::string::npos ? "*" : scope->path.substr(0, slash);
   const auto inherited = admin.scopes().retention(parent);
   if (!inherited) {
-    return "The retention policy of " + parent + " will apply. It could not be checked (" +
-           inherited.error().message + ") and may delete messages immediately.\n";
+    if (inherited.error().code == ErrorCode::kBadName) return "";  // older servers have no default
+    return "The retention policy of " + scope_text(parent) +
+           " will apply. It could not be checked (" + inherited.error().message +
+           ") and may delete messages immediately.\n";
   }
   if (!inherited->retention) return "";
-  return consequences_of_retention(admin, scope->path, *inherited->retention);
+  return consequences_of_retention(admin, scope->path, *inherited->retention,
+                                   inherited->retention_origin == "*");
 }
 
 }  // namespace

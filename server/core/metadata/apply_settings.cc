@@ -5,6 +5,7 @@
 
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_commands.h"
+#include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
 
 namespace andyx::server {
@@ -127,20 +128,52 @@ Result<LevelPath> existing(const Image& image, const std::string& text) {
   return path;
 }
 
+// Replaces the policy in `own`, or removes it.
+Status replace_retention(OwnSettings& own, const std::optional<RetentionPolicy>& policy) {
+  own.retention.reset();
+  if (!policy) return {};
+  const auto good = checked(*policy);
+  if (!good) return std::unexpected(good.error());
+  if (*good == RetentionPolicy{}) {
+    return fail(ErrorCode::kBadArgument, "the retention policy sets no limit",
+                "Specify soft, hard or size retention.");
+  }
+  own.retention = *good;
+  return {};
+}
+
+Status set_default_retention(Image& image, const std::optional<RetentionPolicy>& policy) {
+  Scope scope;
+  scope.where = cluster_scope();
+  for (const Status& valid :
+       {require_feature_level(image, FeatureLevel::kSafeDefaults, "a default retention policy"),
+        replace_retention(scope.own, policy)}) {
+    if (!valid) return valid;
+  }
+  if (policy)
+    image.scopes.put(std::make_shared<const Scope>(std::move(scope)));
+  else if (image.scopes.find(cluster_scope()))
+    image.scopes.erase(cluster_scope());
+  refresh_topics(image, cluster_scope());
+  return {};
+}
+
 }  // namespace
 
 Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSettings own,
                                const TopicConfigChange& change) {
   if (change == TopicConfigChange{}) return own;
-  const auto above = find_retention(image, LevelPath::of(name).parent());
+  SettingChanges native = change.settings;
+  std::erase_if(native, is_kafka_config);
+  // What the topic inherits depends on the cleanup policy that it has after the change.
+  const auto changed = with_settings(image, own, native, LevelPath::of(name));
+  const auto above = inherited_retention(image, name, changed.value_or(own));
   for (const Status& valid :
        {require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka topic configuration"),
         store_kafka_configs(own, change.settings),
         change_retention_limits(own, above ? above->policy : RetentionPolicy{}, change)}) {
     if (!valid) return std::unexpected(valid.error());
   }
-  SettingChanges native = change.settings;
-  std::erase_if(native, is_kafka_config);
   return with_settings(image, std::move(own), native, LevelPath::of(name));
 }
 
@@ -159,6 +192,12 @@ Outcome ConfigureTopicCommand::apply(Image& image, TimeUs) const {
 
 Outcome SetSettingsCommand::apply(Image& image, TimeUs) const {
   const auto where = existing(image, path);
+  if (!where && where.error().code == ErrorCode::kUnknownTopic) {
+    // Invalid settings are reported first, so that a client can check them before it creates the
+    // topic.
+    const auto valid = with_settings(image, {}, settings, *LevelPath::parse(path));
+    if (!valid) return {.status = std::unexpected(valid.error())};
+  }
   if (!where) return {.status = std::unexpected(where.error())};
   auto own = with_settings(image, own_of(image, *where), settings, *where);
   if (!own) return {.status = std::unexpected(own.error())};
@@ -167,19 +206,11 @@ Outcome SetSettingsCommand::apply(Image& image, TimeUs) const {
 }
 
 Outcome SetRetentionCommand::apply(Image& image, TimeUs) const {
+  if (path == kClusterPath) return {.status = set_default_retention(image, policy)};
   const auto where = existing(image, path);
   if (!where) return {.status = std::unexpected(where.error())};
   OwnSettings own = own_of(image, *where);
-  own.retention.reset();
-  if (policy) {
-    const auto good = checked(*policy);
-    if (!good) return {.status = std::unexpected(good.error())};
-    if (*good == RetentionPolicy{}) {
-      return refused(ErrorCode::kBadArgument, "the retention policy sets no limit",
-                     "Specify soft, hard or size retention.");
-    }
-    own.retention = *good;
-  }
+  if (auto valid = replace_retention(own, policy); !valid) return {.status = valid};
   put_own(image, *where, std::move(own));
   return {};
 }

@@ -6,6 +6,7 @@
 #include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_commands.h"
+#include "server/core/metadata/cluster_scope.h"
 
 namespace andyx::server {
 namespace {
@@ -68,8 +69,21 @@ CompactionSettings compaction_settings(const std::vector<Said>& levels) {
   return out;
 }
 
+// Returns the nearest retention policy. The cluster's default is not meant for a particular topic,
+// so it must not delete the last message of a key.
+std::optional<FoundRetention> nearest_retention(const Image& image, const std::vector<Said>& levels,
+                                                const LevelPath& path) {
+  for (const Said& level : levels) {
+    if (level.own->retention) return FoundRetention{*level.own->retention, level.path};
+  }
+  if (path.topic_name().tenant == kInternalTenant) return std::nullopt;
+  const auto cleanup = nearest(levels, setting::kCleanupPolicy);
+  if (cleanup && cleanup_policy_of(cleanup->value) != CleanupPolicy::kDelete) return std::nullopt;
+  return default_retention(image);
+}
+
 bool lies_below(const TopicName& topic, const TopicName& prefix, Level level) {
-  return topic.tenant == prefix.tenant &&
+  return (level < Level::kTenant || topic.tenant == prefix.tenant) &&
          (level < Level::kProduct || topic.product == prefix.product) &&
          (level < Level::kComponent || topic.component == prefix.component) &&
          (level < Level::kTopic || topic.topic == prefix.topic);
@@ -78,7 +92,7 @@ bool lies_below(const TopicName& topic, const TopicName& prefix, Level level) {
 // `visit(item)` for each topic at or below `path`, in the order of names.
 template <typename Visit>
 void for_topics_of(const Image& image, const LevelPath& path, Visit visit) {
-  const TopicName prefix = path.topic_name();
+  const TopicName prefix = path == cluster_scope() ? TopicName{"", "", "", ""} : path.topic_name();
   for (auto it = image.topics.lower_bound(prefix); it != image.topics.end(); ++it) {
     if (!lies_below(it->name, prefix, path.level)) return;
     visit(it.item());
@@ -119,11 +133,8 @@ EffectiveSettings effective_settings(const Image& image, const Topic& topic) {
   out.encryption = encryption && is_on(encryption->value);
   out.compaction = compaction_settings(levels);
   if (out.compaction.policy == CleanupPolicy::kCompact) return out;
-  for (const Said& level : levels) {
-    if (!level.own->retention) continue;
-    out.retention = *level.own->retention;
-    break;
-  }
+  if (const auto found = nearest_retention(image, levels, LevelPath::of(topic.name)))
+    out.retention = found->policy;
   return out;
 }
 
@@ -147,10 +158,22 @@ std::vector<ShownSetting> shown_settings(const Image& image, const LevelPath& pa
 }
 
 std::optional<FoundRetention> find_retention(const Image& image, const LevelPath& path) {
-  for (const Said& level : levels_from(image, path)) {
-    if (level.own->retention) return FoundRetention{*level.own->retention, level.path};
-  }
-  return std::nullopt;
+  return nearest_retention(image, levels_from(image, path), path);
+}
+
+std::optional<FoundRetention> default_retention(const Image& image) {
+  const auto scope = image.scopes.find(cluster_scope());
+  if (!scope || !scope->own.retention) return std::nullopt;
+  return FoundRetention{*scope->own.retention, scope->where.path};
+}
+
+std::optional<FoundRetention> inherited_retention(const Image& image, const TopicName& name,
+                                                  const OwnSettings& own) {
+  const LevelPath path = LevelPath::of(name);
+  const OwnSettings without_policy{.values = own.values, .retention = std::nullopt};
+  std::vector<Said> levels = scopes_from(image, path);
+  levels.insert(levels.begin(), {path.path, &without_policy, is_dead_letter_topic(name.topic)});
+  return nearest_retention(image, levels, path);
 }
 
 Status check_compaction_settings(const OwnSettings& own, const LevelPath& path) {

@@ -7,6 +7,7 @@
 #include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/limits.h"
 #include "server/broker/core_loop.h"
+#include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
 #include "server/kafka/admin/config_keys.h"
 
@@ -215,7 +216,9 @@ ConfigContext config_context(const CoreLoop& loop, const TopicName& name) {
     if (auto found = find_setting_value(loop.image(), component, key))
       context.inherited.values.emplace(key, std::move(found->value));
   }
-  if (const auto found = find_retention(loop.image(), component))
+  const auto topic = loop.image().find_topic(name);
+  if (const auto found =
+          inherited_retention(loop.image(), name, topic ? topic->own : OwnSettings{}))
     context.inherited.retention = found->policy;
   return context;
 }

@@ -147,5 +147,18 @@ TEST_CASE_FIXTURE(WithTopic, "the group topic has no scopes and cannot be named 
   CHECK(code_of(apply(topic_with(other))) == ErrorCode::kBadName);
 }
 
+TEST_CASE_FIXTURE(WithTopic,
+                  "the default retention needs the feature level and spares the group topic") {
+  const RetentionPolicy policy{.hard_ms = 1};
+  CHECK(code_of(apply(SetRetentionCommand{"*", policy})) == ErrorCode::kUnsupportedVersion);
+  REQUIRE(apply(kRaise).status);
+  REQUIRE(apply(topic_with(group_topic_name())).status);
+  REQUIRE(apply(SetRetentionCommand{"*", policy}).status);
+  CHECK(topic().effective.retention == policy);
+  CHECK(image().group_topic()->effective.retention == RetentionPolicy{});
+  REQUIRE(apply(SetRetentionCommand{"*", std::nullopt}).status);
+  CHECK(topic().effective.retention == RetentionPolicy{});
+}
+
 }  // namespace
 }  // namespace andyx::server::test::kafka_metadata_test
