@@ -1,9 +1,11 @@
 #include "server/api/users.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "server/broker/core_loop.h"
+#include "server/broker/dead_letter_access.h"
 #include "server/broker/follow.h"
 #include "server/broker/session.h"
 
@@ -34,24 +36,53 @@ Grants with_acl_namespaces(const Image& image, const std::string& name, Grants g
   return grants;
 }
 
-Status check(Session& session, std::string_view request, const std::string& name,
-             const Checked& checked, const std::string& change = {}) {
+Status check(Session& session, const Checked& checked) {
   Status may = session.loop().access().check_users(session, checked.grants);
   if (may && checked.quotas) may = check_quotas(session);
-  tell_audit(session, request, name, may, change);
   return may;
 }
 
+Status check_creation(Session& session, const IdentitySpec& spec, const Settings& quotas) {
+  return check(session, {.grants = with_acl_namespaces(session.image(), spec.name, spec.grants),
+                         .quotas = changes_quotas(quotas)});
+}
+
+// Not of who comes from an identity provider: he would get in without it.
+bool changes_own_secret(const Session& session, const AlterIdentityCommand& change) {
+  return session.speaker().in_metadata && session.identity()->spec.name == change.name &&
+         change.grants.empty() && change.expires_us < 0 && change.quotas.empty();
+}
+
+Status check_alteration(Session& session, const Identity& identity,
+                        const AlterIdentityCommand& change, bool sets_secret) {
+  if (changes_own_secret(session, change)) return {};
+  Grants touched = identity.spec.grants;
+  touched.insert(touched.end(), change.grants.begin(), change.grants.end());
+  if (sets_secret) touched = with_acl_namespaces(session.image(), change.name, std::move(touched));
+  return check(session, {.grants = touched, .quotas = changes_quotas(change.quotas)});
+}
+
 // "admin:shop produce+consume:lab", and what else is another.
-std::string text_of(const Grants& grants, const auth::Verifier& secret, TimeUs expires_us,
-                    const Settings& quotas) {
+std::string text_of(const Grants& grants, bool secret, TimeUs expires_us, const Settings& quotas) {
   std::string text;
   const auto add = [&text](const std::string& word) { text += (text.empty() ? "" : " ") + word; };
   for (const Grant& grant : grants) add(roles_text(grant.roles) + ':' + grant.place);
-  if (secret.iterations != 0) add("secret");
+  if (secret) add("secret");
   if (expires_us >= 0) add("expires_us:" + std::to_string(expires_us));
   for (const auto& [key, value] : quotas) add(key + '=' + value);
   return text;
+}
+
+void audit_creation(const Session& session, const IdentitySpec& spec, const Settings& quotas,
+                    bool has_secret, const Status& outcome) {
+  tell_audit(session, spec.token ? "token create" : "user create", spec.name, outcome,
+             text_of(spec.grants, has_secret, spec.expires_us, quotas));
+}
+
+void audit_alteration(const Session& session, const AlterIdentityCommand& change, bool sets_secret,
+                      const Status& outcome) {
+  tell_audit(session, "user alter", change.name, outcome,
+             text_of(change.grants, sets_secret, change.expires_us, change.quotas));
 }
 
 Error unknown(const std::string& name) {
@@ -82,12 +113,9 @@ void create_user(Admitted<Action::kUserCreate> admitted, IdentitySpec spec, cons
   CoreLoop& here = admitted.loop();
   if (auto good = change_user_settings(spec, quotas); !good)
     return done(std::unexpected(good.error()));
-  if (auto may = check(admitted.session(), spec.token ? "token create" : "user create", spec.name,
-                       {.grants = with_acl_namespaces(here.image(), spec.name, spec.grants),
-                        .quotas = changes_quotas(quotas)},
-                       text_of(spec.grants, spec.verifier, spec.expires_us, quotas));
-      !may)
-    return done(std::unexpected(may.error()));
+  const Status may = check_creation(admitted.session(), spec, quotas);
+  audit_creation(admitted.session(), spec, quotas, spec.verifier.iterations != 0, may);
+  if (!may) return done(std::unexpected(may.error()));
   std::string name = spec.name;
   change_users(here, std::move(name), CreateIdentityCommand{std::move(spec)}, std::move(done));
 }
@@ -99,24 +127,11 @@ void alter_user(Admitted<Action::kUserAlter> admitted, AlterIdentityCommand chan
   CoreLoop& here = admitted.loop();
   const auto identity = here.image().identities.find(std::string_view(change.name));
   if (!identity) return done(std::unexpected(unknown(change.name)));
-  // Not of who comes from an identity provider: he would get in without it.
-  const bool own_secret = session.speaker().in_metadata &&
-                          session.identity()->spec.name == change.name && change.grants.empty() &&
-                          change.expires_us < 0 && change.quotas.empty();
-  Grants touched = identity->spec.grants;
-  touched.insert(touched.end(), change.grants.begin(), change.grants.end());
-  if (change.verifier.iterations != 0)
-    touched = with_acl_namespaces(here.image(), change.name, std::move(touched));
-  const std::string text =
-      text_of(change.grants, change.verifier, change.expires_us, change.quotas);
-  if (own_secret) {
-    tell_audit(session, "user alter", change.name, {}, text);
-  } else if (auto may = check(session, "user alter", change.name,
-                              {.grants = touched, .quotas = changes_quotas(change.quotas)}, text);
-             !may) {
-    return done(std::unexpected(may.error()));
-  }
-  if (own_secret) session.may_change_to(change.verifier);
+  const bool sets_secret = change.verifier.iterations != 0;
+  const Status may = check_alteration(session, *identity, change, sets_secret);
+  audit_alteration(session, change, sets_secret, may);
+  if (!may) return done(std::unexpected(may.error()));
+  if (changes_own_secret(session, change)) session.may_change_to(change.verifier);
   change.seen = hash_content(*identity);
   std::string name = change.name;
   change_users(here, std::move(name), std::move(change), std::move(done));
@@ -127,10 +142,61 @@ void delete_user(Admitted<Action::kUserDelete> admitted, Done<UserChange> done) 
   CoreLoop& here = admitted.loop();
   const auto identity = here.image().identities.find(std::string_view(name));
   if (!identity) return done(std::unexpected(unknown(name)));
-  if (auto may = check(admitted.session(), "user delete", name, {.grants = identity->spec.grants});
-      !may)
-    return done(std::unexpected(may.error()));
+  const Status may = check(admitted.session(), {.grants = identity->spec.grants});
+  tell_audit(admitted.session(), "user delete", name, may);
+  if (!may) return done(std::unexpected(may.error()));
   change_users(here, name, DeleteIdentityCommand{name, hash_content(*identity)}, std::move(done));
+}
+
+Status check_new_user(Admitted<Action::kUserCreate> admitted, IdentitySpec spec,
+                      const Settings& quotas) {
+  spec.name = admitted.resource().path;
+  Status may = check_creation(admitted.session(), spec, quotas);
+  if (!may) audit_creation(admitted.session(), spec, quotas, true, may);
+  return may;
+}
+
+Status check_new_secret(Admitted<Action::kUserAlter> admitted, AlterIdentityCommand change) {
+  change.name = admitted.resource().path;
+  const auto identity = admitted.image().identities.find(std::string_view(change.name));
+  if (!identity) return std::unexpected(unknown(change.name));
+  Status may = check_alteration(admitted.session(), *identity, change, true);
+  if (!may) audit_alteration(admitted.session(), change, true, may);
+  return may;
+}
+
+bool may_manage_users(Session& session, const Grants& grants) {
+  if (session.access().permits(session, Right::kOperate, Place::cluster())) return true;
+  return session.identity() && !grants.empty() &&
+         std::ranges::all_of(grants, [&](const Grant& grant) {
+           return may_grant(session.image(), session.identity()->spec.grants, grant.place);
+         });
+}
+
+Result<const Identity*> find_user(Admitted<Action::kUserList> admitted, std::string_view name) {
+  const auto identity = admitted.image().identities.find(name);
+  if (identity && admitted.session().access().shows(admitted.session(), *identity))
+    return identity.get();
+  return std::unexpected(unknown(std::string(name)));
+}
+
+Identity current_user(const Session& session) {
+  if (!session.identity()) return {};
+  Identity user = *session.identity();
+  user.spec.kafka_namespace = user_namespace(session);
+  return user;
+}
+
+// An identity provider's user has the namespace of the last of its roles that has one, which is
+// the rule for quotas too.
+std::string_view user_namespace(const Session& session) {
+  for (const std::string& role : session.speaker().roles | std::views::reverse) {
+    const auto user = session.image().identities.find(std::string_view(role));
+    if (user && !user->spec.token && user->spec.verifier.iterations == 0 &&
+        !user->spec.kafka_namespace.empty())
+      return user->spec.kafka_namespace;
+  }
+  return session.identity() ? std::string_view(session.identity()->spec.kafka_namespace) : "";
 }
 
 std::vector<const Identity*> list_users(Admitted<Action::kUserList> admitted, bool tokens,

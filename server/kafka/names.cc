@@ -1,8 +1,8 @@
 #include "server/kafka/names.h"
 
 #include <algorithm>
-#include <ranges>
 
+#include "server/api/users.h"
 #include "server/broker/session.h"
 
 namespace andyx::server::kafka {
@@ -18,18 +18,6 @@ TopicUuid bytes_of(const Uuid& id) {
     bytes[8 + i] = static_cast<std::uint8_t>(id.lo >> (56 - 8 * i));
   }
   return bytes;
-}
-
-// An identity provider's user has the namespace of the last of its roles that has one, which is
-// the rule for quotas too.
-std::string_view user_namespace(const Session& session) {
-  for (const std::string& role : session.speaker().roles | std::views::reverse) {
-    const auto user = session.image().identities.find(std::string_view(role));
-    if (user && !user->spec.token && user->spec.verifier.iterations == 0 &&
-        !user->spec.kafka_namespace.empty())
-      return user->spec.kafka_namespace;
-  }
-  return session.identity() ? std::string_view(session.identity()->spec.kafka_namespace) : "";
 }
 
 }  // namespace
