@@ -70,4 +70,18 @@ std::vector<const Acl*> list_acls(const Admitted<Action::kAclDelete>& admitted) 
   return acls_of_namespace(admitted);
 }
 
+std::vector<AclNamespace> list_acl_namespaces(Admitted<Action::kLevelList> admitted) {
+  std::vector<AclNamespace> found;
+  for (const Acl& acl : admitted.image().acls) {
+    if (found.empty() || found.back().path != acl.name_space) found.push_back({acl.name_space});
+    ++found.back().acl_count;
+  }
+  Session& session = admitted.session();
+  std::erase_if(found, [&](const AclNamespace& one) {
+    return !session.access().permits(session, permission_for(Action::kAclList),
+                                     Place::of_namespace(one.path));
+  });
+  return found;
+}
+
 }  // namespace andyx::server

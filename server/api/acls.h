@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <string>
 #include <vector>
 
 #include "server/api/admission.h"
@@ -20,5 +21,12 @@ void delete_acls(Admitted<Action::kAclDelete> admitted, std::vector<Acl> acls, A
 // The pointers are valid until control returns to the loop.
 std::vector<const Acl*> list_acls(const Admitted<Action::kAclList>& admitted);
 std::vector<const Acl*> list_acls(const Admitted<Action::kAclDelete>& admitted);
+
+struct AclNamespace {
+  std::string path;
+  std::size_t acl_count = 0;
+};
+// Returns the namespaces that have ACLs which the session may list.
+std::vector<AclNamespace> list_acl_namespaces(Admitted<Action::kLevelList> admitted);
 
 }  // namespace andyx::server

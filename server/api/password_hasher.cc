@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "protocol/auth/crypto.h"
+#include "protocol/auth/scram_sha512.h"
 
 namespace andyx::server {
 namespace {
@@ -20,16 +21,40 @@ PasswordHasher::PasswordHasher()
 
 void PasswordHasher::derive(const std::string& host, const std::string& user, Job job) {
   if (auto key = find_cached(job.input)) return job.done(std::move(*key));
+  enqueue(host, user, [this, job = std::move(job)](const Status& accepted) mutable {
+    Result<std::string> key = accepted ? compute(job) : std::unexpected(accepted.error());
+    job.loop->post(
+        [done = std::move(job.done), key = std::move(key)]() mutable { done(std::move(key)); });
+  });
+}
+
+void PasswordHasher::make_verifiers(const std::string& host, const std::string& user,
+                                    std::string password, net::Loop& loop,
+                                    Done<PasswordVerifiers> done) {
+  enqueue(host, user,
+          [password = std::move(password), &loop,
+           done = std::move(done)](const Status& accepted) mutable {
+            Result<PasswordVerifiers> verifiers;
+            if (accepted)
+              verifiers = PasswordVerifiers{auth::make_verifier(password),
+                                            auth::make_verifier_sha512(password)};
+            else
+              verifiers = std::unexpected(accepted.error());
+            loop.post([done = std::move(done), verifiers = std::move(verifiers)]() mutable {
+              done(std::move(verifiers));
+            });
+          });
+}
+
+void PasswordHasher::enqueue(const std::string& host, const std::string& user, Task task) {
   std::unique_lock lock(mutex_);
-  auto rejected = queue_.push(host, user, std::move(job));
+  auto rejected = queue_.push(host, user, std::move(task));
   lock.unlock();
   if (rejected) {
-    // It may be the job of another loop.
-    rejected->loop->post([done = std::move(rejected->done)]() mutable {
-      done(fail(ErrorCode::kOverloaded, "too many passwords and tokens are waiting to be checked",
-                "Try again. If this persists, check the server's log for failed authentications."));
-    });
-    return;
+    // It may be the task of another loop.
+    return (*rejected)(
+        fail(ErrorCode::kOverloaded, "too many passwords and tokens are waiting to be checked",
+             "Try again. If this persists, check the server's log for failed authentications."));
   }
   // The worker has one task for each queued job, so its own queue is never full.
   worker_.submit([this] { run_next(); });
@@ -66,12 +91,9 @@ Result<std::string> PasswordHasher::compute(const Job& job) {
 
 void PasswordHasher::run_next() {
   std::unique_lock lock(mutex_);
-  auto job = queue_.pop();
+  auto task = queue_.pop();
   lock.unlock();
-  if (!job) return;
-  auto key = compute(*job);
-  job->loop->post(
-      [done = std::move(job->done), key = std::move(key)]() mutable { done(std::move(key)); });
+  if (task) (*task)(Status{});
 }
 
 }  // namespace andyx::server

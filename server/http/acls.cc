@@ -1,0 +1,157 @@
+// The routes that list, create and delete Kafka ACLs.
+#include "server/api/acls.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "clients/text/show_text.h"
+#include "server/http/admin_call.h"
+#include "server/http/input.h"
+#include "server/http/page.h"
+
+namespace andyx::server::http {
+namespace {
+
+struct AclWords {
+  using enum AclOperation;
+  tools::Choices<AclPermission> permissions{
+      {{"allow", AclPermission::kAllow}, {"deny", AclPermission::kDeny}}};
+  tools::Choices<AclPattern> patterns{
+      {{"literal", AclPattern::kLiteral}, {"prefixed", AclPattern::kPrefixed}}};
+  tools::Choices<AclResource> resources{{{"topic", AclResource::kTopic},
+                                         {"group", AclResource::kGroup},
+                                         {"cluster", AclResource::kCluster},
+                                         {"transactional_id", AclResource::kTransactionalId}}};
+  tools::Choices<AclOperation> operations{{{"all", kAll},
+                                           {"read", kRead},
+                                           {"write", kWrite},
+                                           {"create", kCreate},
+                                           {"delete", kDelete},
+                                           {"alter", kAlter},
+                                           {"describe", kDescribe},
+                                           {"cluster_action", kClusterAction},
+                                           {"describe_configs", kDescribeConfigs},
+                                           {"alter_configs", kAlterConfigs},
+                                           {"idempotent_write", kIdempotentWrite},
+                                           {"create_tokens", kCreateTokens},
+                                           {"describe_tokens", kDescribeTokens},
+                                           {"two_phase_commit", kTwoPhaseCommit}}};
+};
+
+const AclWords& acl_words() {
+  static const AclWords words;
+  return words;
+}
+
+cli::Json acl_object(const Acl& acl) {
+  const AclWords& words = acl_words();
+  return {{"principal", acl.principal},
+          {"permission", words.permissions.word_of(acl.permission)},
+          {"operation", words.operations.word_of(acl.operation)},
+          {"resource_type", words.resources.word_of(acl.resource)},
+          {"pattern_type", words.patterns.word_of(acl.pattern)},
+          {"resource_name", acl.name},
+          {"host", acl.host}};
+}
+
+// The operations check the values.
+Result<Acl> acl_in_body(const Request& request) {
+  const AclWords& words = acl_words();
+  Input body = Input::body(request);
+  Acl acl;
+  acl.principal = body.text("principal").value_or("");
+  acl.permission = body.choice("permission", words.permissions).value_or(AclPermission::kAllow);
+  acl.pattern = body.choice("pattern_type", words.patterns).value_or(AclPattern::kLiteral);
+  acl.host = body.text("host").value_or(std::string(kAclWildcard));
+  const auto operation = body.choice("operation", words.operations);
+  const auto resource = body.choice("resource_type", words.resources);
+  acl.name = body.text("resource_name")
+                 .value_or(resource == AclResource::kCluster ? std::string(kAclClusterName) : "");
+  if (auto valid = body.finish(); !valid) return std::unexpected(valid.error());
+  if (!operation || !resource)
+    return fail(ErrorCode::kBadArgument,
+                "body fields 'operation' and 'resource_type' are required");
+  acl.operation = *operation;
+  acl.resource = *resource;
+  return acl;
+}
+
+// Adapts create_acls() or delete_acls() to a single ACL.
+template <Action action, void (*operation)(Admitted<action>, std::vector<Acl>, AclsDone)>
+void change_one_acl(Admitted<action> admitted, const Acl& acl, StatusDone done) {
+  operation(std::move(admitted), {acl},
+            [done = std::move(done)](std::vector<Status> outcomes) mutable {
+              done(std::move(outcomes.front()));
+            });
+}
+
+Result<std::vector<const Acl*>> namespace_acls(Admitted<Action::kAclList> admitted) {
+  if (auto valid = check_namespace(admitted.resource().path); !valid)
+    return std::unexpected(valid.error());
+  return list_acls(admitted);
+}
+
+void get_acls(AdminCall& call) {
+  Input query = Input::query(call.request);
+  const Page page = Page::of(query);
+  if (call.failed(query.finish())) return;
+  const auto text = [page](const std::vector<const Acl*>& acls) {
+    std::vector<std::pair<std::string, const Acl*>> named;
+    named.reserve(acls.size());
+    for (const Acl* acl : acls) named.emplace_back(acl_text(*acl), acl);
+    const std::string next =
+        page.cut(named, [](const auto& one) -> const std::string& { return one.first; });
+    cli::Json list = cli::Json::array();
+    for (const auto& one : named) list.push_back(acl_object(*one.second));
+    return with_next(cli::json_line({{"acls", list}}), next);
+  };
+  call.run(namespace_acls, then_show(text));
+}
+
+void post_acl(AdminCall& call) {
+  const auto acl = acl_in_body(call.request);
+  if (call.failed(acl)) return;
+  const auto show = [text = cli::json_line(acl_object(*acl))](AdminCall& same) {
+    same.respond(json(text, 201));
+  };
+  call.run(change_one_acl<Action::kAclCreate, create_acls>, then_continue(show), *acl);
+}
+
+void remove_acl(AdminCall& call) {
+  const auto acl = acl_in_body(call.request);
+  if (call.failed(acl)) return;
+  const auto show = [](AdminCall& same) { same.respond({.status = 204, .type = {}, .body = {}}); };
+  call.run(change_one_acl<Action::kAclDelete, delete_acls>, then_continue(show), *acl);
+}
+
+void get_acl_namespaces(AdminCall& call) {
+  Input query = Input::query(call.request);
+  const Page page = Page::of(query);
+  if (call.failed(query.finish())) return;
+  const auto show = [page](AdminCall& same, std::vector<AclNamespace> found) {
+    const std::string next = page.cut(found, [](const AclNamespace& one) { return one.path; });
+    cli::Json list = cli::Json::array();
+    for (const AclNamespace& one : found)
+      list.push_back({{"namespace", one.path}, {"acl_count", one.acl_count}});
+    same.respond(json(with_next(cli::json_line({{"namespaces", list}}), next)));
+  };
+  call.run(list_acl_namespaces, show);
+}
+
+}  // namespace
+
+void add_acls(std::vector<Route>& routes) {
+  const std::string acls = below(kComponent, "/acls");
+  routes.insert(
+      routes.end(),
+      {{"GET", "/api/v3/acls", by_api<get_acl_namespaces>,
+        "List the namespaces whose Kafka ACLs you may list", "limit after", "", "acl_namespaces"},
+       {"GET", acls, by_api<get_acls>, "List the Kafka ACLs of the namespace", "limit after", "",
+        "acls"},
+       {"POST", acls, by_api<post_acl>, "Create a Kafka ACL if it does not exist", "", "acl",
+        "acl"},
+       {"POST", acls + "/delete", by_api<remove_acl>, "Delete a Kafka ACL", "", "acl"}});
+}
+
+}  // namespace andyx::server::http

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "server/broker/authentication.h"
 #include "server/broker/core_loop.h"
 
 namespace andyx::server::http {
@@ -11,17 +12,20 @@ constexpr std::uint64_t kFirstBackoffMs = 50, kMaxAdminBackoffMs = 1'000;
 
 }  // namespace
 
-AdminCall::AdminCall(Session& session, Request asked, Respond respond)
+AdminCall::AdminCall(const Asker& asker, Request asked, Respond respond)
     : request(std::move(asked)),
       path(level_path(request)),
       name(name_in(request, "subscription") + name_in(request, "producer")),
-      loop_(session.loop()),
-      session_id_(session.id()),
+      loop_(asker.session.loop()),
+      hasher_(asker.hasher),
+      session_id_(asker.session.id()),
       respond_(std::move(respond)) {}
 
 Resource AdminCall::resource() const {
   return {.path = path, .name = name, .settings = settings, .bytes = request.body.size()};
 }
+
+Session* AdminCall::session() const { return loop_.find_session(session_id_); }
 
 void AdminCall::reject(const Error& error) {
   auto& errors = loop_.node().errors;
@@ -35,6 +39,19 @@ void AdminCall::respond(Response response) {
   if (Session* const session = loop_.find_session(session_id_))
     session->usage().take_answer(0, response.body.size());
   std::exchange(respond_, nullptr)(std::move(response));
+}
+
+void AdminCall::hash_password(std::string password,
+                              std::function<void(AdminCall&, const PasswordVerifiers&)> then) {
+  const Session* const asking = session();
+  if (asking == nullptr) return;
+  hasher_.make_verifiers(peer_host(*asking),
+                         asking->identity() ? asking->identity()->spec.name : "",
+                         std::move(password), loop_.net_loop(),
+                         [self = shared_from_this(),
+                          then = std::move(then)](const Result<PasswordVerifiers>& verifiers) {
+                           if (!self->failed(verifiers)) then(*self, *verifiers);
+                         });
 }
 
 void AdminCall::start(Attempt attempt) {

@@ -13,6 +13,7 @@
 
 #include "clients/cpp/src/admin_values.h"
 #include "server/api/admission.h"
+#include "server/api/password_hasher.h"
 #include "server/encoding/descriptions.h"
 #include "server/http/routes.h"
 
@@ -20,7 +21,7 @@ namespace andyx::server::http {
 
 class AdminCall : public std::enable_shared_from_this<AdminCall> {
  public:
-  AdminCall(Session& session, Request asked, Respond respond);
+  AdminCall(const Asker& asker, Request asked, Respond respond);
 
   const Request request;
   // The resource of the next operation. It starts as the one in the request's path.
@@ -47,6 +48,14 @@ class AdminCall : public std::enable_shared_from_this<AdminCall> {
       }
     });
   }
+
+  // Hashes a new password on the hasher's thread, and passes its verifiers to `then` on the loop.
+  // Call it only after a permission check, because hashing is expensive.
+  void hash_password(std::string password,
+                     std::function<void(AdminCall&, const PasswordVerifiers&)> then);
+
+  // Returns null if the client has disconnected.
+  Session* session() const;
 
   void respond(Response response);
   // Returns true, after responding with the error, if `result` is one.
@@ -80,6 +89,7 @@ class AdminCall : public std::enable_shared_from_this<AdminCall> {
   void post(Attempt work);
 
   CoreLoop& loop_;
+  PasswordHasher& hasher_;
   const std::uint64_t session_id_;
   Respond respond_;  // empty after the response
   Attempt attempt_;
@@ -91,8 +101,7 @@ class AdminCall : public std::enable_shared_from_this<AdminCall> {
 // Makes a route's handler of a function.
 template <void (*handler)(AdminCall& call)>
 void by_api(const Asker& asker, Request request, Respond respond) {
-  const auto call =
-      std::make_shared<AdminCall>(asker.session, std::move(request), std::move(respond));
+  const auto call = std::make_shared<AdminCall>(asker, std::move(request), std::move(respond));
   handler(*call);
 }
 

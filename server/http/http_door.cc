@@ -223,7 +223,7 @@ void HttpConnection::answer() {
   Request request = std::exchange(request_, {.keep_alive = keep_alive});
   if (head_only) request_.method = "HEAD";
   release_body();
-  handle({session_, door_.gateway()}, std::move(request),
+  handle({session_, door_.gateway(), door_.hasher()}, std::move(request),
          [&door = door_, id = session_.id()](Response response) {
            MemoryCharge memory =
                door.loop().node().memory.charge(MemoryKind::kResponses, response.body.size());

@@ -7,13 +7,13 @@
 #include "clients/cpp/src/user_values.h"
 #include "clients/text/show_scope.h"
 #include "clients/text/show_user.h"
-#include "protocol/auth/scram.h"
-#include "protocol/auth/scram_sha512.h"
 #include "protocol/base/limits.h"
 #include "server/api/users.h"
+#include "server/core/metadata/cluster_scope.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/page.h"
+#include "server/http/users.h"
 
 namespace andyx::server::http {
 namespace {
@@ -107,6 +107,12 @@ void delete_retention(AdminCall& call) {
   call.run(server::delete_retention, then_show(level_text<cli::retention_json>));
 }
 
+template <void (*handler)(AdminCall& call)>
+void of_cluster(AdminCall& call) {
+  call.path = kClusterPath;
+  handler(call);
+}
+
 // ---- Tokens ----
 
 using Tokens = std::vector<const Identity*>;
@@ -134,14 +140,6 @@ void list_tokens(AdminCall& call) {
     for (const Identity* token : tokens) infos.push_back(client_value(client::user_info, *token));
     same.respond(json(with_next(cli::users_json(infos, true), next)));
   });
-}
-
-// Hashes the secret only after admission, because that takes a few milliseconds.
-void create_with_secret(Admitted<Action::kUserCreate> admitted, IdentitySpec spec,
-                        const std::string& secret, Done<UserChange> done) {
-  spec.verifier = auth::make_verifier(secret);
-  spec.verifier_sha512 = auth::make_verifier_sha512(secret);
-  create_user(std::move(admitted), std::move(spec), {}, std::move(done));
 }
 
 void add_token(AdminCall& call) {
@@ -180,7 +178,7 @@ void add_token(AdminCall& call) {
     return cli::token_json(made);
   };
   call.path = token.key;
-  call.run(create_with_secret, then_show(text, 201), spec, token.secret);
+  create_with_secret(call, spec, {}, token.secret, then_show(text, 201));
 }
 
 void create_token(AdminCall& call) { call.run(server::describe_level, then_continue(add_token)); }
@@ -255,6 +253,14 @@ void add_levels(std::vector<Route>& routes) {
     add_settings(routes, one, new_settings);
   }
   add_settings(routes, std::string(kTopic), "new_settings_topic");
+  const std::string retention = "/api/v3/clusters/retentions";
+  routes.insert(routes.end(),
+                {{"GET", retention, by_api<of_cluster<show_retention>>,
+                  "Get the cluster's default retention policy", "", "", "retention"},
+                 {"PUT", retention, by_api<of_cluster<set_retention>>,
+                  "Set the cluster's default retention policy", "", "new_retention", "retention"},
+                 {"DELETE", retention, by_api<of_cluster<delete_retention>>,
+                  "Remove the cluster's default retention policy", "", "", "retention"}});
   for (const std::string_view method : {"PUT", "POST"}) {
     routes.push_back({method, below(kTenant, "/activate"), by_api<activate<true>>,
                       "Activate the tenant", "", "", "level"});

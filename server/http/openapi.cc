@@ -78,7 +78,8 @@ Json operation_of(const Route& route) {
     operation["parameters"].push_back(reference("parameters", "Idempotency-Key"));
   } else if (!route.body.empty()) {
     operation["requestBody"] = content("application/json", route.body);
-    operation["requestBody"]["required"] = route.body == "reset" || route.body == "discard";
+    operation["requestBody"]["required"] = route.body == "reset" || route.body == "discard" ||
+                                           route.body == "new_user" || route.body == "acl";
   }
   operation["responses"] = responses_of(route);
   return operation;

@@ -1,6 +1,7 @@
 #include "server/http/routes.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <ranges>
 
@@ -31,6 +32,9 @@ std::vector<Route> make_routes() {
   add_overviews(routes);
   add_operations(routes);
   add_dead_letters(routes);
+  add_users(routes);
+  add_acls(routes);
+  add_whoami(routes);
   add_console(routes);
   return routes;
 }
@@ -43,7 +47,8 @@ std::optional<Fields> places_in(std::string_view route, std::string_view path) {
     const std::string_view said = path.substr(1, path.find('/', 1) - 1);
     if (name.starts_with('{')) {
       std::string meant = decoded(said);
-      if (meant.empty() || meant.contains('/')) return std::nullopt;
+      // The name of a user can come from a certificate, such as spiffe://example.com/billing.
+      if (meant.empty() || (meant.contains('/') && name != "{user}")) return std::nullopt;
       if (name == "{node}" && meant == "current") return std::nullopt;  // has a route of its own
       places.emplace_back(name.substr(1, name.size() - 2), std::move(meant));
     } else if (name != said) {
@@ -56,13 +61,41 @@ std::optional<Fields> places_in(std::string_view route, std::string_view path) {
   return places;
 }
 
+// With one of these words in second place, four names can also be a route of the topic NAME, such
+// as NAME/subscriptions/S/take. A new route with three or more names after the topic must start
+// with one of them, because another word would change the meaning of existing paths.
+constexpr auto kTopicRouteWords =
+    std::to_array<std::string_view>({"messages", "partitions", "producers", "subscriptions"});
+
+// Removes "/NAME" from the start of `rest` and returns it.
+std::string take_path_name(std::string_view& rest) {
+  const std::string_view name = rest.substr(0, rest.find('/', 1));
+  rest.remove_prefix(name.size());
+  return std::string(name);
+}
+
+// Expands /api/v3/topics/TENANT/PRODUCT/COMPONENT/NAME/... and /api/v3/topics/NAME/... The result
+// does not depend on which topics exist.
+std::string expand_short_path(std::string path) {
+  constexpr std::string_view kPrefix = "/api/v3/topics";
+  if (path != kPrefix && !path.starts_with(std::string(kPrefix) + '/')) return path;
+  const std::string_view names = std::string_view(path).substr(kPrefix.size());
+  std::string_view rest = names;
+  const std::string tenant = take_path_name(rest);
+  const std::string product = take_path_name(rest);
+  const std::string component = take_path_name(rest);
+  if (rest.empty() ||
+      std::ranges::count(kTopicRouteWords, std::string_view(product).substr(1)) != 0)
+    return "/api/v3/tenants/default/products/default/components/default/topics" +
+           std::string(names);
+  return "/api/v3/tenants" + tenant + "/products" + product + "/components" + component +
+         "/topics" + std::string(rest);
+}
+
 // Short and former ways to say the same.
 std::string in_full(std::string path, std::string_view method) {
-  constexpr std::string_view kTopics = "/api/v3/topics", kDelete = "/delete";
-  constexpr std::string_view kDefault =
-      "/api/v3/tenants/default/products/default/components/default/topics";
-  if (path == kTopics || path.starts_with(std::string(kTopics) + '/'))
-    path.replace(0, kTopics.size(), kDefault);
+  constexpr std::string_view kDelete = "/delete";
+  path = expand_short_path(std::move(path));
   const auto parts = std::ranges::count(path, '/');
   if (method == "DELETE" && path.ends_with(kDelete) && parts % 2 == 1)
     path.resize(path.size() - kDelete.size());

@@ -10,11 +10,16 @@
 #include "server/http/gateway.h"
 #include "server/http/message.h"
 
+namespace andyx::server {
+class PasswordHasher;
+}
+
 namespace andyx::server::http {
 
 struct Asker {
   Session& session;
   Gateway& gateway;
+  PasswordHasher& hasher;
 };
 
 struct Route {
@@ -49,6 +54,9 @@ void add_messages(std::vector<Route>& routes);
 void add_subscribed(std::vector<Route>& routes);
 void add_search(std::vector<Route>& routes);
 void add_history(std::vector<Route>& routes);
+void add_users(std::vector<Route>& routes);
+void add_acls(std::vector<Route>& routes);
+void add_whoami(std::vector<Route>& routes);
 
 // ---- Their paths
 inline constexpr std::string_view kTenant = "/api/v3/tenants/{tenant}";
