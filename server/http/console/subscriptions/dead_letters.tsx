@@ -1,3 +1,84 @@
+// The dead-letter topics, and how many of their messages are waiting.
+import { partsOf, pathOf, request } from "../shared/api";
+import { ErrorBox, PageHeading } from "../shared/boxes";
+import { Button } from "../shared/button";
+import { openDialog } from "../shared/dialog";
+import { bytes, count, counted, shortName } from "../shared/format";
+import { Pager, SearchBox, usePage } from "../shared/paging";
+import { Link, useQuery } from "../shared/router";
+import { type Column, Table } from "../shared/table";
+import { TopicLink } from "../topics/topic_link";
+import type { TopicPage, TopicRow } from "../topics/topics";
+
+const kRedrivenPerRequest = 1_000;
+
+type Row = TopicRow & { source_topic: string };
+
+// Sends at most `waiting` messages, so that it ends even if they fail again.
+function redrive(source: string[], waiting: number) {
+  openDialog({
+    title: `Redrive ${counted(waiting, "message")} to ${shortName(source)}?`,
+    text: "Every subscription of the topic will receive them again. Fix the cause of the failures first.",
+    action: "Redrive",
+    async run(_, signal) {
+      let sent = 0;
+      let note = "";
+      while (sent < waiting && !note && !signal.aborted) {
+        const body = { count: Math.min(kRedrivenPerRequest, waiting - sent) };
+        const result = await request<{ redriven: number; note: string }>(
+          "POST",
+          `${pathOf(source)}/dead-letters/redrive`,
+          { body },
+        );
+        if (result.redriven === 0) break;
+        sent += result.redriven;
+        note = result.note;
+      }
+      return `Redrove ${counted(sent, "message")} to ${shortName(source)}. ${note}`;
+    },
+  });
+}
+
+function Actions({ row }: { row: Row }) {
+  const source = partsOf(row.source_topic);
+  return (
+    <span className="actions">
+      <Link to={["topics", ...partsOf(row.topic)]}>View messages</Link>
+      <Button
+        needs="consume"
+        on={source}
+        disabled={row.waiting_dead_letters === 0}
+        onClick={() => redrive(source, row.waiting_dead_letters)}
+      >
+        Redrive
+      </Button>
+    </span>
+  );
+}
+
+const kColumns: Column<Row>[] = [
+  { title: "Topic", cell: (row) => <TopicLink topic={row.source_topic} /> },
+  { title: "Waiting", right: true, cell: (row) => `${row.complete ? "" : "≥ "}${count(row.waiting_dead_letters)}` },
+  { title: "Stored", right: true, cell: (row) => count(row.messages) },
+  { title: "Size", right: true, cell: (row) => bytes(row.size_bytes) },
+  { title: "", cell: (row) => <Actions row={row} /> },
+];
+
 export function DeadLetters() {
-  return <h1>DeadLetters</h1>;
+  const match = `${useQuery().get("match") ?? ""} .dead`;
+  const { data, problem } = usePage<TopicPage>("/activities/topics", { details: true, match });
+  const rows = data?.topics.filter((row): row is Row => row.source_topic !== undefined);
+  return (
+    <>
+      <PageHeading title="Dead letters" />
+      <p className="about">
+        Dead letters are messages whose delivery failed too many times. Their headers record the subscription, the
+        original position and the number of deliveries.
+      </p>
+      <SearchBox label="Search topics" />
+      <ErrorBox problem={problem} />
+      <Table columns={kColumns} rows={rows} rowKey={(row) => row.topic} empty="No dead letters were found." />
+      <Pager next={data?.next} />
+    </>
+  );
 }

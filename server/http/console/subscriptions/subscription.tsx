@@ -1,3 +1,188 @@
+// The page of a subscription or a Kafka group.
+import { HistoryCharts } from "../charts/history_charts";
+import { type TimeZone, formatTime, fromTimeInput, useTimeZone, zoneName } from "../messages/time_zone";
+import { pathOf, request } from "../shared/api";
+import { ErrorBox, PageHeading, SectionHeading } from "../shared/boxes";
+import { Button } from "../shared/button";
+import { openDialog } from "../shared/dialog";
+import { count, counted, duration } from "../shared/format";
+import { useGet } from "../shared/polling";
+import { Link, goTo } from "../shared/router";
+import { type Column, Table } from "../shared/table";
+import { stateOf } from "../states";
+import { Figures } from "../topics/figures";
+import { sum } from "../topics/topic_info";
+import { TopicLink } from "../topics/topic_link";
+import { type Consumer, type PartitionProgress, type SubscriptionInfo, ageText, kindOf } from "./subscription_info";
+
+function reset(path: string, name: string, zone: TimeZone) {
+  const positions: Record<string, string> = { "the beginning": "earliest", "the end": "latest" };
+  openDialog({
+    title: `Reset ${name}`,
+    text: "All messages after the new position will be delivered, including those that were already acknowledged. Unacknowledged messages before it will be skipped.",
+    action: "Reset",
+    danger: true,
+    fields: [
+      { name: "to", label: "To", options: ["", ...Object.keys(positions), "a time"], required: true },
+      {
+        name: "time",
+        label: "Time",
+        type: "datetime-local",
+        step: 1,
+        required: true,
+        hint: `In the time zone ${zoneName(zone)}`,
+        shown: ({ to }) => to === "a time",
+      },
+    ],
+    async run({ to, time }) {
+      await request("POST", `${path}/reset`, { body: { to: positions[to] ?? fromTimeInput(time, zone) } });
+      return "The subscription was reset.";
+    },
+  });
+}
+
+function deleteSubscription(path: string, name: string) {
+  openDialog({
+    title: "Delete the subscription?",
+    text: "Its position will be lost. Retention can then delete the messages that only this subscription still needed.",
+    confirm: name,
+    action: "Delete subscription",
+    danger: true,
+    async run() {
+      await request("DELETE", path);
+      goTo(["subscriptions"]);
+      return `${name} was deleted.`;
+    },
+  });
+}
+
+const timeText = (time: string, zone: TimeZone) => formatTime(time, zone).slice(0, 19);
+
+function settingsOf(info: SubscriptionInfo, zone: TimeZone): string {
+  const settings = [
+    info.key_ordered ? `${kindOf(info)}, key-ordered` : kindOf(info),
+    info.ack_timeout_ms && `ack timeout ${duration(info.ack_timeout_ms)}`,
+    info.backoff_ms && `back-off from ${duration(info.backoff_ms)}`,
+    info.max_deliveries && `dead letter after ${counted(info.max_deliveries, "failure")}`,
+    info.created && `created ${timeText(info.created, zone)}`,
+  ];
+  return settings.filter(Boolean).join("; ");
+}
+
+// Returns one sentence for each reason why delivery is blocked.
+function blockagesOf(partitions: PartitionProgress[]): string[] {
+  const blocked = new Map<string, number[]>();
+  for (const partition of partitions) {
+    const { healthy, description } = stateOf(partition);
+    const lagIsUnknown = partition.blocked_code === "unavailable" || partition.blocked_code === "not_open";
+    if (healthy || (partition.lag_messages === 0 && !lagIsUnknown)) continue;
+    blocked.set(description, [...(blocked.get(description) ?? []), partition.partition]);
+  }
+  return [...blocked].map(
+    ([reason, indexes]) =>
+      `Delivery is blocked on ${indexes.length === 1 ? "partition" : "partitions"} ${indexes.join(", ")}: ${reason}.`,
+  );
+}
+
+function Details({ topic, info }: { topic: string[]; info: SubscriptionInfo }) {
+  const zone = useTimeZone();
+  const consumerColumns: Column<Consumer>[] = [
+    { title: "Consumer", cell: (row) => row.consumer },
+    { title: "Address", cell: (row) => row.address },
+    { title: "Connected since", cell: (row) => (row.attached ? timeText(row.attached, zone) : "–") },
+    { title: "Partitions", cell: (row) => row.active.join(", ") || "standby" },
+  ];
+  const partitionColumns: Column<PartitionProgress>[] = [
+    { title: "Partition", cell: (row) => `Partition ${row.partition}` },
+    {
+      title: "Lag",
+      right: true,
+      cell: ({ lag_messages, partition, floor }) =>
+        lag_messages === 0 ? (
+          "0"
+        ) : (
+          <Link to={["topics", ...topic]} query={{ from: "offset", partition, offset: floor }}>
+            {count(lag_messages)}
+          </Link>
+        ),
+    },
+    { title: "Oldest", right: true, cell: (row) => ageText(row.lag_ms) },
+    {
+      title: "Acknowledged up to",
+      right: true,
+      wide: true,
+      cell: (row) => `${count(row.floor)} of ${count(row.committed_offset)}`,
+    },
+    { title: "In flight", right: true, cell: (row) => count(row.in_flight) },
+    { title: "Awaiting redelivery", right: true, wide: true, cell: (row) => count(row.waiting_redelivery) },
+    { title: "Delayed", right: true, cell: (row) => count(row.delayed) },
+    { title: "Dead letters", right: true, cell: (row) => count(row.dead_lettered) },
+    { title: "Consumer", cell: (row) => row.consumer || "–" },
+  ];
+  return (
+    <>
+      <p className="about">{settingsOf(info, zone)}</p>
+      <Figures
+        figures={{
+          Lag: counted(info.lag_messages, "message"),
+          Oldest: ageText(Math.max(0, ...info.partitions.map((row) => row.lag_ms))),
+          Consumers: count(info.consumers.length),
+          "In flight": count(sum(info.partitions, (row) => row.in_flight)),
+          Delayed: count(sum(info.partitions, (row) => row.delayed)),
+          "Dead letters": count(sum(info.partitions, (row) => row.dead_lettered)),
+        }}
+      />
+      {blockagesOf(info.partitions).map((text) => (
+        <p key={text} className="box warn">
+          {text}
+        </p>
+      ))}
+      <SectionHeading title="Consumers" />
+      <Table
+        columns={consumerColumns}
+        rows={info.consumers}
+        rowKey={(row) => `${row.consumer} ${row.address}`}
+        empty={info.note || "No consumer is connected."}
+      />
+      <HistoryCharts topic={topic} subscription={info.subscription} />
+      <SectionHeading title="Partitions" />
+      <Table columns={partitionColumns} rows={info.partitions} rowKey={(row) => row.partition} />
+    </>
+  );
+}
+
 export function Subscription({ names }: { names: string[] }) {
-  return <h1>{names.join("/")}</h1>;
+  const [topic, name] = [names.slice(0, 4), names[4]];
+  const path = name === undefined ? null : `${pathOf(topic)}/subscriptions/${encodeURIComponent(name)}`;
+  const { data: info, problem } = useGet<SubscriptionInfo>(path);
+  const zone = useTimeZone();
+  if (name === undefined || path === null)
+    return <p className="empty">This page does not exist. The address of a subscription has five names.</p>;
+  const title = (
+    <>
+      {name}{" "}
+      <small>
+        on <TopicLink topic={topic.join("/")} />
+      </small>
+    </>
+  );
+  return (
+    <>
+      <PageHeading title={title}>
+        {/* Only a Kafka client can change a consumer group. */}
+        {info && info.type !== "kafka-group" && (
+          <>
+            <Button danger needs="administer" on={topic} onClick={() => reset(path, name, zone)}>
+              Reset position
+            </Button>
+            <Button danger needs="administer" on={topic} onClick={() => deleteSubscription(path, name)}>
+              Delete subscription
+            </Button>
+          </>
+        )}
+      </PageHeading>
+      <ErrorBox problem={problem} />
+      {info && <Details topic={topic} info={info} />}
+    </>
+  );
 }

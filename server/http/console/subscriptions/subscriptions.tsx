@@ -1,3 +1,63 @@
+// The list of all subscriptions and Kafka groups.
+import { perSecond } from "../charts/history";
+import { partsOf } from "../shared/api";
+import { ErrorBox, PageHeading } from "../shared/boxes";
+import { count } from "../shared/format";
+import { Pager, SearchBox, usePage } from "../shared/paging";
+import { Link, useQuery } from "../shared/router";
+import { type Column, Table } from "../shared/table";
+import { stateOf } from "../states";
+import { TopicLink } from "../topics/topic_link";
+import { type Kind, type Progress, ageText, kindOf } from "./subscription_info";
+
+interface Row extends Kind, Progress {
+  topic: string;
+  consumer_count: number;
+  messages_out_per_s: number;
+  // False if a partition did not report its numbers.
+  complete: boolean;
+}
+
+export function State({ progress }: { progress: Progress }) {
+  const { description, healthy } = stateOf(progress);
+  return description ? <span className={healthy ? "state" : "state down"}>{description}</span> : null;
+}
+
+const kColumns: Column<Row>[] = [
+  {
+    title: "Subscription",
+    cell: (row) => <Link to={["subscriptions", ...partsOf(row.topic), row.subscription]}>{row.subscription}</Link>,
+  },
+  { title: "Topic", cell: (row) => <TopicLink topic={row.topic} /> },
+  { title: "Type", cell: kindOf },
+  { title: "Consumers", right: true, cell: (row) => count(row.consumer_count) },
+  { title: "Lag", right: true, cell: (row) => `${row.complete ? "" : "≥ "}${count(row.lag_messages)}` },
+  { title: "Oldest", right: true, cell: (row) => ageText(row.lag_ms) },
+  { title: "Rate out", right: true, wide: true, cell: (row) => perSecond(row.messages_out_per_s) },
+  { title: "State", long: true, cell: (row) => <State progress={row} /> },
+];
+
 export function Subscriptions() {
-  return <h1>Subscriptions</h1>;
+  const searching = useQuery().has("match");
+  const { data, problem } = usePage<{ subscriptions: Row[]; next?: string }>("/activities/subscriptions", {
+    details: true,
+  });
+  return (
+    <>
+      <PageHeading title="Subscriptions" />
+      <SearchBox label="Search subscriptions" />
+      <ErrorBox problem={problem} />
+      <Table
+        columns={kColumns}
+        rows={data?.subscriptions}
+        rowKey={(row) => `${row.topic} ${row.subscription}`}
+        empty={
+          searching
+            ? "No subscription or topic name matches your search."
+            : "There are no subscriptions or Kafka groups yet."
+        }
+      />
+      <Pager next={data?.next} />
+    </>
+  );
 }

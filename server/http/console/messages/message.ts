@@ -1,0 +1,63 @@
+// A message as the HTTP API returns it, and its parts as text.
+import { bytes } from "../shared/format";
+
+// Lists request only the beginning of each payload.
+export const kPreviewBytes = 2_000;
+
+export interface Message {
+  partition: number;
+  offset: number;
+  append_time: string;
+  time?: string;
+  deliver_at?: string;
+  key?: string;
+  key_base64?: string;
+  headers?: Record<string, string | null>;
+  headers_base64?: Record<string, string>;
+  header_list?: { name: string; value?: string | null; value_base64?: string }[];
+  payload?: string | null;
+  payload_base64?: string;
+  size_bytes: number;
+}
+
+export function idOf(message: Message): string {
+  return `${message.partition}:${message.offset}`;
+}
+
+// Returns the names in the address of a message's page.
+export function addressOf(topic: readonly string[], partition: number, offset: number) {
+  return ["topics", ...topic, "messages", partition, offset];
+}
+
+const binary = (base64: string) => `${base64} (base64)`;
+
+export function keyOf(message: Message): string | undefined {
+  return message.key_base64 === undefined ? message.key : binary(message.key_base64);
+}
+
+// Returns the name and value of each header, including repeated and binary ones.
+export function headersOf({ header_list, headers = {}, headers_base64 = {} }: Message): [string, string | null][] {
+  if (header_list) {
+    return header_list.map(({ name, value = null, value_base64 }) => [
+      name,
+      value_base64 === undefined ? value : binary(value_base64),
+    ]);
+  }
+  return [
+    ...Object.entries(headers),
+    ...Object.entries(headers_base64).map(([name, value]): [string, string] => [name, binary(value)]),
+  ];
+}
+
+// Returns what to show instead of a payload that has no text, or undefined.
+export function descriptionOf(message: Message): string | undefined {
+  if (message.payload === null) return keyOf(message) === undefined ? "null payload" : "tombstone (null payload)";
+  if (message.payload === undefined) return `binary data, ${bytes(message.size_bytes)}`;
+  return message.size_bytes === 0 ? "empty payload" : undefined;
+}
+
+// Returns the part of the payload that the message contains.
+export function previewBytesOf({ payload, payload_base64 = "" }: Message) {
+  if (typeof payload === "string") return new TextEncoder().encode(payload);
+  return Uint8Array.from(atob(payload_base64), (character) => character.charCodeAt(0));
+}

@@ -1,0 +1,170 @@
+// Everything about one message: its times, key and headers, and its payload as JSON, text or bytes.
+import { Fragment, useEffect, useMemo, useState } from "react";
+import { type Problem, getBytes, pathOf, toProblem } from "../shared/api";
+import { ErrorBox } from "../shared/boxes";
+import { Button } from "../shared/button";
+import { bytes } from "../shared/format";
+import { hrefOf } from "../shared/router";
+import { copyText } from "./clipboard";
+import { parseJson } from "./json_tree";
+import { JsonView } from "./json_view";
+import { type Message, addressOf, headersOf, keyOf, previewBytesOf } from "./message";
+import { formatTime, useTimeZone, zoneName } from "./time_zone";
+
+const kMaxJsonBytes = 1_000_000;
+const kMaxTextCharacters = 200_000;
+const kMaxDumpedBytes = 50_000;
+const kCopyFeedbackMs = 2_000;
+
+type Bytes = ReturnType<typeof previewBytesOf>;
+
+// Returns lines such as "00000010  61 62 63 …  abc".
+function hexDump(data: Uint8Array): string {
+  const lines = [];
+  for (let at = 0; at < data.length; at += 16) {
+    const row = [...data.subarray(at, at + 16)];
+    const hex = row.map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
+    const characters = row.map((byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : "·")).join("");
+    lines.push(`${at.toString(16).padStart(8, "0")}  ${hex.padEnd(47)}  ${characters}`);
+  }
+  return lines.join("\n");
+}
+
+// Returns null if the data is not UTF-8.
+function decoded(data: Bytes): string | null {
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(data);
+  } catch {
+    return null;
+  }
+}
+
+function save(data: Bytes, name: string) {
+  const url = URL.createObjectURL(new Blob([data]));
+  Object.assign(document.createElement("a"), { href: url, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(url), 10_000);
+}
+
+function CopyButton({ label, text }: { label: string; text: string }) {
+  const [feedback, setFeedback] = useState<string>();
+  useEffect(() => {
+    const timer = setTimeout(() => setFeedback(undefined), kCopyFeedbackMs);
+    return () => clearTimeout(timer);
+  }, [feedback]);
+  const copy = async () => setFeedback((await copyText(text)) ? "Copied" : "The browser blocked copying");
+  return (
+    <Button aria-live="polite" onClick={() => void copy()}>
+      {feedback ?? label}
+    </Button>
+  );
+}
+
+function Payload({ data, fileName, link }: { data: Bytes; fileName: string; link: string }) {
+  const text = useMemo(() => decoded(data), [data]);
+  const json = useMemo(() => (text !== null && data.length <= kMaxJsonBytes ? parseJson(text) : null), [data, text]);
+  const formats = [...(json ? ["JSON"] : []), ...(text === null ? [] : ["Text"]), "Bytes"];
+  const [format, setFormat] = useState(formats[0]);
+  const dump = format === "Bytes" || text === null;
+  const shown = dump ? hexDump(data.subarray(0, kMaxDumpedBytes)) : text.slice(0, kMaxTextCharacters);
+  const truncated = dump ? data.length > kMaxDumpedBytes : format === "Text" && shown.length < text.length;
+  return (
+    <>
+      <div className="actions payload-actions">
+        <span className="segments" role="group" aria-label="Format">
+          {formats.map((name) => (
+            <Button key={name} aria-pressed={name === format} onClick={() => setFormat(name)}>
+              {name}
+            </Button>
+          ))}
+        </span>
+        <CopyButton label="Copy" text={dump ? shown : text} />
+        <CopyButton label="Copy link" text={link} />
+        <Button onClick={() => save(data, fileName)}>Save ({bytes(data.length)})</Button>
+      </div>
+      {json && format === "JSON" ? (
+        <JsonView root={json} />
+      ) : (
+        <pre className={dump ? "payload-text dump" : "payload-text"} tabIndex={0}>
+          {shown}
+        </pre>
+      )}
+      {truncated && (
+        <p className="soft">Only the beginning of the payload is shown. Save it to see all {bytes(data.length)}.</p>
+      )}
+    </>
+  );
+}
+
+// Returns the whole payload. It is requested only if the message has just its beginning.
+function usePayload(topic: string[], message: Message): { data?: Bytes; problem?: Problem } {
+  const path = `${pathOf(topic)}/messages/${message.partition}/${message.offset}`;
+  const [preview] = useState(() => previewBytesOf(message));
+  const complete = preview.length === message.size_bytes;
+  const [loaded, setLoaded] = useState<{ data?: Bytes; problem?: Problem }>({});
+  useEffect(() => {
+    if (complete) return;
+    const controller = new AbortController();
+    getBytes(path, {}, controller.signal).then(
+      (data) => setLoaded({ data }),
+      (error: unknown) => setLoaded({ problem: toProblem(error) }),
+    );
+    return () => controller.abort();
+  }, [path, complete]);
+  return complete ? { data: preview } : loaded;
+}
+
+function Pairs({ pairs }: { pairs: [name: string, value: string | null | undefined][] }) {
+  return (
+    <dl>
+      {pairs.map(
+        ([name, value], index) =>
+          value !== undefined && (
+            <Fragment key={index}>
+              <dt>{name}</dt>
+              <dd>{value ?? <i className="soft">null</i>}</dd>
+            </Fragment>
+          ),
+      )}
+    </dl>
+  );
+}
+
+// The component must be created again for another message.
+export function MessageDetails({ topic, message }: { topic: string[]; message: Message }) {
+  const zone = useTimeZone();
+  const { data, problem } = usePayload(topic, message);
+  const headers = headersOf(message);
+  const time = (value?: string) => value && `${formatTime(value, zone)} ${zoneName(zone)}`;
+  const link = new URL(hrefOf(addressOf(topic, message.partition, message.offset)), location.href).href;
+  return (
+    <div className="details">
+      <div className="details-facts">
+        <section aria-label="Properties">
+          <h3>Properties</h3>
+          <Pairs
+            pairs={[
+              ["Key", keyOf(message)],
+              ["Appended", time(message.append_time)],
+              ["Timestamp", time(message.time)],
+              ["Deliver at", time(message.deliver_at)],
+            ]}
+          />
+        </section>
+        {headers.length > 0 && (
+          <section aria-label="Headers">
+            <h3>Headers</h3>
+            <Pairs pairs={headers} />
+          </section>
+        )}
+      </div>
+      <ErrorBox problem={problem} />
+      {message.payload === null ? (
+        <p className="soft">The payload is null. In a compacted topic, this deletes the key.</p>
+      ) : data ? (
+        <Payload data={data} fileName={`${message.partition}-${message.offset}`} link={link} />
+      ) : (
+        !problem && <p className="soft">Loading the payload…</p>
+      )}
+    </div>
+  );
+}

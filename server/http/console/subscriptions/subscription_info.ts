@@ -1,0 +1,57 @@
+// A subscription as the HTTP API describes it.
+import { duration } from "../shared/format";
+
+export interface Progress {
+  lag_messages: number;
+  lag_ms: number;
+  blocked?: string;
+  blocked_code?: string;
+}
+
+export interface PartitionProgress extends Progress {
+  partition: number;
+  floor: number;
+  committed_offset: number;
+  in_flight: number;
+  waiting_redelivery: number;
+  delayed: number;
+  dead_lettered: number;
+  consumer: string;
+}
+
+export interface Consumer {
+  consumer: string;
+  address: string;
+  attached: string | null;
+  active: number[];
+}
+
+export interface Kind {
+  subscription: string;
+  type: string;
+  mode?: string;
+}
+
+export interface SubscriptionInfo extends Kind {
+  created: string | null;
+  key_ordered: boolean;
+  ack_timeout_ms: number;
+  backoff_ms: number;
+  max_deliveries: number;
+  lag_messages: number;
+  note: string;
+  consumers: Consumer[];
+  partitions: PartitionProgress[];
+}
+
+// A queue has only one mode, so its mode is not shown.
+export function kindOf({ subscription, type, mode }: Kind): string {
+  if (type === "kafka-group") return "Kafka consumer group";
+  if (subscription.startsWith("share:")) return "Kafka share group";
+  return type === "queue" || !mode ? type : `${type}, ${mode}`;
+}
+
+// Returns the age of the oldest unacknowledged message.
+export function ageText(lagMs: number): string {
+  return lagMs ? duration(lagMs) : "–";
+}

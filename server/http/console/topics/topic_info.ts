@@ -1,0 +1,58 @@
+// A topic as the HTTP API describes it.
+import { bytes, counted, duration, subject } from "../shared/format";
+
+export interface Partition {
+  partition: number;
+  main: number;
+  replicas: number[];
+  in_sync: number[];
+  start_offset: number;
+  committed_offset: number;
+  bytes: number;
+  note: string;
+  lost: number;
+  discarded: number;
+  expired_dead_letters: number;
+}
+
+export interface TopicInfo {
+  topic: string;
+  topic_id: number;
+  partition_count: number;
+  compacted?: boolean;
+  partitions: Partition[];
+}
+
+export interface Retention {
+  soft_ms: number | null;
+  hard_ms: number | null;
+  size_bytes: number | null;
+}
+
+export function sum<T>(items: readonly T[], valueOf: (item: T) => number): number {
+  return items.reduce((total, item) => total + valueOf(item), 0);
+}
+
+// Returns one sentence for each way in which these partitions have lost messages.
+export function lossesIn(partitions: Partition[]): string[] {
+  const lost = sum(partitions, (partition) => partition.lost);
+  const discarded = sum(partitions, (partition) => partition.discarded);
+  const expired = sum(partitions, (partition) => partition.expired_dead_letters);
+  return [
+    lost > 0 ? `${subject(lost, "message", "was", "were")} lost to corruption.` : "",
+    discarded > 0 ? `Failovers have discarded up to ${counted(discarded, "acknowledged message")}.` : "",
+    expired > 0 ? `Retention has deleted ${counted(expired, "unhandled dead letter")}.` : "",
+  ].filter(Boolean);
+}
+
+// Returns a text such as "7 d, 10.0 GB". The topic's "Settings" tab explains each limit.
+export function retentionText(retention: Retention | null, compacted = false): string {
+  const { soft_ms = null, hard_ms = null, size_bytes = null } = retention ?? {};
+  const limits = [
+    compacted ? "compacted" : "",
+    hard_ms === null ? "" : duration(hard_ms),
+    soft_ms === null ? "" : `${duration(soft_ms)} if acknowledged`,
+    size_bytes === null ? "" : bytes(size_bytes),
+  ];
+  return limits.filter(Boolean).join(", ") || "unlimited";
+}
