@@ -3,32 +3,7 @@ openapi_schemas = configure_file(
   input: 'openapi_schemas.cc.in',
   output: 'openapi_schemas.cc',
   configuration: {'SCHEMAS': import('fs').read('openapi.json')})
-# The console: modules as they are, and Vue's runtime from the system.
-vue = get_option('vue_runtime')
-if not import('fs').is_file(vue)
-  error('no @0@: install libjs-vue, or say where vue.runtime.min.js of Vue 2 is with -Dvue_runtime='.format(vue))
-endif
-console_files = custom_target('console_files',
-  input: files(
-    'console/index.html',
-    'console/style.css',
-    'console/icon.svg',
-    'console/app.js',
-    'console/ask.js',
-    'console/text.js',
-    'console/parts.js',
-    'console/overview.js',
-    'console/topics.js',
-    'console/topic.js',
-    'console/messages.js',
-    'console/subscriptions.js',
-    'console/cluster.js',
-    'console/levels.js',
-    vue,
-  ),
-  output: 'console_files.cc',
-  command: [find_program('../../tools/support/embed.py'), '@OUTPUT@', '@INPUT@'])
-console_lib = static_library('andyx_console', console_files, include_directories: server_inc)
+subdir('console')
 http_lib = static_library('andyx_http',
   files(
     'acls.cc',

@@ -21,6 +21,7 @@ TOPIC = "/tenants/default/products/default/components/default/topics"
 AT = "topics/default/default/default"
 # If a page treats this text as markup, the browser requests an image or runs a script.
 MARKUP = "<img src=x onerror=alert(1)>\"'&amp;"
+PASSWORD = "pa:ßword for tests"
 
 
 def field(page, label):
@@ -38,6 +39,12 @@ def dialog(page):
 def submit(page, name):
     dialog(page).get_by_role("button", name=name, exact=True).click()
     expect(dialog(page)).to_have_count(0)
+
+
+def sign_in(page, user, password=PASSWORD):
+    field(page, "User").fill(user)
+    field(page, "Password").fill(password)
+    page.locator("form").get_by_role("button", name="Sign in").click()
 
 
 class Server:
@@ -92,6 +99,9 @@ class Server:
         program = [BUILD / "tools/andyx-cli", "--server", self.directory / "data/admin.sock", *words]
         return subprocess.run(program, input=text, capture_output=True, text=True, check=True).stdout
 
+    def create_user(self, name, *options):
+        self.cli("user", "create", name, *options, text=f"{PASSWORD}\n")
+
 
 class Cluster:
     """Three nodes."""
@@ -119,6 +129,15 @@ class Cluster:
 def server(tmp_path_factory):
     """One for all tests that do nothing to it but in topics of their own."""
     made = Server(tmp_path_factory.mktemp("server"))
+    yield made
+    made.kill()
+
+
+@pytest.fixture(scope="session")
+def secured(tmp_path_factory):
+    """A shared server that requires authentication. Its user root, with the password PASSWORD, may do everything."""
+    made = Server(tmp_path_factory.mktemp("secured"), "--require-auth")
+    made.create_user("root", "--admin=*")
     yield made
     made.kill()
 
@@ -160,7 +179,7 @@ def fresh_bundle(tmp_path_factory):
     if not os.environ.get("ANDYX_CONSOLE_FROM_SOURCE"):
         return None
     directory = tmp_path_factory.mktemp("bundle")
-    libraries = ["/usr/share/nodejs", "/usr/share/javascript"]
+    libraries = ["/usr/share/nodejs", "/usr/share/javascript", "/usr/local/share/nodejs"]
     subprocess.run([REPOSITORY / "tools/support/bundle_console.py", "esbuild", directory, *libraries], check=True)
     return directory
 
@@ -176,11 +195,6 @@ def look(browser, fresh_bundle):
         if fresh_bundle:
             context.route("**/console/app.js", lambda route: route.fulfill(path=fresh_bundle / "app.js"))
             context.route("**/console/*.css", lambda route: route.fulfill(path=fresh_bundle / "app.css"))
-            if context.request.get(f"{url}/api/v3/whoami").status == 404:  # A server that predates the route.
-                anonymous = {"user": None, "checked": False, "sign_in_required": False, "grants": []}
-                names = "produce read consume administer create alter delete configure manage_acls manage_users operate"
-                anonymous["can"] = dict.fromkeys(names.split(), True)
-                context.route("**/api/v3/whoami*", lambda route: route.fulfill(json=anonymous))
         page = context.new_page()
         page.on("console", lambda line: "Content Security Policy" in line.text and faults.append(line.text))
         page.on("pageerror", lambda error: faults.append(f"thrown: {error}"))

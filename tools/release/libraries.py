@@ -9,7 +9,10 @@ from release.common import ROOT, Failed, copy, run, write
 
 GLIBC_PACKAGE = "libc6"
 # These are compiled into the programs. Boost's license requires no notice in binaries.
-EMBEDDED_PACKAGES = ("libcli11-dev", "libflatbuffers-dev", "libjs-vue", "nlohmann-json3-dev")
+EMBEDDED_PACKAGES = (
+    *("libcli11-dev", "libflatbuffers-dev", "nlohmann-json3-dev"),
+    *("libjs-chart.js", "node-react", "node-react-dom", "node-scheduler"),  # the console's libraries
+)
 SOURCES_HEADER = """\
 This distribution includes the Debian packages below. Their licenses are in this folder, and the texts to
 which those refer are in common-licenses. To get the source code of one, run "apt-get source NAME=VERSION"

@@ -3,7 +3,7 @@ import { useEffect } from "react";
 import { unauthenticated } from "../shared/api";
 import { ErrorBox } from "../shared/boxes";
 import { Button } from "../shared/button";
-import { DialogHost, notice } from "../shared/dialog";
+import { DialogHost, closeDialog, notice } from "../shared/dialog";
 import type { Identity } from "../shared/permissions";
 import { usePolling } from "../shared/polling";
 import { route } from "../shared/router";
@@ -22,8 +22,9 @@ function CurrentPage({ who }: { who: Identity }) {
     document.title = page?.path ? `${page.title} · Andy X` : "Andy X";
   }, [page]);
   useEffect(() => {
-    if (rejected)
-      openSignInDialog(who.user === null ? "This request requires you to sign in." : "Your session has ended.");
+    if (!rejected) return;
+    openSignInDialog(who.user === null ? "This request requires you to sign in." : "Your session has ended.");
+    return closeDialog;
   }, [rejected, who.user]);
   const Content = names.length > 0 ? page?.detail : page?.list;
   return (
