@@ -18,6 +18,7 @@ namespace {
 template <typename Parsed>
 Parsed parse(Parsed (*parser)(int, const char* const*), const char* program,
              std::initializer_list<const char*> words) {
+  ::setenv("XDG_CONFIG_HOME", "/nonexistent", 1);  // hides the developer's current profile
   std::vector<const char*> argv{program};
   argv.insert(argv.end(), words);
   return parser(static_cast<int>(argv.size()), argv.data());
@@ -490,4 +491,45 @@ TEST_CASE("a malformed position never selects a dead letter") {
   }
   CHECK(wrong_usage({"dead", "discard", "t"}));
   CHECK(wrong_usage({"consume", "t", "-s", "s", "--reason", "without --answer dead"}));
+}
+
+TEST_CASE("durations accept units, and a number alone keeps meaning milliseconds") {
+  const auto created =
+      command<cli::SubscriptionCreate>({"subscription", "create", "t", "s", "--ack-timeout",
+                                        "1m30s", "--backoff", "250", "--max-backoff", "5m"});
+  CHECK(created.delivery.ack_timeout_ms == 90'000);
+  CHECK(created.delivery.backoff_ms == 250);
+  CHECK(created.delivery.max_backoff_ms == 300'000);
+  CHECK(command<cli::TopicList>({"topic", "list", "-w", "--interval", "2s"}).interval_ms == 2'000);
+  CHECK(wrong_usage({"topic", "list", "--timeout", "2d"}));
+  CHECK(wrong_usage({"topic", "list", "--timeout", "1h30"}));
+  // 50 days do not fit into 32 bits of milliseconds.
+  CHECK(wrong_usage({"topic", "compact", "t", "--wait-timeout", "50d"}));
+  const auto parsed = parse_bench({"idle", "--seconds", "1m30s"});
+  REQUIRE(std::holds_alternative<bench::Options>(parsed));
+  CHECK(std::get<bench::Options>(parsed).seconds == 90.0);
+}
+
+TEST_CASE("topic create rejects a retention that is probably a mistake") {
+  CHECK(wrong_usage({"topic", "create", "t", "--retention", "7"}));
+  CHECK(wrong_usage({"topic", "create", "t", "--retention", "0s"}));
+  CHECK(wrong_usage({"topic", "create", "t", "--retention-size", "10"}));
+  CHECK(wrong_usage({"topic", "create", "t", "--retention", "1h", "--retention-soft", "2h"}));
+  CHECK(wrong_usage({"topic", "create", "t", "--retention", "1h", "--compacted"}));
+  const auto both = command<cli::TopicCreate>(
+      {"topic", "create", "t", "--retention", "1h", "--set", "cleanup-policy=compact,delete"});
+  CHECK(both.retention == client::RetentionPolicy{.hard_ms = 3'600'000});
+}
+
+TEST_CASE("a retention command needs either a path or --cluster") {
+  CHECK(command<cli::RetentionSet>({"retention", "set", "--cluster", "--hard", "7d"}).path == "*");
+  CHECK(wrong_usage({"retention", "set", "--hard", "7d"}));
+  CHECK(wrong_usage({"retention", "delete", "shop", "--cluster"}));
+}
+
+TEST_CASE("a namespace has three parts and no wildcards") {
+  for (const char* bad : {"", "shop", "shop/orders", "a/b/c/d", "shop/*/*", "a//c"}) {
+    CAPTURE(bad);
+    CHECK(wrong_usage({"topic", "list", "--namespace", bad}));
+  }
 }

@@ -84,21 +84,6 @@ Outcome delete_matching(Session& session, const TopicDelete& command) {
 
 }  // namespace
 
-Outcome run_command(Session& session, const TopicCreate& command) {
-  const auto topic = session.client.admin().create_topic(command.topic, command.spec);
-  const Outcome shown = show(session, topic, &topic_json, &topic_table);
-  if (topic && topic->compacted && topic->partitions.size() > 1) {
-    std::fprintf(
-        stderr,
-        "andyx-cli: note: each partition is compacted separately, so all producers must send a key "
-        "to the same partition. By default, native and Kafka producers do not. If both will write "
-        "to this topic, first run andyx-cli topic settings %s --set partitioner=murmur2, and set "
-        "partitioner=murmur2_random in clients that use librdkafka\n",
-        topic_name(topic->topic).c_str());
-  }
-  return shown;
-}
-
 Outcome run_command(Session& session, const TopicDescribe& command) {
   return show(session, session.client.admin().describe_topic(command.topic), &topic_json,
               &topic_table);

@@ -14,6 +14,7 @@
 #include "tools/cli/profiles.h"
 #include "tools/cli/scope_options.h"
 #include "tools/cli/support_options.h"
+#include "tools/cli/topic_namespace.h"
 #include "tools/cli/transaction_options.h"
 #include "tools/cli/user_options.h"
 #include "tools/common/options.h"
@@ -22,7 +23,7 @@ namespace andyx::cli {
 namespace {
 
 using tools::add_choice;
-using tools::add_integer;
+using tools::add_duration;
 using tools::add_number;
 using tools::add_parsed;
 
@@ -68,8 +69,8 @@ void add_subscription_name(CLI::App& app, std::string& name) {
 void add_watch(CLI::App& app, Watching& watching) {
   CLI::Option* watch =
       app.add_flag("-w,--watch", watching.watch, "Refresh the output until you press Ctrl-C");
-  add_number<std::uint32_t>(app, "--interval", watching.interval_ms, "MS",
-                            "Milliseconds between refreshes (default 1000)", 1, kMaxTimeoutMs)
+  add_duration<std::uint32_t>(app, "--interval", watching.interval_ms,
+                              "Time between refreshes (default 1s)", 1, kMaxTimeoutMs)
       ->needs(watch);
   add_number<std::uint64_t>(app, "-n,--count", watching.count, "N",
                             "Exit after N refreshes (default: never)", 1)
@@ -103,10 +104,9 @@ void add_topic_compact(CLI::App& group, Values& values) {
   CLI::Option* no_wait =
       app.add_flag("--no-wait", compact.no_wait, "Start the pass, but do not wait for it")
           ->excludes(status);
-  add_number<std::uint32_t>(
-      app, "--wait-timeout", compact.wait_timeout_ms, "MS",
-      "Exit with status 4 if the pass takes longer than this many milliseconds (default: no limit)",
-      1)
+  add_duration<std::uint32_t>(
+      app, "--wait-timeout", compact.wait_timeout_ms,
+      "Exit with status 4 if the pass takes longer than this (default: no limit)", 1)
       ->excludes(status)
       ->excludes(no_wait);
   app.footer(
@@ -116,13 +116,49 @@ void add_topic_compact(CLI::App& group, Values& values) {
       "unavailable, the exit status is 3.");
 }
 
-CLI::App& add_topic_commands(CLI::App& app, Values& values) {
-  CLI::App& group =
-      add_group(app, "topic", "Create, list, describe, alter, compact, purge and delete topics");
-  CLI::App& create =
-      add_command(group, "create", "Create a topic", values.chosen, values.topic_create);
-  add_topic_name(create, values.topic_create.topic);
-  client::TopicSpec& spec = values.topic_create.spec;
+void add_new_retention(CLI::App& app, client::RetentionPolicy& policy) {
+  // These options delete messages, so `--retention 7` must not mean 7 milliseconds.
+  const auto require_unit = [](const std::string& text) -> std::string {
+    if (text.find_first_not_of("0123456789") != std::string::npos) return {};
+    return "'" + text + "' needs a unit, as in 7d or 10GB";
+  };
+  add_duration<std::int64_t>(app, "--retention", policy.hard_ms,
+                             "Delete messages older than this, even unacknowledged ones", 1,
+                             limits::kMaxRetentionMs)
+      ->check(require_unit);
+  add_duration<std::int64_t>(
+      app, "--retention-soft", policy.soft_ms,
+      "Delete messages older than this once every subscription has acknowledged them", 1,
+      limits::kMaxRetentionMs)
+      ->check(require_unit);
+  tools::add_size<std::int64_t>(
+      app, "--retention-size", policy.size_bytes,
+      "Keep about this much data per partition, and delete the oldest messages, even "
+      "unacknowledged ones",
+      1, limits::kMaxRetentionBytes)
+      ->check(require_unit);
+}
+
+// Throws CLI::ValidationError if the server would reject or ignore the policy of a new topic.
+void check_new_retention(const TopicCreate& topic) {
+  const client::RetentionPolicy& policy = topic.retention;
+  if (policy.hard_ms >= 0 && policy.soft_ms > policy.hard_ms)
+    throw CLI::ValidationError("--retention-soft", "must not be longer than --retention");
+  bool only_compacted = topic.spec.compacted;
+  for (const auto& [key, value] : topic.set)
+    if (key == "cleanup-policy") only_compacted = value == "compact";
+  if (only_compacted && policy != client::RetentionPolicy{}) {
+    throw CLI::ValidationError(
+        "--retention",
+        "has no effect on a topic that is only compacted; pass --set cleanup-policy=compact,delete");
+  }
+}
+
+void add_topic_create(CLI::App& group, Values& values) {
+  TopicCreate& topic = values.topic_create;
+  CLI::App& create = add_command(group, "create", "Create a topic", values.chosen, topic);
+  add_topic_name(create, topic.topic);
+  client::TopicSpec& spec = topic.spec;
   add_number<std::uint32_t>(create, "-p,--partitions", spec.partitions, "N",
                             "Number of partitions (default 1)", 1, limits::kMaxPartitionsPerTopic);
   add_number<std::uint32_t>(
@@ -136,6 +172,26 @@ CLI::App& add_topic_commands(CLI::App& app, Values& values) {
   create.add_flag("--compacted", spec.compacted,
                   "Keep only the last message of each key, and require keys. This sets "
                   "cleanup-policy to compact");
+  add_set(create, topic.set);
+  create.get_option("--set")->description(
+      "Set a setting of the topic; can be repeated. See andyx-cli help topic settings");
+  add_new_retention(create, topic.retention);
+  create.add_flag("--if-not-exists", topic.if_not_exists,
+                  "Succeed if the topic exists, and leave it unchanged");
+  create.footer(
+      "Without a retention option, the topic inherits its retention policy.\n"
+      "Example: andyx-cli topic create orders -p 4 --retention 7d --set dedup-window-ms=1m");
+  create.callback([&create, &topic, &values] {
+    check_new_retention(topic);
+    topic.partitions_given = create.count("--partitions") > 0;
+    values.chosen = topic;
+  });
+}
+
+CLI::App& add_topic_commands(CLI::App& app, Values& values) {
+  CLI::App& group =
+      add_group(app, "topic", "Create, list, describe, alter, compact, purge and delete topics");
+  add_topic_create(group, values);
   add_topic_list(group, values);
   CLI::App& describe = add_command(group, "describe", "Show a topic and its partitions",
                                    values.chosen, values.topic_describe);
@@ -195,22 +251,21 @@ void add_delivery_settings(CLI::App& app, client::DeliverySettings& settings, bo
   const auto with_default = [defaults](const std::string& text, const std::string& of_queue) {
     return defaults ? text + " (default " + of_queue + " for a queue, otherwise 0)" : text;
   };
-  add_number<std::uint32_t>(
-      app, "--ack-timeout", settings.ack_timeout_ms, "MS",
-      with_default("Redeliver a message that is not acknowledged within this many milliseconds. 0 "
-                   "means never",
-                   "60000"),
+  add_duration<std::uint32_t>(
+      app, "--ack-timeout", settings.ack_timeout_ms,
+      with_default("Redeliver a message that is not acknowledged within this time. 0 means never",
+                   "1m"),
       0, limits::kMaxAckTimeoutMs);
-  add_number<std::uint32_t>(
-      app, "--backoff", settings.backoff_ms, "MS",
-      with_default("Wait this many milliseconds before the first retry of a failed message, and "
+  add_duration<std::uint32_t>(
+      app, "--backoff", settings.backoff_ms,
+      with_default("Wait this long before the first retry of a failed message, and "
                    "twice as long before each further one",
-                   "1000"),
+                   "1s"),
       0, limits::kMaxRedeliveryDelayMs);
-  add_number<std::uint32_t>(app, "--max-backoff", settings.max_backoff_ms, "MS",
-                            std::string("Longest wait before a retry, in milliseconds") +
-                                (defaults ? " (default 60000)" : ""),
-                            0, limits::kMaxRedeliveryDelayMs);
+  add_duration<std::uint32_t>(
+      app, "--max-backoff", settings.max_backoff_ms,
+      std::string("Longest wait before a retry") + (defaults ? " (default 1m)" : ""), 0,
+      limits::kMaxRedeliveryDelayMs);
   add_number<std::uint32_t>(
       app, "--max-deliveries", settings.max_deliveries, "N",
       with_default(
@@ -322,13 +377,25 @@ void add_global_options(CLI::App& app, GlobalOptions& global) {
                "Use this for a cluster behind a proxy");
   tools::add_tls_options(app, global.tls);
   tools::add_credential_options(app, global.credentials);
-  add_choice(app, "--output", global.output, output_choices(), "Output format (default table)");
+  const auto check_namespace = [](const std::string& text) -> std::string {
+    if (text.empty()) return "must not be empty";
+    if (text == kNamespaceOfUser) return {};
+    const auto parsed = parse_namespace(text);
+    return parsed ? "" : parsed.error().message;
+  };
+  app.add_option("-N,--namespace", global.name_space,
+                 "TENANT/PRODUCT/COMPONENT to which topic names without slashes refer. user means "
+                 "the namespace of the authenticated user, and default means "
+                 "default/default/default")
+      ->envname("ANDYX_NAMESPACE")
+      ->check(check_namespace)
+      ->type_name("PATH|user|default");
+  add_choice(app, "-o,--output", global.output, output_choices(), "Output format (default table)");
   app.add_flag("--wide", global.wide,
                "Show all table columns instead of those that fit in 100 characters");
-  add_number<std::uint32_t>(
-      app, "--timeout", global.timeout_ms, "MS",
-      "Exit with status 4 after this many milliseconds without progress (default 30000)", 1,
-      kMaxTimeoutMs);
+  add_duration<std::uint32_t>(app, "--timeout", global.timeout_ms,
+                              "Exit with status 4 after this long without progress (default 30s)",
+                              1, kMaxTimeoutMs);
 }
 
 // Adds --yes to every command that asks for confirmation (confirmation.h).
@@ -423,6 +490,8 @@ std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char*
   std::vector<std::string> help_words;
   const CLI::App* help = add_help_command(app, help_words);
   app.footer(
+      "A DURATION is a value such as 500ms, 30s, 1h30m or 7d; a number alone means milliseconds.\n"
+      "A TIME is a value such as 2024-03-01T12:30:00Z, 2024-03-01 (midnight UTC), -1h or +1h.\n\n"
       "Examples:\n"
       "  echo hello | andyx-cli produce greetings               # creates the topic if needed\n"
       "  andyx-cli read greetings                               # prints all stored messages\n"
@@ -453,7 +522,7 @@ std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char*
     tools::print_error("andyx-cli", taken.error());
     return tools::kWrongUsage;
   }
-  if (const auto ended = profiles.run(app)) return *ended;
+  if (const auto ended = profiles.run(app, arguments.global.output)) return *ended;
   arguments.command = std::move(*values.chosen);
   return arguments;
 }

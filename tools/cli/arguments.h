@@ -32,6 +32,7 @@ struct GlobalOptions {
   client::TlsOptions tls;
   client::Credentials credentials;
   std::string profile;          // the profile that supplied the server; empty if none did
+  std::string name_space;       // as given; in a Session, as resolved (topic_namespace.h)
   bool use_environment = true;  // false if the ANDYX_* variables describe another cluster
   bool yes = false;             // skip the confirmation of a destructive command
 };
@@ -46,6 +47,10 @@ struct Watching {
 struct TopicCreate {
   std::string topic;
   client::TopicSpec spec;
+  bool partitions_given = false;
+  SettingList set;
+  client::RetentionPolicy retention;  // without any limit, the topic inherits its policy
+  bool if_not_exists = false;
 };
 struct TopicList : Watching {
   std::string pattern;  // empty: all

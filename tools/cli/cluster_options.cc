@@ -23,9 +23,9 @@ CLI::Option* add_waiting(CLI::App& app, Waiting& waiting, const std::string& goa
       "--wait", waiting.wait,
       "Wait until " + goal +
           ", and report progress on standard error. Exit with status 3 if waiting cannot help");
-  tools::add_number<std::uint32_t>(
-      app, "--wait-timeout", waiting.timeout_ms, "MS",
-      "Exit with status 4 after waiting this many milliseconds (default: no limit)", 1)
+  tools::add_duration<std::uint32_t>(
+      app, "--wait-timeout", waiting.timeout_ms,
+      "Exit with status 4 after waiting this long (default: no limit)", 1)
       ->needs(wait);
   return wait;
 }

@@ -69,9 +69,11 @@ std::vector<std::string> names_from(std::span<const char* const> typed,
   std::vector<std::string> ask{"--timeout", "500"};
   for (std::size_t i = 0; i < typed.size(); ++i) {
     const std::string_view word = typed[i];
-    if (word == "--front-door" || word.starts_with("--server=") || word.starts_with("--profile="))
+    if (word == "--front-door" || word.starts_with("--server=") || word.starts_with("--profile=") ||
+        word.starts_with("--namespace="))
       ask.emplace_back(word);
-    if ((word == "--server" || word == "--profile") && i + 1 < typed.size())
+    if ((word == "--server" || word == "--profile" || word == "--namespace" || word == "-N") &&
+        i + 1 < typed.size())
       ask.insert(ask.end(), {typed[i], typed[i + 1]});
   }
   ask.insert(ask.end(), command);
@@ -131,6 +133,7 @@ Completion complete(const CLI::App& app, std::span<const char* const> words) {
   if (name == "TOPIC" || name == "PATTERN") return {{}, names_from(typed, {"topic", "list"})};
   if ((name == "SUBSCRIPTION" || name == "--subscription") && !place.arguments.empty())
     return {{}, names_from(typed, {"subscription", "list", place.arguments.front()})};
+  if (name == "PROFILE" || name == "--profile") return {{}, {"profile", "list", "--names"}};
   if (name == "COMMAND") {  // `help topic cr`
     std::vector<const char*> command;
     for (const std::string& word : place.arguments) command.push_back(word.c_str());

@@ -35,23 +35,24 @@ void append_line(std::string& out, const client::DeadLetter& letter, bool wide) 
 }
 
 // Explains why a command found no dead letters.
-void note_none(client::Admin admin, const std::string& topic,
+void note_none(Session& session, const std::string& topic,
                const std::optional<std::string>& subscription) {
   if (is_dead_letter_topic(topic)) {
     const std::string stem = topic.substr(0, topic.size() - kDeadLetterSuffix.size());
     print_note(
         topic_url(topic) +
         " is a dead-letter topic, but this command expects the original topic. Run andyx-cli dead list " +
-        (shortened_name_prefix(stem) ? "TOPIC" : topic_name(stem)));
+        (shortened_name_prefix(stem) ? "TOPIC" : session.short_name(stem)));
     return;
   }
   std::string text = topic_url(topic) + " has no waiting dead letters";
   if (subscription) {
     text += " of the subscription '" + *subscription + "'";
-    const auto all = admin.list_subscriptions(topic);
+    const auto all = session.client.admin().list_subscriptions(topic);
     if (all &&
         std::ranges::find(*all, *subscription, &client::SubscriptionInfo::name) == all->end())
-      text += ", which does not exist. Run andyx-cli subscription list " + topic_name(topic);
+      text +=
+          ", which does not exist. Run andyx-cli subscription list " + session.short_name(topic);
   }
   print_note(text);
 }
@@ -86,8 +87,7 @@ Outcome run_command(Session& session, const DeadList& command) {
   if (written) written = output.flush();
   if (!written) return std::unexpected(written.error());
   if (!listed) return std::unexpected(listed.error());
-  if (printed == 0 && command.count != 0U)
-    note_none(session.client.admin(), command.topic, command.subscription);
+  if (printed == 0 && command.count != 0U) note_none(session, command.topic, command.subscription);
   return tools::kDone;
 }
 
@@ -109,7 +109,8 @@ Outcome run_command(Session& session, const DeadRedrive& command) {
     std::printf("%llu %s sent back to %s\n", static_cast<unsigned long long>(done.sent),
                 done.sent == 1 ? "message" : "messages", topic_url(command.topic).c_str());
   if (!done.status) return std::unexpected(done.status.error());
-  if (done.sent == 0 && command.count != 0U) note_none(admin, command.topic, command.subscription);
+  if (done.sent == 0 && command.count != 0U)
+    note_none(session, command.topic, command.subscription);
   return tools::kDone;
 }
 

@@ -107,11 +107,12 @@ Result<std::vector<TopicStats>> look_at_topics(Session& session, const std::stri
   return stats;
 }
 
-// Of one topic, or of all.
+// Of one topic, or of all topics in the default namespace, if there is one.
 Result<std::vector<client::SubscriptionInfo>> find_subscriptions(Session& session,
                                                                  const std::string& topic) {
   if (!topic.empty()) return session.client.admin().list_subscriptions(topic);
-  const auto topics = session.client.admin().list_topics();
+  const auto topics = find_topics(session.client.admin(),
+                                  session.options.name_space.empty() ? "" : session.full_name("*"));
   if (!topics) return std::unexpected(topics.error());
   std::vector<std::vector<client::SubscriptionInfo>> found(topics->size());
   const Status asked = for_each_at_once(topics->size(), [&](std::size_t at) -> Status {
@@ -144,14 +145,18 @@ Outcome run_command(Session& session, const TopicList& command) {
   Rates rates;
   return watch(session, command, [&]() -> Result<std::string> {
     if ((command.stats || command.watch) && !command.names) {
-      const auto stats = look_at_topics(session, command.pattern, rates);
+      auto stats = look_at_topics(session, command.pattern, rates);
       if (!stats) return std::unexpected(stats.error());
-      return session.json() ? topic_stats_json(*stats) : topic_stats_table(*stats, command.watch);
+      if (session.json()) return topic_stats_json(*stats);
+      for (TopicStats& row : *stats) row.topic.topic = session.short_name(row.topic.topic);
+      return topic_stats_table(*stats, command.watch);
     }
-    const auto topics = find_topics(session.client.admin(), command.pattern);
+    auto topics = find_topics(session.client.admin(), command.pattern);
     if (!topics) return std::unexpected(topics.error());
     if (session.json()) return topics_json(*topics);
-    return command.names ? topic_names(*topics) : topics_table(*topics);
+    if (!command.names) return topics_table(*topics);
+    for (client::TopicInfo& topic : *topics) topic.topic = session.short_name(topic.topic);
+    return topic_names(*topics);
   });
 }
 
@@ -162,9 +167,10 @@ Outcome run_command(Session& session, const SubscriptionList& command) {
       if (!named) return std::unexpected(named.error());
       return subscription_names(*named);
     }
-    const auto found = look_at_subscriptions(session, command.topic);
+    auto found = look_at_subscriptions(session, command.topic);
     if (!found) return std::unexpected(found.error());
     if (session.json()) return subscriptions_json(*found);
+    for (client::SubscriptionInfo& row : *found) row.topic = session.short_name(row.topic);
     return subscriptions_table(*found, command.topic.empty(), session.options.wide);
   });
 }

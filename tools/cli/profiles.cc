@@ -22,9 +22,10 @@ struct Kept {
   bool is_file;
 };
 constexpr Kept kKept[] = {
-    {"--server", false},  {"--front-door", false}, {"--tls", false},  {"--tls-ca", true},
-    {"--tls-cert", true}, {"--tls-key", true},     {"--user", false}, {"--password-file", true},
-    {"--token", false},   {"--token-file", true},
+    {"--server", false},    {"--front-door", false},   {"--tls", false},
+    {"--tls-ca", true},     {"--tls-cert", true},      {"--tls-key", true},
+    {"--user", false},      {"--password-file", true}, {"--token", false},
+    {"--token-file", true}, {"--namespace", false},
 };
 
 std::filesystem::path file_of_profiles() {
@@ -54,6 +55,25 @@ Status write_profiles(const Json& profiles) {
   return replace_file(path.string(), profiles.dump(2) + '\n', 0600);
 }
 
+// The name has its own file, because released versions read every entry of profiles.json as a
+// profile.
+std::filesystem::path file_of_current() {
+  return file_of_profiles().replace_filename("current-profile");
+}
+
+// Returns the name of the current profile, or an empty string if there is none.
+std::string read_current() {
+  std::ifstream file(file_of_current());
+  std::string name;
+  std::getline(file, name);
+  return name;
+}
+
+Status write_current(const std::string& name) {
+  if (name == read_current()) return {};
+  return replace_file(file_of_current().string(), name + '\n', 0600);
+}
+
 // The options that are given, as text.
 Json options_in_force(const CLI::App& app) {
   Json profile = Json::object();
@@ -77,6 +97,40 @@ std::unexpected<Error> unknown_profile(const std::string& name) {
       "List the profiles with andyx-cli profile list, or create one with andyx-cli profile add.");
 }
 
+Status make_current(const std::string& name) {
+  if (Status written = write_current(name); !written) return written;
+  std::fprintf(stderr,
+               "andyx-cli: commands and scripts that specify no server now use the profile %s\n",
+               name.c_str());
+  for (const char* stronger : {"ANDYX_SERVER", "ANDYX_PROFILE"}) {
+    if (variable(stronger).empty()) continue;
+    std::fprintf(stderr, "andyx-cli: warning: the current profile is ignored while %s is set\n",
+                 stronger);
+  }
+  return {};
+}
+
+// Credentials that were exported without a server were meant for the default server, or for the
+// profile that was current at the time. `profile use` must not redirect them to another cluster.
+Status check_current(const std::string& name, const Json& profiles) {
+  if (!profiles.contains(name)) {
+    return fail(
+        ErrorCode::kBadArgument, "the current profile '" + name + "' does not exist",
+        "Select another one with andyx-cli profile use, or run andyx-cli profile use --none.");
+  }
+  for (const char* exported : {"ANDYX_USER", "ANDYX_PASSWORD", "ANDYX_PASSWORD_FILE", "ANDYX_TOKEN",
+                               "ANDYX_TOKEN_FILE", "ANDYX_TLS_CERT"}) {
+    if (variable(exported).empty()) continue;
+    return fail(
+        ErrorCode::kBadArgument,
+        std::string(exported) +
+            " is set, but may belong to another cluster than that of the current profile '" + name +
+            "'",
+        "Unset the variable, or specify its cluster with ANDYX_PROFILE, ANDYX_SERVER, --profile or --server.");
+  }
+  return {};
+}
+
 // Sets the options that have no value yet. Credentials on the command line replace those of the
 // profile as a whole, so that a user is never combined with a token or with another's password.
 void take_profile(CLI::App& app, Json profile, const client::Credentials& given) {
@@ -94,13 +148,26 @@ void take_profile(CLI::App& app, Json profile, const client::Credentials& given)
   }
 }
 
+void print_profiles_json(const Json& profiles) {
+  const std::string current = read_current();
+  Json list = Json::array();
+  for (const auto& [name, profile] : profiles.items()) {
+    Json options = profile;
+    if (options.contains("token")) options["token"] = "***";
+    list.push_back({{"profile", name}, {"current", name == current}, {"options", options}});
+  }
+  std::puts(mask_tokens(Json{{"profiles", list}}.dump()).c_str());
+}
+
 void print_profiles(const Json& profiles) {
+  const std::string current = read_current();
   for (const auto& [name, profile] : profiles.items()) {
     std::string line = name + ':';
     for (const auto& [option, value] : profile.items()) {
       const bool secret = option == "token";
       line += " --" + option + ' ' + (secret ? "***" : value.get<std::string>());
     }
+    if (name == current) line += " (current)";
     std::puts(mask_tokens(line).c_str());
   }
 }
@@ -120,20 +187,30 @@ void Profiles::add_to(CLI::App& app) {
                  "(Env:ANDYX_PROFILE)")
       ->type_name("NAME");
   CLI::App& group = add_group(app, "profile", "Save connection options under a name");
-  const auto add_name = [this](CLI::App* command) {
-    command->add_option("NAME", name_, "Name of the profile")->required()->type_name("");
-    return command;
+  const auto add_name = [this](CLI::App* command, const char* label) {
+    return command->add_option(label, name_, "Name of the profile")->type_name("");
   };
-  add_ = add_name(group.add_subcommand(
-      "add", "Save the given server, TLS and credential options as a profile"));
+  add_ = group.add_subcommand(
+      "add", "Save the given server, TLS, credential and namespace options as a profile");
+  add_name(add_, "NAME")->required();
   add_->footer(
       "Example: andyx-cli profile add prod --server a:6540,b:6540 --tls-ca ca.pem --token-file t");
-  list_ = group.add_subcommand("list", "List profiles")->alias("ls");
-  remove_ = add_name(group.add_subcommand("delete", "Delete a profile"));
+  use_ = group.add_subcommand("use", "Make a profile the current one");
+  CLI::Option* used = add_name(use_, "PROFILE");
+  use_->add_flag("--none", none_, "Stop using a current profile")->excludes(used);
+  use_->callback([this, used] {
+    if (used->empty() && !none_) throw CLI::RequiredError("PROFILE or --none");
+  });
+  use_->footer(
+      "The current profile applies unless --server, --profile, ANDYX_SERVER or ANDYX_PROFILE is set.");
+  list_ = group.add_subcommand("list", "List profiles and mark the current one")->alias("ls");
+  list_->add_flag("--names", only_names_, "Print only the names, one per line");
+  remove_ = group.add_subcommand("delete", "Delete a profile");
+  add_name(remove_, "PROFILE")->required();
 }
 
 bool Profiles::is_profile_command() const {
-  return add_->parsed() || list_->parsed() || remove_->parsed();
+  return add_->parsed() || use_->parsed() || list_->parsed() || remove_->parsed();
 }
 
 void Profiles::take_environment() const {
@@ -145,18 +222,25 @@ void Profiles::take_environment() const {
 
 Status Profiles::take(CLI::App& app, GlobalOptions& global) const {
   const bool named = !chosen_.empty();
-  const std::string name = named ? chosen_ : variable("ANDYX_PROFILE");
+  std::string name = named ? chosen_ : variable("ANDYX_PROFILE");
+  // A command that specifies a server gets neither the credentials nor the namespace of the current
+  // profile.
+  const bool use_current = name.empty() && app.count("--profile") == 0 &&
+                           app.count("--server") == 0 && variable("ANDYX_SERVER").empty();
+  if (use_current) name = read_current();
   Json profile = Json::object();
   if (!name.empty() && !is_profile_command()) {
     const auto profiles = read_profiles();
     if (!profiles) return std::unexpected(profiles.error());
+    if (Status usable = use_current ? check_current(name, *profiles) : Status(); !usable)
+      return usable;
     if (!profiles->contains(name)) return unknown_profile(name);
     profile = profiles->at(name);
   }
   try {
     if (!named) take_environment();
     const CLI::Option* server = app.get_option("--server");
-    if (server->empty() && profile.contains("server")) global.profile = name;
+    if (use_current || (server->empty() && profile.contains("server"))) global.profile = name;
     take_profile(app, profile, global.credentials);
     if (named) {
       // Credentials and TLS settings that were exported for one cluster must not reach another.
@@ -172,29 +256,44 @@ Status Profiles::take(CLI::App& app, GlobalOptions& global) const {
   return {};
 }
 
-std::optional<tools::ExitStatus> Profiles::run(const CLI::App& app) const {
-  if (!is_profile_command()) return std::nullopt;
-  const auto ended = [](const Status& outcome) {
-    if (outcome) return tools::kDone;
-    tools::print_error("andyx-cli", outcome.error());
-    return tools::kWrongUsage;
-  };
+Status Profiles::run_command(const CLI::App& app, OutputFormat output) const {
+  if (none_) return write_current("");
   auto profiles = read_profiles();
-  if (!profiles) return ended(std::unexpected(profiles.error()));
+  if (!profiles) return std::unexpected(profiles.error());
   if (list_->parsed()) {
-    print_profiles(*profiles);
-    return tools::kDone;
+    if (output == OutputFormat::kJson) {
+      print_profiles_json(*profiles);
+    } else if (only_names_) {
+      for (const auto& profile : profiles->items()) std::puts(profile.key().c_str());
+    } else {
+      print_profiles(*profiles);
+    }
+    return {};
   }
   if (add_->parsed()) {
     Json profile = options_in_force(app);
     if (profile.empty())
-      return ended(fail(ErrorCode::kBadArgument, "there are no options to save",
-                        "Pass at least one connection option, such as --server."));
+      return fail(ErrorCode::kBadArgument, "there are no options to save",
+                  "Pass at least one connection option, such as --server.");
     (*profiles)[name_] = std::move(profile);
-  } else if (profiles->erase(name_) == 0) {
-    return ended(unknown_profile(name_));
+    return write_profiles(*profiles);
   }
-  return ended(write_profiles(*profiles));
+  if (!profiles->contains(name_)) return unknown_profile(name_);
+  if (use_->parsed()) return make_current(name_);
+  if (read_current() == name_) {
+    if (Status cleared = write_current(""); !cleared) return cleared;
+    std::fputs("andyx-cli: note: there is no current profile any more\n", stderr);
+  }
+  profiles->erase(name_);
+  return write_profiles(*profiles);
+}
+
+std::optional<tools::ExitStatus> Profiles::run(const CLI::App& app, OutputFormat output) const {
+  if (!is_profile_command()) return std::nullopt;
+  const Status done = run_command(app, output);
+  if (done) return tools::kDone;
+  tools::print_error("andyx-cli", done.error());
+  return tools::kWrongUsage;
 }
 
 }  // namespace andyx::cli

@@ -21,6 +21,8 @@ void add_set(CLI::App& app, SettingList& set) {
       std::string key = word.substr(0, equals), value = word.substr(equals + 1);
       if (const auto bytes = parse_bytes(value); bytes && key.find("bytes") != std::string::npos)
         value = std::to_string(*bytes);  // 10MB
+      if (const auto duration_ms = parse_duration_ms(value); duration_ms && key.ends_with("-ms"))
+        value = std::to_string(*duration_ms);
       set.emplace_back(std::move(key), std::move(value));
     }
     return true;
@@ -49,6 +51,7 @@ constexpr const char* kSettingsHelp =
     "             partitioner (xxh3, murmur2, crc32), timestamp-type (create, append),\n"
     "             cleanup-policy (delete, compact or compact,delete), tombstone-retention-ms,\n"
     "             min-compaction-lag-ms, max-compaction-lag-ms, min-dirty-ratio\n"
+    "Sizes and durations accept units, as in max-message-bytes=2MiB or dedup-window-ms=1m30s.\n"
     "KEY= removes the value from this scope. If one --set is rejected, none is applied.";
 
 std::string form_of(ScopeLevel level) {
@@ -79,8 +82,23 @@ CLI::Option* add_path(CLI::App& app, ScopeLevel level, std::string& path) {
   return app.add_option("PATH", path, form_of(level))->required()->type_name("")->check(check);
 }
 
-void add_any_path(CLI::App& app, std::string& path) {
-  app.add_option("PATH", path, kAnyPath)->required()->type_name("");
+// Adds a retention command, which accepts either a path or --cluster.
+template <typename Value>
+CLI::App& add_policy_command(CLI::App& group, const std::string& name, const std::string& what,
+                             Chosen& chosen, Value& value) {
+  CLI::App& app = *group.add_subcommand(name, what);
+  CLI::Option* given = app.add_option("PATH", value.path, kAnyPath)->type_name("");
+  const CLI::Option* cluster =
+      app.add_flag_callback(
+             "--cluster", [&value] { value.path = "*"; },
+             "Instead of PATH, the cluster's default, which applies to topics for "
+             "which no scope or topic sets a policy")
+          ->excludes(given);
+  app.callback([given, cluster, &chosen, &value] {
+    if (given->empty() && cluster->empty()) throw CLI::RequiredError("PATH or --cluster");
+    chosen = value;
+  });
+  return app;
 }
 
 void add_settings(CLI::App& app, SettingList& set) {
@@ -179,13 +197,13 @@ void add_retention(CLI::App& app, ScopeValues& values, Chosen& chosen) {
       *app.add_subcommand("retention", "Set how long messages are kept")->require_subcommand(1);
   group.footer(
       "The most specific policy applies as a whole: that of the topic, component, product or "
-      "tenant.\n"
+      "tenant,\n"
+      "or else the cluster's default.\n"
       "Without a policy, nothing is deleted. A message's age counts from when it was stored.");
   client::RetentionPolicy& policy = values.retention_set.policy;
-  CLI::App& set =
-      add_command(group, "set", "Set the policy of a scope or topic, replacing its previous policy",
-                  chosen, values.retention_set);
-  add_any_path(set, values.retention_set.path);
+  CLI::App& set = add_policy_command(
+      group, "set", "Set the policy of a scope or topic, replacing its previous policy", chosen,
+      values.retention_set);
   auto* amounts = set.add_option_group("policy", "Specify at least one limit");
   amounts->require_option(1, 3);
   add_amount(*amounts, "--soft", policy.soft_ms, &parse_duration_ms, "D",
@@ -197,17 +215,14 @@ void add_retention(CLI::App& app, ScopeValues& values, Chosen& chosen) {
              "Keep about this much data per partition, and delete the oldest messages, even "
              "unacknowledged ones");
   set.footer(
-      "D is a duration such as 30s, 5m, 12h, 7d or 2w. BYTES is a size such as 10GB or 512MiB.\n"
+      "D is a duration such as 30s, 1h30m, 12h, 7d or 2w. BYTES is a size such as 10GB or 512MiB.\n"
       "A number without a unit means milliseconds or bytes.");
 
-  CLI::App& show =
-      add_command(group, "show", "Show the effective policy and the scope that sets it", chosen,
-                  values.retention_show);
-  add_any_path(show, values.retention_show.path);
-  CLI::App& remove =
-      add_command(group, "delete", "Remove the policy of a scope or topic, so that it inherits one",
-                  chosen, values.retention_delete);
-  add_any_path(remove, values.retention_delete.path);
+  add_policy_command(group, "show", "Show the effective policy and the scope that sets it", chosen,
+                     values.retention_show);
+  add_policy_command(group, "delete",
+                     "Remove the policy of a scope or topic, so that it inherits one", chosen,
+                     values.retention_delete);
 }
 
 }  // namespace

@@ -65,6 +65,14 @@ tools::ExitStatus wrong_usage(const Error&) { return tools::kWrongUsage; }
 tools::ExitStatus run_connected(const Arguments& arguments, client::Client client, bool anonymous,
                                 client::ClientOptions connected_with) {
   Session session{arguments.global, std::move(client), anonymous, std::move(connected_with)};
+  const auto name_space = resolve_namespace(session.client.admin(), arguments.global.name_space);
+  if (!name_space) {
+    return ended(std::unexpected(with_login_remedy(name_space.error(), anonymous)),
+                 tools::exit_status_of_start);
+  }
+  session.options.name_space = *name_space;
+  Command in_namespace = arguments.command;
+  apply_namespace(*name_space, in_namespace);
   const Outcome outcome = std::visit(
       [&session](const auto& command) -> Outcome {
         using C = std::decay_t<decltype(command)>;
@@ -79,7 +87,7 @@ tools::ExitStatus run_connected(const Arguments& arguments, client::Client clien
           return run_command(session, command);
         }
       },
-      arguments.command);
+      in_namespace);
   if (outcome) return *outcome;
   return ended(std::unexpected(with_login_remedy(outcome.error(), anonymous)),
                tools::exit_status_of);

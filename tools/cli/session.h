@@ -3,6 +3,7 @@
 
 #include "andyx/client.h"
 #include "tools/cli/arguments.h"
+#include "tools/cli/topic_namespace.h"
 
 namespace andyx::cli {
 
@@ -13,6 +14,13 @@ struct Session {
   client::ClientOptions connected_with{};
 
   bool json() const { return options.output == OutputFormat::kJson; }
+  // Convert between a topic's path and the name that the user types in the default namespace.
+  std::string full_name(const std::string& name) const {
+    return full_name_in(options.name_space, name);
+  }
+  std::string short_name(const std::string& path) const {
+    return short_name_in(options.name_space, path);
+  }
 };
 
 // How a command ended: a status, or the error that ended it.

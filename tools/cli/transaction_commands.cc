@@ -55,7 +55,7 @@ std::string transactions_table(const std::vector<client::TransactionInfo>& all, 
 // A listing has no partitions, so this describes each open transaction.
 Result<client::TransactionListing> list_on_topic(Session& session,
                                                  const TransactionListOptions& options) {
-  const auto topic = session.client.admin().describe_topic(options.topic);
+  const auto topic = session.client.admin().describe_topic(session.full_name(options.topic));
   if (!topic) return std::unexpected(topic.error());
   auto listing = session.client.transactions().list({.name_space = options.filter.name_space});
   if (!listing) return listing;
@@ -104,7 +104,7 @@ Outcome describe_transaction(Session& session, const TransactionName& name) {
   }
   tools::Table table({"TOPIC", "PARTITIONS"});
   for (const auto& [topic, partitions] : topics)
-    table.add({topic_name(topic), ranges_text(partitions)});
+    table.add({session.short_name(topic), ranges_text(partitions)});
   return print(transactions_table({*info}, true) + (topics.empty() ? "" : '\n' + table.text()) +
                (has_offsets ? "\nThe transaction includes offsets of a consumer group.\n" : ""));
 }

@@ -10,12 +10,17 @@ namespace {
 void add_transaction_call(CLI::App& group, const std::string& name, const std::string& what,
                           Chosen& chosen, Outcome (*run)(Session&, const TransactionName&)) {
   const auto named = std::make_shared<TransactionName>();
-  CLI::App& command =
-      add_call(group, name, what, chosen, [named, run](Session& s) { return run(s, *named); });
+  const auto given = std::make_shared<std::string>();
+  CLI::App& command = add_call(group, name, what, chosen, [named, given, run](Session& s) {
+    const std::string& name_space = given->empty() ? s.options.name_space : *given;
+    if (!name_space.empty()) named->name_space = name_space;
+    return run(s, *named);
+  });
   command.add_option("ID", named->id, "The producer's transactional.id")->required()->type_name("");
   command
-      .add_option("--namespace", named->name_space,
-                  "The producer's Kafka namespace (default: default/default/default)")
+      .add_option(
+          "--namespace", *given,
+          "The producer's Kafka namespace (default: the default namespace, if there is one, otherwise default/default/default)")
       ->type_name("PATH");
 }
 
@@ -26,7 +31,12 @@ void add_transaction_commands(CLI::App& app, Chosen& chosen) {
       add_group(app, "transaction", "List, describe and abort the transactions of Kafka producers");
   const auto options = std::make_shared<TransactionListOptions>();
   CLI::App& list = add_call(group, "list", "List the open transactions, the oldest first", chosen,
-                            [options](Session& s) { return list_transactions(s, *options); });
+                            [options](Session& s) {
+                              std::string& name_space = options->filter.name_space;
+                              if (name_space.empty() && options->topic.empty())
+                                name_space = s.options.name_space;
+                              return list_transactions(s, *options);
+                            });
   list.alias("ls");
   list.add_flag("--all", options->filter.all,
                 "Include transactional ids without an open transaction");

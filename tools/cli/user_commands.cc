@@ -19,7 +19,8 @@ std::string place_of(Session& session, const std::string& text) {
   if (text.contains('/') || text.contains('*')) return text;
   const auto tenant = session.client.admin().scopes().describe(text);
   if (tenant || tenant.error().code != ErrorCode::kUnknownScope) return text;
-  if (const auto topic = session.client.admin().describe_topic(text)) return topic->topic;
+  if (const auto topic = session.client.admin().describe_topic(session.full_name(text)))
+    return topic->topic;
   std::fprintf(stderr,
                "andyx-cli: warning: no tenant or topic named %s exists yet; the name is treated as "
                "a tenant\n",

@@ -18,7 +18,7 @@ constexpr const char* kFooter =
     "topic.\n"
     "KEY is quota-bytes-in, quota-bytes-out or quota-requests (per second), or quota-connections.\n"
     "Quotas apply per node. The key kafka-namespace sets the TENANT/PRODUCT/COMPONENT that Kafka\n"
-    "topic names refer to.";
+    "topic names refer to. It applies to andyx-cli with --namespace user.";
 
 void add_places(CLI::App& app, const std::string& name, std::vector<std::string>& places,
                 const std::string& what) {
@@ -30,8 +30,9 @@ void add_places(CLI::App& app, const std::string& name, std::vector<std::string>
 }
 
 void add_expiry(CLI::App& app, std::optional<TimeUs>& expires_us) {
-  tools::add_parsed(app, "--expires", expires_us, &tools::parse_time, "TIME",
-                    "Expiry time, such as +30d or 2027-01-31T00:00:00Z");
+  tools::add_parsed(
+      app, "--expires", expires_us, &tools::parse_future_time, "TIME",
+      "Expiry time, such as 30d (from now), 2027-01-31 (midnight UTC) or 2027-01-31T12:00:00Z");
 }
 
 // `edit` outlives the parser in what the command does.
@@ -125,6 +126,8 @@ void add_tokens(CLI::App& app, Chosen& chosen) {
 void add_user_commands(CLI::App& app, Chosen& chosen) {
   add_users(app, chosen);
   add_tokens(app, chosen);
+  add_call(app, "whoami", "Show your identity, permissions, server, profile and namespace", chosen,
+           &show_identity);
 }
 
 }  // namespace andyx::cli
