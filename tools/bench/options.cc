@@ -26,12 +26,20 @@ CLI::App& add_command(CLI::App& app, Options& options, const std::string& name,
   return *added;
 }
 
+// Converts a duration with units, such as 1m30s, to seconds. Any other text is left as it is.
+std::string in_seconds(const std::string& text) {
+  const Result<std::int64_t> duration_ms = parse_duration_ms(text);
+  if (!duration_ms || text.back() <= '9') return text;
+  return std::to_string(static_cast<double>(*duration_ms) / 1'000);
+}
+
 void add_amount(CLI::App& app, Options& options) {
   add_number<std::uint64_t>(app, "--messages", options.messages, "N", "Stop after N messages", 1);
   app.add_option("--seconds", options.seconds,
                  "Stop after S seconds (default 10 unless --messages is given). With both limits, "
                  "the first one reached ends the run")
       ->type_name("S")
+      ->transform(&in_seconds)
       ->check(CLI::Range(0.01, 86'400.0));
 }
 
@@ -92,10 +100,11 @@ void add_sending(CLI::App& app, Options& options) {
   add_choice(app, "--compression", options.compression, tools::compression_choices(),
              "Compression of batches (default none)");
   add_batch(app, options);
-  add_number<std::uint32_t>(app, "--linger", options.linger_ms, "MS",
-                            "Milliseconds that a batch waits for more messages (default: up to 2, "
-                            "and only while other batches are in flight; with run, always 2)",
-                            0, 60'000)
+  tools::add_duration<std::uint32_t>(
+      app, "--linger", options.linger_ms,
+      "How long a batch waits for more messages (default: up to 2ms, "
+      "and only while other batches are in flight; with run, always 2ms)",
+      0, 60'000)
       ->each([&options](const std::string&) { options.linger_given = true; });
   add_bytes(app, "--buffer", options.buffer_bytes,
             "Limit on unacknowledged data per producer (default 32MiB)", 1, 1u << 30);
@@ -235,10 +244,12 @@ void add_workload_times(CLI::App& run, Options& options) {
   WorkloadOptions& target = options.workload;
   run.add_option("--seconds", options.seconds, "Seconds to measure; overrides testDurationMinutes")
       ->type_name("S")
+      ->transform(&in_seconds)
       ->check(CLI::Range(0.1, 604'800.0));
   run.add_option("--warm-up", target.warmup_s,
                  "Seconds to warm up; overrides warmupDurationMinutes")
       ->type_name("S")
+      ->transform(&in_seconds)
       ->check(CLI::Range(0.0, 604'800.0));
   CLI::Option* rate = run.add_option("--rate", target.rate,
                                      "Total messages per second; overrides producerRate. 0 "
@@ -251,6 +262,7 @@ void add_workload_times(CLI::App& run, Options& options) {
   run.add_option("--search-seconds", target.search_seconds,
                  "Seconds to try each rate during the search (default 5)")
       ->type_name("S")
+      ->transform(&in_seconds)
       ->check(CLI::Range(0.1, 3'600.0));
 }
 
@@ -289,6 +301,7 @@ void add_idle(CLI::App& app, Options& options) {
                             "Number of connections (default 10000)", 1, kMaxIdle);
   idle.add_option("--seconds", options.seconds, "Seconds to keep the connections open (default 10)")
       ->type_name("S")
+      ->transform(&in_seconds)
       ->check(CLI::Range(0.01, 86'400.0));
   add_json(idle, options);
 }
@@ -341,10 +354,9 @@ std::variant<Options, tools::ExitStatus> parse_options(int argc, const char* con
       ->type_name("HOST:PORT,…");
   tools::add_tls_options(app, options.tls);
   tools::add_credential_options(app, options.credentials);
-  add_number<std::uint32_t>(
-      app, "--timeout", options.timeout_ms, "MS",
-      "Exit with status 4 after this many milliseconds without progress (default 30000)", 1,
-      86'400'000);
+  tools::add_duration<std::uint32_t>(
+      app, "--timeout", options.timeout_ms,
+      "Exit with status 4 after this long without progress (default 30s)", 1, 86'400'000);
   add_limit(app, options);
   add_suite(app, options);
   add_workload(app, options);
