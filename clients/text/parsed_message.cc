@@ -1,8 +1,10 @@
 #include "clients/text/parsed_message.h"
 
 #include <algorithm>
+#include <array>
 #include <nlohmann/json.hpp>
 
+#include "clients/text/json_members.h"
 #include "clients/text/time_text.h"
 #include "protocol/net/loop.h"
 
@@ -109,6 +111,25 @@ Result<TimeUs> find_time(const ParsedJson& object, const std::string& name) {
   return time;
 }
 
+// Replaces a payload that is an object, array, number or boolean with its exact text in `line`.
+Status quote_payload(nlohmann::ordered_json& object, std::string_view line) {
+  constexpr auto kFields =
+      std::to_array<std::string_view>({"payload", "key", "key_base64", "headers", "headers_base64",
+                                       "header_list", "time", "deliver_at", "topic", "partition",
+                                       "offset", "append_time", "redelivered", "first_delivered"});
+  const auto payload = object.find("payload");
+  if (payload == object.end() || payload->is_string() || payload->is_null()) return {};
+  // Many applications have events with a "payload" of their own, whose other fields must not be
+  // lost.
+  for (const auto& field : object.items()) {
+    if (std::ranges::count(kFields, field.key()) > 0) continue;
+    return unfit_line("the field " + nlohmann::json(field.key()).dump() +
+                      R"( would be lost, because only "payload" is sent)");
+  }
+  *payload = std::string(tools::find_json_member(line, "payload").value_or(""));
+  return {};
+}
+
 Result<std::string> unescape_field(std::string_view text) {
   std::string out;
   while (true) {
@@ -143,7 +164,10 @@ Result<ParsedMessage> parse_json_message(std::string_view line) {
         "found a JSON array, but one object per line is needed; convert it with jq -c '.[]'");
   }
   try {
-    return message_of(ParsedJson::parse(line));
+    ParsedJson object = ParsedJson::parse(line);
+    if (Status quoted = quote_payload(object, line); !quoted)
+      return std::unexpected(quoted.error());
+    return message_of(object);
   } catch (const ParsedJson::parse_error& error) {
     return unfit_line("not JSON: syntax error at column " + std::to_string(error.byte));
   } catch (const ParsedJson::exception&) {

@@ -23,7 +23,8 @@ struct ParsedMessage {
 };
 
 // The object that docs/reference/command-line.md describes. What the server decides (partition,
-// offset, append_time, …) is passed over. kBadArgument for anything else.
+// offset, append_time, …) is passed over. A payload that is neither a string nor null stands for
+// its exact text. kBadArgument for anything else.
 Result<ParsedMessage> parse_json_message(std::string_view line);
 // The same of what is parsed already: nlohmann's json, or ordered_json.
 template <typename ParsedJson>

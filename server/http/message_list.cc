@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "clients/text/json_members.h"
 #include "clients/text/time_text.h"
 #include "protocol/auth/crypto.h"
 #include "protocol/base/limits.h"
@@ -96,6 +97,9 @@ struct JsonMessage {
   };
   std::optional<JsonString> payload, payload_base64, key, key_base64, time, deliver_at;
   bool null_payload = false;
+  bool payload_is_value =
+      false;  // an object, array, number or boolean, which is stored as its text
+  std::string_view after_payload_name;  // the rest of the body
   std::vector<Header> headers;
   std::optional<std::vector<Header>> header_list;  // replaces `headers`
 };
@@ -128,8 +132,8 @@ constexpr auto kMessageFields = std::to_array<MessageField>({
 // Checks the events of a body, and packs each message when its object ends.
 class MessagePacker {
  public:
-  MessagePacker(JsonFormat format, std::string& out)
-      : message_depth_(format == JsonFormat::kOneValue ? 1 : 0), out_(out) {}
+  MessagePacker(std::string_view body, JsonFormat format, std::string& out)
+      : body_(body), message_depth_(format == JsonFormat::kOneValue ? 1 : 0), out_(out) {}
 
   std::size_t count() const { return count_; }
 
@@ -139,6 +143,7 @@ class MessagePacker {
       return unfit("the body must be a JSON array of messages");
     }
     if (event.depth == message_depth_) return event.kind == Kind::kEnd ? pack() : begin(event);
+    if (event.depth > message_depth_ + 1 && field_->name == "payload") return {};
     if (++events_ > kMaxEventsPerMessage) return invalid("the message has too many values");
     if (event.depth == message_depth_ + 1)
       return event.kind == Kind::kName ? select_field(event.string) : set_field(event);
@@ -176,6 +181,12 @@ class MessagePacker {
   Status select_field(JsonString literal) {
     const std::string name = literal.text();
     field_ = std::ranges::find(kMessageFields, name, &MessageField::name);
+    if (name == "payload") {
+      const auto quote =
+          static_cast<std::size_t>(literal.literal.data() - body_.data()) + literal.literal.size();
+      message_.after_payload_name = body_.substr(quote + 1);
+      message_.payload_is_value = false;
+    }
     if (field_ != kMessageFields.end()) return {};
     return invalid(
         "unknown field '" + name + "'",
@@ -188,6 +199,8 @@ class MessagePacker {
       message_.null_payload = true;
     } else if (event.kind == Kind::kNull && field_->name.starts_with("key")) {
       message_.*field_->string = std::nullopt;
+    } else if (event.kind != Kind::kString && field_->name == "payload") {
+      message_.payload_is_value = true;
     } else if (in_header_list()) {
       if (event.kind != Kind::kArray && event.kind != Kind::kEnd) return invalid_header_list();
       if (event.kind == Kind::kArray) message_.header_list.emplace();
@@ -303,7 +316,8 @@ class MessagePacker {
   Status pack() {
     const auto& payload = message_.payload ? message_.payload : message_.payload_base64;
     const auto& key = message_.key ? message_.key : message_.key_base64;
-    if (!payload && !message_.null_payload) return invalid("the field \"payload\" is missing");
+    if (!payload && !message_.null_payload && !message_.payload_is_value)
+      return invalid("the field \"payload\" is missing");
     const auto time = time_of("time", message_.time);
     if (!time) return std::unexpected(time.error());
     const auto deliver_at = time_of("deliver_at", message_.deliver_at);
@@ -318,7 +332,11 @@ class MessagePacker {
       pack_bytes(out_, name);
       if (auto packed = pack_string(name, value, base64); !packed) return packed;
     }
-    Status packed = pack_string("payload_base64", payload, !message_.payload);
+    Status packed;
+    if (message_.payload_is_value)
+      pack_bytes(out_, tools::first_json_value(message_.after_payload_name));
+    else
+      packed = pack_string("payload_base64", payload, !message_.payload);
     ++count_;
     return packed;
   }
@@ -330,6 +348,7 @@ class MessagePacker {
     bool has_name = false, has_value = false;
   };
 
+  const std::string_view body_;
   const std::size_t message_depth_;
   std::string& out_;
   JsonMessage message_;
@@ -398,7 +417,7 @@ Result<MessageList> MessageList::from_json(const Request& request, JsonFormat fo
   }
   MessageList list;
   list.packed_.reserve(request.body.size());
-  MessagePacker packer(format, list.packed_);
+  MessagePacker packer(request.body, format, list.packed_);
   if (!request.body.empty()) {
     const Status parsed = parse_json(
         request.body, format, [&packer](const JsonEvent& event) { return packer.handle(event); });

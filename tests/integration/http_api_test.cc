@@ -112,7 +112,7 @@ TEST_CASE("mistakes are told with their place, and change nothing") {
   CHECK(detail(post("x"), "/messages?form=raw").contains("acks, format"));
   CHECK(served.ask(orders_path, put(std::string(70'000, ' '))).status == 413);
   const Answer lines = served.ask(orders_path + "/messages?format=lines",
-                                  post("{\"payload\":\"one\"}\n\n{\"payload\":2}\n"));
+                                  post("{\"payload\":\"one\"}\n\n{\"payload_base64\":2}\n"));
   CHECK(lines.json().at("detail").get<std::string>().contains("message 2: "));
   CHECK(served.ask(orders_path).status == 404);  // none of them was stored
 }

@@ -237,7 +237,7 @@ def test_http_errors_show_how_to_send_a_tombstone(node: Node, topic: str) -> Non
     messages = f"{http_path(topic)}/messages"
     status, body = http_problem(node, "POST", messages, [{"key": "a", "payload": None}])
     assert (status, "Andyx-Key" in body, "?format=json" in body) == (400, True, True), body
-    status, body = http_problem(node, "POST", f"{messages}?format=json", [{"key": "a", "payload": 1}])
+    status, body = http_problem(node, "POST", f"{messages}?format=json", [{"key": "a", "payload_base64": 1}])
     assert (status, "or null" in body) == (400, True), body
 
 

@@ -97,11 +97,22 @@ TEST_CASE("json: written by hand, and what is wrong with it") {
   says("{\"payload\":\"\",\"n\":1e400}", "number");
   says("7", "object");
   says("{\"id\":1}", "\"payload\"");
-  says("{\"payload\":1}", "\"payload\"");
+  says(R"({"type":"push","payload":{"n":1}})", "\"type\"");
   says("{\"payload_base64\":\"a\"}", "base64");
   says("{\"payload_base64\":\"a-==\"}", "base64");
   says("{\"payload\":\"\",\"headers\":[]}", "\"headers\"");
   says("{\"payload\":\"\",\"time\":\"soon\"}", "\"time\"");
+}
+
+TEST_CASE("json: a payload that is a JSON value keeps its exact text") {
+  for (const std::string value : {R"({"n": 12345678901234567890123, "s":"}\"", "payload":[1.50]})",
+                                  "[ ]", "1.0e2", "false"}) {
+    const auto parsed = cli::parse_json_message(R"({"headers":{"payload":"x"}, "pay\u006coad" : )" +
+                                                value + R"( ,"key":"k"})");
+    REQUIRE(parsed.has_value());
+    CHECK(parsed->payload == value);
+    CHECK(parsed->key == "k");
+  }
 }
 
 TEST_CASE("tsv: a line without a tab, and a backslash that means nothing, are refused") {
