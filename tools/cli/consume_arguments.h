@@ -21,7 +21,7 @@ struct Consume {
   std::optional<std::uint64_t> count;
   std::optional<std::uint32_t> idle_exit_ms;
   client::AnswerKind answer = client::AnswerKind::kAcknowledge;
-  std::uint32_t delay_ms = 0;  // of --answer unack
+  std::uint32_t delay_ms = 0;  // of --answer unack, or after --exec has failed
   std::string reason;          // of --answer dead
   std::string consumer;        // empty: a random name
   std::int32_t priority = 0;
@@ -33,6 +33,7 @@ struct Consume {
   bool take_over = false;
   std::optional<Print> print;           // as of Read
   std::optional<MessageFormat> format;  // as of Read
+  std::optional<std::string> exec;      // a shell command to run for each message
 };
 
 }  // namespace andyx::cli

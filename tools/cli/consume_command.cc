@@ -8,6 +8,7 @@
 #include "clients/text/start_check.h"
 #include "clients/text/time_text.h"
 #include "protocol/net/loop.h"
+#include "tools/cli/consume_exec.h"
 #include "tools/cli/message_printer.h"
 #include "tools/cli/printed_messages.h"
 #include "tools/cli/session.h"
@@ -55,11 +56,18 @@ client::ConsumerOptions consumer_options(const Session& session, const Consume& 
   if (type == client::SubscriptionType::kQueue && !command.prefetch) return options;
   // What one consumer has fetched ahead the others can't work on.
   if (type == client::SubscriptionType::kShared) options.credit_messages = kSharedPrefetch;
+  if (command.exec) options.credit_messages = 1;
   options.credit_messages = command.prefetch.value_or(options.credit_messages);
   // What is fetched ahead and not wanted would count as delivered.
   if (command.count)
     options.credit_messages = std::clamp<std::uint64_t>(*command.count, 1, options.credit_messages);
   return options;
+}
+
+// Returns true if the subscription delays retries. `existing` can be null.
+bool has_backoff(const Consume& command, const client::SubscriptionInfo* existing) {
+  if (existing != nullptr) return existing->delivery.backoff_ms.value_or(0) > 0;
+  return command.type == client::SubscriptionType::kQueue;
 }
 
 // Servers before 0.3.0 cannot fill in an omitted type or mode, so these come from `existing` then.
@@ -130,14 +138,17 @@ Error tell_of_types(Error error, const Consume& command, client::SubscriptionTyp
 
 class Consuming {
  public:
-  Consuming(Session& session, client::Consumer& consumer, const Consume& command, bool queue)
+  Consuming(Session& session, client::Consumer& consumer, const Consume& command, bool queue,
+            bool backoff)
       : session_(session),
         consumer_(consumer),
         command_(command),
         queue_(queue),
         printer_(session, command),
         label_(printer_.label(command.topic)),
-        output_(STDOUT_FILENO) {}
+        output_(STDOUT_FILENO) {
+    if (command.exec) executor_.emplace(consumer, command, backoff, signal_);
+  }
 
   // Until --count, --idle-exit, a signal, or the reader of the output is gone.
   Outcome run() {
@@ -147,12 +158,19 @@ class Consuming {
     while (outcome && flushed && printed_.waiting() > 0 && wait_for_reader()) continue;
     if (output_.closed() || !output_.is_pipe()) give_back_waiting();
     if (outcome && !flushed) return std::unexpected(flushed.error());
+    if (outcome && executor_ && executor_->has_failures() && !signal_.stopped())
+      return tools::kCommandFailed;
     return outcome;
   }
 
   // What a signal has left, on stderr.
   void tell_end() const {
     if (!signal_.stopped()) return;
+    if (executor_) {
+      std::fprintf(stderr, "andyx-cli: stopped; %s acknowledged\n",
+                   counted(executor_->succeeded(), "message").c_str());
+      return;
+    }
     std::fprintf(stderr, "andyx-cli: stopped; %s printed, %llu %s\n",
                  counted(consumed_, "message").c_str(),
                  static_cast<unsigned long long>(printed_.taken()), answered_text());
@@ -177,7 +195,8 @@ class Consuming {
       auto batch = consumer_.poll(static_cast<std::uint32_t>(wait_ms));
       if (!batch) return std::unexpected(batch.error());
       if (!batch->empty()) {
-        if (Status handled = handle(*batch); !handled) return std::unexpected(handled.error());
+        if (Status handled = executor_ ? execute(*batch) : handle(*batch); !handled)
+          return std::unexpected(handled.error());
       } else if (printed_.waiting() > 0) {
         wait_for_reader();
       } else {
@@ -211,6 +230,22 @@ class Consuming {
     const Status read = batch.status();
     if (Status flushed = flush(); !flushed) return flushed;
     return read;
+  }
+
+  // Passes the payload to the command, or the message as --print or --format would print it.
+  Status execute(client::MessageBatch& batch) {
+    const bool formatted = command_.print || command_.format || session_.json();
+    client::Message message;
+    while (!enough() && !signal_.stopped() && !output_.closed() && batch.next(message)) {
+      std::string text;
+      if (formatted) printer_.append(text, label_, message);
+      if (Status ran = executor_->run(message, formatted ? text : message.payload); !ran)
+        return ran;
+      ++consumed_;
+      restart_idle();
+      output_.watch_reader({});
+    }
+    return batch.status();
   }
 
   // To a pipe no more at once than PrintedMessages allows.
@@ -321,6 +356,7 @@ class Consuming {
   const std::string label_;
   tools::Output output_;
   tools::StopSignal signal_;
+  std::optional<MessageExecutor> executor_;
   PrintedMessages printed_;
   std::size_t unflushed_ = 0;  // messages, of a pipe
   std::uint64_t consumed_ = 0;
@@ -332,6 +368,10 @@ class Consuming {
 }  // namespace
 
 Outcome run_command(Session& session, const Consume& command) {
+  if (command.exec) {
+    if (Status valid = check_shell_syntax(*command.exec); !valid)
+      return std::unexpected(valid.error());
+  }
   const auto existing =
       session.client.admin().describe_subscription(command.topic, command.subscription);
   const bool missing = !existing && existing.error().code == ErrorCode::kUnknownSubscription;
@@ -346,7 +386,8 @@ Outcome run_command(Session& session, const Consume& command) {
   auto consumer = subscribe(session.client, consumer_options(session, command, type), info);
   if (!consumer) return std::unexpected(tell_of_types(consumer.error(), command, type));
   if (existing || missing) tell_start(command, !missing);
-  Consuming consuming(session, *consumer, command, type == client::SubscriptionType::kQueue);
+  Consuming consuming(session, *consumer, command, type == client::SubscriptionType::kQueue,
+                      has_backoff(command, info));
   const Outcome consumed = consuming.run();
   const Status confirmed = consumer->close();
   consuming.tell_end();

@@ -1,0 +1,170 @@
+#include "tools/cli/consume_exec.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cctype>
+#include <cstdio>
+#include <cstdlib>
+#include <map>
+
+#include "clients/text/json_text.h"
+#include "clients/text/show_text.h"
+#include "clients/text/time_text.h"
+#include "protocol/base/limits.h"
+#include "protocol/net/loop.h"
+#include "tools/cli/consume_process.h"
+
+namespace andyx::cli {
+namespace {
+
+constexpr std::string_view kVariablePrefix = "ANDYX_MESSAGE_";
+// Linux starts no program with a variable of 128 KiB, and can limit all of them to that size.
+constexpr std::size_t kMaxVariablesBytes = 96 * limits::kKiB;
+constexpr std::size_t kMaxTrackedFailures = 100'000;
+constexpr std::uint32_t kFirstRetryMs = 1'000, kLongestRetryMs = 60'000;
+// The shell's exit statuses for a command that is not executable or does not exist.
+constexpr int kNotExecutable = 126, kCommandNotFound = 127;
+
+// Omits secrets, because the command handles other people's data and may log its environment.
+std::vector<std::string> inherited_environment() {
+  // Without its password, the user name would make a nested andyx-cli read one from the message.
+  const bool has_password = std::getenv("ANDYX_PASSWORD") != nullptr;
+  std::vector<std::string> kept;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string_view variable = *entry;
+    if (variable.starts_with(kVariablePrefix) || variable.starts_with("ANDYX_PASSWORD=") ||
+        variable.starts_with("ANDYX_TOKEN=") ||
+        (has_password && variable.starts_with("ANDYX_USER=")))
+      continue;
+    kept.emplace_back(variable);
+  }
+  return kept;
+}
+
+std::string header_variable(std::string_view header) {
+  std::string name = "HEADER_";
+  for (const unsigned char c : header)
+    name += std::isalnum(c) != 0 ? static_cast<char>(std::toupper(c)) : '_';
+  return name;
+}
+
+void report_on_message(const client::Message& message, const std::string& what) {
+  const std::string line = "andyx-cli: partition " + number(message.partition) + ", offset " +
+                           number(message.offset) + ": " + what + '\n';
+  std::fputs(line.c_str(), stderr);
+}
+
+}  // namespace
+
+Status check_shell_syntax(const std::string& script) {
+  const Result<ShellExit> exit = run_shell({"-n", "-c", "--", script}, {}, "", [] {});
+  if (!exit) return std::unexpected(exit.error());
+  if (exit->status == 0) return {};
+  return fail(ErrorCode::kIo, "the command of --exec has a syntax error",
+              "Correct the command, which must be valid for /bin/sh.");
+}
+
+MessageExecutor::MessageExecutor(client::Consumer& consumer, const Consume& command,
+                                 bool has_backoff, const tools::StopSignal& stop)
+    : consumer_(consumer),
+      command_(command),
+      has_backoff_(has_backoff),
+      stop_(stop),
+      inherited_(inherited_environment()) {}
+
+Status MessageExecutor::run(const client::Message& message, std::string_view input) {
+  std::uint64_t extended_ns = net::monotonic_ns();
+  bool reported_stop = false;
+  const auto while_running = [&] {
+    if (stop_.stopped() && !std::exchange(reported_stop, true))
+      std::fputs(
+          "andyx-cli: waiting for the command to finish; a second signal exits immediately\n",
+          stderr);
+    const std::uint64_t timeout_ns = std::uint64_t{consumer_.ack_timeout_ms()} * 1'000'000;
+    if (timeout_ns == 0 || net::monotonic_ns() - extended_ns < timeout_ns / 4) return;
+    extended_ns = net::monotonic_ns();
+    consumer_.extend(message);
+  };
+  const Result<ShellExit> exit =
+      run_shell({"-c", "--", *command_.exec}, environment_for(message), input, while_running);
+  if (exit && exit->status == 0 && exit->signal == 0) {
+    consumer_.acknowledge(message);
+    failing_.erase({message.partition, message.offset});
+    ++succeeded_;
+    return {};
+  }
+  const bool started = exit && exit->status != kNotExecutable && exit->status != kCommandNotFound;
+  if (started && !stop_.stopped()) {
+    retry_later(message, exit->signal != 0 ? "was ended by signal " + std::to_string(exit->signal)
+                                           : "exited with status " + std::to_string(exit->status));
+    return {};
+  }
+  // The message is not at fault, so this must not count toward its delivery limit.
+  consumer_.answer(client::AnswerKind::kGiveBack, message.partition,
+                   {message.offset, message.offset});
+  if (started) return {};
+  if (!exit) return std::unexpected(exit.error());
+  return fail(
+      ErrorCode::kIo,
+      std::string("the command of --exec ") +
+          (exit->status == kCommandNotFound ? "was not found" : "is not executable") +
+          " (exit status " + std::to_string(exit->status) + ")",
+      "Check its path and permissions, and start the consumer again. The message will be redelivered.");
+}
+
+void MessageExecutor::retry_later(const client::Message& message, const std::string& why) {
+  std::uint32_t delay_ms = command_.delay_ms;
+  if (delay_ms == 0 && !has_backoff_) {
+    const std::uint32_t doublings = std::clamp<std::uint32_t>(message.delivery_count, 1, 16) - 1;
+    delay_ms = std::min(kFirstRetryMs << doublings, kLongestRetryMs);
+  }
+  consumer_.unacknowledge(message, delay_ms);
+  report_on_message(message, "the command " + why + " on delivery " +
+                                 number(message.delivery_count) +
+                                 "; the message was returned for a retry");
+  if (failing_.size() < kMaxTrackedFailures)
+    failing_.emplace(message.partition, message.offset);
+  else
+    untracked_failures_ = true;
+}
+
+std::vector<std::string> MessageExecutor::environment_for(const client::Message& message) const {
+  std::vector<std::string> environment = inherited_;
+  std::size_t bytes = 0;
+  bool complete = true;
+  const auto add = [&](const std::string& name, std::string_view value) {
+    std::string variable = std::string(kVariablePrefix) + name;
+    if (value.contains('\0')) {
+      tools::append_base64(variable.append("_BASE64="), value);
+    } else {
+      variable.append("=").append(value);
+    }
+    if (bytes + variable.size() > kMaxVariablesBytes) {
+      complete = false;
+      return;
+    }
+    bytes += variable.size();
+    environment.push_back(std::move(variable));
+  };
+  add("TOPIC", topic_name(command_.topic));
+  add("SUBSCRIPTION", command_.subscription);
+  add("PARTITION", number(message.partition));
+  add("OFFSET", number(message.offset));
+  add("TIME", tools::format_time(message.time_us));
+  add("DELIVERY_COUNT", number(message.delivery_count));
+  if (client::is_null(message.payload)) add("TOMBSTONE", "1");
+  if (message.key) add("KEY", *message.key);
+  std::map<std::string, std::string_view> headers;  // the last one of each name
+  for (const client::Header& header : message.headers)
+    headers[header_variable(header.name)] = header.value;
+  for (const auto& [name, value] : headers) add(name, value);
+  if (!complete) {
+    report_on_message(message,
+                      "the key or a header is too large for the environment and was left out; "
+                      "pass --print json to receive all fields on standard input");
+  }
+  return environment;
+}
+
+}  // namespace andyx::cli

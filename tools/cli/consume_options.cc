@@ -8,6 +8,7 @@ namespace andyx::cli {
 namespace {
 
 using tools::add_choice;
+using tools::add_duration;
 using tools::add_integer;
 using tools::add_number;
 using tools::add_parsed;
@@ -20,15 +21,15 @@ void add_consumer(CLI::App& app, Consume& consume) {
   add_integer(app, "--priority", consume.priority, "N",
               "With --type failover, partitions go to the consumers with the highest priority, and "
               "the others stand by (default 0)");
-  add_number<std::uint32_t>(
-      app, "--ack-timeout", consume.ack_timeout_ms, "MS",
-      "Redeliver a message that is not acknowledged within this many milliseconds (default: "
-      "the subscription's timeout, if any). Time spent waiting for the reader of the output does not count",
+  add_duration<std::uint32_t>(
+      app, "--ack-timeout", consume.ack_timeout_ms,
+      "Redeliver a message that is not acknowledged within this time, such as 30s (default: "
+      "the subscription's timeout, if any). Time spent waiting for the reader of the output or for --exec does not count",
       1, limits::kMaxAckTimeoutMs);
   add_number<std::uint64_t>(
       app, "--prefetch", consume.prefetch, "N",
       "Total number of messages to prefetch, divided among the partitions (at least one each). Other consumers cannot "
-      "receive them (default: adaptive with --type queue, 100 with --type shared, otherwise 1000000)",
+      "receive them (default: adaptive with --type queue, 1 with --exec, 100 with --type shared, otherwise 1000000)",
       1, limits::kMaxCreditMessages);
   add_number<std::uint32_t>(
       app, "--max-unconfirmed-acks", consume.max_unconfirmed_acks, "N",
@@ -69,30 +70,41 @@ void add_consume(CLI::App& parent, Consume& consume, Chosen& chosen) {
   add_number<std::uint64_t>(app, "-n,--count", consume.count, "N",
                             "Exit after N messages. If no message arrives for --idle-exit (or "
                             "--timeout) before that, exit with status 4");
-  add_number<std::uint32_t>(
-      app, "--idle-exit", consume.idle_exit_ms, "MS",
-      "Exit if no message arrives for this many milliseconds (default: keep waiting)");
+  add_duration<std::uint32_t>(
+      app, "--idle-exit", consume.idle_exit_ms,
+      "Exit if no message arrives for this long, such as 5s (default: keep waiting)");
   add_choice(
       app, "--answer", consume.answer, tools::answer_choices(),
       "How to acknowledge each message. ack: processed. skip: not processed, and not to be "
       "redelivered. unack: to be redelivered. dead: to be moved to the dead-letter topic (default ack)");
-  add_number<std::uint32_t>(
-      app, "--delay", consume.delay_ms, "MS",
-      "With --answer unack, wait this many milliseconds before redelivery (default: the subscription's back-off, if any)",
+  add_duration<std::uint32_t>(
+      app, "--delay", consume.delay_ms,
+      "With --answer unack or after --exec fails, wait this long before redelivery (default: the subscription's back-off, if any)",
       0, limits::kMaxRedeliveryDelayMs);
   app.add_option("--reason", consume.reason,
                  "With --answer dead, the reason to store with each dead letter")
       ->type_name("TEXT");
+  app.add_option(
+         "--exec", consume.exec,
+         "Run this shell command for each message, with the payload on standard input and the other fields in ANDYX_MESSAGE_* variables. "
+         "Exit status 0 acknowledges the message; after any other, it is retried later")
+      ->type_name("COMMAND")
+      ->excludes("--answer");
   add_consumer(app, consume);
   add_print(app, consume);
   app.footer(
       "Examples:\n"
       "  andyx-cli consume orders -s billing --from earliest\n"
       "  andyx-cli consume jobs -s workers --type queue    (run one for each worker)\n"
+      "  andyx-cli consume jobs -s workers --type queue --exec ./handle-job\n"
       "  andyx-cli consume orders -s billing --count 5 --print json");
   app.callback([&chosen, &consume] {
-    if (consume.delay_ms > 0 && consume.answer != client::AnswerKind::kUnacknowledge)
-      throw CLI::ValidationError("--delay", "requires --answer unack");
+    // An unset shell variable would otherwise acknowledge every message.
+    if (consume.exec && CLI::detail::trim_copy(*consume.exec).empty())
+      throw CLI::ValidationError("--exec", "the command is empty");
+    if (consume.delay_ms > 0 && !consume.exec &&
+        consume.answer != client::AnswerKind::kUnacknowledge)
+      throw CLI::ValidationError("--delay", "requires --answer unack or --exec");
     if (!consume.reason.empty() && consume.answer != client::AnswerKind::kDeadLetter)
       throw CLI::ValidationError("--reason", "requires --answer dead");
     chosen = consume;

@@ -1,0 +1,80 @@
+#include "tools/cli/consume_process.h"
+
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <chrono>
+#include <csignal>
+#include <cstring>
+#include <future>
+
+#include "tools/cli/memory_file.h"
+
+namespace andyx::cli {
+namespace {
+
+std::vector<char*> null_terminated(std::vector<std::string>& strings) {
+  std::vector<char*> pointers;
+  pointers.reserve(strings.size() + 1);
+  for (std::string& string : strings) pointers.push_back(string.data());
+  pointers.push_back(nullptr);
+  return pointers;
+}
+
+// The shell stays in this process group, so it can use the terminal and receives its Ctrl-C.
+Result<pid_t> spawn_shell(std::vector<std::string>& arguments,
+                          std::vector<std::string>& environment, int input_fd) {
+  posix_spawn_file_actions_t files;
+  ::posix_spawn_file_actions_init(&files);
+  ::posix_spawn_file_actions_adddup2(&files, input_fd, STDIN_FILENO);
+  // This program ignores SIGPIPE, but pipelines in the command depend on it.
+  sigset_t restored;
+  ::sigemptyset(&restored);
+  ::sigaddset(&restored, SIGPIPE);
+  posix_spawnattr_t attributes;
+  ::posix_spawnattr_init(&attributes);
+  ::posix_spawnattr_setsigdefault(&attributes, &restored);
+  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGDEF);
+  arguments.insert(arguments.begin(), "sh");
+  pid_t pid = 0;
+  const int error =
+      ::posix_spawn(&pid, "/bin/sh", &files, &attributes, null_terminated(arguments).data(),
+                    null_terminated(environment).data());
+  ::posix_spawnattr_destroy(&attributes);
+  ::posix_spawn_file_actions_destroy(&files);
+  if (error == 0) return pid;
+  return fail(ErrorCode::kIo, std::string("cannot start /bin/sh: ") + std::strerror(error),
+              "Check that the shell exists and that the system allows another process.");
+}
+
+Result<ShellExit> wait_for_shell(pid_t pid) {
+  int status = 0;
+  while (::waitpid(pid, &status, 0) < 0) {
+    if (errno != EINTR)
+      return fail(ErrorCode::kIo,
+                  std::string("cannot wait for the command: ") + std::strerror(errno));
+  }
+  if (WIFSIGNALED(status)) return ShellExit{.signal = WTERMSIG(status)};
+  return ShellExit{.status = WEXITSTATUS(status)};
+}
+
+}  // namespace
+
+Result<ShellExit> run_shell(std::vector<std::string> arguments,
+                            std::vector<std::string> environment, std::string_view input,
+                            const std::function<void()>& while_running) {
+  std::signal(SIGCHLD, SIG_DFL);  // If our parent ignored it, the exit status would be discarded.
+  const Result<int> input_fd = open_memory_file(input);
+  if (!input_fd) return std::unexpected(input_fd.error());
+  const Result<pid_t> pid = spawn_shell(arguments, environment, *input_fd);
+  ::close(*input_fd);
+  if (!pid) return std::unexpected(pid.error());
+  auto ended = std::async(std::launch::async, wait_for_shell, *pid);
+  while (ended.wait_for(std::chrono::milliseconds(20)) != std::future_status::ready)
+    while_running();
+  return ended.get();
+}
+
+}  // namespace andyx::cli

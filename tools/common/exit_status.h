@@ -9,10 +9,11 @@ namespace andyx::tools {
 
 enum ExitStatus : int {
   kDone = 0,
-  kWrongUsage = 1,    // arguments, or a local file that cannot be read or written
-  kNotReachable = 2,  // no server answered at start (within 5 s)
-  kRefused = 3,       // by the server; its code and remedy are on stderr
-  kTimedOut = 4,      // no progress within --timeout, or idle before --count
+  kWrongUsage = 1,     // arguments, or a local file that cannot be read or written
+  kNotReachable = 2,   // no server answered at start (within 5 s)
+  kRefused = 3,        // by the server; its code and remedy are on stderr
+  kTimedOut = 4,       // no progress within --timeout, or idle before --count
+  kCommandFailed = 5,  // consume --exec ended with a message for which the command had failed
 };
 
 // How an error of connecting ends the program: a bad address is wrong usage, silence is not
