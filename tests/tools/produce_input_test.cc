@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/common/stop_signal.h"
@@ -116,4 +117,123 @@ TEST_CASE("test messages are numbered from 1") {
   CHECK(cli::is_template("%i %% x"));
   CHECK_FALSE(cli::is_template("50%"));
   CHECK_FALSE(cli::is_template("%d"));
+}
+
+TEST_CASE("csv: the ways to save one table all give the same messages") {
+  const cli::Produce command{.input = Input::kCsv, .csv = {.key_column = "id"}};
+  const Sent expected{R"(007={"id":"007","name":"Zoë","sum":"1.234"})",
+                      R"(8={"id":"8","name":"a, \"b\"; c","sum":""})"};
+  const std::string rows = "007,Zoë,1.234\n8,\"a, \"\"b\"\"; c\",\n",
+                    table = "id,name,sum\n" + rows;
+  std::string little = "\xFF\xFE", big;
+  for (const char16_t c :
+       std::u16string(u"id\tname\tsum\r\n007\tZoë\t1.234\r\n8\ta, \"b\"; c\t\r\n")) {
+    little += {static_cast<char>(c), '\0'};
+    big += {'\0', static_cast<char>(c)};
+  }
+  for (const std::string& text :
+       Sent{table, "\xEF\xBB\xBF" + table, little, big, "sep=,\n" + table,
+            "id;name;sum\r\n007;Zoë;1.234\r\n8;\"a, \"\"b\"\"; c\";",
+            "id|name|sum\r007|Zoë|1.234\r8|a, \"b\"; c|\r",
+            "id , name, sum\n\n007, \"Zoë\" , 1.234\n  \n8, \"a, \"\"b\"\"; c\", \n,,\n",
+            "id,name,sum,\n007,Zoë,1.234,\n8,\"a, \"\"b\"\"; c\",,\n",
+            "id,name,sum\n007,Zoë,1.234,\n8,\"a, \"\"b\"\"; c\",,\n", "Orders,,\n,,\n" + table,
+            "# Exported today\n# by Ann\n" + table, "Account:,12\n" + table,
+            "Customer,,Values\n" + table, table + "\xEF\xBB\xBFid,name,sum\n"}) {
+    INFO(text);
+    CHECK(messages_of(command, text) == expected);
+  }
+}
+
+TEST_CASE("csv: a doubtful file stops with the line and the cause") {
+  const std::vector<std::pair<std::string, std::string>> cases{
+      {"a,b\n1,2\n3,4,5\n", "line 3: the row has 3 cells"},
+      {"a,b,c\r\n\"x\r\ny\",2,3\r\n4,5\r\n", "line 4: the row has 2 cells"},
+      {"a,b,c\n1,x,y\n2,Doe, J,\n", "line 3: the row has 4 cells"},
+      {"a,b\n1,\"open\n2,x\n", "line 2: a cell starts with a quote that is never closed"},
+      {"a,b\n1,\"x \\\"y\\\"\"\n", "line 2: text follows the closing quote"},
+      {"a,a\n1,2\n", "line 1: two columns"},
+      {",a\n0,x\n", "line 2: column 1 has the value"},
+      {"1,Ann\n2,Bob\n", "line 1: expected headings"},
+      {"a,b\n,kg\nx,1\ny,2\n", "line 2: the row with \"kg\" looks like units"},
+      {"Who,,What\na,b,c\nx,y,1\n", "--skip-lines 1."},
+      {"a,b\nx,1\nTotal:,1\n", "line 3: the row with \"Total:\" looks like totals"},
+      {"a,b\nx,1\ny,2\n,3\n", "line 4: the row with \"3\" looks like totals"},
+      {"a,b,c\nx,1,2\nPrinted by Ann,,\n", "looks like a remark"},
+      {"a;b, EUR\nx;1,5\n", "the separator could be"},
+      {"a:b\nx:1\n", "only one column"},
+      {"a,b\nx,1\nZo\xEB,2\n", "line 3: the text is not valid UTF-8"},
+      {std::string("\xFF\xFE"
+                   "a\0\n\0b",
+                   7),
+       "line 2: the text is not valid UTF-16LE"},
+      {"PK\x03\x04....", "spreadsheet"},
+      {"\x1F\x8B\x08....", "gzip"},
+      {"{\"a\":1,\"b\":2}\n", "--input jsonl"},
+      {"<!DOCTYPE html>\n<p>Sign in</p>\n", "HTML"}};
+  for (const auto& one : cases) {
+    const Sent sent = messages_of({.input = Input::kCsv}, one.first);
+    REQUIRE_FALSE(sent.empty());
+    INFO(one.first, " gave ", sent.back());
+    CHECK(sent.back().contains(one.second));
+  }
+}
+
+TEST_CASE("csv: the options that the errors suggest make the file readable") {
+  CHECK(messages_of({.input = Input::kCsv, .encoding = "windows-1252"}, "a\n\x80\n") ==
+        Sent{R"({"a":"€"})"});
+  CHECK(messages_of({.input = Input::kCsv, .csv = {.columns = {"n", "s"}, .number_columns = {"n"}}},
+                    "1.50,\" x\ny\"\n,z\n") ==
+        Sent{R"({"n":1.50,"s":" x\ny"})", R"({"n":null,"s":"z"})"});
+  CHECK(messages_of({.input = Input::kCsv, .csv = {.number_columns = {"n"}}}, "n\n007\n")
+            .back()
+            .contains("not a JSON number"));
+  CHECK(messages_of({.input = Input::kCsv, .skipped_lines = {{2, 2}, {4, 9}}},
+                    "a,b\r\n,kg\r\nx,1\r\nTotal,1\r\n") == Sent{R"({"a":"x","b":"1"})"});
+  CHECK(messages_of({.input = Input::kCsv, .csv = {.trust_rows = true}}, "a,2024\ntotal,1\nx\n") ==
+        Sent{R"({"a":"total","2024":"1"})", R"({"a":"x","2024":""})"});
+  CHECK(messages_of({.input = Input::kCsv, .csv = {.separator = ';'}}, "a;b, EUR\nx;1,5\n") ==
+        Sent{R"({"a":"x","b, EUR":"1,5"})"});
+}
+
+TEST_CASE("csv: characters and line ends may straddle the blocks that are read") {
+  constexpr std::size_t kRows = 60'000;
+  std::string text(
+      "\xFF\xFE"
+      "a\0\n\0",
+      6);
+  for (std::size_t i = 0; i < kRows; ++i) text.append("\x3D\xD8\x00\xDEx\0\r\0\n\0", 10);
+  CHECK(messages_of({.input = Input::kCsv}, text) == Sent(kRows, R"({"a":"😀x"})"));
+}
+
+TEST_CASE("jsonl: objects keep their bytes, and keys their digits") {
+  const cli::Produce command{.input = Input::kJsonl, .key_field = "user.id"};
+  const std::string first = R"({"n": 1.50, "s":"}\"", "user":{"id":12345678901234567890123}})",
+                    second = R"({"user.id":"\u00e9"})";
+  const Sent expected{"12345678901234567890123=" + first, "é=" + second};
+  CHECK(messages_of(command, "\xEF\xBB\xBF" + first + "\r\n\r\n" + second) == expected);
+  CHECK(messages_of(command, "[" + first + ",\n" + second + "]\n") == expected);
+  CHECK(messages_of({.input = Input::kJsonl}, "{\n  \"a b\": [\n    1.0,\n {}\n  ]\n}\n") ==
+        Sent{R"({"a b":[1.0,{}]})"});
+}
+
+TEST_CASE("jsonl: anything but complete objects with a key stops with the line and the cause") {
+  const std::string good = "{\"id\":1}\n";
+  const std::vector<std::pair<std::string, std::string>> cases{
+      {good + "{\"id\":2\n" + good, "line 2: the object is incomplete"},
+      {good + "{\"id\":\"cut", "line 2: the object is incomplete"},
+      {good + "{'id':2}\n", "line 2: the object is incomplete or not valid JSON"},
+      {good + "{\"id\":\"\xE9\"}\n", "line 2: the text is not valid UTF-8"},
+      {good + "{\"other\":{\"id\":2}}\n", "line 2: the key field \"id\" is missing"},
+      {good + "{\"id\":null}\n", "line 2: the key field"},
+      {"id,name\n", "line 1: expected a JSON object"},
+      {"[1,2]\n", "line 1: expected a JSON object"},
+      {"[" + good, "before its JSON array is closed"},
+      {"[]\n" + good, "line 2: expected nothing after"}};
+  for (const auto& one : cases) {
+    const Sent sent = messages_of({.input = Input::kJsonl, .key_field = "id"}, one.first);
+    REQUIRE_FALSE(sent.empty());
+    INFO(one.first, " gave ", sent.back());
+    CHECK(sent.back().contains(one.second));
+  }
 }

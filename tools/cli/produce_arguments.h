@@ -13,7 +13,18 @@
 namespace andyx::cli {
 
 // What a message is in what `produce` reads.
-enum class Input : std::uint8_t { kLines, kNullSeparated, kFile, kTsv, kJson };
+enum class Input : std::uint8_t { kLines, kNullSeparated, kFile, kTsv, kJson, kJsonl, kCsv };
+
+// Inclusive ranges of line numbers, which start at 1.
+using LineRanges = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
+
+struct CsvOptions {
+  std::optional<char> separator{};  // detected if it is not set
+  std::optional<std::string> key_column{};
+  std::vector<std::string> columns{};  // for a file without headings
+  std::vector<std::string> number_columns{};
+  bool trust_rows = false;  // do not look for titles, units and totals, and accept short rows
+};
 
 struct Produce {
   std::string topic;
@@ -33,6 +44,16 @@ struct Produce {
   client::Acks acks = client::Acks::kQuorum;
   bool acks_given = false;  // --acks was on the command line
   client::Compression compression = client::Compression::kNone;
+  std::optional<std::string> text{};  // the input itself, instead of `file`
+  std::optional<std::uint32_t> partition{};
+  bool dry_run = false;
+  // The rest applies to CSV and JSON Lines.
+  std::string encoding{};  // empty: UTF-8
+  LineRanges skipped_lines{};
+  std::optional<std::string> key_field{};
+  CsvOptions csv{};
+
+  bool reads_records() const { return input == Input::kJsonl || input == Input::kCsv; }
 };
 
 }  // namespace andyx::cli

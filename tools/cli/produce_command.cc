@@ -1,4 +1,7 @@
+#include "tools/cli/produce_command.h"
+
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,12 +13,13 @@
 #include <memory>
 #include <mutex>
 
-#include "clients/text/progress.h"
 #include "clients/text/show_text.h"
 #include "protocol/base/names.h"
 #include "protocol/net/loop.h"
+#include "tools/cli/memory_file.h"
 #include "tools/cli/produce_input.h"
 #include "tools/cli/session.h"
+#include "tools/cli/transfer_progress.h"
 #include "tools/common/output.h"
 #include "tools/common/stop_signal.h"
 
@@ -24,7 +28,13 @@ namespace {
 
 class InputFile {
  public:
-  static Result<InputFile> open(const std::string& path) {
+  static Result<InputFile> open(const Produce& command) {
+    if (command.text) {
+      const Result<int> fd = open_memory_file(*command.text);
+      if (!fd) return std::unexpected(fd.error());
+      return InputFile(*fd);
+    }
+    const std::string& path = command.file;
     if (path == "-") return InputFile(STDIN_FILENO);
     const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
@@ -32,17 +42,127 @@ class InputFile {
     }
     return InputFile(fd);
   }
-  InputFile(InputFile&& other) noexcept : fd_(std::exchange(other.fd_, STDIN_FILENO)) {}
+  InputFile(InputFile&& other) noexcept
+      : fd_(std::exchange(other.fd_, STDIN_FILENO)), size_(other.size_) {}
   InputFile& operator=(InputFile&&) = delete;
   ~InputFile() {
     if (fd_ != STDIN_FILENO) ::close(fd_);
   }
   int fd() const { return fd_; }
+  // Returns true for a regular file that is not empty.
+  bool can_reread() const { return size_ > 0; }
+  std::optional<double> fraction_read() const {
+    if (!can_reread()) return std::nullopt;
+    return static_cast<double>(::lseek(fd_, 0, SEEK_CUR)) / static_cast<double>(size_);
+  }
 
  private:
-  explicit InputFile(int fd) : fd_(fd) {}
+  explicit InputFile(int fd) : fd_(fd) {
+    struct stat status{};
+    if (::fstat(fd, &status) == 0 && S_ISREG(status.st_mode)) size_ = status.st_size;
+  }
   int fd_;
+  off_t size_ = 0;
 };
+
+// Shows how much of the input has been read.
+class ImportProgress {
+ public:
+  ImportProgress(std::string verb, const InputFile& file, const Produce& command)
+      : line_(std::move(verb), command.count || ::isatty(file.fd()) != 1),
+        file_(file),
+        count_(command.count) {}
+
+  void update(const ProduceInput& input) {
+    constexpr std::uint64_t kEveryBytes = 64 * limits::kKiB;
+    const std::uint64_t position = input.bytes() + input.messages();
+    if (position < next_) return;
+    next_ = position + kEveryBytes;
+    line_.update(input.messages(), input.bytes(),
+                 count_ ? static_cast<double>(input.messages()) / static_cast<double>(*count_)
+                        : file_.fraction_read());
+  }
+  void clear() { line_.clear(); }
+
+ private:
+  TransferProgress line_;
+  const InputFile& file_;
+  std::optional<std::uint64_t> count_;
+  std::uint64_t next_ = 0;
+};
+
+// Returns a function that prints the first notes about the input.
+InputNote note_printer() {
+  constexpr int kMaxNotes = 20;
+  return [count = 0](const std::string& note) mutable {
+    if (count > kMaxNotes) return;
+    std::fprintf(stderr, "andyx-cli: %s\n",
+                 count++ < kMaxNotes ? note.c_str() : "further notes are not shown");
+  };
+}
+
+// Reads the whole input without sending it, and returns the number of messages. Prints them if
+// `output` is not null.
+Result<std::uint64_t> read_through(const InputFile& file, const Produce& command,
+                                   tools::Output* output) {
+  const tools::StopSignal signal;
+  ProduceInput input(file.fd(), command, signal, note_printer());
+  ImportProgress progress("checked", file, command);
+  const bool shows_progress = output == nullptr || output_is_file();
+  client::OutMessage message;
+  while (output == nullptr || !output->closed()) {
+    const Result<bool> more = input.next(message);
+    if (signal.stopped()) {
+      progress.clear();
+      std::raise(signal.signal());
+    }
+    if (!more) return std::unexpected(more.error());
+    if (!*more) break;
+    if (shows_progress) progress.update(input);
+    if (output == nullptr) continue;
+    if (message.key) output->buffer().append(*message.key) += '\t';
+    output->buffer().append(message.payload) += '\n';
+    if (Status written = output->written(); !written) return std::unexpected(written.error());
+  }
+  return input.messages();
+}
+
+// Checks a whole file before its first message is sent, so that an error leaves nothing to undo.
+Status check_and_rewind(const InputFile& file, const Produce& command) {
+  const off_t start = ::lseek(file.fd(), 0, SEEK_CUR);
+  if (const auto count = read_through(file, command, nullptr); !count)
+    return std::unexpected(count.error());
+  if (::lseek(file.fd(), start, SEEK_SET) == start) return {};
+  return fail(ErrorCode::kIo, std::string("cannot rewind the input: ") + std::strerror(errno));
+}
+
+tools::ExitStatus reject_input(const Error& error) {
+  std::fputs("andyx-cli: nothing was sent because of this error:\n", stderr);
+  tools::print_error("andyx-cli", error);
+  return tools::kWrongUsage;
+}
+
+// TEXT can legitimately be a file name, for example as a job, but more often --file was forgotten.
+Status check_text(const Produce& command) {
+  struct stat status{};
+  if (!command.text || ::stat(command.text->c_str(), &status) != 0 || !S_ISREG(status.st_mode))
+    return {};
+  if (command.input != Input::kFile) {
+    return fail(ErrorCode::kIo,
+                excerpt(*command.text) + " is a file name, but was given as the text to send",
+                "To send the content of the file, put --file before its name.");
+  }
+  std::fprintf(
+      stderr,
+      "andyx-cli: warning: the message is the text %s. To send the content of that file, use --file\n",
+      excerpt(*command.text).c_str());
+  return {};
+}
+
+Result<InputFile> open_input(const Produce& command) {
+  if (Status meant = check_text(command); !meant) return std::unexpected(meant.error());
+  return InputFile::open(command);
+}
 
 bool is_loss(const Error& error) { return error.code == ErrorCode::kAcknowledgedLost; }
 
@@ -134,8 +254,9 @@ Status check_tombstone(const Produce& command, const client::OutMessage& message
 // The server would reject the whole batch of such a message, and still store the later batches.
 Status check_compactable(const client::OutMessage& message) {
   if (!message.key) {
-    return fail(ErrorCode::kBadArgument, "the message has no key, but the topic is compacted",
-                "Give every message a key, for example with --key or --key-separator.");
+    return fail(
+        ErrorCode::kBadArgument, "the message has no key, but the topic is compacted",
+        "Give every message a key, for example with --key or --key-separator. For your own files, use --key-field or --key-column.");
   }
   if (message.deliver_at_us == 0) return {};
   return fail(
@@ -145,15 +266,9 @@ Status check_compactable(const client::OutMessage& message) {
 
 // Sends every message but those over the topic's limit; stops at the first that is refused for
 // another reason, at a signal, and soon after a batch has failed.
-Status send_messages(ProduceInput& input, client::Producer& producer, const Produce& command,
-                     bool compacted, const Outcomes& outcomes, const tools::StopSignal& signal) {
-  tools::Progress progress;
-  const auto progress_text = [&] {
-    return tools::short_count(static_cast<double>(input.messages())) + " messages read, " +
-           tools::short_count(static_cast<double>(producer.stats().messages_acked)) +
-           " acknowledged, " + tools::short_bytes(static_cast<double>(input.bytes()));
-  };
-  constexpr std::uint64_t kProgressEveryMessages = 1024;
+Status send_messages(ProduceInput& input, ImportProgress& progress, client::Producer& producer,
+                     const Produce& command, bool compacted, const Outcomes& outcomes,
+                     const tools::StopSignal& signal) {
   client::OutMessage message;
   TooLarge too_large;
   bool check_quoting = command.input == Input::kTsv;
@@ -181,7 +296,7 @@ Status send_messages(ProduceInput& input, client::Producer& producer, const Prod
           "andyx-cli: warning: the first line ends in CRLF, so its message ends in CR. Pass --crlf "
           "to remove it\n",
           stderr);
-    if (input.messages() % kProgressEveryMessages == 0) progress.update(progress_text);
+    progress.update(input);
   }
   return too_large.outcome();
 }
@@ -218,9 +333,28 @@ Outcome print_result(const Session& session, const client::ProducerStats& stats,
 
 }  // namespace
 
+Outcome run_dry(const Produce& command) {
+  const Result<InputFile> file = open_input(command);
+  if (!file) return std::unexpected(file.error());
+  tools::Output output(STDOUT_FILENO);
+  const Result<std::uint64_t> count = read_through(*file, command, &output);
+  if (Status flushed = output.flush(); !flushed) return std::unexpected(flushed.error());
+  if (!count) return reject_input(count.error());
+  if (!output.closed())
+    std::fprintf(stderr, "andyx-cli: dry run; %s would be sent\n",
+                 counted(*count, "message").c_str());
+  return tools::kDone;
+}
+
 Outcome run_command(Session& session, const Produce& command) {
-  const Result<InputFile> input = InputFile::open(command.file);
+  if (command.dry_run) return run_dry(command);
+  const Result<InputFile> input = open_input(command);
   if (!input) return std::unexpected(input.error());
+  const bool check_first = command.reads_records() && input->can_reread();
+  if (check_first) {
+    if (Status checked = check_and_rewind(*input, command); !checked)
+      return reject_input(checked.error());
+  }
 
   const auto outcomes = std::make_shared<Outcomes>();  // callbacks may outlive this call
   client::ProducerOptions options;
@@ -247,8 +381,11 @@ Outcome run_command(Session& session, const Produce& command) {
 
   const std::uint64_t started_ns = net::monotonic_ns();
   const tools::StopSignal signal;
-  ProduceInput messages(input->fd(), command, signal);
-  Status sent = send_messages(messages, *producer, command, compacted, *outcomes, signal);
+  ProduceInput messages(input->fd(), command, signal,
+                        check_first ? [](const std::string&) {} : note_printer());
+  ImportProgress progress("sent", *input, command);
+  Status sent = send_messages(messages, progress, *producer, command, compacted, *outcomes, signal);
+  progress.clear();
   // A batch that failed says more than a send that was refused because of it.
   if (outcomes->failed()) sent = std::unexpected(outcomes->error());
   // What was accepted before a bad line is sent all the same; not when waiting has timed out
@@ -263,6 +400,8 @@ Outcome run_command(Session& session, const Produce& command) {
     std::raise(signal.signal());  // ends as it would have without this
   }
   if (sent && flushed) {
+    if (command.reads_records() && messages.messages() == 0)
+      std::fputs("andyx-cli: warning: the input contains no data\n", stderr);
     const std::uint32_t copies = outcomes->fewest_copies();
     // Without --acks, this note would follow every command on a single node.
     if (command.acks_given && command.acks == client::Acks::kQuorum && copies == 1) {
@@ -281,9 +420,8 @@ Outcome run_command(Session& session, const Produce& command) {
     return std::unexpected(outcomes->error());
   }
   if (messages.unfit() && flushed && stats.messages_acked == 0 && !outcomes->failed())
-    std::fputs("andyx-cli: nothing was sent because of this error:\n", stderr);
-  else
-    std::fprintf(stderr, "andyx-cli: %s acknowledged before this error:\n", acknowledged.c_str());
+    return reject_input(sent.error());
+  std::fprintf(stderr, "andyx-cli: %s acknowledged before this error:\n", acknowledged.c_str());
   if (!sent && messages.unfit()) {  // as a file that cannot be read
     tools::print_error("andyx-cli", sent.error());
     return tools::kWrongUsage;

@@ -1,6 +1,9 @@
 #include "tools/cli/produce_input.h"
 
 #include "protocol/net/loop.h"
+#include "tools/cli/produce_csv.h"
+#include "tools/cli/produce_jsonl.h"
+#include "tools/common/stop_signal.h"
 
 namespace andyx::cli {
 namespace {
@@ -12,6 +15,8 @@ LineForm line_form(const Produce& command, const tools::StopSignal& stop) {
   LineForm form{.stop = &stop};
   switch (command.input) {
     case Input::kLines:
+    case Input::kJsonl:
+    case Input::kCsv:
       break;
     case Input::kJson:
     case Input::kTsv:
@@ -43,12 +48,18 @@ std::string_view view_or_null(const std::optional<std::string>& bytes) {
 
 }  // namespace
 
-ProduceInput::ProduceInput(int fd, const Produce& command, const tools::StopSignal& stop)
-    : command_(command), reader_(fd, kInputBlockBytes, line_form(command, stop)) {
+ProduceInput::ProduceInput(int fd, const Produce& command, const tools::StopSignal& stop,
+                           InputNote note)
+    : command_(command), stop_(stop), reader_(fd, kInputBlockBytes, line_form(command, stop)) {
   for (const auto& [name, value] : command.headers) headers_.push_back({name, value});
+  if (!command.reads_records()) return;
+  TextInput text(fd, command.encoding, command.skipped_lines, stop);
+  records_ = command.input == Input::kCsv ? csv_records(std::move(text), command, std::move(note))
+                                          : jsonl_records(std::move(text), command);
 }
 
 Result<bool> ProduceInput::next(client::OutMessage& message) {
+  if (records_) return next_record(message);
   std::string_view text;
   const Result<bool> more = next_text(text);
   unfit_ = !more && more.error().code == ErrorCode::kBadArgument;
@@ -65,13 +76,30 @@ Result<bool> ProduceInput::next(client::OutMessage& message) {
         messages_ == 1
             ? "Correct the input and send it again."
             : "Correct this line and send the input again from this line on; the earlier lines have been sent.";
-    return fail(taken.error().code, place() + ": " + taken.error().message,
-                retry + " To send lines unchanged, use --input lines.");
+    return fail(
+        taken.error().code, place() + ": " + taken.error().message,
+        retry + " To send lines unchanged, use --input lines." +
+            (command_.input == Input::kJson ? " For your own JSON objects, use --input jsonl."
+                                            : " For a table with headings, use --input csv."));
   }
   return true;
 }
 
+Result<bool> ProduceInput::next_record(client::OutMessage& message) {
+  Result<bool> more = records_(record_);
+  if (stop_.stopped()) return false;
+  unfit_ = !more && more.error().code == ErrorCode::kBadArgument;
+  if (!more || !*more) return more;
+  ++messages_;
+  bytes_ += record_.payload.size();
+  if (Status taken = take_apart(record_.payload, message); !taken)
+    return std::unexpected(taken.error());
+  if (record_.key) message.key = *record_.key;
+  return true;
+}
+
 std::string ProduceInput::place() const {
+  if (records_) return "line " + std::to_string(record_.line);
   const bool lines = !command_.count && command_.input != Input::kNullSeparated;
   return lines ? "line " + std::to_string(reader_.lines()) : "message " + std::to_string(messages_);
 }
@@ -99,7 +127,7 @@ void ProduceInput::fill_template() {
 }
 
 Status ProduceInput::take_apart(std::string_view text, client::OutMessage& message) {
-  message = {};
+  message = {.partition = command_.partition};
   message.deliver_at_us = command_.deliver_at.value_or(0);
   if (command_.input != Input::kJson && command_.input != Input::kTsv) {
     split_key(text, message);

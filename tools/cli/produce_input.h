@@ -1,5 +1,5 @@
 // What `produce` sends: one message after the other out of lines, of a dump that `read` printed, of
-// a whole file, or of a template. One thread.
+// a whole file, of a CSV or JSON Lines file, or of a template. One thread.
 #pragma once
 
 #include <cstdint>
@@ -11,13 +11,16 @@
 #include "clients/text/parsed_message.h"
 #include "tools/cli/line_reader.h"
 #include "tools/cli/message_arguments.h"
+#include "tools/cli/produce_text.h"
 
 namespace andyx::cli {
 
 class ProduceInput {
  public:
   // Reads from `fd`, unless `command` has a count; both outlive this. `stop` ends the input.
-  ProduceInput(int fd, const Produce& command, const tools::StopSignal& stop);
+  ProduceInput(
+      int fd, const Produce& command, const tools::StopSignal& stop,
+      InputNote note = [](const std::string&) {});
 
   // The next message, valid until the next call; false at the end. An error names the line.
   Result<bool> next(client::OutMessage& message);
@@ -28,6 +31,7 @@ class ProduceInput {
   bool unfit() const { return unfit_; }                 // an error was about what it says
 
  private:
+  Result<bool> next_record(client::OutMessage& message);
   Result<bool> next_text(std::string_view& text);
   void fill_template();
   Status take_apart(std::string_view text, client::OutMessage& message);
@@ -35,7 +39,10 @@ class ProduceInput {
   void use_headers(client::OutMessage& message) const;
 
   const Produce& command_;
+  const tools::StopSignal& stop_;
   LineReader reader_;
+  RecordReader records_;  // replaces reader_ for CSV and JSON Lines
+  FileRecord record_;
   std::vector<client::Header> headers_;
   ParsedMessage parsed_;
   std::string filled_;

@@ -1,0 +1,187 @@
+#include "tools/cli/produce_jsonl.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "clients/text/json_members.h"
+#include "clients/text/json_text.h"
+#include "protocol/base/limits.h"
+
+namespace andyx::cli {
+namespace {
+
+bool is_space_in_json(int c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }
+
+// Tracks whether a position in JSON text is inside a string.
+class StringTracker {
+ public:
+  // Returns true if `c` is part of a string, including its quotes.
+  bool add(int c) {
+    const bool was_open = open_;
+    if (c == '"' && !escaped_) open_ = !open_;
+    escaped_ = open_ && c == '\\' && !escaped_;
+    return was_open || open_;
+  }
+
+ private:
+  bool open_ = false, escaped_ = false;
+};
+
+void remove_json_space(std::string& json) {
+  StringTracker strings;
+  std::size_t size = 0;
+  for (const char c : json) {
+    if (strings.add(c) || !is_space_in_json(c)) json[size++] = c;
+  }
+  json.resize(size);
+}
+
+// Looks up a dotted path. A name that itself contains dots takes precedence.
+std::optional<std::string_view> find_key_field(std::string_view object, std::string_view path) {
+  if (const auto value = tools::find_json_member(object, path)) return value;
+  for (std::size_t dot = path.find('.'); dot != std::string_view::npos;
+       dot = path.find('.', dot + 1)) {
+    const auto inner = tools::find_json_member(object, path.substr(0, dot));
+    if (const auto value = inner ? find_key_field(*inner, path.substr(dot + 1)) : std::nullopt)
+      return value;
+  }
+  return std::nullopt;
+}
+
+Status check_json_syntax(const FileRecord& record) {
+  const std::string& json = record.payload;
+  if (nlohmann::json::accept(json)) return {};
+  if (!tools::is_utf8(json)) return encoding_error(record.line);
+  std::string why = "a number is out of range";
+  try {
+    std::ignore = nlohmann::json::parse(json);
+  } catch (const nlohmann::json::parse_error& error) {
+    const std::size_t at = std::min(error.byte, json.size());
+    std::size_t from = at - std::min<std::size_t>(at, 20);
+    while (from > 0 && (json[from] & 0xC0) == 0x80) --from;
+    const auto lines = std::ranges::count(std::string_view(json).substr(0, at - 1), '\n');
+    why = "there is a syntax error" +
+          (lines > 0 ? " on line " + std::to_string(record.line + static_cast<std::uint64_t>(lines))
+                     : "") +
+          " at the end of " + excerpt(json.substr(from, at - from));
+  } catch (const nlohmann::json::exception&) {  // NOLINT(bugprone-empty-catch): `why` describes it.
+  }
+  return line_error(record.line, "the object is incomplete or not valid JSON: " + why,
+                    "Correct it, or leave it out with --skip-lines. JSON requires double quotes, "
+                    "and does not allow comments, NaN or a comma after the last item.");
+}
+
+class JsonlRecords {
+ public:
+  JsonlRecords(TextInput input, const Produce& command)
+      : input_(std::move(input)), key_field_(command.key_field) {}
+
+  Result<bool> operator()(FileRecord& record) {
+    Result<bool> more = find_object();
+    if (!more || !*more) return more;
+    record.line = input_.line();
+    Status read = read_object(record);
+    if (read) read = check_json_syntax(record);
+    if (read && input_.line() != record.line) remove_json_space(record.payload);
+    if (read && key_field_) read = set_key(record);
+    if (!read) return std::unexpected(read.error());
+    return true;
+  }
+
+ private:
+  enum class State : std::uint8_t { kStart, kObjects, kInArray, kAfterArray };
+
+  int peek_token() {
+    while (true) {
+      input_.skip_to_content();
+      if (!is_space_in_json(input_.peek())) return input_.peek();
+      input_.get();
+    }
+  }
+
+  bool take_token(char token) { return peek_token() == token && input_.get() == token; }
+
+  // Advances to the opening brace of the next object, and returns false at the end.
+  Result<bool> find_object() {
+    if (state_ == State::kStart) {
+      state_ = take_token('[') ? State::kInArray : State::kObjects;
+    } else if (state_ == State::kInArray) {
+      take_token(',');
+    }
+    if (state_ == State::kInArray && take_token(']')) state_ = State::kAfterArray;
+    const int c = peek_token();
+    if (c == '{' && state_ != State::kAfterArray) return true;
+    if (c == TextInput::kEnd) {
+      if (!input_.status()) return std::unexpected(input_.status().error());
+      if (state_ != State::kInArray) return false;
+      return line_error(input_.line(), "the input ends before its JSON array is closed",
+                        "Check that the file is complete.");
+    }
+    std::string text;
+    while (text.size() < 64 && input_.peek() >= ' ') text += static_cast<char>(input_.get());
+    const std::string found = excerpt(text.empty() ? input_.look_ahead(1) : text);
+    return line_error(
+        input_.line(),
+        (state_ == State::kAfterArray ? "expected nothing after the JSON array, but found "
+                                      : "expected a JSON object, but found ") +
+            found,
+        "Remove this text, or leave out the line with --skip-lines. For a table, use "
+        "--input csv. To send any lines unchanged, use --input lines.");
+  }
+
+  // Reads up to the matching brace. It stops earlier where the object cannot be valid, so that a
+  // truncated line does not swallow the rest of the file.
+  Status read_object(FileRecord& record) {
+    std::string& json = record.payload;
+    json.clear();
+    StringTracker strings;
+    std::size_t depth = 0;
+    int previous = '[';  // the last character that is not white space
+    do {
+      const int c = input_.get();
+      if (c == TextInput::kEnd) return input_.status();
+      if (json.size() == limits::kMaxMessageBytes) {
+        return line_error(record.line,
+                          "the object is longer than " + std::to_string(json.size()) + " bytes",
+                          "If it contains a list of records, extract them: jq -c '.NAME[]' FILE");
+      }
+      json += static_cast<char>(c);
+      if (strings.add(c)) {
+        if (c < ' ') break;
+      } else if (c == '{' || c == '[') {
+        if (previous != ':' && previous != ',' && previous != '[') break;
+        ++depth;
+      } else if (c == '}' || c == ']') {
+        --depth;
+      }
+      if (!is_space_in_json(c)) previous = c;
+    } while (depth > 0);
+    return {};
+  }
+
+  Status set_key(FileRecord& record) const {
+    const auto value = find_key_field(record.payload, *key_field_);
+    if (!value || *value == "null" || value->starts_with('{') || value->starts_with('[')) {
+      return line_error(
+          record.line,
+          "the key field " + excerpt(*key_field_) + " is " +
+              (value ? excerpt(*value) + ", not a string, number or boolean" : "missing"),
+          "Check --key-field, which can be a path such as customer.id, or leave out "
+          "the line with --skip-lines.");
+    }
+    record.key = value->starts_with('"') ? tools::decode_json_string(*value) : std::string(*value);
+    return {};
+  }
+
+  TextInput input_;
+  const std::optional<std::string>& key_field_;
+  State state_ = State::kStart;
+};
+
+}  // namespace
+
+RecordReader jsonl_records(TextInput input, const Produce& command) {
+  return JsonlRecords(std::move(input), command);
+}
+
+}  // namespace andyx::cli

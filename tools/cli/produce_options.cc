@@ -1,5 +1,9 @@
 #include "tools/cli/produce_options.h"
 
+#include <charconv>
+#include <limits>
+
+#include "protocol/base/limits.h"
 #include "tools/cli/produce_input.h"
 #include "tools/common/options.h"
 
@@ -15,7 +19,9 @@ const tools::Choices<Input>& input_choices() {
                                                {"null-separated", Input::kNullSeparated},
                                                {"file", Input::kFile},
                                                {"tsv", Input::kTsv},
-                                               {"json", Input::kJson}}};
+                                               {"json", Input::kJson},
+                                               {"jsonl", Input::kJsonl},
+                                               {"csv", Input::kCsv}}};
   return kChoices;
 }
 
@@ -27,16 +33,130 @@ std::pair<std::string, std::string> parse_header(const std::string& text) {
   return {text.substr(0, equals), text.substr(equals + 1)};
 }
 
+// Parses "7", "1-3", or "20-", which extends to the end of the input.
+LineRanges::value_type parse_line_range(const std::string& text) {
+  const char* const end = text.data() + text.size();
+  std::uint64_t first = 0, last = 0;
+  const char* at = std::from_chars(text.data(), end, first).ptr;
+  if (at == end) {
+    last = first;
+  } else if (*at == '-' && ++at == end) {
+    last = std::numeric_limits<std::uint64_t>::max();
+  } else {
+    at = std::from_chars(at, end, last).ptr;
+  }
+  if (at == end && first > 0 && first <= last) return {first, last};
+  throw CLI::ValidationError("--skip-lines",
+                             "'" + text + "' must be a line number or a range such as 1-3");
+}
+
+// Adds an option whose value is a list with commas, and which can be repeated.
+template <typename Add>
+CLI::Option* add_comma_list(CLI::App& app, const std::string& name, const std::string& help,
+                            Add add) {
+  const auto add_all = [add](const CLI::results_t& words) {
+    for (const std::string& word : words) {
+      for (std::size_t at = 0, end = 0; at <= word.size(); at = end + 1) {
+        end = std::min(word.find(',', at), word.size());
+        add(CLI::detail::trim_copy(word.substr(at, end - at)));
+      }
+    }
+    return true;
+  };
+  return app.add_option(name, add_all, help)
+      ->type_name("LIST")
+      ->expected(1)
+      ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
+}
+
+// Adds the options of --input jsonl and --input csv.
+void add_record_options(CLI::App& app, Produce& produce) {
+  CsvOptions& csv = produce.csv;
+  app.add_option(
+         "--key-field", produce.key_field,
+         "Use this field of each JSON object as the key, such as id or customer.id. Implies --input jsonl")
+      ->type_name("PATH")
+      ->excludes("--key");
+  app.add_option("--key-column", csv.key_column,
+                 "Use this column of each row as the key. Implies --input csv")
+      ->type_name("NAME")
+      ->excludes("--key");
+  const auto set_separator = [&csv](const CLI::results_t& words) {
+    const std::string text =
+        words.back() == "tab" ? "\t" : unescape_separator(words.back()).value_or("");
+    if (text.size() != 1 || text.find_first_of("\"\r\n") == 0)
+      throw CLI::ValidationError("--separator",
+                                 "must be one ASCII character other than a quote, or \\t");
+    csv.separator = text.front();
+    return true;
+  };
+  app.add_option("--separator", set_separator,
+                 "CSV separator (default: detect a comma, semicolon, tab or |)")
+      ->type_name("C")
+      ->expected(1);
+  add_comma_list(app, "--columns",
+                 "Column names for a CSV file that has no headings, such as id,name",
+                 [&csv](const std::string& name) {
+                   if (name.empty() || std::ranges::count(csv.columns, name) > 0)
+                     throw CLI::ValidationError("--columns", "each column needs a different name");
+                   csv.columns.push_back(name);
+                 });
+  add_comma_list(app, "--number-columns",
+                 "Send these CSV columns as JSON numbers. By default, every value is a string",
+                 [&csv](const std::string& name) { csv.number_columns.push_back(name); });
+  app.add_flag(
+      "--trust-rows", csv.trust_rows,
+      "Accept CSV rows that look like titles, units or totals, or that have too few cells");
+  add_comma_list(app, "--skip-lines",
+                 "Leave out these lines of CSV or JSON Lines input, such as 1-3,57",
+                 [&produce](const std::string& range) {
+                   produce.skipped_lines.push_back(parse_line_range(range));
+                 });
+  app.add_option(
+         "--encoding", produce.encoding,
+         "Encoding of CSV or JSON Lines input, such as windows-1252 (default: UTF-8, or UTF-16 if detected)")
+      ->type_name("NAME");
+}
+
+// Chooses the format that the other options imply, and rejects options that it would ignore.
+void settle_input(const CLI::App& app, Produce& produce) {
+  if (produce.text == "-") produce.text.reset();
+  if (app.count("--input") == 0) {
+    if (produce.text) produce.input = Input::kFile;
+    if (produce.key_field) produce.input = Input::kJsonl;
+    if (produce.csv.key_column) produce.input = Input::kCsv;
+  }
+  const auto reject = [&app](std::initializer_list<const char*> names, const char* why) {
+    for (const char* name : names) {
+      if (app.count(name) > 0) throw CLI::ValidationError(name, why);
+    }
+  };
+  if (produce.text) reject({"--file", "--count"}, "cannot be used with TEXT");
+  if (produce.text && produce.key)
+    reject({"--tombstone"}, "has no payload, so it cannot be used with TEXT");
+  if (produce.input != Input::kJsonl)
+    reject({"--key-field"}, "requires --input jsonl; for CSV, use --key-column");
+  if (produce.input != Input::kCsv)
+    reject({"--key-column", "--separator", "--columns", "--number-columns", "--trust-rows"},
+           "requires --input csv");
+  if (produce.reads_records())
+    reject({"--key-separator", "--tombstone", "--count"},
+           "cannot be used with --input csv or jsonl");
+  else
+    reject({"--skip-lines", "--encoding"}, "requires --input csv or --input jsonl");
+}
+
 // What is sent: a file, standard input, or test messages.
 void add_input(CLI::App& app, Produce& produce) {
   CLI::Option* file =
       app.add_option("-f,--file", produce.file, "File to read; - means standard input")
           ->capture_default_str()
           ->type_name("FILE");
-  add_choice(app, "--input", produce.input, input_choices(),
-             "Input format. lines: one message per line. null-separated: messages end with a zero "
-             "byte. file: the whole input is one message. tsv and json: the output of read --print "
-             "(default lines)");
+  add_choice(
+      app, "--input", produce.input, input_choices(),
+      "Input format. lines: one message per line. null-separated: messages end with a zero "
+      "byte. file: the whole input is one message. jsonl: your own JSON objects, each sent unchanged. csv: a table; each row is sent as a JSON object. tsv and json: the output of read --print "
+      "(default lines)");
   app.add_flag(
       "--crlf", produce.crlf,
       "Treat CRLF as a line ending. By default, --input lines keeps the CR in the message");
@@ -61,9 +181,12 @@ void add_input(CLI::App& app, Produce& produce) {
 }  // namespace
 
 void add_produce(CLI::App& parent, Produce& produce, Chosen& chosen) {
-  CLI::App& app = add_command(parent, "produce", "Send messages from standard input or a file",
-                              chosen, produce);
+  CLI::App& app =
+      add_command(parent, "produce",
+                  "Send one message, or the messages in a file or standard input", chosen, produce);
   add_topic_name(app, produce.topic);
+  app.add_option("TEXT", produce.text, "Send this text as one message instead of reading input")
+      ->type_name("");
   add_input(app, produce);
   CLI::Option* key =
       app.add_option(
@@ -86,6 +209,12 @@ void add_produce(CLI::App& parent, Produce& produce, Chosen& chosen) {
                "Send a tombstone, which deletes a key from a compacted topic. The key is that of "
                "--key; otherwise, each line of the input is a key")
       ->excludes("--key-separator");
+  add_record_options(app, produce);
+  add_number<std::uint32_t>(app, "-p,--partition", produce.partition, "P",
+                            "Send all messages to this partition (default: by key, or in turn)", 0,
+                            limits::kMaxPartitionsPerTopic - 1);
+  app.add_flag("--dry-run", produce.dry_run,
+               "Print the key and payload of each message, and send nothing");
   const auto add_headers = [&produce](const CLI::results_t& words) {
     for (const std::string& word : words) produce.headers.push_back(parse_header(word));
     return true;
@@ -100,9 +229,10 @@ void add_produce(CLI::App& parent, Produce& produce, Chosen& chosen) {
              "is on the disks of all in-sync replicas (default quorum)");
   add_choice(app, "--compression", produce.compression, tools::compression_choices(),
              "Compression for transfer and storage (default none)");
-  add_parsed(app, "--deliver-at", produce.deliver_at, &tools::parse_time, "TIME",
-             "Delay delivery to subscriptions until TIME, such as 2024-03-01T12:30:00Z or +10s. "
-             "The read command shows the messages immediately");
+  add_parsed(
+      app, "--deliver-at", produce.deliver_at, &tools::parse_future_time, "TIME",
+      "Delay delivery to subscriptions until TIME, such as 2024-03-01T12:30:00Z or 10s (from now). "
+      "The read command shows the messages immediately");
   app.add_option("--message-id-header", produce.message_id_header,
                  "Use this header's value as the message id. A repeated id is not stored again "
                  "within the topic's dedup-window-ms")
@@ -116,10 +246,14 @@ void add_produce(CLI::App& parent, Produce& produce, Chosen& chosen) {
       ->needs(name);
   app.footer(
       "Examples:\n"
+      "  andyx-cli produce orders 'one book' --key alice\n"
+      "  andyx-cli produce orders --file orders.csv --input csv --key-column id\n"
+      "  andyx-cli produce orders --file orders.jsonl --input jsonl --key-field customer.id\n"
       "  printf 'alice|one book\\n' | andyx-cli produce orders --key-separator '|'\n"
       "  andyx-cli produce users --key alice --tombstone\n"
       "  andyx-cli produce orders --count 10 --template '{\"id\":%i}'");
   app.callback([&app, &chosen, &produce] {
+    settle_input(app, produce);
     produce.acks_given = app.count("--acks") > 0;
     const bool dump = produce.input == Input::kTsv || produce.input == Input::kJson;
     if (dump && (produce.key || produce.key_separator))

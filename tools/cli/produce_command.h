@@ -1,0 +1,13 @@
+// The part of `andyx-cli produce` that needs no server. One thread.
+#pragma once
+
+#include "protocol/base/error.h"
+#include "tools/cli/produce_arguments.h"
+#include "tools/common/exit_status.h"
+
+namespace andyx::cli {
+
+// Prints the messages that `command` would send. Every error is about the local input.
+Result<tools::ExitStatus> run_dry(const Produce& command);
+
+}  // namespace andyx::cli
