@@ -23,13 +23,17 @@ std::string time_if_known(TimeUs time_us) {
   return time_us == 0 ? "-" : tools::format_time_s(time_us);
 }
 
+Json time_or_null(TimeUs time_us) {
+  return time_us == 0 ? Json() : Json(tools::format_time(time_us));
+}
+
 Json summary(const client::SubscriptionInfo& subscription) {
   return Json{{"topic", topic_url(subscription.topic)},
               {"subscription", subscription.name},
               {"subscription_id", subscription.subscription_id},
               {"type", type_of(subscription)},
               {"mode", tools::mode_choices().word_of(subscription.mode)},
-              {"created", tools::format_time(subscription.created_us)},
+              {"created", time_or_null(subscription.created_us)},
               {"key_ordered", subscription.key_ordered},
               {"ack_timeout_ms", subscription.delivery.ack_timeout_ms.value_or(0)},
               {"max_deliveries", subscription.delivery.max_deliveries.value_or(0)},
@@ -77,7 +81,7 @@ Json consumers_json(const client::SubscriptionInfo& subscription) {
     json.push_back(Json{{"consumer", consumer.name},
                         {"address", consumer.address},
                         {"priority", consumer.priority},
-                        {"attached", tools::format_time(consumer.attached_us)},
+                        {"attached", time_or_null(consumer.attached_us)},
                         {"active", consumer.active}});
   }
   return json;

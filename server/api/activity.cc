@@ -1,0 +1,190 @@
+#include "server/api/activity.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "frame_generated.h"
+#include "protocol/base/kafka_group_name.h"
+#include "server/broker/activity/activity_history.h"
+#include "server/broker/activity/activity_survey.h"
+#include "server/broker/core_loop.h"
+#include "server/broker/over_mains.h"
+#include "server/broker/session.h"
+#include "server/broker/subscription/subscription_start.h"
+#include "server/core/metadata/table_bytes.h"
+
+namespace andyx::server {
+namespace {
+
+// A history ends where all nodes have sampled, unless one of them is further behind than this.
+constexpr std::int64_t kMaxSampleDelayMs = 15'000;
+
+struct ActivityReports {
+  std::vector<ActivityReport> reports;
+  std::vector<NodeId> silent;
+};
+
+std::optional<ActivityReport> activity_report_in(const Result<NodeFrame>& response) {
+  const auto* reply = response ? response->frame->body_as_ActivityReply() : nullptr;
+  if (reply == nullptr || reply->report() == nullptr) return std::nullopt;
+  return table::from_bytes<ActivityReport>({reply->report()->data(), reply->report()->size()});
+}
+
+void survey_cluster(CoreLoop& here, const ActivityQuery& query,
+                    std::move_only_function<void(ActivityReports)> done) {
+  const auto found = std::make_shared<ActivityReports>();
+  const auto keep =
+      std::make_shared<OnLastRelease>(here, [found, done = std::move(done)]() mutable {
+        std::ranges::sort(found->silent);
+        done(std::move(*found));
+      });
+  survey_node(here, query, [found, keep](ActivityReport report) {
+    found->reports.push_back(std::move(report));
+  });
+  const auto request = [bytes = table::to_bytes(query)](flatbuffers::FlatBufferBuilder& builder) {
+    const auto vector =
+        builder.CreateVector(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
+    return node_body(protocol::Body::ActivityRequest,
+                     protocol::CreateActivityRequest(builder, vector));
+  };
+  for (const NodeRecord& node : here.image().nodes) {
+    if ((node.roles & kBrokerRole) == 0 || node.id == here.node().config.node_id) continue;
+    if (!node.alive || here.links() == nullptr) {
+      found->silent.push_back(node.id);
+      continue;
+    }
+    here.links()->call_able(node.id, kReportsActivity, request, limits::kNodeGatherMs,
+                            [found, keep, id = node.id](const Result<NodeFrame>& response) {
+                              if (auto report = activity_report_in(response))
+                                found->reports.push_back(std::move(*report));
+                              else
+                                found->silent.push_back(id);
+                            });
+  }
+}
+
+ClusterHistory add_histories(const ActivityQuery& query, std::int64_t now_ms,
+                             ActivityReports found) {
+  const std::int64_t step_ms = query.step_ms;
+  ClusterHistory sum{.start_ms = query.end_ms - step_ms * query.points,
+                     .step_ms = query.step_ms,
+                     .points = std::vector<HistoryPoint>(query.points),
+                     .silent = std::move(found.silent)};
+  std::int64_t complete_ms = query.end_ms;
+  for (const ActivityReport& report : found.reports) {
+    sum.merged_ms = std::max(sum.merged_ms, report.merged_ms);
+    if (report.recorded_until_ms > now_ms - kMaxSampleDelayMs)
+      complete_ms = std::min(complete_ms, report.recorded_until_ms);
+    for (std::size_t i = 0; i < std::min(sum.points.size(), report.points.size()); ++i) {
+      sum.points[i].recorded |= report.points[i].recorded;
+      sum.points[i].activity.add(report.points[i].activity);
+    }
+  }
+  sum.points.resize(
+      static_cast<std::size_t>(std::max<std::int64_t>(complete_ms - sum.start_ms, 0) / step_ms));
+  return sum;
+}
+
+void read_history(CoreLoop& here, ActivityQuery query, HistoryRange range,
+                  Done<ClusterHistory> done) {
+  const std::uint32_t interval_ms = here.node().config.history_interval_ms;
+  const auto steps_in = [](std::uint32_t length_ms, std::uint32_t step_ms) {
+    return std::clamp((length_ms + step_ms - 1) / step_ms, 1U, kHistoryPoints);
+  };
+  query.step_ms = steps_in(range.step_ms, interval_ms) * interval_ms;
+  query.points = steps_in(std::min(range.range_ms, kHistoryPoints * interval_ms), query.step_ms);
+  const std::int64_t now_ms = net::wall_time_us() / 1'000;
+  query.end_ms = now_ms / query.step_ms * query.step_ms;
+  survey_cluster(here, query,
+                 [query, now_ms, done = std::move(done)](ActivityReports found) mutable {
+                   done(add_histories(query, now_ms, std::move(found)));
+                 });
+}
+
+}  // namespace
+
+void cluster_history(Admitted<Action::kOverview> admitted, HistoryRange range,
+                     Done<ClusterHistory> done) {
+  const Session& session = admitted.session();
+  // The traffic of deleted topics is included only for those who may monitor every tenant.
+  ActivityQuery query{.all_topics = session.access().shows_all_quotas(session)};
+  for (const Topic& topic : admitted.image().topics) {
+    if (session.access().shows(session, topic))
+      query.topics.push_back(topic.id);
+    else if (!topic.internal())
+      query.all_topics = false;
+  }
+  if (query.all_topics) query.topics.clear();
+  std::ranges::sort(query.topics);
+  read_history(admitted.loop(), std::move(query), range, std::move(done));
+}
+
+void topic_history(Admitted<Action::kTopicDescribe> admitted, HistoryRange range,
+                   Done<ClusterHistory> done) {
+  const auto topic = admitted.image().topic_named(admitted.resource().path);
+  if (!topic) return done(std::unexpected(topic.error()));
+  read_history(admitted.loop(), {.topics = {(*topic)->id}}, range, std::move(done));
+}
+
+void subscription_history(Admitted<Action::kSubscriptionDescribe> admitted, HistoryRange range,
+                          Done<ClusterHistory> done) {
+  CoreLoop& here = admitted.loop();
+  const auto topic = admitted.image().topic_named(admitted.resource().path);
+  if (!topic) return done(std::unexpected(topic.error()));
+  const std::string name(admitted.resource().name);
+  if (!is_kafka_group(name)) {
+    const auto record = find_subscription(**topic, name);
+    if (!record) return done(std::unexpected(record.error()));
+    return read_history(here, {.topics = {(*topic)->id}, .reader = (*record)->id}, range,
+                        std::move(done));
+  }
+  find_groups(here, (*topic)->id,
+              [&here, topic = *topic, name, range,
+               done = std::move(done)](const Result<KnownGroups>& groups) mutable {
+                // The history is available even while the group's coordinator is not.
+                if (groups &&
+                    std::ranges::count((*groups)->of(topic->id), name, &GroupOnTopic::name) == 0) {
+                  return done(fail(ErrorCode::kUnknownSubscription,
+                                   "no Kafka group named " + name + " reads " + topic->name.url()));
+                }
+                read_history(here, {.topics = {topic->id}, .reader = reader_of_group(name)}, range,
+                             std::move(done));
+              });
+}
+
+ActivityState TopicSurvey::of(TopicId topic, ReaderId reader) const {
+  const auto found = states.find({topic, reader});
+  return found == states.end() ? ActivityState{} : found->second;
+}
+
+void survey_topics(Admitted<Action::kOverview> admitted, std::vector<TopicId> topics,
+                   bool with_readers, Done<SharedSurvey> done) {
+  const Session& session = admitted.session();
+  std::erase_if(topics, [&session](TopicId id) {
+    const auto topic = session.image().find_topic(id);
+    return !topic || !session.access().shows(session, *topic);
+  });
+  std::ranges::sort(topics);
+  topics.erase(std::ranges::unique(topics).begin(), topics.end());
+  survey_cluster(admitted.loop(), {.topics = std::move(topics), .with_readers = with_readers},
+                 [done = std::move(done)](ActivityReports found) mutable {
+                   auto survey = std::make_shared<TopicSurvey>();
+                   survey->silent = std::move(found.silent);
+                   for (const ActivityReport& report : found.reports) {
+                     for (const ActivityState& state : report.states)
+                       survey->states[{state.topic, state.reader}].add(state);
+                   }
+                   done(SharedSurvey(std::move(survey)));
+                 });
+}
+
+void report_activity_here(FromNode admitted, ByteSpan query, Done<std::string> done) {
+  const auto decoded = table::from_bytes<ActivityQuery>(query);
+  if (!decoded) return done(fail(ErrorCode::kBadArgument, "the activity query is malformed"));
+  survey_node(admitted.loop(), *decoded,
+              [done = std::move(done)](const ActivityReport& report) mutable {
+                done(table::to_bytes(report));
+              });
+}
+
+}  // namespace andyx::server

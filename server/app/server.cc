@@ -16,6 +16,7 @@
 #include "server/base/jwt_keys.h"
 #include "server/base/log.h"
 #include "server/base/memory_limit.h"
+#include "server/broker/activity/activity_recorder.h"
 #include "server/broker/compaction/cleaner.h"
 #include "server/broker/partition/abort_index.h"
 #include "server/broker/partition/due_rows.h"
@@ -515,6 +516,7 @@ Status Server::start_loops() {
     if (!loop) return std::unexpected(loop.error());
     node_.loops.push_back(std::make_unique<CoreLoop>(node_, index, std::move(*loop)));
   }
+  node_.activity = std::make_shared<ActivityRecorder>(node_.config);
   const std::vector<NativeDoor*> doors = NativeDoor::open(node_);
   const std::vector<kafka::KafkaDoor*> kafka_doors = kafka::KafkaDoor::open(node_);
   for (auto& loop : node_.loops) {

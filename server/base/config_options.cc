@@ -195,6 +195,10 @@ void add_node_options(CLI::App& app, Config& config, RawOptions& raw) {
       "quarter or more, and costs each thread up to this much CPU time per message. The "
       "value 0 disables it.",
       &kInMicroseconds);
+  group.number("--history-interval-ms", config.history_interval_ms, 100, 10'000,
+               "Time between the samples of the traffic history that the console's charts show. "
+               "The history covers 360 intervals. Use the same value on all nodes.",
+               &kInMilliseconds);
   group.number("--memory-limit", config.memory_limit_bytes, 0,
                std::numeric_limits<std::uint64_t>::max(),
                "Memory that this node may use for its caches, buffers and clients, at least 128MB. "

@@ -5,6 +5,7 @@
 
 #include "server/base/log.h"
 #include "server/base/log_upkeep.h"
+#include "server/broker/activity/activity_recorder.h"
 #include "server/broker/mains.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/log_ids.h"
@@ -67,6 +68,7 @@ void CoreLoop::run() {
     pulls_.short_tick();
     healing_.short_tick();
     groups_.short_tick();
+    if (index_ == 0 && node_.activity) node_.activity->tick(*this);
     for (auto id : std::exchange(growing_, {})) {
       if (auto* coordinator = find_coordinator(id)) coordinator->grow_again();
     }

@@ -12,6 +12,7 @@
 #include "server/broker/over_mains.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
+#include "server/http/problems.h"
 
 namespace andyx::server::http {
 namespace {
@@ -79,6 +80,12 @@ void show_cluster(AdminCall& call) { call.run(cluster_status, then_show(cli::clu
 void show_nodes(AdminCall& call) { call.run(cluster_status, then_show(cli::cluster_nodes_json)); }
 void show_this_node(AdminCall& call) { call.run(node_status, then_show(cli::node_json)); }
 
+void list_problems(AdminCall& call) {
+  call.run(cluster_status, [](AdminCall& same, const Result<client::ClusterStatus>& cluster) {
+    if (!same.failed(cluster)) respond_with_problems(same, *cluster);
+  });
+}
+
 void change_node(AdminCall& call) {
   const auto node = number_in(call.request, "node");
   if (!node || *node == 0) return call.respond(no_number("the node id"));
@@ -139,6 +146,8 @@ void add_operations(std::vector<Route>& routes) {
       routes.end(),
       {{"GET", "/api/v3/clusters", by_api<show_cluster>, "Get the status of the cluster", "", "",
         "cluster"},
+       {"GET", "/api/v3/activities/problems", by_api<list_problems>,
+        "List what needs attention, with each cause reported once", "", "", "problems"},
        {"GET", "/api/v3/clusters/nodes", by_api<show_nodes>, "List the nodes of the cluster", "",
         "", "nodes"},
        {"GET", "/api/v3/clusters/nodes/current", by_api<show_this_node>,

@@ -13,6 +13,7 @@
 #include "server/broker/dead_letter_access.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
+#include "server/http/list_details.h"
 #include "server/http/page.h"
 
 namespace andyx::server::http {
@@ -35,7 +36,7 @@ void show_who_asks(const Asker& asker, Request, Respond respond) {
 }
 
 // Of what whoever asks gets to see, as this node knows it.
-Response count(const Session& session, const Request& request, const GroupsByTopic& groups) {
+Result<Response> count(Session& session, const Request& request, const GroupsByTopic& groups) {
   const Access& access = session.access();
   const std::string_view what = request.place("what");
   std::size_t levels = 0, topics = 0, producers = 0, subscriptions = 0;
@@ -94,33 +95,49 @@ class Search {
   std::string text_;
 };
 
-Response list_topics_of_all(const Session& session, const Request& request,
-                            const GroupsByTopic& groups) {
+Result<SharedListing> list_topics_of_all(Session& session, const Request& request,
+                                         const GroupsByTopic& groups) {
   Input query = Input::query(request);
   const Page page = Page::of(query);
   Search search(query.text("match").value_or(""));
-  if (auto good = query.finish(); !good) return problem(good.error());
+  auto listing = std::make_shared<Listing>();
+  listing->details = query.flag("details").value_or(false);
+  listing->order = TopicOrder::of(query);
+  listing->limit = page.limit;
+  if (auto good = query.finish(); !good) return std::unexpected(good.error());
+  const bool has_pages = listing->order.is_by_name();
+  if (!has_pages && (!listing->details || !page.after.empty())) {
+    return fail(ErrorCode::kBadArgument,
+                "this sort order requires details=true, and cannot be combined with 'after'",
+                "Add details=true, and use 'limit' or 'match' instead of 'after'.");
+  }
   const auto after = TopicName::parse(page.after);
-  if (!page.after.empty() && !after) return problem(after.error());
+  if (!page.after.empty() && !after) return std::unexpected(after.error());
+  const auto is_listed = [&](const Topic& topic) {
+    return session.access().shows(session, topic) && search.finds(topic.name);
+  };
   const auto& topics = session.image().topics;
-  cli::Json list = cli::Json::array();
-  std::string last, next;
+  if (listing->details) {
+    for (const Topic& topic : topics) listing->total += is_listed(topic) ? 1 : 0;
+  }
+  std::string last;
   for (auto at = after ? first_behind(topics, *after) : topics.begin(); at != topics.end(); ++at) {
     const Topic& topic = *at;
-    if (!session.access().shows(session, topic) || !search.finds(topic.name)) continue;
-    if (list.size() == page.limit) {
-      next = std::move(last);
+    if (!is_listed(topic)) continue;
+    if (has_pages && listing->rows.size() == page.limit) {
+      listing->next = std::move(last);
       break;
     }
     last = topic.name.path();
-    list.push_back(
-        {{"topic", topic.name.url()},
-         {"partition_count", topic.partitions().size()},
-         {"subscription_count", topic.subscriptions.size() + groups.of(topic.id).size()}});
+    ListedRow& row = listing->rows.emplace_back();
+    row.json = {{"topic", topic.name.url()},
+                {"partition_count", topic.partitions().size()},
+                {"subscription_count", topic.subscriptions.size() + groups.of(topic.id).size()}};
     if (const auto source = dead_letter_source(session.image(), last))
-      list.back()["source_topic"] = "andyx://" + *source;
+      row.json["source_topic"] = "andyx://" + *source;
+    if (listing->details) add_topic_details(row, session, topic);
   }
-  return json(with_next(cli::json_line({{"topics", std::move(list)}}), next));
+  return listing;
 }
 
 void lagging_json(Admitted<Action::kOverview> admitted, std::uint64_t limit,
@@ -155,22 +172,23 @@ void list_lagging(AdminCall& call) {
 using NameList = std::vector<std::string_view>;
 
 // Lists the names that `names_of` returns for each topic that the session may see, in order.
+// `groups` is null unless the rows are subscriptions with details.
 template <typename NamesOf>
-Response list_all(const Session& session, const Request& request, const char* kind,
-                  NamesOf names_of) {
-  Input query = Input::query(request);
+Result<SharedListing> list_all(const Session& session, Input query, const char* kind,
+                               const GroupsByTopic* groups, NamesOf names_of) {
   const Page page = Page::of(query);
   Search search(query.text("match").value_or(""));
-  if (auto good = query.finish(); !good) return problem(good.error());
+  if (auto good = query.finish(); !good) return std::unexpected(good.error());
   const std::size_t slash = std::min(page.after.rfind('/'), page.after.size());
   const auto after = TopicName::parse(page.after.substr(0, slash));
-  if (!page.after.empty() && !after) return problem(after.error());
+  if (!page.after.empty() && !after) return std::unexpected(after.error());
   const std::string after_name = page.after.substr(std::min(slash + 1, page.after.size()));
   const auto& topics = session.image().topics;
-  cli::Json list = cli::Json::array();
-  std::string last, next;
+  auto listing = std::make_shared<Listing>();
+  listing->details = groups != nullptr;
+  std::string last;
   for (auto at = after ? topics.lower_bound(*after) : topics.begin();
-       at != topics.end() && next.empty(); ++at) {
+       at != topics.end() && listing->next.empty(); ++at) {
     const Topic& topic = *at;
     if (!session.access().shows(session, topic)) continue;
     const NameList all = names_of(topic);
@@ -179,57 +197,67 @@ Response list_all(const Session& session, const Request& request, const char* ki
                    : all.begin();
     for (; one != all.end(); ++one) {
       if (!search.finds(topic.name, *one)) continue;
-      if (list.size() == page.limit) {
-        next = last;
+      if (listing->rows.size() == page.limit) {
+        listing->next = last;
         break;
       }
       last = topic.name.path() + '/' + std::string(*one);
-      list.push_back({{"topic", topic.name.url()}, {kind, *one}});
+      ListedRow& row = listing->rows.emplace_back();
+      row.json = {{"topic", topic.name.url()}, {kind, *one}};
+      if (groups != nullptr) add_subscription_details(row, topic, *one, *groups);
     }
   }
-  return json(with_next(cli::json_line({{std::string(kind) + 's', std::move(list)}}), next));
+  return listing;
 }
 
-Response list_producers_of_all(const Session& session, const Request& request,
-                               const GroupsByTopic&) {
-  return list_all(session, request, "producer", [](const Topic& topic) {
+Result<SharedListing> list_producers_of_all(Session& session, const Request& request,
+                                            const GroupsByTopic&) {
+  return list_all(session, Input::query(request), "producer", nullptr, [](const Topic& topic) {
     NameList names;
     for (const ProducerRecord& producer : topic.producers) names.emplace_back(producer.name);
     return names;
   });
 }
 
-Response list_subscriptions_of_all(const Session& session, const Request& request,
-                                   const GroupsByTopic& groups) {
-  return list_all(session, request, "subscription", [&groups](const Topic& topic) {
-    NameList names;
-    for (const SubscriptionRecord& record : topic.subscriptions) names.emplace_back(record.name);
-    for (const GroupOnTopic& group : groups.of(topic.id)) names.emplace_back(group.name);
-    std::ranges::sort(names);
-    return names;
-  });
+Result<SharedListing> list_subscriptions_of_all(Session& session, const Request& request,
+                                                const GroupsByTopic& groups) {
+  Input query = Input::query(request);
+  const GroupsByTopic* details = query.flag("details").value_or(false) ? &groups : nullptr;
+  return list_all(session, std::move(query), "subscription", details,
+                  [&groups](const Topic& topic) {
+                    NameList names;
+                    for (const SubscriptionRecord& record : topic.subscriptions)
+                      names.emplace_back(record.name);
+                    for (const GroupOnTopic& group : groups.of(topic.id))
+                      names.emplace_back(group.name);
+                    std::ranges::sort(names);
+                    return names;
+                  });
 }
+
+void respond_as_is(AdminCall& call, const Response& response) { call.respond(response); }
 
 // Serves an overview of this node's metadata and of the Kafka groups. The groups are omitted while
 // one of their coordinators is unavailable.
-template <Response (*show)(const Session&, const Request&, const GroupsByTopic&)>
+template <auto show, auto respond>
 void overview(AdminCall& call) {
+  using Outcome = std::invoke_result_t<decltype(show), Session&, Request, GroupsByTopic>;
   const auto operation = [](Admitted<Action::kOverview> admitted, const Request* request,
-                            Done<Response> done) {
+                            Done<typename Outcome::value_type> done) {
     CoreLoop& loop = admitted.loop();
     // `done` keeps the call alive, and with it the request.
     loop.node().group_positions.recent(
         loop, [&loop, id = admitted.session().id(), request,
                done = std::move(done)](const Result<KnownGroups>& groups) mutable {
           const GroupsByTopic none;
-          if (const Session* still = loop.find_session(id))
+          if (Session* const still = loop.find_session(id))
             done(show(*still, *request, groups ? **groups : none));
         });
   };
   call.run(
       +operation,
-      [](AdminCall& same, const Result<Response>& response) {
-        if (!same.failed(response)) same.respond(*response);
+      [](AdminCall& same, const Outcome& shown) {
+        if (!same.failed(shown)) respond(same, *shown);
       },
       &call.request);
 }
@@ -243,16 +271,20 @@ void add_overviews(std::vector<Route>& routes) {
       {{"GET", api + "/node/version", show_version, "Get the server version", "", "", "version"},
        {"GET", api + "/node/users/role", show_who_asks,
         "Get the authenticated user and the user's permissions", "", "", "who"},
-       {"GET", api + "/activities/producers", by_api<overview<list_producers_of_all>>,
+       {"GET", api + "/activities/producers",
+        by_api<overview<list_producers_of_all, respond_with_producers>>,
         "List the named producers of all topics", "limit after match", "", "all_producers"},
-       {"GET", api + "/activities/subscriptions", by_api<overview<list_subscriptions_of_all>>,
-        "List the subscriptions of all topics", "limit after match", "", "all_subscriptions"},
+       {"GET", api + "/activities/subscriptions",
+        by_api<overview<list_subscriptions_of_all, respond_with_subscriptions>>,
+        "List the subscriptions of all topics", "limit after match details", "",
+        "all_subscriptions"},
        {"GET", api + "/activities/subscriptions/lagging", by_api<list_lagging>,
         "List the subscriptions that have lag, ordered by their oldest unacknowledged message",
         "limit", "", "lagging"},
-       {"GET", api + "/activities/topics", by_api<overview<list_topics_of_all>>,
-        "List the topics of all tenants", "limit after match", "", "all_topics"},
-       {"GET", api + "/activities/{what}/count", by_api<overview<count>>,
+       {"GET", api + "/activities/topics",
+        by_api<overview<list_topics_of_all, respond_with_topics>>, "List the topics of all tenants",
+        "limit after match details sort sort_order", "", "all_topics"},
+       {"GET", api + "/activities/{what}/count", by_api<overview<count, respond_as_is>>,
         "Count the tenants, products, components, topics, producers or subscriptions", "", "",
         "count"}});
 }

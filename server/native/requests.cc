@@ -160,6 +160,7 @@ constexpr std::array kRequests{
     node_request<protocol::NodeHeartbeat>("node heartbeat"),
     node_request<protocol::NodeAwait>("node await"),
     node_request<protocol::LaggingList>("lagging list"),
+    node_request<protocol::ActivityRequest>("activity"),
     node_request<protocol::GroupList>("group list"),
     node_request<protocol::CoordinatorRequest>("coordinator request"),
     node_request<protocol::CoordinatorList>("coordinator list"),

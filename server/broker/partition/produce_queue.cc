@@ -209,6 +209,7 @@ void ProduceQueue::give(Waiter waiter) {
     const TimeUs took_us = net::wall_time_us() - produced.append_time_us;
     partition_.loop().counters().produced.add(
         static_cast<std::uint64_t>(std::max<TimeUs>(took_us, 0)));
+    partition_.loop().topic_counters().of(partition_.topic_id()).published.add(took_us);
   }
   if (DiscardWatch& discards = partition_.discards(); discards.at_risk(waiter.acks))
     discards.acknowledged({produced.epoch, produced.end_offset});

@@ -532,6 +532,8 @@ Status Subscription::hand_over(Stream& stream, const batch::Header& header,
   const TimeUs took_us = net::wall_time_us() - header.append_time_us;
   partition_.loop().counters().delivered.add(
       static_cast<std::uint64_t>(std::max<TimeUs>(took_us, 0)));
+  TopicCounters& counters = partition_.loop().topic_counters();
+  counters.of(partition_.topic_id(), record_->id).recent.latency.add(took_us);
   Outgoing& out = stream.out;
   const std::uint64_t messages = std::exchange(out.messages, 0);
   out.charged_bytes += credit_charge(header.size_bytes, header.count, messages);
@@ -561,8 +563,10 @@ void Subscription::flush(StreamId id, Stream& stream) {
   partition_.traffic().add_out(sent.bytes_out);
   TopicCounts& counts = partition_.loop().topic_counters().of(partition_.topic_id());
   counts.traffic += sent;
-  if (!out.redeliveries.empty())
-    counts.subscriptions[record_->id].redelivered += out.redeliveries.size();
+  SubscriptionCounts& own = counts.subscriptions[record_->id];
+  own.redelivered += out.redeliveries.size();
+  own.recent.messages += sent.messages_out;
+  own.recent.bytes += sent.bytes_out;
   stream.to->deliver(stream.key.stream, std::exchange(out, {}));
   if (stream.paused || stream.to->gate.open_or_wait()) return;
   stream.paused = true;

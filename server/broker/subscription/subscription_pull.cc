@@ -153,10 +153,14 @@ void Subscription::count_pulled(const batch::Header& header, std::size_t bytes) 
   partition_.traffic().add_out(bytes);
   TopicCounts& counts = partition_.loop().topic_counters().of(partition_.topic_id());
   counts.traffic.bytes_out += bytes;
+  SubscriptionCounts& own = counts.subscriptions[record_->id];
+  own.recent.bytes += bytes;
+  own.recent.latency.add(took_us);
   for (const auto& range : taken_) {
     const std::uint64_t messages = range.last - range.first + 1;
     counts.traffic.messages_out += messages;
-    if (range.first_delivered_us > 0) counts.subscriptions[record_->id].redelivered += messages;
+    own.recent.messages += messages;
+    if (range.first_delivered_us > 0) own.redelivered += messages;
   }
 }
 

@@ -60,7 +60,8 @@ class FetchCall {
     std::size_t max_bytes = 0;
   };
 
-  TrafficCounts select(std::vector<SharedBytes>& batches, std::size_t room, bool is_first);
+  TrafficCounts select(std::vector<SharedBytes>& batches, std::size_t room, bool is_first,
+                       RecentLatency& latency);
   void set_error(FetchedPartition& result, const Error& error) const;
   void convert_and_respond();
 
@@ -112,8 +113,9 @@ bool FetchCall::prepare(const wire::FetchRequest& request, LongPoll& poll) {
 // Keeps the batches that fit into `room`. The first batch of a response is kept whatever its size,
 // so that the consumer makes progress. A batch without records is kept only at the end, where it
 // moves the consumer past its offsets. Markers are always kept.
-TrafficCounts FetchCall::select(std::vector<SharedBytes>& batches, std::size_t room,
-                                bool is_first) {
+TrafficCounts FetchCall::select(std::vector<SharedBytes>& batches, std::size_t room, bool is_first,
+                                RecentLatency& latency) {
+  const TimeUs now_us = net::wall_time_us();
   TrafficCounts selected;
   std::size_t kept = 0;
   for (std::size_t i = 0; i < batches.size(); ++i) {
@@ -122,6 +124,7 @@ TrafficCounts FetchCall::select(std::vector<SharedBytes>& batches, std::size_t r
     const std::size_t bytes = batch::kafka_view_bytes(header);
     if (selected.bytes_out + bytes > room && !(is_first && kept == 0)) break;
     selected += {.messages_out = header.records(), .bytes_out = bytes};
+    if (header.records() > 0) latency.add(now_us - header.append_time_us);
     if (!header.is_kafka()) converted_bytes_ += bytes;
     std::swap(batches[kept++], batches[i]);
   }
@@ -156,13 +159,14 @@ void FetchCall::finish(std::unique_ptr<FetchCall> call, PollResult polled) {
     result.log_start_offset = static_cast<std::int64_t>(partition.start_offset);
     if (partition.batches.empty()) continue;
     const std::size_t room = polled.max_bytes - std::min(polled.max_bytes, bytes);
+    TopicCounts& counts = loop.topic_counters().of(part.topic);
     const TrafficCounts sent =
-        call->select(partition.batches, std::min(room, part.max_bytes), bytes == 0);
+        call->select(partition.batches, std::min(room, part.max_bytes), bytes == 0, counts.fetched);
     if (!partition.aborted.empty())
       list_aborted(AbortedTransactions(std::move(partition.aborted)), partition.batches, result);
     result.records = std::move(partition.batches);
     bytes += sent.bytes_out;
-    loop.topic_counters().of(part.topic).traffic += sent;
+    counts.traffic += sent;
     session->usage().take_answer(part.topic, sent.bytes_out);
   }
   call->memory_ = std::move(polled.memory);

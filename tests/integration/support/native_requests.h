@@ -199,6 +199,7 @@ inline std::map<Body, client::Fill> make_examples() {
       }));
   add(Body::NodeAwait, request(protocol::CreateNodeAwait));
   add(Body::LaggingList, request(protocol::CreateLaggingList));
+  add(Body::ActivityRequest, request(protocol::CreateActivityRequest));
   add(Body::GroupList, made([](Builder& b) { return protocol::CreateGroupList(b); }));
   add(Body::CoordinatorRequest, request(protocol::CreateCoordinatorRequest));
   add(Body::CoordinatorList, request(protocol::CreateCoordinatorList));
