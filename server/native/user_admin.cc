@@ -85,8 +85,10 @@ void handle(Admitted<Action::kUserDelete> admitted, const protocol::IdentityDele
 }
 
 void handle(Admitted<Action::kUserList> admitted, const protocol::IdentityList& body, Reply reply) {
-  const auto users = list_users(std::move(admitted), body.tokens(), field_text(body.after()),
-                                ListPage::kCandidates);
+  const Identity own = body.current() ? current_user(admitted.session()) : Identity{};
+  const auto users = body.current() ? std::vector{&own}
+                                    : list_users(std::move(admitted), body.tokens(),
+                                                 field_text(body.after()), ListPage::kCandidates);
   reply.body(protocol::Body::IdentityReply, [&](flatbuffers::FlatBufferBuilder& builder) {
     ListPage page(builder);
     std::vector<flatbuffers::Offset<protocol::IdentityInfo>> infos;
