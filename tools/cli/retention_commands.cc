@@ -15,11 +15,11 @@ std::string scope_text(const std::string& path) { return path == "*" ? "the clus
 // One name alone is a tenant; where there is none of that name, the topic that other commands mean
 // by it.
 template <typename Ask>
-Result<client::ScopeInfo> of_name(const std::string& name, const Ask& ask) {
+Result<client::ScopeInfo> of_name(const Session& session, const std::string& name, const Ask& ask) {
   Result<client::ScopeInfo> answer = ask(name);
   if (answer || answer.error().code != ErrorCode::kUnknownScope || name.contains('/'))
     return answer;
-  const auto topic = TopicName::parse(name);
+  const auto topic = TopicName::parse(session.full_name(name));
   if (!topic) return answer;
   Result<client::ScopeInfo> of_topic = ask(topic->path());
   const bool neither = !of_topic && (of_topic.error().code == ErrorCode::kUnknownTopic ||
@@ -30,7 +30,7 @@ Result<client::ScopeInfo> of_name(const std::string& name, const Ask& ask) {
 }
 
 Result<client::ScopeInfo> current_policy(Session& session, const std::string& name) {
-  return of_name(name, [&](const std::string& path) {
+  return of_name(session, name, [&](const std::string& path) {
     return session.client.admin().scopes().retention(path);
   });
 }
@@ -94,7 +94,7 @@ Outcome run_command(Session& session, const RetentionSet& command) {
   const bool small = warn_of_small(command.policy);
   const auto consequences = [&] { return consequences_of_set(session, command, small); };
   return run_confirmed(session, consequences, [&] {
-    const auto set = of_name(command.path, [&](const std::string& path) {
+    const auto set = of_name(session, command.path, [&](const std::string& path) {
       return session.client.admin().scopes().set_retention(path, command.policy);
     });
     return show(session, set, &retention_json, &retention_table);
@@ -108,7 +108,7 @@ Outcome run_command(Session& session, const RetentionShow& command) {
 Outcome run_command(Session& session, const RetentionDelete& command) {
   const auto consequences = [&] { return consequences_of_delete(session, command); };
   return run_confirmed(session, consequences, [&]() -> Outcome {
-    const auto left = of_name(command.path, [&](const std::string& path) {
+    const auto left = of_name(session, command.path, [&](const std::string& path) {
       return session.client.admin().scopes().delete_retention(path);
     });
     return show(session, left, &retention_json, &retention_table);
