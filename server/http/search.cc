@@ -23,7 +23,7 @@ namespace {
 
 constexpr std::uint64_t kSearchSliceUs = 4'000;
 // The budget of one request. It is exceeded only until the cursor has advanced.
-constexpr std::uint64_t kSearchRequestUs = 1'000'000;
+constexpr std::uint64_t kSearchRequestUs = 1'000'000, kMaxSearchRequestUs = 3'000'000;
 constexpr std::uint64_t kSearchRequestBytes = 256 * limits::kMiB;
 // The cursor must fit into the head of the next request.
 constexpr std::size_t kMaxSearchCursorBytes = 56 * limits::kKiB;
@@ -175,9 +175,7 @@ class SearchRequest : public std::enable_shared_from_this<SearchRequest> {
       if (!scanned) return has_advanced() ? result() : problem(scanned.error());
       memory_.resize(scan_->memory_bytes());
       const std::uint64_t now_us = search_clock_us();
-      const bool over_budget =
-          now_us - started_us_ >= kSearchRequestUs || scan_->scanned_bytes() >= kSearchRequestBytes;
-      if (over_budget && has_advanced()) break;
+      if (is_over_budget(now_us) && has_advanced()) break;
       if (ticket_ && now_us - begin_us >= kSearchSliceUs) return std::nullopt;
     }
     return result();
@@ -236,6 +234,14 @@ class SearchRequest : public std::enable_shared_from_this<SearchRequest> {
       }
     }
     return std::unexpected(read.error());
+  }
+
+  bool is_over_budget(std::uint64_t now_us) const {
+    if (scan_->scanned_bytes() >= kSearchRequestBytes) return true;
+    // Without a filter, the order is exact only if the request visits every partition.
+    if (!ticket_) return false;
+    return now_us - started_us_ >=
+           (scan_->has_unsaved_work() ? kMaxSearchRequestUs : kSearchRequestUs);
   }
 
   bool has_advanced() const { return scan_->cursor().remaining() < remaining_before_; }

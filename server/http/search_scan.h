@@ -60,6 +60,8 @@ class SearchScan {
 
   // Returns where the search continues after matches().
   const SearchCursor& cursor() const { return cursor_; }
+  // Returns whether some of what was read would have to be read again from cursor().
+  bool has_unsaved_work() const { return window_.has_value(); }
   // Returns the JSON objects of the matches, in order and separated by commas.
   std::string matches() const;
   std::uint64_t scanned_messages() const { return scanned_messages_; }

@@ -13,9 +13,9 @@ from urllib.error import HTTPError
 
 import pytest
 
-from support.nodes import ENVIRONMENT, Node
+from support.nodes import ENVIRONMENT, Cluster, Node
 from support.packages import CLI
-from support.waiting import PATIENCE_S
+from support.waiting import PATIENCE_S, wait_for
 
 
 def search(node: Node, topic: str, user: str = "", **query: Any) -> Any:
@@ -104,6 +104,35 @@ def test_a_search_crosses_compacted_and_purged_offsets(node: Node, topic: str, o
     node.cli("topic", "purge", plain, "--before", "offset:80", "--yes")
     rest = numbers(found(node, plain, order=order, next=first["next"]))
     assert rest == list(range(80, 90 if order == "newest" else 100))[::step]
+
+
+@pytest.mark.parametrize("order", ["newest", "oldest"])
+def test_corrupt_messages_are_skipped_and_reported(start_node: Callable[..., Node], order: str) -> None:
+    node = start_node()
+    for payload in ("first value", "ruined value", "last value"):
+        node.cli("produce", "orders", stdin=payload)
+    node.stop()
+    files = [file for file in node.data.rglob("*") if file.is_file() and b"ruined value" in file.read_bytes()]
+    assert files
+    for file in files:
+        file.write_bytes(file.read_bytes().replace(b"ruined value", b"RUINED value"))
+    node.start()
+    page = search(node, "orders", order=order, text="value")
+    assert sorted(message["offset"] for message in page["messages"]) == [0, 2]
+    assert page["corrupt_messages"] == 1
+
+
+def test_a_search_covers_other_nodes_and_reports_offline_partitions(cluster: Cluster, topic: str) -> None:
+    cluster.create_topic(topic, 3, "--replication-factor", "1")
+    for partition in range(3):
+        send(cluster[1], topic, range(partition, partition + 1), partition)
+    assert numbers(found(cluster[1], topic, text="name")) == [2, 1, 0]
+    lost = next(each["partition"] for each in cluster[1].partitions(topic) if each["main"] == 3)
+    cluster[3].kill()
+    wait_for(lambda: not cluster[1].partitions(topic)[lost]["main"], "the partition to be offline")
+    page = search(cluster[1], topic, text="name")
+    assert numbers(page["messages"]) == [n for n in (2, 1, 0) if n != lost]
+    assert page["offline_partitions"] == [lost]
 
 
 def test_http_and_the_cli_select_the_same_time_range(node: Node, topic: str) -> None:
