@@ -460,7 +460,8 @@ Parsed print_completion(const char* program, const Completion& found) {
 std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char* const* argv) {
   CLI::App app(
       "Produces and consumes messages, and administers an Andy X cluster.\n"
-      "Exit status: 0 success, 1 usage error, 2 server unreachable, 3 request rejected, 4 timeout",
+      "Exit status: 0 success, 1 usage error, 2 server unreachable, 3 request rejected, 4 timeout,\n"
+      "5 the command of consume --exec failed",
       "andyx-cli");
   app.formatter(std::make_shared<tools::WrappingFormatter>());
   app.require_subcommand(1);

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <type_traits>
 
+#include "tools/cli/produce_command.h"
 #include "tools/common/credentials.h"
 #include "tools/common/slowed.h"
 
@@ -101,6 +102,9 @@ tools::ExitStatus run(const Arguments& arguments) {
     return ended(run_offline(*restore), wrong_usage);
   if (const auto* recover = std::get_if<MetadataForceRecover>(&arguments.command))
     return ended(run_offline(*recover), wrong_usage);
+  if (const auto* produce = std::get_if<Produce>(&arguments.command);
+      produce != nullptr && produce->dry_run)
+    return ended(run_dry(*produce), wrong_usage);
   const GlobalOptions& options = arguments.global;
   client::ClientOptions client_options;
   client_options.servers = {options.server};
