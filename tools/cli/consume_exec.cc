@@ -147,7 +147,7 @@ std::vector<std::string> MessageExecutor::environment_for(const client::Message&
     bytes += variable.size();
     environment.push_back(std::move(variable));
   };
-  add("TOPIC", topic_name(command_.topic));
+  add("TOPIC", command_.topic);
   add("SUBSCRIPTION", command_.subscription);
   add("PARTITION", number(message.partition));
   add("OFFSET", number(message.offset));
