@@ -97,7 +97,7 @@ bool starts_with_units(std::span<const CsvRow> rows) {
       return true;
   }
   return std::ranges::all_of(first, [](const std::string& cell) {
-    return cell.empty() || (cell.size() > 1 && cell.find_first_not_of("-=:+") == std::string::npos);
+    return cell.find_first_not_of("-=:+") == std::string::npos;
   });
 }
 
@@ -230,7 +230,11 @@ class CsvRecords {
     if (!options_.trust_rows && starts_with_units(rows)) {
       if (heading_.line > 0 && filled_cells(heading_) < filled_cells(rows.front()))
         return not_data(heading_, "a title or group names above the headings");
-      return not_data(rows.front(), "units or more headings");
+      auto rejected = not_data(rows.front(), "units or more headings");
+      if (heading_.line > 0)
+        rejected.error().specific_remedy +=
+            " If it has the real headings, pass " + skip_option(heading_) + ".";
+      return rejected;
     }
     return find_columns();
   }
@@ -309,10 +313,16 @@ class CsvRecords {
     const bool has_first = !row_.cells.front().empty();
     const bool unlabeled_sums =
         !has_first && rows_ >= 2 && always_first_ && numeric_cells(row_) == filled_cells(row_);
+    const bool has_number = std::ranges::any_of(row_.cells, looks_numeric);
+    const bool new_table =
+        !has_number && rows_ >= 1 && always_number_ && row_.line > last_line_ + 1;
     ++rows_;
+    last_line_ = row_.last_line;
+    always_number_ = always_number_ && has_number;
     always_first_ = always_first_ && has_first;
     if (unlabeled_sums || looks_like_totals(row_)) return not_data(row_, "totals");
     if (looks_like_remark(row_)) return not_data(row_, "a remark");
+    if (new_table) return not_data(row_, "the start of another table");
     return {};
   }
 
@@ -390,8 +400,9 @@ class CsvRecords {
   CsvRow heading_, row_;
   Cells names_;
   std::size_t usual_width_ = 0;
-  std::uint64_t rows_ = 0;
-  bool always_first_ = true;  // every row so far had a value in the first column
+  std::uint64_t rows_ = 0, last_line_ = 0;
+  bool always_number_ = true;  // every row so far had a number
+  bool always_first_ = true;   // every row so far had a value in the first column
   std::optional<std::size_t> key_column_;
   std::vector<bool> is_number_;  // for each column
 };

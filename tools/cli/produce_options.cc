@@ -40,10 +40,9 @@ LineRanges::value_type parse_line_range(const std::string& text) {
   const char* at = std::from_chars(text.data(), end, first).ptr;
   if (at == end) {
     last = first;
-  } else if (*at == '-' && ++at == end) {
+  } else if (*at == '-') {
     last = std::numeric_limits<std::uint64_t>::max();
-  } else {
-    at = std::from_chars(at, end, last).ptr;
+    at = std::from_chars(at + 1, end, last).ptr;
   }
   if (at == end && first > 0 && first <= last) return {first, last};
   throw CLI::ValidationError("--skip-lines",
