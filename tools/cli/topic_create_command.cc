@@ -123,7 +123,7 @@ Outcome run_command(Session& session, const TopicCreate& command) {
     if (!name) return std::unexpected(name.error());
     const auto existing = admin.describe_topic(command.topic);
     if (existing && command.if_not_exists) return keep_existing_topic(session, existing, command);
-    if (existing) return fail(ErrorCode::kTopicExists, "topic " + name->url() + " already exists");
+    if (existing) return fail(ErrorCode::kTopicExists, "topic " + name->path() + " already exists");
     if (existing.error().code != ErrorCode::kUnknownTopic) return std::unexpected(existing.error());
     if (const Status valid = check_new_settings(admin, name->path(), command.set); !valid)
       return std::unexpected(valid.error());

@@ -111,6 +111,7 @@ Outcome describe_transaction(Session& session, const TransactionName& name) {
 
 Outcome abort_transaction(Session& session, const TransactionName& name) {
   const std::string consequences = "This aborts the open transaction of " + shown_id(name.id) +
+                                   " in " + name.name_space +
                                    ". Its messages are discarded, and its producer is fenced.\n";
   return run_confirmed(session, consequences, [&]() -> Outcome {
     // If the id cannot be described, the abort reports why.
