@@ -36,7 +36,7 @@ def question(node: Node, *words: str) -> str:
     ours, theirs = os.openpty()
     with open(ours, "r+b", buffering=0) as terminal, open(theirs, "rb") as stdin:
         terminal.write(b"n\n")
-        command = ["setsid", "--ctty", "--wait", CLI, "--server", node.data / "admin.sock", *words]
+        command: list[str | Path] = ["setsid", "--ctty", "--wait", CLI, "--server", node.data / "admin.sock", *words]
         result = subprocess.run(command, stdin=stdin, env=ENVIRONMENT, timeout=PATIENCE_S, check=False)
         assert result.returncode != 0
         text = b""
@@ -122,7 +122,7 @@ def test_a_backup_contains_the_default(servers: Servers, tmp_path: Path) -> None
     node.cli("metadata", "backup", tmp_path / "backup")
     node.stop()
     node.data = tmp_path / "restored"
-    restore = [SERVER, "metadata", "restore", tmp_path / "backup", "--data-dir", node.data]
+    restore: list[str | Path] = [SERVER, "metadata", "restore", tmp_path / "backup", "--data-dir", node.data]
     subprocess.run(restore, env=ENVIRONMENT, timeout=PATIENCE_S, check=True)
     node.start()
     assert node.cli_json("retention", "show", "plain")["retention"]["hard_ms"] == WEEK_MS
