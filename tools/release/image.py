@@ -62,6 +62,10 @@ def write_root(stage: Stage, root: pathlib.Path) -> None:
     needed = libraries.libraries_of(programs)
     for library in needed:
         copy(library, root / library.relative_to("/"))
+    # iconv loads these at run time, for CSV files that are not UTF-8.
+    converters = pathlib.Path("usr/lib", architecture("DEB_HOST_MULTIARCH"), "gconv")
+    for name in ("gconv-modules", "UTF-16.so", "UTF-32.so", "CP1252.so", "ISO8859-1.so", "ISO8859-15.so"):
+        copy("/" / converters / name, root / converters / name)
     packages = {*needed.values(), "ca-certificates"}
     libraries.write_licenses(root / "usr/share/licenses", packages)
     for package in packages:  # vulnerability scanners look for the versions here
