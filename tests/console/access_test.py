@@ -32,18 +32,24 @@ def test_a_user_is_created_edited_and_deleted(secured, look):
     submit(page, "Create")
     row = page.get_by_role("row", name="ann")
     expect(row).to_contain_text(MARKUP)
-    grants = {grant["place"]: grant["roles"] for grant in whoami(secured, "ann")["grants"]}
+    grants = {
+        grant["place"]: grant["roles"] for grant in whoami(secured, "ann")["grants"]
+    }
     assert grants == {"shop": "consume", "lab": "admin"}
 
     press(row, "Edit")
-    secured.cli("user", "alter", "ann", "--monitor=added")  # The dialog must not undo this.
+    secured.cli(
+        "user", "alter", "ann", "--monitor=added"
+    )  # The dialog must not undo this.
     press(form, "Remove")
     field(form, "Permission").select_option("produce")
     kept = field(form, "Resource").input_value()
     field(form, "Default namespace").fill("shop/orders/eu")
     submit(page, "Save")
     expect(row).to_contain_text("shop/orders/eu")
-    grants = {grant["place"]: grant["roles"] for grant in whoami(secured, "ann")["grants"]}
+    grants = {
+        grant["place"]: grant["roles"] for grant in whoami(secured, "ann")["grants"]
+    }
     assert grants == {kept: "produce", "added": "monitor"}
 
     press(row, "Delete")

@@ -20,8 +20,12 @@ FITS = "[document.documentElement, ...document.querySelectorAll('.scroll')].ever
 
 
 @pytest.mark.parametrize(("width", "scheme"), [(1400, "light"), (360, "dark")])
-def test_every_page_opens_from_the_menu_and_fits_the_window(server, look, topic, width, scheme):
-    page = look(server.url, viewport={"width": width, "height": 800}, color_scheme=scheme)
+def test_every_page_opens_from_the_menu_and_fits_the_window(
+    server, look, topic, width, scheme
+):
+    page = look(
+        server.url, viewport={"width": width, "height": 800}, color_scheme=scheme
+    )
     menu = page.get_by_role("navigation", name="Pages")
     for title, address in MENU.items():
         if width < 900:
@@ -39,16 +43,23 @@ def test_every_page_opens_from_the_menu_and_fits_the_window(server, look, topic,
         expect(page.get_by_role("row", name="max-message-bytes")).to_be_visible()
         assert page.evaluate(FITS), address
     background = page.evaluate("getComputedStyle(document.body).backgroundColor")
-    assert background == {"light": "rgb(246, 247, 249)", "dark": "rgb(18, 22, 28)"}[scheme]
+    assert (
+        background == {"light": "rgb(246, 247, 249)", "dark": "rgb(18, 22, 28)"}[scheme]
+    )
 
 
 def test_the_security_policy_blocks_inline_scripts_and_styles(server, browser):
     page = browser.new_page()  # `look` would report the violations as failures.
     policy = page.goto(server.url).headers["content-security-policy"]
     assert "frame-ancestors 'none'" in policy and "unsafe" not in policy
-    page.evaluate("document.head.append(Object.assign(document.createElement('script'), {text: 'window.ran = 1'}))")
+    page.evaluate(
+        "document.head.append(Object.assign(document.createElement('script'), {text: 'window.ran = 1'}))"
+    )
     page.evaluate("document.body.setAttribute('style', 'display: none')")
-    assert page.evaluate("[window.ran, getComputedStyle(document.body).display]") == [None, "block"]
+    assert page.evaluate("[window.ran, getComputedStyle(document.body).display]") == [
+        None,
+        "block",
+    ]
     page.close()
 
 

@@ -6,7 +6,11 @@ from playwright.sync_api import expect
 
 def test_scopes_and_tokens_are_created(server, look):
     page = look(server.url, "levels")
-    for level, name in [("tenant", "travel"), ("product", "flights"), ("component", "eu")]:
+    for level, name in [
+        ("tenant", "travel"),
+        ("product", "flights"),
+        ("component", "eu"),
+    ]:
         press(page, f"New {level}")
         field(dialog(page), "Name").fill(name)
         field(dialog(page), "Description").fill(MARKUP)
@@ -23,7 +27,9 @@ def test_scopes_and_tokens_are_created(server, look):
     assert grants == [{"place": "travel/flights/eu", "roles": "produce+consume"}]
     row = page.get_by_role("row", name=secret.split(":")[0])
     expect(row).to_contain_text(MARKUP)
-    expect(row.get_by_role("button", name="Revoke")).to_have_css("color", "rgb(196, 53, 43)")
+    expect(row.get_by_role("button", name="Revoke")).to_have_css(
+        "color", "rgb(196, 53, 43)"
+    )
     press(row, "Revoke")
     submit(page, "Revoke")
     expect(page.get_by_text("This scope has no tokens.")).to_be_visible()
@@ -39,26 +45,34 @@ def test_a_setting_is_changed_and_inherited_again(server, look):
     expect(dialog(page).get_by_role("alert")).to_be_visible()
     field(dialog(page), "max-message-bytes").fill("1000")
     submit(page, "Change")
-    expect(row.get_by_role("cell")).to_have_text(["max-message-bytes", "1000", "tuned", "Change"])
+    expect(row.get_by_role("cell")).to_have_text(
+        ["max-message-bytes", "1000", "tuned", "Change"]
+    )
     press(row, "Change")
     field(dialog(page), "max-message-bytes").fill("")
     submit(page, "Change")
     expect(row).to_contain_text("default")
 
 
-def test_a_retention_policy_that_was_changed_concurrently_is_not_overwritten(server, look):
+def test_a_retention_policy_that_was_changed_concurrently_is_not_overwritten(
+    server, look
+):
     server.ask("PUT", "/tenants/retained", {})
     page = look(server.url, "levels/retained")
     press(page.locator("section", has_text="Messages are kept indefinitely."), "Change")
     field(dialog(page), "Delete all messages after").fill(MARKUP)
     press(dialog(page), "Change")
-    expect(dialog(page).get_by_role("alert")).to_contain_text(f'"{MARKUP}" is not valid')
+    expect(dialog(page).get_by_role("alert")).to_contain_text(
+        f'"{MARKUP}" is not valid'
+    )
     server.ask("PUT", "/tenants/retained/retentions", {"hard_ms": 5_400_000})
     field(dialog(page), "Delete all messages after").fill("7d")
     press(dialog(page), "Change")
     expect(dialog(page).get_by_role("alert")).to_contain_text("has changed since")
     submit(page, "Cancel")
-    expect(page.get_by_text("All messages are deleted after 1 h 30 min.")).to_be_visible()
+    expect(
+        page.get_by_text("All messages are deleted after 1 h 30 min.")
+    ).to_be_visible()
 
 
 def test_the_default_retention_of_the_cluster_is_set_and_removed(own_server, look):
@@ -68,7 +82,10 @@ def test_the_default_retention_of_the_cluster_is_set_and_removed(own_server, loo
     press(page, "Change")
     field(dialog(page), "Maximum size per partition").fill("10GB")
     submit(page, "Change")
-    assert server.ask("GET", "/tenants/shop/retentions")["retention"]["size_bytes"] == 10_000_000_000
+    assert (
+        server.ask("GET", "/tenants/shop/retentions")["retention"]["size_bytes"]
+        == 10_000_000_000
+    )
     expect(page.get_by_text("Each partition keeps at most 10.0 GB.")).to_be_visible()
     press(page, "Change")
     field(dialog(page), "Maximum size per partition").fill("")

@@ -7,7 +7,9 @@ from conftest import MARKUP, dialog, field, press, sign_in
 from playwright.sync_api import expect
 
 
-def test_the_sign_in_page_opens_without_an_error_and_leads_to_the_requested_page(secured, look):
+def test_the_sign_in_page_opens_without_an_error_and_leads_to_the_requested_page(
+    secured, look
+):
     page = look(secured.url, "cluster")
     expect(page.locator("h1")).to_have_text("Sign in")
     expect(page.get_by_role("alert")).to_have_count(0)
@@ -50,7 +52,9 @@ def test_buttons_that_the_permissions_do_not_allow_are_disabled(secured, look):
         page.goto(f"{secured.url}/#/{address}")
         button = page.get_by_role("button", name=name, exact=True).first
         expect(button).to_be_disabled()
-        expect(button).to_have_attribute("title", re.compile(f"admin permission on {resource}\\."))
+        expect(button).to_have_attribute(
+            "title", re.compile(f"admin permission on {resource}\\.")
+        )
     page.goto(f"{secured.url}/#/levels/sales/returns")
     press(page, "New token")
     dialog(page).get_by_role("button", name="Create").click()

@@ -32,21 +32,46 @@ def main() -> int:
     libraries = [os.path.abspath(directory) for directory in libraries]
     find_library(libraries, "node-react", "react/index.js")
     find_library(libraries, "node-react-dom", "react-dom/client.js")
-    chart = find_library(libraries, "libjs-chart.js", "chart.js/chart.mjs", "chart.js/dist/chart.mjs")
+    chart = find_library(
+        libraries, "libjs-chart.js", "chart.js/chart.mjs", "chart.js/dist/chart.mjs"
+    )
     directory = pathlib.Path(output).resolve()
     metafile = directory / "app.json"
     command = [
-        *(esbuild, "app.tsx", f"--outdir={directory}", f"--metafile={metafile}", "--log-level=warning"),
-        *("--bundle", "--minify", "--format=esm", "--target=es2022", "--jsx=automatic", "--legal-comments=eof"),
+        *(
+            esbuild,
+            "app.tsx",
+            f"--outdir={directory}",
+            f"--metafile={metafile}",
+            "--log-level=warning",
+        ),
+        *(
+            "--bundle",
+            "--minify",
+            "--format=esm",
+            "--target=es2022",
+            "--jsx=automatic",
+            "--legal-comments=eof",
+        ),
         '--define:process.env.NODE_ENV="production"',
         f"--alias:chart.js={chart}",
         "--external:*/generated/states.js",
     ]
-    status = subprocess.run(command, cwd=SOURCE, env=os.environ | {"NODE_PATH": ":".join(libraries)}, check=False)
+    status = subprocess.run(
+        command,
+        cwd=SOURCE,
+        env=os.environ | {"NODE_PATH": ":".join(libraries)},
+        check=False,
+    )
     if status.returncode != 0:
         return status.returncode
-    inputs = [(SOURCE / name).resolve() for name in json.loads(metafile.read_text())["inputs"]]
-    paths = [str(path).replace(" ", "\\ ") for path in [pathlib.Path(output, "app.js"), *inputs]]
+    inputs = [
+        (SOURCE / name).resolve() for name in json.loads(metafile.read_text())["inputs"]
+    ]
+    paths = [
+        str(path).replace(" ", "\\ ")
+        for path in [pathlib.Path(output, "app.js"), *inputs]
+    ]
     (directory / "app.d").write_text(f"{paths[0]}: {' '.join(paths[1:])}\n")
     return 0
 

@@ -62,13 +62,15 @@ function toggleBalancing({ balancing_paused: paused }: ClusterStatus) {
 }
 
 function NodeState({ node }: { node: ClusterNode }) {
-  const words = new Set([
-    node.alive ? node.status : "offline",
-    node.draining && "draining",
-    node.controller && "controller",
-  ]);
-  const up = ["online", "draining", "disconnecting"].includes(node.status);
-  return <span className={up ? "state" : "state down"}>{[...words].filter(Boolean).join(", ")}</span>;
+  const status = node.alive ? node.status : "offline";
+  const up = ["online", "draining", "disconnecting"].includes(status);
+  const details = [node.draining && status !== "draining" && "draining", node.controller && "controller"];
+  return (
+    <>
+      <span className={up ? "state" : "state down"}>{status}</span>
+      <small className="detail">{details.filter(Boolean).join(", ")}</small>
+    </>
+  );
 }
 
 function NodeActions({ node }: { node: ClusterNode }) {
@@ -89,8 +91,13 @@ function NodeActions({ node }: { node: ClusterNode }) {
 
 const rate = (value: number | null) => (value === null ? "–" : `${bytes(value)}/s`);
 
-function diskText({ disk_bytes: used, disk_free_bytes: free }: ClusterNode) {
-  return used === null || free === null ? "–" : `${bytes(used)}, ${bytes(free)}`;
+function Disk({ node: { disk_bytes: used, disk_free_bytes: free } }: { node: ClusterNode }) {
+  if (used === null || free === null) return "–";
+  return (
+    <>
+      {bytes(used)} used<small className="detail">{bytes(free)} free</small>
+    </>
+  );
 }
 
 function columnsOf(nodes: ClusterNode[]): Column<ClusterNode>[] {
@@ -111,7 +118,7 @@ function columnsOf(nodes: ClusterNode[]): Column<ClusterNode>[] {
     { title: "Mains, replicas", right: true, cell: (node) => `${count(node.mains)}, ${count(node.copies)}` },
     { title: "In", right: true, cell: (node) => rate(node.in_rate) },
     { title: "Out", right: true, cell: (node) => rate(node.out_rate) },
-    { title: "Disk used, free", right: true, cell: diskText },
+    { title: "Disk", right: true, cell: (node) => <Disk node={node} /> },
     { title: "", cell: (node) => <NodeActions node={node} /> },
   ];
 }

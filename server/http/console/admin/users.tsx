@@ -159,19 +159,20 @@ function UserActions({ user }: { user: User }) {
   );
 }
 
+function UserName({ user }: { user: User }) {
+  return (
+    <div className="name">
+      {user.user} {!user.password && <span className="badge">no password</span>}
+      <small className="detail">{user.description}</small>
+      {user.kafka_namespace && <small className="detail">Default namespace: {user.kafka_namespace}</small>}
+      {user.expires && <small className="detail">Expires: {time(user.expires)}</small>}
+    </div>
+  );
+}
+
 const kColumns: Column<User>[] = [
-  {
-    title: "User",
-    cell: (user) => (
-      <>
-        {user.user} {!user.password && <span className="badge">no password</span>}
-        <small className="detail">{user.description}</small>
-      </>
-    ),
-  },
+  { title: "User", cell: (user) => <UserName user={user} /> },
   { title: "Permissions", long: true, cell: (user) => <Grants grants={user.grants} /> },
-  { title: "Default namespace", long: true, cell: (user) => user.kafka_namespace },
-  { title: "Expires", long: true, cell: (user) => (user.expires ? time(user.expires) : "never") },
   { title: "", cell: (user) => <UserActions user={user} /> },
 ];
 

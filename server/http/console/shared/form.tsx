@@ -120,13 +120,15 @@ export function Form<Name extends string>({
           />
         </label>
       )}
-      <ErrorBox problem={problem} />
-      <div className="buttons">
-        {onCancel && <Button onClick={onCancel}>Cancel</Button>}
-        <Button type="submit" primary danger={danger} disabled={disabled}>
-          {action}
-        </Button>
-      </div>
+      <footer>
+        <ErrorBox problem={problem} />
+        <div className="buttons">
+          {onCancel && <Button onClick={onCancel}>Cancel</Button>}
+          <Button type="submit" primary danger={danger} disabled={disabled}>
+            {action}
+          </Button>
+        </div>
+      </footer>
     </form>
   );
 }

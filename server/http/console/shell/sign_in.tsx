@@ -32,7 +32,7 @@ export function SignInPage() {
   return (
     <section className="sign-in">
       <h1>Sign in</h1>
-      <p className="about">Use the same credentials as for andyx-cli.</p>
+
       <Form fields={kFields} action="Sign in" onSubmit={submit} />
     </section>
   );
