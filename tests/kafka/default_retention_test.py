@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from confluent_kafka import Consumer, TopicPartition
-from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, ResourceType
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType
 
 from support.nodes import ENVIRONMENT, Cluster, Node
 from support.packages import CLI, SERVER
@@ -96,6 +96,21 @@ def test_the_default_is_reported_where_it_applies(start_node: Callable[..., Node
 
     node.cli("retention", "delete", "*")
     assert (origin(node, "plain"), retention_ms(admin, "plain")) == ("", -1)
+
+
+def test_a_topic_that_becomes_compacted_keeps_no_copy_of_the_default(start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    admin = AdminClient({"bootstrap.servers": node.kafka})
+    node.http("PUT", DEFAULT, {"hard_ms": WEEK_MS})
+    for before, after, expected in (("delete", "compact,delete", ""), ("compact", "delete", "*")):
+        create_with_kafka(admin, before, {"cleanup.policy": before, "retention.ms": "999999999"})
+        edits = [
+            ConfigEntry("retention.ms", "", incremental_operation=AlterConfigOpType.DELETE),
+            ConfigEntry("cleanup.policy", after, incremental_operation=AlterConfigOpType.SET),
+        ]
+        resource = ConfigResource(ResourceType.TOPIC, before, incremental_configs=edits)
+        admin.incremental_alter_configs([resource])[resource].result(PATIENCE_S)
+        assert origin(node, before) == expected
 
 
 def test_changes_that_expose_messages_to_the_default_need_confirmation(start_node: Callable[..., Node]) -> None:

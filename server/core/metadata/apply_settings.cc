@@ -165,6 +165,7 @@ Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSet
   if (change == TopicConfigChange{}) return own;
   SettingChanges native = change.settings;
   std::erase_if(native, is_kafka_config);
+  const auto before = inherited_retention(image, name, own);
   // What the topic inherits depends on the cleanup policy that it has after the change.
   const auto changed = with_settings(image, own, native, LevelPath::of(name));
   const auto above = inherited_retention(image, name, changed.value_or(own));
@@ -174,6 +175,9 @@ Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSet
         change_retention_limits(own, above ? above->policy : RetentionPolicy{}, change)}) {
     if (!valid) return std::unexpected(valid.error());
   }
+  // A deleted key was given the limit that the topic inherited before the change.
+  if (change.prefer_inherited && own.retention == (before ? before->policy : RetentionPolicy{}))
+    own.retention.reset();
   return with_settings(image, std::move(own), native, LevelPath::of(name));
 }
 
