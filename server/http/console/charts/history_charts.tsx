@@ -8,7 +8,7 @@ import { Button } from "../shared/button";
 import { bytes, duration } from "../shared/format";
 import { usePolling } from "../shared/polling";
 import { setQuery, useQuery } from "../shared/router";
-import { type History, type SeriesName, decimal, perSecond } from "./history";
+import { type History, type SeriesName, decimal, perSecond, withoutEmptyStart } from "./history";
 import { TimeChart } from "./time_chart";
 
 const kRanges = [
@@ -65,7 +65,7 @@ export function HistoryCharts({ topic, subscription }: { topic?: readonly string
   const load = async (signal: AbortSignal) => {
     const history = await get<History>(path, { range_ms: rangeMs }, signal);
     setIntervalMs(Math.max(kMinIntervalMs, history.step_ms));
-    return history;
+    return withoutEmptyStart(history);
   };
   const { data, problem } = usePolling(`${path} ${range}`, load, intervalMs);
   return (

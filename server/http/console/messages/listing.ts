@@ -16,7 +16,6 @@ interface Batch {
   done: boolean;
   progress?: number;
   scanned_messages?: number;
-  scanned_bytes?: number;
   corrupt_messages?: number;
   offline_partitions?: number[];
   throttled?: boolean;
@@ -32,7 +31,6 @@ const kInitialState = {
   problem: undefined as Problem | undefined,
   progress: 0,
   scannedMessages: 0,
-  scannedBytes: 0,
   corruptMessages: 0,
   offlinePartitions: [] as number[],
   throttled: false,
@@ -120,7 +118,6 @@ export class Listing {
           done: batch.done,
           progress: batch.progress ?? 0,
           scannedMessages: state.scannedMessages + (batch.scanned_messages ?? 0),
-          scannedBytes: state.scannedBytes + (batch.scanned_bytes ?? 0),
           corruptMessages: state.corruptMessages + (batch.corrupt_messages ?? 0),
           offlinePartitions: [...new Set([...state.offlinePartitions, ...(batch.offline_partitions ?? [])])],
           throttled: batch.throttled ?? false,

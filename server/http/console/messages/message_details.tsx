@@ -69,7 +69,7 @@ function Payload({ data, fileName, link }: { data: Bytes; fileName: string; link
   const truncated = dump ? data.length > kMaxDumpedBytes : format === "Text" && shown.length < text.length;
   return (
     <>
-      <div className="actions payload-actions">
+      <div className="payload-actions">
         <span className="segments" role="group" aria-label="Format">
           {formats.map((name) => (
             <Button key={name} aria-pressed={name === format} onClick={() => setFormat(name)}>

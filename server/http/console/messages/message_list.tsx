@@ -4,7 +4,7 @@ import { useEffect, useMemo, useState } from "react";
 import { pathOf, queryString } from "../shared/api";
 import { ErrorBox } from "../shared/boxes";
 import { Button } from "../shared/button";
-import { bytes, count, counted, subject } from "../shared/format";
+import { count, counted, subject } from "../shared/format";
 import { revision, usePolling } from "../shared/polling";
 import { setQuery, useQuery } from "../shared/router";
 import { useStore } from "../shared/store";
@@ -25,8 +25,8 @@ function summaryOf(filter: Filter, state: ListingState): string {
   const shown = `${count(state.messages.length)} shown`;
   if (!isSearch(filter) || filter.from === "offset")
     return state.loading && state.messages.length === 0 ? "Loading…" : shown;
-  const scanned = `${counted(state.scannedMessages, "message")} (${bytes(state.scannedBytes)})`;
-  if (state.done) return `${shown}. Searched all ${scanned}.`;
+  const scanned = counted(state.scannedMessages, "message");
+  if (state.done) return `${shown}. Searched ${scanned}, the whole range.`;
   const progress = `${scanned}, ${Math.floor(state.progress * 100)}% of the range.`;
   if (!state.loading) return `${shown}. ${state.cancelled ? "Cancelled after" : "Searched"} ${progress}`;
   return `${shown}. Searching: ${progress}${state.throttled ? " The search is slowed down to protect other clients." : ""}`;

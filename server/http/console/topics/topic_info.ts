@@ -51,7 +51,7 @@ export function retentionText(retention: Retention | null, compacted = false): s
   const limits = [
     compacted ? "compacted" : "",
     hard_ms === null ? "" : duration(hard_ms),
-    soft_ms === null ? "" : `${duration(soft_ms)} if acknowledged`,
+    soft_ms === null ? "" : `${duration(soft_ms)} if acked`,
     size_bytes === null ? "" : bytes(size_bytes),
   ];
   return limits.filter(Boolean).join(", ") || "unlimited";
