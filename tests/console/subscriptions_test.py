@@ -1,0 +1,153 @@
+"""Subscriptions, Kafka groups and dead letters."""
+
+import re
+import socket
+import struct
+
+from conftest import AT, MARKUP, TOPIC, dialog, field, press, submit
+from playwright.sync_api import expect
+
+
+def kafka_string(text):
+    return struct.pack(">h", len(text.encode())) + text.encode()
+
+
+def kafka_request(port, api_key, version, body):
+    request = struct.pack(">hhi", api_key, version, 1) + kafka_string("test") + body
+    with socket.create_connection(("127.0.0.1", port), timeout=30) as connection:
+        connection.sendall(struct.pack(">i", len(request)) + request)
+        with connection.makefile("rb") as response:
+            return response.read(int.from_bytes(response.read(4)))
+
+
+def commit_kafka_offset(port, group, topic, offset):
+    """Commits an offset of partition 0, which creates the group. Returns the error code."""
+    find_coordinator, offset_commit = 10, 8
+    kafka_request(port, find_coordinator, 0, kafka_string(group))
+    no_member = struct.pack(">i", -1) + kafka_string("")
+    partitions = struct.pack(">iiq", 1, 0, offset) + kafka_string("")
+    topics = struct.pack(">i", 1) + kafka_string(topic) + partitions
+    body = kafka_string(group) + no_member + struct.pack(">q", -1) + topics
+    return int.from_bytes(kafka_request(port, offset_commit, 2, body)[-2:])
+
+
+def test_a_subscription_is_created_reset_shown_as_blocked_and_deleted(
+    server, look, topic
+):
+    server.ask("POST", f"{TOPIC}/{topic}/messages?format=json", [{"payload": "m"}] * 12)
+    page = look(server.url, f"{AT}/{topic}/subscriptions")
+    press(page, "New subscription")
+    field(dialog(page), "Name").fill(MARKUP)
+    dialog(page).get_by_role("button", name="Create").click()
+    expect(dialog(page).get_by_role("alert")).to_be_visible()
+    field(dialog(page), "Name").fill("billing")
+    submit(page, "Create")
+    page.get_by_role("link", name="billing").click()
+    expect(page.locator(".key-figures")).to_contain_text("Lag0 messages")
+    expect(page.locator(".box.warn")).to_have_count(0)
+    press(page, "Reset position")
+    dialog(page).get_by_role("button", name="Reset").click()
+    expect(dialog(page)).to_be_visible()  # The position has no default.
+    field(dialog(page), "To").select_option("the beginning")
+    submit(page, "Reset")
+    expect(page.locator(".key-figures")).to_contain_text("Lag12 messages")
+    expect(page.locator(".box.warn")).to_contain_text("Delivery is blocked")
+    page.goto(f"{server.url}/#/subscriptions?match={topic}")
+    expect(page.locator("tbody td")).to_contain_text(
+        ["billing", "unique", "0", "12", "no consumer is connected"]
+    )
+    page.get_by_role("link", name="billing").click()
+    press(page, "Delete subscription")
+    dialog(page).get_by_label("Type billing to confirm").fill("billing")
+    submit(page, "Delete subscription")
+    expect(page.get_by_role("status")).to_contain_text("billing was deleted")
+    assert server.ask("GET", f"{TOPIC}/{topic}/subscriptions")["subscriptions"] == []
+
+
+def test_a_queue_is_created_and_shown_with_its_settings(server, look, topic):
+    page = look(server.url, f"{AT}/{topic}/subscriptions")
+    press(page, "New subscription")
+    field(dialog(page), "Name").fill("workers")
+    field(dialog(page), "Type").select_option("queue")
+    submit(page, "Create")
+    expect(page.get_by_role("row", name="workers")).to_contain_text("queue")
+    page.get_by_role("link", name="workers").click()
+    expect(page.locator(".about")).to_contain_text("queue; ack timeout 1 min")
+
+
+def test_a_subscription_in_normal_operation_shows_its_consumer_and_is_not_blocked(
+    server, look, topic
+):
+    subscription = f"{TOPIC}/{topic}/subscriptions/s"
+    server.ask(
+        "PUT",
+        subscription,
+        {"type": "shared", "mode": "nonresilient", "from": "earliest"},
+    )
+    server.ask("POST", f"{TOPIC}/{topic}/messages", b"retried")
+    (message,) = server.ask("POST", f"{subscription}/take?wait_ms=30000")["messages"]
+    server.ask(
+        "POST",
+        f"{subscription}/answers",
+        {"return": [message["id"]], "delay_ms": 600_000},
+    )
+    # A waiting request keeps the consumer connected while the message waits for its retry.
+    with socket.create_connection(("127.0.0.1", server.http_port)) as waiting:
+        waiting.sendall(
+            f"POST /api/v3{subscription}/take?wait_ms=60000 HTTP/1.0\r\n\r\n".encode()
+        )
+        page = look(server.url, f"subscriptions?match={topic}", clock="2020-01-01")
+        expect(page.locator("td[data-label=Type]")).to_contain_text("shared")
+        expect(page.locator("td[data-label=Consumers]")).to_have_text("1")
+        page.get_by_role("link", name="s", exact=True).click()
+        # The age of the oldest message does not depend on the browser's clock.
+        expect(page.locator(".key-figures")).to_contain_text(
+            re.compile(r"Lag1 messageOldest\d+ m?sConsumers1")
+        )
+        expect(page.locator(".box.warn")).to_have_count(0)
+
+
+def test_a_kafka_group_is_shown_with_its_type_and_lag(own_server, look):
+    server = own_server("--kafka-listen", "127.0.0.1:0")
+    port = int(
+        re.findall(r"Kafka.*listen=\S+?:(\d+)", (server.directory / "log").read_text())[
+            -1
+        ]
+    )
+    server.ask("POST", f"{TOPIC}/orders/messages?format=json", [{"payload": "m"}] * 10)
+    # The coordinator rejects commits until it has loaded its state.
+    assert any(
+        commit_kafka_offset(port, MARKUP, "orders", 3) == 0 for _ in range(10_000)
+    )
+    page = look(server.url, "subscriptions")
+    expect(page.locator("tbody td")).to_contain_text(
+        ["kafka:", "orders", "Kafka consumer group", "0", "7"]
+    )
+    page.get_by_role("link", name="kafka:").click()
+    expect(page.locator("h1")).to_contain_text(MARKUP.replace(" ", "%20"))
+    expect(page.locator(".about")).to_have_text("Kafka consumer group")
+    expect(page.locator(".key-figures")).to_contain_text("Lag7 messages")
+    expect(page.locator("canvas")).to_have_count(6)
+    expect(page.get_by_role("button", name="Reset position")).to_have_count(0)
+    expect(page.locator("main img")).to_have_count(0)
+
+
+def test_dead_letters_are_reported_on_their_topic_and_redriven(server, look, topic):
+    server.ask(
+        "POST",
+        f"{TOPIC}/{topic}.dead/messages?format=json",
+        [{"payload": "was dead"}] * 3,
+    )
+    page = look(server.url, f"{AT}/{topic}")
+    page.locator(".box.warn", has_text="3 dead letters").get_by_role("link").click()
+    expect(page.locator("td[data-label=Waiting]")).to_have_text("3")
+    press(page, "Redrive")
+    submit(page, "Redrive")
+    expect(page.get_by_role("status")).to_contain_text("3 messages")
+    expect(page.get_by_role("button", name="Redrive")).to_be_disabled()
+    described = server.ask("GET", f"{TOPIC}/{topic}")
+    assert (
+        sum(partition["committed_offset"] for partition in described["partitions"]) == 3
+    )
+    page.get_by_role("link", name="View messages").click()
+    expect(page.locator(".message .preview")).to_have_text(["was dead"] * 3)
