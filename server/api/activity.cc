@@ -16,11 +16,12 @@
 namespace andyx::server {
 namespace {
 
-// A history ends where all nodes have sampled, unless one of them is further behind than this.
-constexpr std::int64_t kMaxSampleDelayMs = 15'000;
+// A history ends where all nodes have sampled, except for those that are further behind than this.
+// They count as silent, because their disk is stuck or their clock is wrong.
+constexpr std::int64_t kMaxSampleDelayMs = 20'000;
 
 struct ActivityReports {
-  std::vector<ActivityReport> reports;
+  std::map<NodeId, ActivityReport> reports;
   std::vector<NodeId> silent;
 };
 
@@ -38,8 +39,8 @@ void survey_cluster(CoreLoop& here, const ActivityQuery& query,
         std::ranges::sort(found->silent);
         done(std::move(*found));
       });
-  survey_node(here, query, [found, keep](ActivityReport report) {
-    found->reports.push_back(std::move(report));
+  survey_node(here, query, [found, keep, id = here.node().config.node_id](ActivityReport report) {
+    found->reports[id] = std::move(report);
   });
   const auto request = [bytes = table::to_bytes(query)](flatbuffers::FlatBufferBuilder& builder) {
     const auto vector =
@@ -56,7 +57,7 @@ void survey_cluster(CoreLoop& here, const ActivityQuery& query,
     here.links()->call_able(node.id, kReportsActivity, request, limits::kNodeGatherMs,
                             [found, keep, id = node.id](const Result<NodeFrame>& response) {
                               if (auto report = activity_report_in(response))
-                                found->reports.push_back(std::move(*report));
+                                found->reports[id] = std::move(*report);
                               else
                                 found->silent.push_back(id);
                             });
@@ -71,10 +72,12 @@ ClusterHistory add_histories(const ActivityQuery& query, std::int64_t now_ms,
                      .points = std::vector<HistoryPoint>(query.points),
                      .silent = std::move(found.silent)};
   std::int64_t complete_ms = query.end_ms;
-  for (const ActivityReport& report : found.reports) {
+  for (const auto& [node, report] : found.reports) {
     sum.merged_ms = std::max(sum.merged_ms, report.merged_ms);
     if (report.recorded_until_ms > now_ms - kMaxSampleDelayMs)
       complete_ms = std::min(complete_ms, report.recorded_until_ms);
+    else if (report.recorded_until_ms != 0)
+      sum.silent.push_back(node);
     for (std::size_t i = 0; i < std::min(sum.points.size(), report.points.size()); ++i) {
       sum.points[i].recorded |= report.points[i].recorded;
       sum.points[i].activity.add(report.points[i].activity);
@@ -170,7 +173,7 @@ void survey_topics(Admitted<Action::kOverview> admitted, std::vector<TopicId> to
                  [done = std::move(done)](ActivityReports found) mutable {
                    auto survey = std::make_shared<TopicSurvey>();
                    survey->silent = std::move(found.silent);
-                   for (const ActivityReport& report : found.reports) {
+                   for (const auto& [node, report] : found.reports) {
                      for (const ActivityState& state : report.states)
                        survey->states[{state.topic, state.reader}].add(state);
                    }
