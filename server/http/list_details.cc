@@ -42,7 +42,8 @@ void survey_rows(AdminCall& call, const SharedListing& listing, bool with_reader
       std::move(topics), with_readers);
 }
 
-double topic_sort_value(TopicOrder::Key key, const ListedRow& row, const ActivityState& state) {
+double topic_sort_value(TopicOrder::Key key, const ListedRow& row, std::size_t index_by_name,
+                        const ActivityState& state) {
   switch (key) {
     case TopicOrder::Key::kMessages:
       return static_cast<double>(state.messages);
@@ -59,20 +60,22 @@ double topic_sort_value(TopicOrder::Key key, const ListedRow& row, const Activit
     case TopicOrder::Key::kName:
       break;
   }
-  return 0;
+  return static_cast<double>(index_by_name);
 }
 
+// Rows with equal values stay in the order of their names.
 void sort_topic_rows(Listing& listing, const TopicSurvey& survey) {
-  const TopicOrder order = listing.order;
-  const auto value_of = [&](const ListedRow& row) {
-    const double value = topic_sort_value(order.key, row, survey.of(row.topic));
-    return order.descending ? -value : value;
-  };
-  if (order.key != TopicOrder::Key::kName)
-    std::ranges::stable_sort(listing.rows, {}, value_of);
-  else if (order.descending)
-    std::ranges::reverse(listing.rows);
-  if (listing.rows.size() > listing.limit) listing.rows.resize(listing.limit);
+  std::vector<std::pair<double, std::size_t>> ranks;
+  ranks.reserve(listing.rows.size());
+  for (std::size_t i = 0; i < listing.rows.size(); ++i) {
+    const ListedRow& row = listing.rows[i];
+    const double value = topic_sort_value(listing.order.key, row, i, survey.of(row.topic));
+    ranks.emplace_back(listing.order.descending ? -value : value, i);
+  }
+  std::ranges::sort(ranks);
+  std::vector<ListedRow> rows(std::min(ranks.size(), listing.limit));
+  for (std::size_t i = 0; i < rows.size(); ++i) rows[i] = std::move(listing.rows[ranks[i].second]);
+  listing.rows = std::move(rows);
 }
 
 void complete_topic_rows(AdminCall& call, Listing& listing, const TopicSurvey& survey) {

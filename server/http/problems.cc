@@ -234,10 +234,13 @@ std::string problems_json(const client::ClusterStatus& cluster, const TopicFindi
   }
   for (const LaggingSubscription& one : findings.lagging.subscriptions)
     add_lag_problem(one, survey, problems);
-  std::ranges::stable_partition(problems, &ClusterProblem::is_error);
   const std::size_t shown = std::min(problems.size(), kMaxProblemsShown);
   cli::Json list = cli::Json::array();
-  for (std::size_t i = 0; i < shown; ++i) list.push_back(cluster_problem_json(problems[i]));
+  for (const bool errors : {true, false}) {
+    for (const ClusterProblem& one : problems) {
+      if (one.is_error == errors && list.size() < shown) list.push_back(cluster_problem_json(one));
+    }
+  }
   return cli::json_line({{"problems", std::move(list)},
                          {"omitted", problems.size() - shown},
                          {"waiting_dead_letters", dead_letters},

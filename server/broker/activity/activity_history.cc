@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <span>
 #include <utility>
 
@@ -133,10 +134,10 @@ void ActivityHistory::merge_two_samples() {
     if (cost(first) < cost(best)) best = first;
   }
   const Sample &older = *samples_[best], &newer = *samples_[best + 1];
-  std::vector<ActivityEntry> entries = older.entries;
-  for (ActivityEntry& entry : entries) entry.activity = without_lag(entry.activity);
-  const auto middle = entries.insert(entries.end(), newer.entries.begin(), newer.entries.end());
-  std::ranges::inplace_merge(entries, middle, {}, key_of_entry);
+  std::vector<ActivityEntry> earlier = older.entries, entries;
+  for (ActivityEntry& entry : earlier) entry.activity = without_lag(entry.activity);
+  std::ranges::merge(earlier, newer.entries, std::back_inserter(entries), {}, key_of_entry,
+                     key_of_entry);
   samples_[best] = std::make_shared<Sample>(Sample{.start_ms = older.start_ms,
                                                    .end_ms = newer.end_ms,
                                                    .merged = true,
