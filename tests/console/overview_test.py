@@ -24,7 +24,9 @@ def test_an_offline_node_is_one_problem(tmp_path, look):
         expect(page.get_by_text("3 of 3")).to_be_visible()
         cluster.kill(3)
         expect(banners(page)).to_have_count(1)
-        expect(banners(page)).to_contain_text("under-replicated")
+        expect(banners(page)).to_contain_text(
+            "3 partitions have fewer in-sync replicas"
+        )
         expect(banners(page)).to_contain_text("Node 3")
         expect(banners(page)).to_contain_text("Restart the node.")
         banners(page).get_by_role("link", name="Details").click()

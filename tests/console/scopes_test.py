@@ -60,16 +60,19 @@ def test_a_retention_policy_that_was_changed_concurrently_is_not_overwritten(
     server.ask("PUT", "/tenants/retained", {})
     page = look(server.url, "levels/retained")
     press(page.locator("section", has_text="Messages are kept indefinitely."), "Change")
-    field(dialog(page), "Delete all messages after").fill(MARKUP)
-    press(dialog(page), "Change")
-    expect(dialog(page).get_by_role("alert")).to_contain_text(
-        f'"{MARKUP}" is not valid'
-    )
-    server.ask("PUT", "/tenants/retained/retentions", {"hard_ms": 5_400_000})
+    for text in [MARKUP, "6M", "1h30"]:
+        field(dialog(page), "Delete all messages after").fill(text)
+        press(dialog(page), "Change")
+        expect(dialog(page).get_by_role("alert")).to_contain_text(
+            f'"{text}" is not valid'
+        )
+    server.ask("PUT", "/tenants/retained/retentions", {"hard_ms": 60_000})
     field(dialog(page), "Delete all messages after").fill("7d")
     press(dialog(page), "Change")
     expect(dialog(page).get_by_role("alert")).to_contain_text("has changed since")
-    submit(page, "Cancel")
+    server.ask("DELETE", "/tenants/retained/retentions")
+    field(dialog(page), "Delete all messages after").fill("1h30m")
+    submit(page, "Change")
     expect(
         page.get_by_text("All messages are deleted after 1 h 30 min.")
     ).to_be_visible()

@@ -3,7 +3,7 @@
 import json
 import re
 
-from conftest import MARKUP, dialog, field, press, sign_in
+from conftest import MARKUP, dialog, field, press, sign_in, submit
 from playwright.sync_api import expect
 
 
@@ -26,7 +26,7 @@ def test_the_sign_in_page_opens_without_an_error_and_leads_to_the_requested_page
 
 
 def test_a_token_signs_in(secured, look):
-    token = json.loads(secured.cli("token", "create", "*", "--monitor", "--json"))
+    token = json.loads(secured.cli("-o", "json", "token", "create", "*", "--monitor"))
     page = look(secured.url)
     page.get_by_label("Token").fill(f" {token['secret']} ")
     press(page, "Sign in")
@@ -61,16 +61,19 @@ def test_buttons_that_the_permissions_do_not_allow_are_disabled(secured, look):
     expect(page.get_by_role("status")).to_contain_text("Copy this token")
 
 
-def test_the_page_stays_open_when_the_session_ends(secured, look):
-    secured.create_user("leaver", "--monitor=*")
-    page = look(secured.url, "cluster")
+def test_the_page_and_its_dialog_stay_open_when_the_session_ends(secured, look):
+    secured.create_user("leaver", "--admin=*")
+    page = look(secured.url, "levels")
     sign_in(page, "leaver")
-    expect(page.locator("tbody tr")).to_have_count(1)
+    press(page, "New tenant")
+    field(page, "Name").fill("typed-before")
     secured.cli("user", "delete", "leaver")
-    expect(dialog(page)).to_contain_text("Your session has ended")
-    expect(page.locator("tbody tr")).to_have_count(1)
+    press(page, "Create")
+    expect(dialog(page).last).to_contain_text("Your session has ended")
+    expect(page.locator("h1")).to_have_text("Settings and tokens")
     expect(field(page, "User")).to_be_focused()
     sign_in(page, "root")
-    expect(dialog(page)).to_have_count(0)
+    expect(dialog(page)).to_have_count(1)
+    submit(page, "Create")
+    expect(page.get_by_role("link", name="typed-before")).to_be_visible()
     expect(page.get_by_role("alert")).to_have_count(0)
-    expect(page.get_by_role("button", name="Drain")).to_be_enabled()

@@ -16,39 +16,44 @@ export interface DialogOptions<Name extends string> extends Omit<FormProps<Name>
 interface OpenDialog {
   id: number;
   options: DialogOptions<string>;
-  controller: AbortController;
+  signal: AbortSignal;
+  remove: () => void;
 }
 
-const current = new Store<OpenDialog | null>(null);
+// The sign-in dialog can open on top of another one, which then keeps what the user has typed.
+const dialogs = new Store<OpenDialog[]>([]);
 let lastId = 0;
 
 // The text at the top of the page. It disappears when the user opens another page or dialog.
 export const notice = new Store("");
 
-export function openDialog<Name extends string = never>(options: DialogOptions<Name>) {
-  closeDialog();
+// Opens a dialog, and returns a function that closes it.
+export function openDialog<Name extends string = never>(options: DialogOptions<Name>): () => void {
+  const id = ++lastId;
+  const controller = new AbortController();
+  function remove() {
+    controller.abort();
+    dialogs.set(dialogs.get().filter((dialog) => dialog.id !== id));
+  }
   notice.set("");
-  current.set({ id: ++lastId, options, controller: new AbortController() });
+  const others = dialogs.get().filter((dialog) => dialog.options.title !== options.title);
+  dialogs.set([...others, { id, options, signal: controller.signal, remove }]);
+  return remove;
 }
 
-export function closeDialog() {
-  current.get()?.controller.abort();
-  current.set(null);
-}
-
-function Dialog({ options: { title, text, run, ...form }, controller: { signal } }: OpenDialog) {
+function Dialog({ options: { title, text, run, ...form }, signal, remove }: OpenDialog) {
   const element = useRef<HTMLDialogElement>(null);
   const titleId = useId();
   useEffect(() => element.current?.showModal(), []);
 
   function close() {
     element.current?.close(); // This returns the focus to the button that opened the dialog.
-    if (!signal.aborted) closeDialog();
+    remove();
   }
 
   async function submit(values: Record<string, string>) {
     const result = await run?.(values, signal);
-    if (!signal.aborted && result) notice.set(result);
+    if (result) notice.set(result); // The request has taken effect even if the dialog was closed meanwhile.
     close();
     refreshAll();
   }
@@ -63,6 +68,5 @@ function Dialog({ options: { title, text, run, ...form }, controller: { signal }
 }
 
 export function DialogHost() {
-  const dialog = useStore(current);
-  return dialog && <Dialog key={dialog.id} {...dialog} />;
+  return useStore(dialogs).map((dialog) => <Dialog key={dialog.id} {...dialog} />);
 }

@@ -58,15 +58,22 @@ const kSizeUnits: Units = {
   TiB: 2 ** 40,
 };
 
-// Parses a text such as "7d" or "10GB". Returns null if it is empty, and throws if it is invalid.
-function parse(text: string, units: Units, examples: string): number | null {
+// Parses a text such as "1h30m" or "10GB". Returns null if it is empty, and throws if it is invalid.
+function parse(text: string, factorOf: (unit: string) => number | undefined, examples: string): number | null {
   if (text.trim() === "") return null;
-  const [, number, unit] = /^\s*([\d.]+)\s*([a-z]*)\s*$/i.exec(text) ?? [];
-  const factor = Object.entries(units).find(([name]) => name.toLowerCase() === unit?.toLowerCase())?.[1];
-  if (!factor || Number.isNaN(Number(number)))
+  const term = /\s*([\d.]+)\s*([a-z]+)\s*/gi;
+  const values = [...text.matchAll(term)].map(([, number, unit = ""]) => Number(number) * (factorOf(unit) ?? NaN));
+  const total = Math.round(values.reduce((sum, value) => sum + value, 0));
+  if (text.replace(term, "") !== "" || !Number.isSafeInteger(total)) {
     throw new Error(`"${text}" is not valid. Enter a value such as ${examples}.`);
-  return Math.round(Number(number) * factor);
+  }
+  return total;
 }
+
+// The units of a duration are case-sensitive, so that "6M" is not taken for six minutes.
+const durationFactor = (unit: string) => kDurationUnits[unit];
+const sizeFactor = (unit: string) =>
+  Object.entries(kSizeUnits).find(([name]) => name.toLowerCase() === unit.toLowerCase())?.[1];
 
 // Writes a number in the largest unit that loses nothing.
 function write(number: number | null | undefined, units: Units): string {
@@ -76,9 +83,9 @@ function write(number: number | null | undefined, units: Units): string {
   return `${number / factor}${name}`;
 }
 
-export const readDuration = (text: string) => parse(text, kDurationUnits, "7d, 12h or 30m");
+export const readDuration = (text: string) => parse(text, durationFactor, "7d, 12h or 30m");
 export const writeDuration = (ms: number | null | undefined) => write(ms, kDurationUnits);
-export const readSize = (text: string) => parse(text, kSizeUnits, "10GB or 500MB");
+export const readSize = (text: string) => parse(text, sizeFactor, "10GB or 500MB");
 export const writeSize = (size: number | null | undefined) => write(size, kSizeUnits);
 
 // Returns the time in the browser's time zone.

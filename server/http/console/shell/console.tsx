@@ -3,7 +3,7 @@ import { useEffect } from "react";
 import { unauthenticated } from "../shared/api";
 import { ErrorBox } from "../shared/boxes";
 import { Button } from "../shared/button";
-import { DialogHost, closeDialog, notice } from "../shared/dialog";
+import { DialogHost, notice } from "../shared/dialog";
 import type { Identity } from "../shared/permissions";
 import { usePolling } from "../shared/polling";
 import { route } from "../shared/router";
@@ -23,22 +23,23 @@ function CurrentPage({ who }: { who: Identity }) {
   }, [page]);
   useEffect(() => {
     if (!rejected) return;
-    openSignInDialog(who.user === null ? "This request requires you to sign in." : "Your session has ended.");
-    return closeDialog;
+    return openSignInDialog(who.user === null ? "This request requires you to sign in." : "Your session has ended.");
   }, [rejected, who.user]);
   const Content = names.length > 0 ? page?.detail : page?.list;
   return (
     <div className="console">
       <Menu current={page} who={who} />
       <main>
-        {noticeText && (
-          <div className="box good notice">
-            <p role="status">{noticeText}</p>
-            <Button plain onClick={() => notice.set("")}>
-              Dismiss
-            </Button>
-          </div>
-        )}
+        <div className="notice" aria-live="polite">
+          {noticeText && (
+            <div className="box good">
+              <p role="status">{noticeText}</p>
+              <Button plain onClick={() => notice.set("")}>
+                Dismiss
+              </Button>
+            </div>
+          )}
+        </div>
         <ErrorBoundary key={`${key} ${who.user ?? ""}`}>
           {Content ? (
             <Content names={names} />

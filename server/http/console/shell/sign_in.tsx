@@ -25,7 +25,7 @@ async function submit({ user, password, token }: Record<Name, string>) {
 }
 
 export function openSignInDialog(text?: string) {
-  openDialog({ title: "Sign in", text, fields: kFields, action: "Sign in", run: submit });
+  return openDialog({ title: "Sign in", text, fields: kFields, action: "Sign in", run: submit });
 }
 
 export function SignInPage() {
