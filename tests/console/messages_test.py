@@ -153,6 +153,24 @@ def test_following_shows_new_messages_without_gaps(server, look, topic):
     expect(previews).to_have_text(["second again", "second"])
 
 
+def test_a_long_list_is_bounded_and_says_so(server, look, topic):
+    send(server, topic, [{"payload": "m"}] * 1_020, "&partition=0")
+    page = look(server.url, "producers")
+    page.route(
+        "**/messages/search?*",
+        lambda route: route.continue_(
+            url=route.request.url.replace("count=50", "count=1000")
+        ),
+    )
+    page.goto(f"{server.url}/#/{AT}/{topic}")
+    expect(page.locator(".list-summary")).to_have_text("1,000 shown")
+    page.locator(".pager button").click()
+    expect(page.locator(".list-summary")).to_contain_text(
+        "the first 20 are no longer listed"
+    )
+    expect(page.locator(".message")).to_have_count(1_000)
+
+
 def test_the_time_zone_can_be_switched_and_is_remembered(server, look, topic):
     (stored,) = send(server, topic, [{"payload": "m"}])
     utc = datetime.datetime.fromisoformat(stored["append_time"])

@@ -45,7 +45,8 @@ def test_json_fields_are_searched_within_a_time_range(server, look, topic):
         for i in range(100)
     ]
     server.ask("POST", f"{TOPIC}/{topic}/messages?format=json&partition=1", orders)
-    page = look(server.url, f"{AT}/{topic}", timezone_id="Asia/Tokyo")
+    page = look(server.url, f"{AT}/{topic}?since=-2h", timezone_id="Asia/Tokyo")
+    expect(field(page, "Time range").locator(":checked")).to_have_text("last 2h")
     keys = page.locator(".message .key")
     field(page, "JSON fields").fill(f"total {MARKUP}")
     press(page, "Show")

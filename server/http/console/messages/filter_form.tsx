@@ -25,6 +25,13 @@ const kRanges: Options = [
   ["-7d", "last 7 days"],
 ];
 
+// An address can specify any relative time, such as "-2h".
+function rangesWith(since: string): Options {
+  const unlisted = since.startsWith("-") && !kRanges.some(([value]) => value === since);
+  const added: Options = unlisted ? [[since, `last ${since.slice(1)}`]] : [];
+  return [...kRanges, ...added, ["custom", "custom"]];
+}
+
 function Labelled({
   label,
   className = "",
@@ -84,7 +91,8 @@ export function FilterForm({ filter, partitionCount, onApply }: FilterFormProps)
 
   const apply = (changes: Partial<Filter>) => onApply(normalized({ ...draft, ...changes }));
   const byOffset = filter.from === "offset";
-  const customRange = choseCustomRange || filter.until !== "" || !kRanges.some(([since]) => since === filter.since);
+  const ranges = rangesWith(filter.since);
+  const customRange = filter.until !== "" || (filter.since ? !filter.since.startsWith("-") : choseCustomRange);
   const partitions = Array.from({ length: partitionCount }, (_, index): Options[0] => [String(index), String(index)]);
   // On a phone, only the text field is shown at first, unless another control affects the list.
   const folded = !expanded && Object.entries(filter).every(([name, value]) => name === "text" || !value);
@@ -168,7 +176,7 @@ export function FilterForm({ filter, partitionCount, onApply }: FilterFormProps)
         {!byOffset && (
           <Choice
             label="Time range"
-            options={[...kRanges, ["custom", "custom"]]}
+            options={ranges}
             value={customRange ? "custom" : draft.since}
             onChange={chooseRange}
           />

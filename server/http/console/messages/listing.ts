@@ -23,6 +23,8 @@ interface Batch {
 
 const kInitialState = {
   messages: [] as Message[],
+  // The number of messages that were removed from the top of the list to bound its size.
+  dropped: 0,
   next: undefined as string | undefined,
   // True if the whole range has been read.
   done: false,
@@ -76,7 +78,7 @@ export class Listing {
   async loadArrivals(signal: AbortSignal) {
     const before = this.state.get();
     if (before.loading) return;
-    if (before.problem) return this.reload();
+    if (before.problem || before.dropped > 0) return this.reload();
     const startMs = performance.now();
     const seconds = Math.ceil((startMs - this.checkedAtMs) / 1_000) + kOverlapSeconds;
     const range = isSearch(this.filter) ? { since: `-${seconds}s` } : {};
@@ -111,9 +113,11 @@ export class Listing {
     this.update({ loading: true, cancelled: false });
     try {
       for await (const batch of this.page(state.next, signal)) {
+        const messages = this.merged(state.messages, batch.messages);
         state = {
           ...kInitialState,
-          messages: this.merged(state.messages, batch.messages).slice(-kMaxMessages),
+          messages: messages.slice(-kMaxMessages),
+          dropped: state.dropped + Math.max(0, messages.length - kMaxMessages),
           next: batch.next,
           done: batch.done,
           progress: batch.progress ?? 0,

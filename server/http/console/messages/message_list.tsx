@@ -22,7 +22,8 @@ function canFollow({ from, until }: Filter) {
 }
 
 function summaryOf(filter: Filter, state: ListingState): string {
-  const shown = `${count(state.messages.length)} shown`;
+  const dropped = state.dropped > 0 ? ` (the first ${count(state.dropped)} are no longer listed)` : "";
+  const shown = `${count(state.messages.length)} shown${dropped}`;
   if (!isSearch(filter) || filter.from === "offset")
     return state.loading && state.messages.length === 0 ? "Loading…" : shown;
   const scanned = counted(state.scannedMessages, "message");

@@ -78,7 +78,8 @@ export function sendMessage(topic: string[], partitionCount: number, compacted: 
         name: "partition",
         label: "Partition",
         options: [kAutomatic, ...Array.from({ length: partitionCount }, (_, index) => String(index))],
-        shown: () => partitionCount > 1,
+        // A tombstone goes to the partition of its key, so it would miss a value in another partition.
+        shown: () => partitionCount > 1 && !compacted,
       },
       {
         name: "delay",
