@@ -83,7 +83,9 @@ def test_the_current_profile_applies_only_if_no_server_is_specified(shell: Shell
     assert token["secret"] not in shell.ok("profile list") + shell.ok("profile list -o json")
 
 
-@pytest.mark.parametrize("variable", ["ANDYX_TOKEN", "ANDYX_TOKEN_FILE", "ANDYX_USER", "ANDYX_PASSWORD"])
+@pytest.mark.parametrize(
+    "variable", ["ANDYX_TOKEN", "ANDYX_TOKEN_FILE", "ANDYX_USER", "ANDYX_PASSWORD", "ANDYX_TLS", "ANDYX_TLS_CA"]
+)
 def test_exported_credentials_are_not_sent_to_the_current_profile(shell: Shell, variable: str) -> None:
     result = shell.run("whoami", "", **{variable: "of-another-cluster"})
     assert result.returncode == 1
@@ -129,6 +131,13 @@ def test_short_names_refer_to_the_namespace_in_every_command(shell: Shell, node:
     assert shell.json(f"topic purge {topic}")["topic"] == url
     assert shell.ok("topic delete * --yes") == f"deleted {url}\n"
     assert node.cli("read", topic) == "outside\n"
+
+
+def test_a_name_in_a_namespace_never_reaches_a_whole_tenant_or_the_cluster(shell: Shell, topic: str) -> None:
+    shell.ok(f"topic create {topic}/orders/eu/{topic}")
+    for line in (f"retention set {topic} --hard 30d", f"token create {topic} --admin", "retention set * --hard 30d"):
+        assert shell.run(f"{line} -N {topic}/orders/eu").returncode == 1
+    assert shell.json(f"retention show {topic}/orders/eu/{topic}")["retention"] is None
 
 
 def test_the_namespace_of_a_user_applies_only_on_request(shell: Shell, secured: Node) -> None:

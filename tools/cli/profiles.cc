@@ -110,16 +110,18 @@ Status make_current(const std::string& name) {
   return {};
 }
 
-// Credentials that were exported without a server were meant for the default server, or for the
-// profile that was current at the time. `profile use` must not redirect them to another cluster.
+// Credentials and TLS options that were exported without a server were meant for the default
+// server, or for the profile that was current at the time. `profile use` must not apply them to
+// another cluster.
 Status check_current(const std::string& name, const Json& profiles) {
   if (!profiles.contains(name)) {
     return fail(
         ErrorCode::kBadArgument, "the current profile '" + name + "' does not exist",
         "Select another one with andyx-cli profile use, or run andyx-cli profile use --none.");
   }
-  for (const char* exported : {"ANDYX_USER", "ANDYX_PASSWORD", "ANDYX_PASSWORD_FILE", "ANDYX_TOKEN",
-                               "ANDYX_TOKEN_FILE", "ANDYX_TLS_CERT"}) {
+  for (const char* exported :
+       {"ANDYX_USER", "ANDYX_PASSWORD", "ANDYX_PASSWORD_FILE", "ANDYX_TOKEN", "ANDYX_TOKEN_FILE",
+        "ANDYX_TLS", "ANDYX_TLS_CA", "ANDYX_TLS_CERT", "ANDYX_TLS_KEY"}) {
     if (variable(exported).empty()) continue;
     return fail(
         ErrorCode::kBadArgument,

@@ -96,6 +96,12 @@ CLI::App& add_policy_command(CLI::App& group, const std::string& name, const std
           ->excludes(given);
   app.callback([given, cluster, &chosen, &value] {
     if (given->empty() && cluster->empty()) throw CLI::RequiredError("PATH or --cluster");
+    // In other commands, * means the topics of one component.
+    if (!given->empty() && value.path == "*") {
+      throw CLI::ValidationError(
+          "PATH",
+          "patterns are not supported; specify a scope or a topic, or pass --cluster for the default of the whole cluster");
+    }
     chosen = value;
   });
   return app;

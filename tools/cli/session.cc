@@ -73,7 +73,9 @@ tools::ExitStatus run_connected(const Arguments& arguments, client::Client clien
   }
   session.options.name_space = *name_space;
   Command in_namespace = arguments.command;
-  apply_namespace(*name_space, in_namespace);
+  if (const Status applied = apply_namespace(session.client.admin(), *name_space, in_namespace);
+      !applied)
+    return ended(std::unexpected(applied.error()), wrong_usage);
   const Outcome outcome = std::visit(
       [&session](const auto& command) -> Outcome {
         using C = std::decay_t<decltype(command)>;

@@ -44,11 +44,21 @@ std::string short_name_in(const std::string& name_space, const std::string& path
   return path.starts_with(name_space + '/') ? path.substr(name_space.size() + 1) : topic_url(path);
 }
 
-void apply_namespace(const std::string& name_space, Command& command) {
-  if (name_space.empty()) return;
+Result<std::string> tenant_or_topic_in(client::Admin admin, const std::string& name_space,
+                                       const std::string& name) {
+  const std::string path = full_name_in(name_space, name);
+  if (path == name || name.contains('*') || !admin.describe_topic(path)) return name;
+  if (!admin.scopes().describe(name)) return path;
+  return fail(ErrorCode::kBadArgument, "'" + name + "' is both a tenant and a topic",
+              "For the topic, write " + path + ". For the tenant, pass --namespace default.");
+}
+
+Status apply_namespace(const client::Admin& admin, const std::string& name_space,
+                       Command& command) {
+  if (name_space.empty()) return {};
   const auto complete = [&name_space](std::string& name) { name = full_name_in(name_space, name); };
-  std::visit(
-      [&]<typename Given>(Given& given) {
+  return std::visit(
+      [&]<typename Given>(Given& given) -> Status {
         if constexpr (std::is_same_v<Given, TopicList>) {
           if (given.pattern.empty()) given.pattern = "*";
           complete(given.pattern);
@@ -58,7 +68,14 @@ void apply_namespace(const std::string& name_space, Command& command) {
           for (std::string& topic : given.topics) complete(topic);
         } else if constexpr (requires { given.topic; }) {
           complete(given.topic);
+        } else if constexpr (std::is_same_v<Given, RetentionSet> ||
+                             std::is_same_v<Given, RetentionShow> ||
+                             std::is_same_v<Given, RetentionDelete>) {
+          const auto path = tenant_or_topic_in(admin, name_space, given.path);
+          if (!path) return std::unexpected(path.error());
+          given.path = *path;
         }
+        return {};
       },
       command);
 }

@@ -26,8 +26,13 @@ std::string full_name_in(const std::string& name_space, const std::string& name)
 // Returns the shortest name that refers to the topic `path` while the namespace applies.
 std::string short_name_in(const std::string& name_space, const std::string& path);
 
-// Puts the topics and patterns of a command into the namespace. A Call, and a command whose name
-// can also mean a tenant, must use Session::full_name() instead.
-void apply_namespace(const std::string& name_space, Command& command);
+// Resolves a name that can mean a tenant or a topic. Returns the full name if the namespace has
+// such a topic, and otherwise `name`. Returns kBadArgument if both exist.
+Result<std::string> tenant_or_topic_in(client::Admin admin, const std::string& name_space,
+                                       const std::string& name);
+
+// Puts the topics and patterns of a command into the namespace, and fails as tenant_or_topic_in()
+// does. A Call must complete its own names.
+Status apply_namespace(const client::Admin& admin, const std::string& name_space, Command& command);
 
 }  // namespace andyx::cli

@@ -15,8 +15,10 @@ namespace {
 
 // One name alone is a tenant; where there is none of that name, the topic that other commands mean
 // by it.
-std::string place_of(Session& session, const std::string& text) {
+Result<std::string> place_of(Session& session, const std::string& text) {
   if (text.contains('/') || text.contains('*')) return text;
+  auto in_namespace = tenant_or_topic_in(session.client.admin(), session.options.name_space, text);
+  if (!in_namespace || *in_namespace != text) return in_namespace;
   const auto tenant = session.client.admin().scopes().describe(text);
   if (tenant || tenant.error().code != ErrorCode::kUnknownScope) return text;
   if (const auto topic = session.client.admin().describe_topic(session.full_name(text)))
@@ -34,11 +36,16 @@ bool allows_anything(const client::Grant& grant) {
 
 Result<std::vector<client::Grant>> grants_of(Session& session, const UserEdit& user) {
   std::vector<client::Grant> grants;
+  Status resolved;
   const auto add = [&](const std::vector<std::string>& places, bool client::Grant::* role) {
     for (const std::string& text : places) {
-      const std::string place = place_of(session, text);
-      auto found = std::ranges::find(grants, place, &client::Grant::place);
-      if (found == grants.end()) found = grants.insert(grants.end(), {.place = place});
+      const auto place = place_of(session, text);
+      if (!place) {
+        resolved = std::unexpected(place.error());
+        return;
+      }
+      auto found = std::ranges::find(grants, *place, &client::Grant::place);
+      if (found == grants.end()) found = grants.insert(grants.end(), {.place = *place});
       if (role != nullptr) (*found).*role = true;
     }
   };
@@ -47,6 +54,7 @@ Result<std::vector<client::Grant>> grants_of(Session& session, const UserEdit& u
   add(user.produce, &client::Grant::produce);
   add(user.consume, &client::Grant::consume);
   add(user.monitor, &client::Grant::monitor);
+  if (!resolved) return std::unexpected(resolved.error());
   for (const client::Grant& grant : grants) {
     if (allows_anything(grant) &&
         std::ranges::find(user.nothing, grant.place) != user.nothing.end())
@@ -144,7 +152,11 @@ Outcome alter_user(Session& session, const UserEdit& user) {
   auto grants = grants_of(session, user);
   if (!grants) return local_error(grants.error());
   client::UserAlteration change{.grants = std::move(*grants), .quotas = user.quotas};
-  for (const std::string& text : user.remove) change.remove.push_back(place_of(session, text));
+  for (const std::string& text : user.remove) {
+    const auto place = place_of(session, text);
+    if (!place) return local_error(place.error());
+    change.remove.push_back(*place);
+  }
   if (user.expires_us || user.never_expires) change.expires_us = user.expires_us.value_or(0);
   if (user.ask_password || !user.password_file.empty()) {
     auto password = new_password(user);
@@ -183,17 +195,19 @@ Outcome list_users(Session& session, bool tokens) {
 }
 
 Outcome create_token(Session& session, const TokenSpec& token) {
-  const auto made = session.client.admin().users().create_token(
-      {.grant = {.place = place_of(session, token.place),
-                 .administer = token.administer,
-                 .produce = token.produce,
-                 .consume = token.consume,
-                 .monitor = token.monitor},
-       .description = token.description,
-       .expires_us = token.expires_us.value_or(0),
-       .producer = token.producer,
-       .subscription = token.subscription,
-       .quotas = token.quotas});
+  const auto place = place_of(session, token.place);
+  if (!place) return local_error(place.error());
+  const auto made =
+      session.client.admin().users().create_token({.grant = {.place = *place,
+                                                             .administer = token.administer,
+                                                             .produce = token.produce,
+                                                             .consume = token.consume,
+                                                             .monitor = token.monitor},
+                                                   .description = token.description,
+                                                   .expires_us = token.expires_us.value_or(0),
+                                                   .producer = token.producer,
+                                                   .subscription = token.subscription,
+                                                   .quotas = token.quotas});
   if (!made) return std::unexpected(made.error());
   warn_of_unconfirmed(made->change);
   note_if_unenforced(session);
