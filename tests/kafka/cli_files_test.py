@@ -53,7 +53,10 @@ def test_an_error_in_a_pipe_reports_how_many_messages_were_sent(node: Node, topi
         ("--encoding", "latin1"),
         ("--input", "csv", "--skip-lines", "3-1"),
         ("--input", "csv", "--separator", "ab"),
-        ("--input", "csv", __file__),
+        ("--input", "jsonl", __file__),
+        ("--input", "csv", "--skip-lines", "1", "2"),
+        ("--header", "a=1", "b=2"),
+        ("--tombstone", "true"),
     ],
 )
 def test_options_that_would_be_ignored_are_rejected(node: Node, topic: str, words: tuple[str, ...]) -> None:

@@ -132,7 +132,7 @@ TEST_CASE("csv: the ways to save one table all give the same messages") {
     big += {'\0', static_cast<char>(c)};
   }
   for (const std::string& text :
-       Sent{table, "\xEF\xBB\xBF" + table, little, big, "sep=,\n" + table,
+       Sent{table, table + "\x1A", "\xEF\xBB\xBF" + table, little, big, "sep=,\n" + table,
             "id;name;sum\r\n007;Zoë;1.234\r\n8;\"a, \"\"b\"\"; c\";",
             "id|name|sum\r007|Zoë|1.234\r8|a, \"b\"; c|\r",
             "id , name, sum\n\n007, \"Zoë\" , 1.234\n  \n8, \"a, \"\"b\"\"; c\", \n,,\n",
@@ -157,6 +157,14 @@ TEST_CASE("csv: a doubtful file stops with the line and the cause") {
       {"1,Ann\n2,Bob\n", "line 1: expected headings"},
       {"a,b\n,kg\nx,1\ny,2\n", "line 2: the row with \"kg\" looks like units"},
       {"a,b\n,-\nx,1\ny,2\n", "line 2: the row with \"-\" looks like units"},
+      {"id,name\n1,Ann\nname,id\nBob,2\n", "line 3: the row with \"name\" looks like the start"},
+      {"address\nMain St, Rome, Italy\nHigh St, Oslo, Norway\n", "line 2: the row has 3 cells"},
+      {"A-1,Ann\nA-20,Bob\n", "line 1: expected headings"},
+      {"https://example.org,Ann\nx,Bob\n", "line 1: expected headings"},
+      {"# one, two\nname,city\nAnn,Rome\n", "looks like a title"},
+      {"Guests\n\nname\nAnn\n", "looks like a title"},
+      {"status\nok\nStatus\n", "line 3: "},
+      {std::string("a,b\n1,x\0\n", 9), "line 2: the row contains a zero byte"},
       {"Who,,What\na,b,c\nx,y,1\n", "--skip-lines 1."},
       {"a,b\nx,1\nTotal:,1\n", "line 3: the row with \"Total:\" looks like totals"},
       {"a,b\nx,1\ny,2\n,3\n", "line 4: the row with \"3\" looks like totals"},
@@ -228,6 +236,7 @@ TEST_CASE("jsonl: anything but complete objects with a key stops with the line a
       {good + "{\"id\":\"\xE9\"}\n", "line 2: the text is not valid UTF-8"},
       {good + "{\"other\":{\"id\":2}}\n", "line 2: the key field \"id\" is missing"},
       {good + "{\"id\":null}\n", "line 2: the key field"},
+      {good + "{\"id\":\"\"}\n", "line 2: the key field \"id\" is empty"},
       {"id,name\n", "line 1: expected a JSON object"},
       {"[1,2]\n", "line 1: expected a JSON object"},
       {"[" + good, "before its JSON array is closed"},

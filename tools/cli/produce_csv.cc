@@ -35,9 +35,29 @@ bool looks_numeric(std::string_view cell) {
              std::string_view::npos;
 }
 
+// Returns true for what is hardly ever a heading: a number, a Boolean, an address or a UUID.
 bool looks_like_value(std::string_view cell) {
   const std::size_t at = cell.find('@', 1);
-  return looks_numeric(cell) || (at != std::string_view::npos && cell.substr(at).contains('.'));
+  const bool is_email = at != std::string_view::npos && cell.substr(at).contains('.');
+  const bool is_hex = cell.size() >= 16 &&
+                      cell.find_first_not_of("0123456789abcdefABCDEF-") == std::string_view::npos;
+  return looks_numeric(cell) || is_email || is_hex || cell.contains("://") ||
+         equals_ignoring_case(cell, "true") || equals_ignoring_case(cell, "false");
+}
+
+bool has_values(const CsvRow& row) { return std::ranges::any_of(row.cells, looks_like_value); }
+
+// Returns true if a heading differs from all cells below it only in its digits, like.
+bool continues_series(const std::string& heading, std::size_t column,
+                      std::span<const CsvRow> rows) {
+  const auto without_digits = [](std::string text) {
+    std::erase_if(text, [](char c) { return c >= '0' && c <= '9'; });
+    return text;
+  };
+  const std::string letters = without_digits(heading);
+  return letters != heading && !rows.empty() && std::ranges::all_of(rows, [&](const CsvRow& row) {
+           return column < row.cells.size() && without_digits(row.cells[column]) == letters;
+         });
 }
 
 bool looks_missing(std::string_view cell) {
@@ -80,19 +100,19 @@ bool looks_like_remark(const CsvRow& row) {
          (std::ranges::count(text, ' ') >= 2 || text.contains(": ") || text.starts_with("# "));
 }
 
-// Returns true if the first row has no values, but has text above a column of numbers or is a
+// Returns true if the first row has no values, but has text above a column of them or is a
 // ruler.
 bool starts_with_units(std::span<const CsvRow> rows) {
-  if (rows.size() < 2 || std::ranges::any_of(rows.front().cells, looks_like_value)) return false;
+  if (rows.size() < 2 || has_values(rows.front())) return false;
   const Cells& first = rows.front().cells;
   for (std::size_t i = 0; i < first.size(); ++i) {
-    const auto is_numeric = [i](const CsvRow& row) {
-      return i < row.cells.size() && looks_numeric(row.cells[i]);
+    const auto is_value = [i](const CsvRow& row) {
+      return i < row.cells.size() && looks_like_value(row.cells[i]);
     };
     const auto is_text = [&](const CsvRow& row) {
-      return i < row.cells.size() && !looks_missing(row.cells[i]) && !is_numeric(row);
+      return i < row.cells.size() && !looks_missing(row.cells[i]) && !is_value(row);
     };
-    if (is_text(rows.front()) && std::ranges::any_of(rows, is_numeric) &&
+    if (is_text(rows.front()) && std::ranges::any_of(rows, is_value) &&
         std::ranges::none_of(rows.subspan(1), is_text))
       return true;
   }
@@ -126,7 +146,10 @@ std::size_t count_title_rows(const std::vector<CsvRow>& rows,
     if (key_column && find_column(rows[i].cells, *key_column) && !narrow) return i;
     if (filled == full) break;
     const bool gap = rows[i + 1].line > rows[i].last_line + 1;
-    const bool lone = titles == i && (comment || (filled == 1 && full >= 3));
+    // In a table that has only words, the next row could just as well be data.
+    const bool above_table =
+        full >= 3 && std::ranges::any_of(std::span(rows).subspan(i + 2), has_values);
+    const bool lone = titles == i && (comment || (filled == 1 && above_table));
     const bool above_key = key_column && filled < filled_cells(rows[i + 1]) &&
                            find_column(rows[i + 1].cells, *key_column);
     if (lone || (narrow && gap) || above_key) titles = i + 1;
@@ -180,13 +203,19 @@ class CsvRecords {
     while (true) {
       Result<bool> more = read_row();
       if (!more || !*more) return more;
-      if (!std::ranges::equal(row_.cells, names_, equals_ignoring_case)) break;
+      if (!repeats_headings(row_)) break;
       note_("skipped line " + number(row_.line) + ", which repeats the headings");
     }
     Status made = check_is_data();
     if (made) made = check_row();
     if (made) made = make_record(record);
     if (!made) return std::unexpected(made.error());
+    // Tab-separated files often lack quoting, so a stray quote can join several rows.
+    const auto has_tab = [](const std::string& cell) { return cell.contains('\t'); };
+    if (separator_ == '\t' && row_.last_line > row_.line &&
+        std::ranges::any_of(row_.cells, has_tab))
+      note_("warning: quotes join lines " + number(row_.line) + " to " + number(row_.last_line) +
+            " into one row");
     return true;
   }
 
@@ -195,7 +224,18 @@ class CsvRecords {
     Result<bool> more = read_csv_row(input_, separator_, row_);
     if (more && *more && !std::ranges::all_of(row_.cells, tools::is_utf8))
       return encoding_error(row_.line);
+    const auto has_zero = [](const std::string& cell) { return cell.contains('\0'); };
+    if (more && *more && !options_.trust_rows && std::ranges::any_of(row_.cells, has_zero)) {
+      return line_error(
+          row_.line, "the row contains a zero byte",
+          "If the file is UTF-16, pass --encoding UTF-16LE. If the byte is data, pass --trust-rows.");
+    }
     return more;
+  }
+
+  bool repeats_headings(const CsvRow& row) const {
+    return !options_.trust_rows && names_.size() > 1 &&
+           std::ranges::equal(row.cells, names_, equals_ignoring_case);
   }
 
   // Reads everything up to the first row of data.
@@ -223,11 +263,27 @@ class CsvRecords {
       note_("line " + number(row_.line) + " has the headings " + names_text(names_));
     }
     std::erase_if(rows, [this](const CsvRow& row) {
-      return row.line <= heading_.line ||
-             std::ranges::equal(row.cells, names_, equals_ignoring_case);
+      return row.line <= heading_.line || repeats_headings(row);
     });
     usual_width_ = usual_width(rows);
-    if (!options_.trust_rows && starts_with_units(rows)) {
+    if (!options_.trust_rows) {
+      if (Status fits = check_table_start(rows); !fits) return fits;
+    }
+    return find_columns();
+  }
+
+  // Compares the headings with the first rows of data.
+  Status check_table_start(const std::vector<CsvRow>& rows) const {
+    for (std::size_t i = 0; i < heading_.cells.size(); ++i) {
+      if (continues_series(names_[i], i, rows)) return not_headings(heading_, names_[i]);
+    }
+    if (heading_.line > 0 && !has_key_column(heading_) && rows.size() >= 2 &&
+        !has_values(rows[0])) {
+      const bool set_apart =
+          rows[0].line > heading_.last_line + 1 && rows[1].line == rows[0].last_line + 1;
+      if (set_apart || names_.front().starts_with("# ")) return not_data(heading_, "a title");
+    }
+    if (starts_with_units(rows)) {
       if (heading_.line > 0 && filled_cells(heading_) < filled_cells(rows.front()))
         return not_data(heading_, "a title or group names above the headings");
       auto rejected = not_data(rows.front(), "units or more headings");
@@ -236,7 +292,18 @@ class CsvRecords {
             " If it has the real headings, pass " + skip_option(heading_) + ".";
       return rejected;
     }
-    return find_columns();
+    return {};
+  }
+
+  bool has_key_column(const CsvRow& row) const {
+    return options_.key_column && find_column(row.cells, *options_.key_column);
+  }
+
+  static std::unexpected<Error> not_headings(const CsvRow& row, const std::string& value) {
+    return line_error(row.line, "expected headings, but " + excerpt(value) + " looks like a value",
+                      "If the file has no headings, name the columns with --columns a,b,c. If "
+                      "these are the headings, pass --trust-rows. If this is a title, pass " +
+                          skip_option(row) + ".");
   }
 
   // Consumes a first line such as "sep=;", which Excel understands.
@@ -256,14 +323,8 @@ class CsvRecords {
   Status check_headings() const {
     const Cells& cells = row_.cells;
     const auto value = std::ranges::find_if(cells, looks_like_value);
-    const bool has_key = options_.key_column && find_column(cells, *options_.key_column);
-    if (value != cells.end() && !has_key && !options_.trust_rows) {
-      return line_error(row_.line,
-                        "expected headings, but " + excerpt(*value) + " looks like a value",
-                        "If the file has no headings, name the columns with --columns a,b,c. If "
-                        "these are the headings, pass --trust-rows. If this is a title, pass " +
-                            skip_option(row_) + ".");
-    }
+    if (value != cells.end() && !has_key_column(row_) && !options_.trust_rows)
+      return not_headings(row_, *value);
     const auto in_apostrophes = [](const std::string& cell) {
       return cell.starts_with('\'') && cell.ends_with('\'');
     };
@@ -322,8 +383,19 @@ class CsvRecords {
     always_first_ = always_first_ && has_first;
     if (unlabeled_sums || looks_like_totals(row_)) return not_data(row_, "totals");
     if (looks_like_remark(row_)) return not_data(row_, "a remark");
-    if (new_table) return not_data(row_, "the start of another table");
+    if (new_table || (!has_number && shares_headings()))
+      return not_data(row_, "the start of another table");
     return {};
+  }
+
+  // Returns true if at least half of the row consists of the table's headings.
+  bool shares_headings() const {
+    const auto shared = std::ranges::count_if(row_.cells, [this](const std::string& cell) {
+      return !cell.empty() && std::ranges::any_of(names_, [&cell](const std::string& name) {
+        return equals_ignoring_case(cell, name);
+      });
+    });
+    return 2 * shared >= std::ssize(names_);
   }
 
   // Checks that each value is under a heading, and gives the row one cell for each.

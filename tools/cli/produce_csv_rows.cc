@@ -111,6 +111,8 @@ Result<bool> read_csv_row(TextInput& input, char separator, CsvRow& row) {
       end = input.get();
     } while (end == static_cast<unsigned char>(separator));
     if (end == TextInput::kEnd && !input.status()) return std::unexpected(input.status().error());
+    if (end == TextInput::kEnd && row.cells.back() == "\x1A")
+      row.cells.back().clear();  // DOS end of file
     if (!std::ranges::all_of(row.cells, &std::string::empty)) return true;
   } while (input.peek() != TextInput::kEnd || !input.status());
   return false;

@@ -169,6 +169,10 @@ class JsonlRecords {
           "Check --key-field, which can be a path such as customer.id, or leave out "
           "the line with --skip-lines.");
     }
+    if (*value == R"("")") {
+      return line_error(record.line, "the key field " + excerpt(*key_field_) + " is empty",
+                        "Fill in the key, or leave out the line with --skip-lines.");
+    }
     record.key = value->starts_with('"') ? tools::decode_json_string(*value) : std::string(*value);
     return {};
   }

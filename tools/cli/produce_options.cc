@@ -117,6 +117,24 @@ void add_record_options(CLI::App& app, Produce& produce) {
       ->type_name("NAME");
 }
 
+// Rejects a stray word, which would otherwise be sent instead of the input.
+void check_text_is_meant(const CLI::App& app, const Produce& produce) {
+  const auto reject = [&produce](const std::string& why) {
+    throw CLI::ValidationError("TEXT", excerpt(*produce.text) + ' ' + why);
+  };
+  if (app.count("--file") + app.count("--count") > 0)
+    reject("cannot be sent together with --file or --count");
+  if (produce.tombstone) reject("cannot be used with --tombstone; specify the key with --key");
+  if (produce.input == Input::kCsv)
+    reject(
+        "cannot be used with --input csv; put --file before a file name, and commas between the items of a list");
+  const auto& order = app.parse_order();
+  const auto text = std::ranges::find(order, app.get_option("TEXT"));
+  if (text != order.begin() && *std::prev(text) == app.get_option("--header") &&
+      produce.text->contains('='))
+    reject("looks like a header; repeat --header for each one, or put the text before --header");
+}
+
 // Chooses the format that the other options imply, and rejects options that it would ignore.
 void settle_input(const CLI::App& app, Produce& produce) {
   if (produce.text == "-") produce.text.reset();
@@ -130,9 +148,7 @@ void settle_input(const CLI::App& app, Produce& produce) {
       if (app.count(name) > 0) throw CLI::ValidationError(name, why);
     }
   };
-  if (produce.text) reject({"--file", "--count"}, "cannot be used with TEXT");
-  if (produce.text && produce.key)
-    reject({"--tombstone"}, "has no payload, so it cannot be used with TEXT");
+  if (produce.text) check_text_is_meant(app, produce);
   if (produce.input != Input::kJsonl)
     reject({"--key-field"}, "requires --input jsonl; for CSV, use --key-column");
   if (produce.input != Input::kCsv)
