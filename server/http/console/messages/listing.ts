@@ -1,6 +1,7 @@
 // Loads the messages that match a filter: page by page, and as new ones arrive.
 import { type Problem, type Query, get, toProblem } from "../shared/api";
 import { Store } from "../shared/store";
+import type { TopicInfo } from "../topics/topic_info";
 import { type Filter, isSearch } from "./filter";
 import { type Message, idOf, kPreviewBytes } from "./message";
 
@@ -50,6 +51,8 @@ export class Listing {
   private controller = new AbortController();
   // When the newest messages were last requested, by a clock that is never adjusted.
   private checkedAtMs = 0;
+  // The committed offsets of the partitions when arrivals were last loaded.
+  private checkedOffsets = "";
 
   // `path` is the topic's path in the API.
   constructor(
@@ -80,6 +83,10 @@ export class Listing {
     if (before.loading) return;
     if (before.problem || before.dropped > 0) return this.reload();
     const startMs = performance.now();
+    // A search counts as traffic of the topic, so an idle topic is not searched.
+    const { partitions } = await get<TopicInfo>(this.path, {}, signal);
+    const offsets = partitions.map((partition) => partition.committed_offset).join();
+    if (offsets === this.checkedOffsets) return;
     const seconds = Math.ceil((startMs - this.checkedAtMs) / 1_000) + kOverlapSeconds;
     const range = isSearch(this.filter) ? { since: `-${seconds}s` } : {};
     const newest: Message[] = [];
@@ -93,6 +100,7 @@ export class Listing {
     const added = messages.length - before.messages.length;
     if ((added === newest.length && !done) || messages.length > kMaxMessages) return this.reload();
     this.checkedAtMs = startMs;
+    this.checkedOffsets = offsets;
     if (added > 0) this.update({ messages });
   }
 

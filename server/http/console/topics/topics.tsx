@@ -41,9 +41,15 @@ export interface TopicPage {
 
 const atLeast = (row: TopicRow, text: string) => (row.complete ? text : `≥ ${text}`);
 
+// The number is a range of offsets, in which compaction leaves gaps.
+function messagesText(row: TopicRow): string {
+  const text = count(row.messages);
+  return row.compacted && row.complete && row.messages > 0 ? `up to ${text}` : atLeast(row, text);
+}
+
 const kColumns: Column<TopicRow>[] = [
   { title: "Topic", sort: "name", cell: (row) => <TopicLink topic={row.topic} /> },
-  { title: "Messages", sort: "messages", right: true, cell: (row) => atLeast(row, count(row.messages)) },
+  { title: "Messages", sort: "messages", right: true, cell: messagesText },
   { title: "Size", sort: "size", right: true, cell: (row) => atLeast(row, bytes(row.size_bytes)) },
   {
     title: "Rate in",
