@@ -1,6 +1,7 @@
 // The routes that list, create and delete Kafka ACLs.
 #include "server/api/acls.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -77,13 +78,23 @@ Result<Acl> acl_in_body(const Request& request) {
   return acl;
 }
 
-// Adapts create_acls() or delete_acls() to a single ACL.
-template <Action action, void (*operation)(Admitted<action>, std::vector<Acl>, AclsDone)>
-void change_one_acl(Admitted<action> admitted, const Acl& acl, StatusDone done) {
-  operation(std::move(admitted), {acl},
-            [done = std::move(done)](std::vector<Status> outcomes) mutable {
-              done(std::move(outcomes.front()));
-            });
+void create_one_acl(Admitted<Action::kAclCreate> admitted, const Acl& acl, StatusDone done) {
+  create_acls(std::move(admitted), {acl},
+              [done = std::move(done)](std::vector<Status> outcomes) mutable {
+                done(std::move(outcomes.front()));
+              });
+}
+
+// Reports whether the ACL existed, so that a mistyped field does not look like a revocation.
+void delete_one_acl(Admitted<Action::kAclDelete> admitted, Acl acl, Done<bool> done) {
+  acl.name_space = admitted.resource().path;
+  const bool existed =
+      std::ranges::any_of(list_acls(admitted), [&](const Acl* one) { return *one == acl; });
+  delete_acls(std::move(admitted), {acl},
+              [existed, done = std::move(done)](const std::vector<Status>& outcomes) mutable {
+                if (!outcomes.front()) return done(std::unexpected(outcomes.front().error()));
+                done(existed);
+              });
 }
 
 Result<std::vector<const Acl*>> namespace_acls(Admitted<Action::kAclList> admitted) {
@@ -115,14 +126,14 @@ void post_acl(AdminCall& call) {
   const auto show = [text = cli::json_line(acl_object(*acl))](AdminCall& same) {
     same.respond(json(text, 201));
   };
-  call.run(change_one_acl<Action::kAclCreate, create_acls>, then_continue(show), *acl);
+  call.run(create_one_acl, then_continue(show), *acl);
 }
 
 void remove_acl(AdminCall& call) {
   const auto acl = acl_in_body(call.request);
   if (call.failed(acl)) return;
-  const auto show = [](AdminCall& same) { same.respond({.status = 204, .type = {}, .body = {}}); };
-  call.run(change_one_acl<Action::kAclDelete, delete_acls>, then_continue(show), *acl);
+  const auto text = [](bool existed) { return cli::json_line({{"deleted", existed}}); };
+  call.run(delete_one_acl, then_show(text), *acl);
 }
 
 void get_acl_namespaces(AdminCall& call) {
@@ -143,15 +154,15 @@ void get_acl_namespaces(AdminCall& call) {
 
 void add_acls(std::vector<Route>& routes) {
   const std::string acls = below(kComponent, "/acls");
-  routes.insert(
-      routes.end(),
-      {{"GET", "/api/v3/acls", by_api<get_acl_namespaces>,
-        "List the namespaces whose Kafka ACLs you may list", "limit after", "", "acl_namespaces"},
-       {"GET", acls, by_api<get_acls>, "List the Kafka ACLs of the namespace", "limit after", "",
-        "acls"},
-       {"POST", acls, by_api<post_acl>, "Create a Kafka ACL if it does not exist", "", "acl",
-        "acl"},
-       {"POST", acls + "/delete", by_api<remove_acl>, "Delete a Kafka ACL", "", "acl"}});
+  routes.insert(routes.end(), {{"GET", "/api/v3/acls", by_api<get_acl_namespaces>,
+                                "List the namespaces whose Kafka ACLs you may list", "limit after",
+                                "", "acl_namespaces"},
+                               {"GET", acls, by_api<get_acls>,
+                                "List the Kafka ACLs of the namespace", "limit after", "", "acls"},
+                               {"POST", acls, by_api<post_acl>,
+                                "Create a Kafka ACL if it does not exist", "", "acl", "acl"},
+                               {"POST", acls + "/delete", by_api<remove_acl>, "Delete a Kafka ACL",
+                                "", "acl", "acl_deleted"}});
 }
 
 }  // namespace andyx::server::http

@@ -85,7 +85,7 @@ std::string expand_short_path(std::string path) {
   const std::string product = take_path_name(rest);
   const std::string component = take_path_name(rest);
   if (rest.empty() ||
-      std::ranges::count(kTopicRouteWords, std::string_view(product).substr(1)) != 0)
+      std::ranges::count(kTopicRouteWords, decoded(std::string_view(product).substr(1))) != 0)
     return "/api/v3/tenants/default/products/default/components/default/topics" +
            std::string(names);
   return "/api/v3/tenants" + tenant + "/products" + product + "/components" + component +
@@ -103,6 +103,13 @@ std::string in_full(std::string path, std::string_view method) {
 }
 
 Response no_such_path(const Request& request) {
+  if (request.path.starts_with("/api/v3/topics/")) {
+    return problem(
+        404, "not_found", "no endpoint exists at " + request.path,
+        "Check the path against /api/v3/openapi.json. A topic's short path is "
+        "/api/v3/topics/NAME or /api/v3/topics/TENANT/PRODUCT/COMPONENT/NAME. If the "
+        "product is named messages, partitions, producers or subscriptions, use the long path.");
+  }
   return problem(
       404, "not_found", "no endpoint exists at " + request.path,
       "Check the path. This server provides the console at /, the endpoints /healthz, /readyz "

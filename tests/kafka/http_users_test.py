@@ -220,7 +220,8 @@ def test_acls_are_managed_only_within_ones_own_namespaces(root: Http, owner: Htt
         assert user.error("POST", f"{path}/delete", acl) == 403
     for wrong in ({"principal": "ann"}, {"operation": None}, {"host": "example.com"}, {"resource_name": "a/b"}):
         assert owner.error("POST", acls_of(tenant), acl | wrong) == 400, wrong
-    owner("POST", f"{acls_of(tenant)}/delete", acl)
+    assert owner("POST", f"{acls_of(tenant)}/delete", acl | {"operation": "all"}) == {"deleted": False}
+    assert owner("POST", f"{acls_of(tenant)}/delete", acl) == {"deleted": True}
     assert owner("GET", acls_of(tenant))["acls"] == []
 
 
