@@ -263,7 +263,8 @@ Place Place::of_topic(const Image& image, TopicId id) {
 }
 
 Place Place::of_level(std::string_view path) {
-  if (path == kClusterPath) return cluster();
+  // Unlike a cluster operation, this affects every tenant, so no grant may exclude one.
+  if (path == kClusterPath) return {.kind = Kind::kCluster, .path = std::string(kClusterPath)};
   auto parsed = LevelPath::parse(path);
   if (!parsed) return {.kind = Kind::kUnknown};
   return {.kind = Kind::kLevel, .path = std::move(parsed->path)};

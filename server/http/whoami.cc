@@ -8,6 +8,7 @@
 #include "clients/text/show_text.h"
 #include "server/api/users.h"
 #include "server/broker/session.h"
+#include "server/core/metadata/cluster_scope.h"
 #include "server/http/input.h"
 #include "server/http/routes.h"
 
@@ -17,7 +18,7 @@ namespace {
 // `level` is empty for the cluster.
 cli::Json permissions_at(Session& session, const std::optional<LevelPath>& level) {
   const Access& access = session.access();
-  const Place place = !level ? Place::cluster()
+  const Place place = !level ? Place::of_level(kClusterPath)
                       : level->level == Level::kTopic
                           ? Place::of_topic(session.image(), level->path)
                           : Place::of_level(level->path);

@@ -226,7 +226,10 @@ def test_acls_are_managed_only_within_ones_own_namespaces(root: Http, owner: Htt
 
 
 def test_only_a_cluster_administrator_changes_the_default_retention(root: Http, owner: Http) -> None:
-    assert owner.error("PUT", "/clusters/retentions", {"hard_ms": 1}) == 403
+    for user in (owner, root.create("excluded", "admin:*", "nothing:lab")):
+        assert user.error("PUT", "/clusters/retentions", {"hard_ms": 1}) == 403
+        assert "configure" not in user.can()
+    assert "configure" in root.can()
     assert owner.error("DELETE", "/clusters/retentions") == 403
     assert owner.error("PUT", "/tenants/*/retentions", {"hard_ms": 1}) == 403
     assert Http(root.node).error("GET", "/clusters/retentions") == 401
