@@ -68,9 +68,9 @@ def test_the_default_deletes_only_from_topics_without_a_policy(start_node: Calla
     consumer.commit(offsets=[TopicPartition("forever", 0, 1)], asynchronous=False)
     consumer.close()
 
-    asked = question(node, "retention", "set", "*", "--hard", "1ms")
+    asked = question(node, "retention", "set", "--cluster", "--hard", "1ms")
     assert [name for name in (*kept, "orders", "plain") if f"/{name}:" in asked] == ["plain"]
-    node.cli("retention", "set", "*", "--hard", "1ms")
+    node.cli("retention", "set", "--cluster", "--hard", "1ms")
     wait_for(lambda: start_offset(node, "plain") == 1, "the default to apply to an existing topic")
 
     node.stop()
@@ -89,12 +89,12 @@ def test_the_default_is_reported_where_it_applies(start_node: Callable[..., Node
     node.create_topic("plain")
     assert node.http("PUT", DEFAULT, {"hard_ms": WEEK_MS})["retention"]["hard_ms"] == WEEK_MS
     create_with_kafka(admin, "both", {"cleanup.policy": "compact,delete", "retention.bytes": "1000000"})
-    assert [origin(node, path) for path in ("*", "default", "plain")] == ["*"] * 3
+    assert [origin(node, path) for path in ("--cluster", "default", "plain")] == ["*"] * 3
     assert "the cluster's default" in node.cli("retention", "show", "plain")
     assert [retention_ms(admin, name) for name in ("plain", "both")] == [WEEK_MS, -1]
     assert [tenant["path"] for tenant in node.http("GET", "/api/v3/tenants")["tenants"]] == ["default"]
 
-    node.cli("retention", "delete", "*")
+    node.cli("retention", "delete", "--cluster")
     assert (origin(node, "plain"), retention_ms(admin, "plain")) == ("", -1)
 
 
