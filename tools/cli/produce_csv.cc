@@ -275,7 +275,8 @@ class CsvRecords {
   // Compares the headings with the first rows of data.
   Status check_table_start(const std::vector<CsvRow>& rows) const {
     for (std::size_t i = 0; i < heading_.cells.size(); ++i) {
-      if (continues_series(names_[i], i, rows)) return not_headings(heading_, names_[i]);
+      if (!has_key_column(heading_) && continues_series(names_[i], i, rows))
+        return not_headings(heading_, names_[i]);
     }
     if (heading_.line > 0 && !has_key_column(heading_) && rows.size() >= 2 &&
         !has_values(rows[0])) {
