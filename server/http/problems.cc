@@ -150,10 +150,13 @@ void add_cluster_problems(const client::ClusterStatus& cluster, const std::vecto
   }
   if (auto why = take_notes(notes, "the controller did not respond: ");
       !why.empty() || cluster.controller == 0) {
+    if (!silent.empty())
+      why.push_back(fmt::format("These nodes do not respond: {}.", fmt::join(silent, ", ")));
     problems.push_back({.code = "no_controller",
                         .is_error = true,
                         .summary = "The cluster has no reachable controller.",
-                        .effects = std::move(why)});
+                        .effects = std::move(why),
+                        .nodes = silent});
   }
   add_availability_problems(cluster, notes, problems);
   for (const client::ClusterNode& node : cluster.nodes) {
@@ -252,8 +255,7 @@ using SharedFindings = std::shared_ptr<const TopicFindings>;
 SharedFindings visible_findings(const Session& session, Lagging lagging) {
   auto findings = std::make_shared<TopicFindings>();
   std::erase_if(lagging.subscriptions, [&session](const LaggingSubscription& one) {
-    // The server's own subscriptions track dead letters, which are reported separately.
-    return one.lag_ms < kLongLagMs || one.name.starts_with("andyx.") ||
+    return one.lag_ms < kLongLagMs || tracks_dead_letters(one.name) ||
            !session.access().shows(session, *one.topic);
   });
   findings->lagging = std::move(lagging);

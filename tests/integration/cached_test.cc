@@ -76,6 +76,9 @@ TEST_CASE("messages that are consumed as they come are never looked for in stora
       consume(consumer, kRoundMessages);
     }
     CHECK(storage_reads(*client) == before);
+    // It would fall behind, and the traffic history would read the age of its oldest message.
+    REQUIRE(consumer.close());
+    REQUIRE(client->admin().delete_subscription("t", name));
   }
 
   // All of it together is several times the cache, so this one has to look.

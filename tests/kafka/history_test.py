@@ -143,6 +143,33 @@ def test_lists_have_details_and_are_sorted_before_they_are_cut(node: Node, topic
     wait_for(has_rate, "a rate")
 
 
+def test_waiting_dead_letters_are_not_lag(node: Node, topic: str) -> None:
+    path = f"/api/v3/topics/{topic}"
+    node.create_topic(topic)
+    node.cli("produce", topic, stdin="a\nb\n")
+    for _ in range(2):
+        make_dead_letter(node, path)
+
+    def dead_letter_row() -> Any:
+        return next(iter(rows(node, "topics", f"match={topic}.dead")), {})
+
+    wait_for(lambda: dead_letter_row().get("waiting_dead_letters") == 2, "the dead letters")
+    node.http("POST", f"{path}/dead-letters/discard", {"ids": ["0:0"]})
+    history_when(node, f"{path}.dead/subscriptions/andyx.redrive", lambda one: latest(one, "lag_messages") == 1)
+    assert latest(node.http("GET", f"{path}.dead/history"), "lag_messages") == 0
+    assert {"waiting_dead_letters": 1, "lag_messages": 0}.items() <= dead_letter_row().items()
+
+
+def test_lag_is_complete_if_sampling_takes_several_turns(node: Node, topic: str) -> None:
+    path = f"/api/v3/topics/{topic}"
+    node.create_topic(topic, 64)
+    for index in range(64):
+        produce(node, topic, record_batch([b"x"]), index)
+    for index in range(40):
+        node.http("PUT", f"{path}/subscriptions/s{index}", {"from": "earliest"})
+    history_when(node, path, lambda one: latest(one, "lag_messages") == 64 * 40)
+
+
 def test_bad_requests_are_rejected(node: Node, topic: str) -> None:
     node.create_topic(topic)
     for path, status in (
@@ -215,3 +242,7 @@ def test_any_node_reports_the_cluster_and_a_dead_node_is_one_problem(start_clust
     [problem] = wait_for(explained, "the failover")
     assert (problem["code"], problem["nodes"], problem["severity"]) == ("node_offline", [3], "error")
     assert any("2 of 3 metadata voters" in effect for effect in problem["effects"])
+
+    cluster[2].kill()
+    [lost] = wait_for(lambda: [one for one in problems(cluster[1]) if one["code"] == "no_controller"], "the quorum")
+    assert lost["nodes"] == [2, 3]

@@ -1,6 +1,7 @@
 #include "server/broker/activity/activity_recorder.h"
 
 #include <algorithm>
+#include <set>
 
 #include "server/base/memory_limit.h"
 #include "server/broker/core_loop.h"
@@ -15,6 +16,8 @@ constexpr std::uint64_t kMaxHistoryBytes = 16 * limits::kMiB;
 constexpr std::uint64_t kHistoryMemoryDivisor = 32;
 // Each loop reads at most this many messages from disk per sample, to find out their age.
 constexpr std::size_t kMaxAgeReadsPerSample = 64;
+// Of partitions and their readers.
+constexpr std::size_t kMaxVisitsPerTurn = 1'000;
 
 BatchLatency take_latency(RecentLatency& recent) {
   const RecentLatency taken = std::exchange(recent, {});
@@ -62,19 +65,42 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
         entries_(sample->entries_of(loop)),
         sample_(std::move(sample)) {}
 
-  void run(const GroupsByTopic& groups) {
+  LoopSampler(const LoopSampler&) = delete;
+  LoopSampler& operator=(const LoopSampler&) = delete;
+
+  ~LoopSampler() {
+    for (const auto& [key, activity] : readers_)
+      entries_.push_back({key.first, key.second, activity});
+  }
+
+  void run(const KnownGroups& groups) {
     for (auto& [id, counts] : loop_.topic_counters().all()) take_counts(id, counts);
     previous_ = std::exchange(positions_, {});
-    for (const auto& [id, partition] : loop_.partitions()) {
-      if (!partition->is_main() || partition->topic().internal()) continue;
-      for (const auto& [reader, subscription] : partition->subscriptions())
-        sample_subscription(*partition, *subscription);
-      for (const GroupOnTopic& group : groups.of(partition->topic_id()))
-        sample_group(*partition, group);
-    }
+    for (const auto& [id, partition] : loop_.partitions()) pending_.push_back(id);
+    sample_partitions(groups);
   }
 
  private:
+  // Continues at the next short tick, so that many readers do not delay its clients.
+  void sample_partitions(const KnownGroups& groups) {
+    for (std::size_t visits = 0; !pending_.empty() && visits < kMaxVisitsPerTurn; ++visits) {
+      Partition* const partition = loop_.find_partition(pending_.back());
+      pending_.pop_back();
+      if (partition == nullptr || partition->topic().internal()) continue;
+      for (const auto& [reader, subscription] : partition->subscriptions()) {
+        sample_subscription(*partition, *subscription);
+        ++visits;
+      }
+      for (const GroupOnTopic& group : groups->of(partition->topic_id())) {
+        sample_group(*partition, group);
+        ++visits;
+      }
+    }
+    if (pending_.empty()) return;
+    loop_.deadlines().add(loop_.net_loop().now_ms() + 1, alive_,
+                          [self = shared_from_this(), groups] { self->sample_partitions(groups); });
+  }
+
   void take_counts(TopicId id, TopicCounts& counts) {
     const TrafficCounts now = counts.traffic, before = std::exchange(counts.sampled, now);
     Activity activity{.messages_in = static_cast<float>(now.messages_in - before.messages_in),
@@ -103,6 +129,7 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
     const SubscriptionCore::Stats stats = subscription.core().stats();
     if (stats.lag == 0) return;
     const ReaderId reader = subscription.record().id;
+    if (tracks_dead_letters(subscription.record().name)) dead_letter_readers_.insert(reader);
     measure_subscription_lag(partition, reader, lag_recorder(partition, reader));
     const ReaderPosition now{.oldest = subscription.core().oldest_unanswered(),
                              .progress = stats.floor + stats.answered_above_floor};
@@ -125,9 +152,8 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
       const auto messages = static_cast<float>(now.oldest - from);
       const float average_bytes =
           static_cast<float>(partition.stored_bytes()) / static_cast<float>(end - start);
-      entries_.push_back({partition.topic_id(),
-                          reader,
-                          {.messages_out = messages, .bytes_out = messages * average_bytes}});
+      readers_[{partition.topic_id(), reader}].add(
+          {.messages_out = messages, .bytes_out = messages * average_bytes});
     }
     positions_[{partition.id(), reader}] = now;
     if (lag.messages == 0) return;
@@ -172,16 +198,20 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
   }
 
   void add_lag(TopicId topic, ReaderId reader, const Activity& lag) {
-    entries_.push_back({topic, reader, lag});
-    entries_.push_back({topic, kWholeTopic, lag});
+    readers_[{topic, reader}].add(lag);
+    if (!dead_letter_readers_.contains(reader)) readers_[{topic, kWholeTopic}].add(lag);
   }
 
   CoreLoop& loop_;
   ReaderPositions& positions_;
   ReaderPositions previous_;
+  std::vector<PartitionId> pending_;
+  std::map<std::pair<TopicId, ReaderId>, Activity> readers_;  // summed over partitions
+  std::set<ReaderId> dead_letter_readers_;
   std::vector<ActivityEntry>& entries_;
   const std::shared_ptr<OpenSample> sample_;
   std::size_t reads_ = 0;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
 ActivityRecorder::ActivityRecorder(const Config& config)
@@ -209,7 +239,7 @@ void ActivityRecorder::sample(CoreLoop& first, std::int64_t end_ms) {
   const auto open = std::make_shared<OpenSample>(*this, end_ms);
   for (const auto& loop : first.node().loops) {
     loop->net_loop().post([this, &owner = *loop, groups = groups_, open] {
-      std::make_shared<LoopSampler>(owner, positions_[owner.index()], open)->run(*groups);
+      std::make_shared<LoopSampler>(owner, positions_[owner.index()], open)->run(groups);
     });
   }
 }

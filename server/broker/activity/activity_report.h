@@ -22,6 +22,12 @@ inline constexpr ReaderId kWholeTopic = 0;
 // it.
 ReaderId reader_of_group(std::string_view name);
 
+// Returns whether the server itself uses the subscription. Its lag consists of waiting dead
+// letters, which are reported separately, so it does not count for its topic or for the cluster.
+constexpr bool tracks_dead_letters(std::string_view subscription) {
+  return subscription.starts_with("andyx.");
+}
+
 struct BatchLatency {
   float batches = 0, sum_us = 0, max_us = 0;
 

@@ -29,9 +29,9 @@ void survey_partition(Partition& partition, const GroupsByTopic& groups, StatesB
     return state;
   };
   ActivityState& topic = count_in(kWholeTopic, "");
-  const auto add_lag_to = [&](ActivityState& reader) {
-    return [&topic, &reader, keep](std::uint64_t lag) {
-      topic.lag_messages += lag;
+  const auto add_lag_to = [&](ActivityState& reader, std::string_view name) {
+    return [&topic, &reader, keep, counts = !tracks_dead_letters(name)](std::uint64_t lag) {
+      if (counts) topic.lag_messages += lag;
       reader.lag_messages += lag;
     };
   };
@@ -48,13 +48,13 @@ void survey_partition(Partition& partition, const GroupsByTopic& groups, StatesB
       if (const Coordinator* coordinator = partition.loop().find_coordinator(reader))
         state.consumers += static_cast<std::uint32_t>(coordinator->core().consumers().size());
     }
-    measure_subscription_lag(partition, reader, add_lag_to(state));
+    measure_subscription_lag(partition, reader, add_lag_to(state, subscription->record().name));
   }
   for (const GroupOnTopic& group : groups.of(id)) {
     const GroupLag lag = group_lag(partition, group);
     ActivityState& state =
         count_in(reader_of_group(group.name), lag.messages > 0 ? lag.blocked : "");
-    measure_lag_from(partition, lag.next, add_lag_to(state));
+    measure_lag_from(partition, lag.next, add_lag_to(state, group.name));
   }
 }
 
