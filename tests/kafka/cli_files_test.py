@@ -25,6 +25,18 @@ def test_text_is_one_message_in_the_chosen_partition(node: Node, topic: str) -> 
     assert "unknown_partition" in node.try_cli("produce", topic, "x", "--partition", "3").stderr
 
 
+def test_a_chosen_partition_of_a_compacted_topic_causes_a_warning(node: Node, topic: str) -> None:
+    node.cli("topic", "create", topic, "--partitions", "2", "--set", "cleanup-policy=compact")
+    assert "compacted separately" in node.try_cli("produce", topic, "x", "--key", "k", "--partition", "1").stderr
+    assert node.try_cli("produce", topic, "x", "--key", "k").stderr == ""
+
+
+def test_a_dry_run_quotes_a_key_with_control_characters(node: Node, topic: str) -> None:
+    line = '{"id":"a\\tb\\u001b[31m"}'
+    printed = node.cli("produce", topic, "--key-field", "id", "--dry-run", stdin=line)
+    assert printed == f'"a\\tb\\u001b[31m"\t{line}\n'
+
+
 def test_an_error_anywhere_in_a_file_sends_nothing(node: Node, topic: str, tmp_path: Path) -> None:
     file = tmp_path / "orders.csv"
     file.write_bytes("Orders\r\n\r\nid;name;sum\r\n007;Zoë;1,5\r\nTotal;;1,5\r\n".encode("utf-16"))

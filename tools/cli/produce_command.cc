@@ -13,6 +13,7 @@
 #include <memory>
 #include <mutex>
 
+#include "clients/text/json_text.h"
 #include "clients/text/show_text.h"
 #include "protocol/base/names.h"
 #include "protocol/net/loop.h"
@@ -101,6 +102,16 @@ InputNote note_printer() {
   };
 }
 
+// Quotes a key with control characters, which would break the columns or act on a terminal.
+void append_key_column(std::string& out, std::string_view key) {
+  if (std::ranges::any_of(key, [](unsigned char byte) { return byte < ' '; })) {
+    tools::append_json_string(out, key);
+  } else {
+    out += key;
+  }
+  out += '\t';
+}
+
 // Reads the whole input without sending it, and returns the number of messages. Prints them if
 // `output` is not null.
 Result<std::uint64_t> read_through(const InputFile& file, const Produce& command,
@@ -120,7 +131,7 @@ Result<std::uint64_t> read_through(const InputFile& file, const Produce& command
     if (!*more) break;
     if (shows_progress) progress.update(input);
     if (output == nullptr) continue;
-    if (message.key) output->buffer().append(*message.key) += '\t';
+    if (message.key) append_key_column(output->buffer(), *message.key);
     output->buffer().append(message.payload) += '\n';
     if (Status written = output->written(); !written) return std::unexpected(written.error());
   }
@@ -378,6 +389,12 @@ Outcome run_command(Session& session, const Produce& command) {
         find_topic_settings(session, command.topic);  // it may have inherited a cleanup policy
   }
   const bool compacted = settings && has_compact_policy(*settings);
+  if (compacted && command.partition && producer->partitions() > 1) {
+    std::fputs(
+        "andyx-cli: warning: each partition is compacted separately. Use the same --partition for "
+        "every message and tombstone of a key\n",
+        stderr);
+  }
 
   const std::uint64_t started_ns = net::monotonic_ns();
   const tools::StopSignal signal;
