@@ -172,7 +172,9 @@ def test_buttons_are_disabled_without_the_permission(secured, look):
         for name in names:
             expect(page.get_by_role("button", name=name)).to_be_disabled()
     page.get_by_role("link", name="Dead letters").click()
-    expect(page.get_by_role("button", name="Redrive")).to_be_enabled()
+    expect(page.get_by_role("button", name="Redrive")).to_have_attribute(
+        "title", re.compile("produce permission")
+    )
     press(page, "Sign out")
     sign_in(page, "market-writer")
     expect(page.get_by_role("button", name="Redrive")).to_have_attribute(

@@ -5,6 +5,7 @@ import { Button } from "../shared/button";
 import { openDialog } from "../shared/dialog";
 import { bytes, count, counted, shortName } from "../shared/format";
 import { Pager, SearchBox, usePage } from "../shared/paging";
+import { useDenial } from "../shared/permissions";
 import { Link, useQuery } from "../shared/router";
 import { type Column, Table } from "../shared/table";
 import { TopicLink } from "../topics/topic_link";
@@ -18,7 +19,7 @@ type Row = TopicRow & { source_topic: string };
 function redrive(source: string[], waiting: number) {
   openDialog({
     title: `Redrive ${counted(waiting, "message")} to ${shortName(source)}?`,
-    text: "Every subscription of the topic will receive them again. Fix the cause of the failures first.",
+    text: "Every subscription of the topic will receive the messages again. Fix the cause of the failures first.",
     action: "Redrive",
     async run(_, signal) {
       let sent = 0;
@@ -41,12 +42,14 @@ function redrive(source: string[], waiting: number) {
 
 function Actions({ row }: { row: Row }) {
   const source = partsOf(row.source_topic);
+  const mayNotProduce = useDenial("produce", source);
   return (
     <span className="actions">
       <Link to={["topics", ...partsOf(row.topic)]}>View messages</Link>
       <Button
         needs="consume"
         on={source}
+        denial={mayNotProduce}
         disabled={row.waiting_dead_letters === 0}
         onClick={() => redrive(source, row.waiting_dead_letters)}
       >
@@ -73,7 +76,8 @@ export function DeadLetters() {
       <PageHeading title="Dead letters" />
       <p className="about">
         Dead letters are messages whose delivery failed too many times. Their headers record the subscription, the
-        original position and the number of deliveries.
+        original position and the number of deliveries. To discard or redrive single messages, use{" "}
+        <code>andyx-cli dead</code>.
       </p>
       <SearchBox label="Search topics" />
       <ErrorBox problem={problem} />

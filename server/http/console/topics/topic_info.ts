@@ -52,7 +52,7 @@ export function retentionText(retention: Retention | null, compacted = false): s
     compacted ? "compacted" : "",
     hard_ms === null ? "" : duration(hard_ms),
     soft_ms === null ? "" : `${duration(soft_ms)} if acked`,
-    size_bytes === null ? "" : bytes(size_bytes),
+    size_bytes === null ? "" : `${bytes(size_bytes)} per partition`,
   ];
   return limits.filter(Boolean).join(", ") || "unlimited";
 }
