@@ -159,7 +159,8 @@ class ConditionParser {
     }
     return expected("an operator",
                     "Write a field, an operator and a value, such as 'total > 100'. The operators "
-                    "are =, !=, <, <=, >, >= and contains. In a shell, quote the whole condition.");
+                    "are =, !=, <, <=, >, >= and contains. Put a field name with spaces in double "
+                    "quotes: '\"Order ID\" = 7'.");
   }
 
   Status parse_value(FieldCondition& condition) {

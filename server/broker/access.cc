@@ -222,7 +222,7 @@ Status allowed(Session& session, Permission permission, const Place& place) {
     return fail(ErrorCode::kUnauthorized,
                 "an ACL denies " + session.identity()->spec.name + " permission to " +
                     std::string(verb_of(right)) + name_of(place),
-                "Ask an administrator to delete that ACL with a Kafka admin client.");
+                "Ask an administrator to delete that ACL in the console or with kafka-acls.");
   }
   return fail(ErrorCode::kUnauthorized,
               session.identity()->spec.name + " does not have permission to " +

@@ -31,6 +31,13 @@ def test_a_chosen_partition_of_a_compacted_topic_causes_a_warning(node: Node, to
     assert node.try_cli("produce", topic, "x", "--key", "k").stderr == ""
 
 
+def test_a_csv_file_that_is_sent_as_lines_causes_a_note(node: Node, topic: str, tmp_path: Path) -> None:
+    file = tmp_path / "orders.csv"
+    file.write_text("id\n7\n")
+    assert "--input csv" in node.try_cli("produce", topic, "--file", file).stderr
+    assert stored(node, topic) == ["|id", "|7"]
+
+
 def test_a_dry_run_quotes_a_key_with_control_characters(node: Node, topic: str) -> None:
     line = '{"id":"a\\tb\\u001b[31m"}'
     printed = node.cli("produce", topic, "--key-field", "id", "--dry-run", stdin=line)

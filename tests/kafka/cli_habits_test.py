@@ -155,9 +155,18 @@ def test_the_namespace_of_a_user_applies_only_on_request(shell: Shell, secured: 
     ]
 
 
+def test_replacing_a_profile_reports_the_options_that_it_loses(shell: Shell) -> None:
+    assert shell.run("profile add dev --user ann").stderr.endswith("no longer has these options: --server\n")
+    assert shell.run("profile add dev --user bob").stderr == ""
+
+
+def test_the_first_administrator_is_pointed_to_the_admin_socket(shell: Shell, secured: Node) -> None:
+    assert "admin.sock user create" in shell.run(f"user create first --admin * --server {secured.native}").stderr
+
+
 def test_a_topic_is_created_with_its_settings_and_retention(shell: Shell, topic: str) -> None:
     create = f"topic create {topic} --set dedup-window-ms=1m30s --set max-message-bytes=1KiB --retention 7d"
-    shell.ok(f"{create} --retention-soft 1h --retention-size 1GB")
+    assert "inherits no other retention limit" in shell.run(f"{create} --retention-soft 1h --retention-size 1GB").stderr
     assert shell.run(create).returncode == 3
     again = shell.run(f"{create} -p 2 --set dedup-window-ms=1s --if-not-exists")
     assert again.returncode == 0

@@ -197,7 +197,11 @@ TEST_CASE("csv: the options that the errors suggest make the file readable") {
         Sent{R"({"n":1.50,"s":" x\ny"})", R"({"n":null,"s":"z"})"});
   CHECK(messages_of({.input = Input::kCsv, .csv = {.number_columns = {"n"}}}, "n\n007\n")
             .back()
-            .contains("not a JSON number"));
+            .contains("not a plain number"));
+  const Produce with_comma{.input = Input::kCsv,
+                           .csv = {.number_columns = {"n"}, .decimal_comma = true}};
+  CHECK(messages_of(with_comma, "n;s\n-113,50;a,b\n") == Sent{R"({"n":-113.50,"s":"a,b"})"});
+  CHECK(messages_of(with_comma, "n;s\n1.234;x\n").back().contains("not a plain number"));
   CHECK(messages_of({.input = Input::kCsv, .skipped_lines = {{2, 2}, {4, 9}}},
                     "a,b\r\n,kg\r\nx,1\r\nTotal,1\r\n") == Sent{R"({"a":"x","b":"1"})"});
   CHECK(messages_of({.input = Input::kCsv, .csv = {.trust_rows = true}}, "a,2024\ntotal,1\nx\n") ==

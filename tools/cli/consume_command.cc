@@ -158,8 +158,13 @@ class Consuming {
     while (outcome && flushed && printed_.waiting() > 0 && wait_for_reader()) continue;
     if (output_.closed() || !output_.is_pipe()) give_back_waiting();
     if (outcome && !flushed) return std::unexpected(flushed.error());
-    if (outcome && executor_ && executor_->has_failures() && !signal_.stopped())
+    if (outcome && executor_ && executor_->has_failures() && !signal_.stopped()) {
+      std::fprintf(stderr,
+                   "andyx-cli: the command has not succeeded for every message. The others will be "
+                   "redelivered or have become dead letters; see andyx-cli dead list %s\n",
+                   session_.short_name(command_.topic).c_str());
       return tools::kCommandFailed;
+    }
     return outcome;
   }
 

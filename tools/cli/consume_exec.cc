@@ -122,7 +122,7 @@ void MessageExecutor::retry_later(const client::Message& message, const std::str
   consumer_.unacknowledge(message, delay_ms);
   report_on_message(message, "the command " + why + " on delivery " +
                                  number(message.delivery_count) +
-                                 "; the message was returned for a retry");
+                                 "; the message is retried unless this was its last attempt");
   if (failing_.size() < kMaxTrackedFailures)
     failing_.emplace(message.partition, message.offset);
   else

@@ -23,7 +23,8 @@ struct CsvOptions {
   std::optional<std::string> key_column{};
   std::vector<std::string> columns{};  // for a file without headings
   std::vector<std::string> number_columns{};
-  bool trust_rows = false;  // do not look for titles, units and totals, and accept short rows
+  bool decimal_comma = false;  // in the number columns
+  bool trust_rows = false;     // do not look for titles, units and totals, and accept short rows
 };
 
 struct Produce {

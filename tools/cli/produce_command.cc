@@ -171,6 +171,13 @@ Status check_text(const Produce& command) {
 }
 
 Result<InputFile> open_input(const Produce& command) {
+  if (command.input == Input::kLines && !command.key_separator && !command.tombstone &&
+      command.file.ends_with(".csv")) {
+    std::fputs(
+        "andyx-cli: note: each line is sent as it is, including the headings. To send each row as "
+        "a JSON object, pass --input csv\n",
+        stderr);
+  }
   if (Status meant = check_text(command); !meant) return std::unexpected(meant.error());
   return InputFile::open(command);
 }

@@ -78,6 +78,16 @@ const std::string& first_value(const CsvRow& row) {
   return *std::ranges::find_if_not(row.cells, &std::string::empty);
 }
 
+// Returns nothing if the cell is not a number, or has a thousands separator.
+std::optional<std::string> json_number(std::string cell, bool decimal_comma) {
+  if (cell.find_first_not_of(decimal_comma ? "0123456789+-,eE" : "0123456789+-.eE") !=
+      std::string::npos)
+    return std::nullopt;
+  std::ranges::replace(cell, ',', '.');
+  if (!nlohmann::json::accept(cell)) return std::nullopt;
+  return cell;
+}
+
 // Returns true for a label such as "Total" that is followed only by numbers.
 bool looks_like_totals(const CsvRow& row) {
   constexpr auto kLabels = std::to_array<std::string_view>(
@@ -451,14 +461,14 @@ class CsvRecords {
         tools::append_json_string(json, cell);
       } else if (cell.empty()) {
         json += "null";
-      } else if (cell.find_first_not_of("0123456789+-.eE") == std::string::npos &&
-                 nlohmann::json::accept(cell)) {
-        json += cell;
+      } else if (const auto value = json_number(cell, options_.decimal_comma)) {
+        json += *value;
       } else {
         return line_error(
             row_.line,
-            excerpt(cell) + " in the column " + excerpt(names_[i]) + " is not a JSON number",
-            "Write it like -1234.5, or remove the column from --number-columns.");
+            excerpt(cell) + " in the column " + excerpt(names_[i]) + " is not a plain number",
+            "Write it like -1234.5, or like -1234,5 with --decimal-comma, or remove the column "
+            "from --number-columns.");
       }
     }
     json += '}';

@@ -103,6 +103,9 @@ void add_record_options(CLI::App& app, Produce& produce) {
   add_comma_list(app, "--number-columns",
                  "Send these CSV columns as JSON numbers. By default, every value is a string",
                  [&csv](const std::string& name) { csv.number_columns.push_back(name); });
+  app.add_flag("--decimal-comma", csv.decimal_comma,
+               "Read 113,50 in the number columns as 113.50, and reject numbers with a point")
+      ->needs("--number-columns");
   app.add_flag(
       "--trust-rows", csv.trust_rows,
       "Accept CSV rows that look like titles, units or totals, or that have too few cells");

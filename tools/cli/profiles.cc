@@ -150,6 +150,19 @@ void take_profile(CLI::App& app, Json profile, const client::Credentials& given)
   }
 }
 
+// `profile add` replaces a profile as a whole, although users may expect it to add options.
+void warn_of_dropped_options(const std::string& name, const Json& before, const Json& after) {
+  std::string dropped;
+  for (const auto& option : before.items()) {
+    if (!after.contains(option.key())) dropped += " --" + option.key();
+  }
+  if (dropped.empty()) return;
+  std::fprintf(
+      stderr,
+      "andyx-cli: warning: the profile %s was replaced, and no longer has these options:%s\n",
+      name.c_str(), dropped.c_str());
+}
+
 void print_profiles_json(const Json& profiles) {
   const std::string current = read_current();
   Json list = Json::array();
@@ -196,6 +209,7 @@ void Profiles::add_to(CLI::App& app) {
       "add", "Save the given server, TLS, credential and namespace options as a profile");
   add_name(add_, "NAME")->required();
   add_->footer(
+      "A profile of the same name is replaced. andyx-cli --help lists the connection options.\n"
       "Example: andyx-cli profile add prod --server a:6540,b:6540 --tls-ca ca.pem --token-file t");
   use_ = group.add_subcommand("use", "Make a profile the current one");
   CLI::Option* used = add_name(use_, "PROFILE");
@@ -277,6 +291,7 @@ Status Profiles::run_command(const CLI::App& app, OutputFormat output) const {
     if (profile.empty())
       return fail(ErrorCode::kBadArgument, "there are no options to save",
                   "Pass at least one connection option, such as --server.");
+    warn_of_dropped_options(name_, profiles->value(name_, Json::object()), profile);
     (*profiles)[name_] = std::move(profile);
     return write_profiles(*profiles);
   }

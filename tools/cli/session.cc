@@ -56,8 +56,13 @@ void print_warning(const client::Warning& warning) {
 
 // Names the flags for credentials if a server rejects a command that was run without any.
 Error with_login_remedy(Error error, bool anonymous) {
-  if (anonymous && error.code == ErrorCode::kUnauthorized)
-    error.specific_remedy = "Authenticate with --user, --token-file or --profile.";
+  if (!anonymous || error.code != ErrorCode::kUnauthorized) return error;
+  error.specific_remedy = "Authenticate with --user, --token-file or --profile.";
+  if (error.message.contains("manage users")) {
+    error.specific_remedy +=
+        " If no administrator exists yet, run this on the server's machine: andyx-cli --server "
+        "DATA_DIR/admin.sock user create NAME --admin '*'";
+  }
   return error;
 }
 

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "clients/text/show.h"
+#include "clients/text/show_scope.h"
 #include "clients/text/show_text.h"
 #include "tools/cli/print_result.h"
 
@@ -99,6 +100,15 @@ Outcome keep_existing_topic(Session& session, const Result<client::TopicInfo>& t
   return show(session, topic, &topic_json, &topic_table);
 }
 
+// A topic's own policy replaces the inherited one as a whole, which users may not expect.
+void note_retention(client::Admin& admin, const std::string& path) {
+  const auto scope = admin.scopes().retention(path);
+  if (!scope) return;
+  std::string line = retention_table(*scope);
+  line.resize(line.find('\n'));
+  print_note(line + "; the topic inherits no other retention limit");
+}
+
 void note_partitioner(const Session& session, const client::TopicInfo& topic,
                       const SettingList& set) {
   const bool chosen =
@@ -138,6 +148,7 @@ Outcome run_command(Session& session, const TopicCreate& command) {
     if (auto updated = admin.describe_topic(command.topic)) topic = std::move(updated);
   }
   const Outcome shown = show(session, topic, &topic_json, &topic_table);
+  if (has_retention(command)) note_retention(admin, topic->topic);
   note_partitioner(session, *topic, command.set);
   return shown;
 }
