@@ -215,3 +215,12 @@ def test_following_prints_new_matches_and_ends_at_until(node: Node, topic: str) 
             reader.kill()
     soon = datetime.now(timezone.utc) + timedelta(milliseconds=300)
     assert read(node, topic, "--follow", "--grep", "Renée", "--until", soon.isoformat()) == [0, 7, 14, 21, 28]
+
+
+def test_a_wide_topic_that_was_created_again_is_searched_immediately(node: Node, topic: str) -> None:
+    for text in ("first", "second", "third"):
+        node.create_topic(topic, 32)
+        node.cli("produce", topic, text, "--partition", "31")
+        assert node.http("GET", f"/api/v3/topics/{topic}/messages/31/0") == text
+        assert [message["payload"] for message in found(node, topic)] == [text]
+        node.cli("topic", "delete", topic, "--yes")

@@ -61,15 +61,27 @@ constexpr MainEpoch kAnyEpoch = 0;  // the request goes on to the main wherever 
 struct Target {
   TopicId topic_id = 0;
   NodeId main = 0;
+  bool cached = false;
+
+  // Returns true if the topic may have been deleted and created again since it was cached.
+  bool is_outdated(const Error& error) const {
+    return cached && error.code == ErrorCode::kUnknownTopic;
+  }
 };
+
+enum class Lookup : std::uint8_t { kMayBeCached, kFresh };
 
 // On the client's thread.
 void find_partition(ClientImpl& client, const std::string& topic, std::uint32_t partition,
-                    std::function<void(Result<Target>)> done) {
+                    Lookup lookup, std::function<void(Result<Target>)> done) {
   const auto path = path_of(topic);
   if (!path) return done(std::unexpected(path.error()));
-  client.cluster().topic(*path, false, [=](const Result<TopicMetadata>& found) {
+  const TopicMetadata* const recent = client.recent_topic().find(*path, client.loop().now_ms());
+  if (lookup == Lookup::kMayBeCached && recent != nullptr && partition < recent->partitions.size())
+    return done(Target{recent->topic_id, recent->partitions[partition].main, true});
+  client.cluster().topic(*path, false, [=, &client](const Result<TopicMetadata>& found) {
     if (!found) return done(std::unexpected(found.error()));
+    client.recent_topic().store(*path, *found, client.loop().now_ms());
     if (partition < found->partitions.size())
       return done(Target{found->topic_id, found->partitions[partition].main});
     done(no_such_partition(*path, partition, found->partitions.size()));
@@ -108,14 +120,19 @@ Result<ReadResult> read_result(std::uint32_t partition, Offset offset, const Rep
 // On the client's thread.
 void begin_read(ClientImpl& client, const std::string& topic, std::uint32_t partition,
                 Offset offset, std::uint32_t max_bytes, std::uint32_t max_wait_ms,
-                std::function<void(Result<ReadResult>)> done) {
-  find_partition(client, topic, partition, [=, &client](const Result<Target>& target) {
+                std::function<void(Result<ReadResult>)> done,
+                Lookup lookup = Lookup::kMayBeCached) {
+  find_partition(client, topic, partition, lookup, [=, &client](const Result<Target>& target) {
     if (!target) return done(std::unexpected(target.error()));
     const auto fill = request(protocol::CreateRead, target->topic_id, partition, kAnyEpoch, offset,
                               max_bytes, max_wait_ms);
     client.cluster().call(
         target->main, fill, Repeat::kYes,
-        [=](const Reply& reply) {
+        [=, &client](const Reply& reply) {
+          if (!reply && target->is_outdated(reply.error())) {
+            return begin_read(client, topic, partition, offset, max_bytes, max_wait_ms, done,
+                              Lookup::kFresh);
+          }
           if (!reply) return done(std::unexpected<Error>(reply.error()));
           done(read_result(partition, offset, *reply));
         },
@@ -376,17 +393,20 @@ void Admin::read(const std::string& topic, std::uint32_t partition, Offset offse
 
 Result<OffsetInfo> Admin::lookup_offset(const std::string& topic, std::uint32_t partition,
                                         Start at) {
-  const auto target = impl_->wait<Target>(
-      [&](auto done) { find_partition(*impl_, topic, partition, std::move(done)); });
-  if (!target) return std::unexpected(target.error());
-  const auto fill =
-      request(protocol::CreateLookupOffset, target->topic_id, partition, start_of(at));
   const auto convert = [](const ReplyFrame& reply) -> Result<OffsetInfo> {
     const auto* body = reply.frame->body_as_LookupOffsetReply();
     if (body == nullptr) return unexpected_response("a lookup request");
     return OffsetInfo{body->offset(), body->start_offset(), body->committed_offset()};
   };
-  return ask<OffsetInfo>(*impl_, target->main, fill, Repeat::kYes, convert);
+  for (Lookup lookup = Lookup::kMayBeCached;; lookup = Lookup::kFresh) {
+    const auto target = impl_->wait<Target>(
+        [&](auto done) { find_partition(*impl_, topic, partition, lookup, std::move(done)); });
+    if (!target) return std::unexpected(target.error());
+    const auto fill =
+        request(protocol::CreateLookupOffset, target->topic_id, partition, start_of(at));
+    auto found = ask<OffsetInfo>(*impl_, target->main, fill, Repeat::kYes, convert);
+    if (found || !target->is_outdated(found.error())) return found;
+  }
 }
 
 Result<NodeStatus> Admin::node_status() {

@@ -13,6 +13,7 @@
 #include "clients/cpp/src/client_errors.h"
 #include "clients/cpp/src/cluster.h"
 #include "clients/cpp/src/fork_guard.h"
+#include "clients/cpp/src/recent_topic.h"
 #include "protocol/net/loop.h"
 
 namespace andyx::client {
@@ -40,6 +41,7 @@ class ClientImpl {
   const ClientOptions& options() const { return options_; }
   net::Loop& loop() { return *loop_; }
   Cluster& cluster() { return *cluster_; }
+  RecentTopic& recent_topic() { return recent_topic_; }
   bool on_thread() const { return thread_id_ == std::this_thread::get_id(); }
   // In a child of fork(), nothing else may be used: even a mutex may be locked forever.
   bool inherited() const { return fork_guard_.inherited(); }
@@ -102,6 +104,7 @@ class ClientImpl {
   const ForkGuard fork_guard_;
   std::unique_ptr<net::Loop> loop_;
   std::unique_ptr<Cluster> cluster_;
+  RecentTopic recent_topic_;
   std::set<std::shared_ptr<Part>> parts_;
   bool closed_ = false;  // its thread's
   std::uint32_t next_stream_ = 1;
