@@ -118,3 +118,36 @@ def test_an_acl_is_created_and_deleted(server, look):
     submit(page, "Delete ACL")
     expect(page.get_by_text("acl/orders/eu has no ACLs.")).to_be_visible()
     assert server.ask("GET", path)["acls"] == []
+
+
+def test_turning_on_authorization_warns_about_what_it_changes(own_server, look):
+    server = own_server()
+    server.cli("topic", "create", "shop/orders/eu/placed")
+    page = look(server.url, "levels/shop")
+    form = dialog(page)
+    row = page.get_by_role("row", name="authorization")
+    press(row, "Change")
+    expect(form).to_contain_text("Create an administrator")
+    server.create_user("root", "--admin=*")
+    expect(form).not_to_contain_text("Create an administrator")
+    field(form, "authorization").select_option("true")
+    press(form, "Change")
+    expect(form.last).to_contain_text("This request requires you to sign in.")
+    submit(page, "Cancel")
+    page.get_by_role("link", name="Overview").click()
+    notice = page.get_by_text("You are not signed in, so some topics may be hidden.")
+    press(notice, "Sign in now")
+    sign_in(page, "root")
+    expect(form).to_have_count(0)
+    expect(notice).to_have_count(0)
+
+    page.get_by_role("link", name="ACLs").click()
+    press(page, "New ACL")
+    expect(field(form, "Namespace")).to_have_value("")
+    expect(form.locator("datalist option")).to_have_attribute("value", "shop/orders/eu")
+    field(form, "Namespace").fill("lab/tests/ci")
+    expect(form).to_contain_text("not enforced in lab/tests/ci")
+    with page.expect_response("**/whoami?path=shop*") as response:
+        field(form, "Namespace").fill("shop/orders/eu")
+    assert not response.value.json()["can"]["read"]
+    expect(form).not_to_contain_text("not enforced")

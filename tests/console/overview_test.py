@@ -77,7 +77,12 @@ def test_the_overview_shows_waiting_dead_letters_and_lag(own_server, look):
     server.ask(
         "POST", f"{TOPIC}/orders.dead/messages?format=json", [{"payload": "m"}] * 3
     )
+    server.ask("POST", f"{TOPIC}/retried.dead/messages", b"m")
+    server.ask("PUT", f"{TOPIC}/retried", {})
+    server.ask("POST", f"{TOPIC}/retried/dead-letters/redrive", {})
+    assert server.ask("GET", "/activities/subscriptions/count") == {"count": 2}
     page = look(server.url)
+    expect(page.get_by_role("link", name="1 subscription", exact=True)).to_be_visible()
     expect(
         page.get_by_role("link", name="3 waiting dead letters", exact=True)
     ).to_be_visible()

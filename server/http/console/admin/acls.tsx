@@ -1,8 +1,9 @@
 // The page of the Kafka ACLs. The address selects their namespace.
-import { Problem, pathOf, request } from "../shared/api";
+import { Problem, partsOf, pathOf, request } from "../shared/api";
 import { ErrorBox, PageHeading } from "../shared/boxes";
 import { Button } from "../shared/button";
 import { openDialog } from "../shared/dialog";
+import { Field } from "../shared/form";
 import { count } from "../shared/format";
 import { Pager, usePage } from "../shared/paging";
 import { useGet } from "../shared/polling";
@@ -10,7 +11,7 @@ import { Link, goTo, useQuery } from "../shared/router";
 import { useStore } from "../shared/store";
 import { type Column, Table } from "../shared/table";
 import { identity } from "../shell/session";
-import { UncheckedWarning } from "./unchecked_warning";
+import { UncheckedNamespaceWarning } from "./authorization";
 
 const kDefaultNamespace = "default/default/default";
 const kOperations = [
@@ -45,12 +46,36 @@ function invalidNamespace(text: string): Problem {
   return new Problem(`"${text}" is not a namespace.`, "A namespace has the form tenant/product/component.");
 }
 
+// Suggests the namespaces that have topics. An ACL can also be created in one that does not exist yet.
+function NamespaceField({ value, onChange }: { value: string; onChange: (value: string) => void }) {
+  const { data } = useGet<{ topics: { topic: string }[] }>("/activities/topics", { limit: 1000 });
+  const existing = new Set(data?.topics.map(({ topic }) => partsOf(topic).slice(0, 3).join("/")));
+  return (
+    <>
+      <Field
+        label="Namespace"
+        placeholder="tenant/product/component"
+        required
+        suggestions={[...existing]}
+        value={value}
+        onChange={onChange}
+      />
+      {isNamespace(value) && <UncheckedNamespaceWarning namespace={value} />}
+    </>
+  );
+}
+
 function createAcl(initialNamespace: string) {
   const hasName = (values: Record<string, string>) => values.resource_type !== "cluster";
   openDialog({
     title: "New ACL",
     fields: [
-      { name: "namespace", label: "Namespace", value: initialNamespace, required: true },
+      {
+        name: "namespace",
+        label: "Namespace",
+        value: initialNamespace,
+        render: (value, onChange) => <NamespaceField value={value} onChange={onChange} />,
+      },
       {
         name: "principal",
         label: "Principal",
@@ -137,7 +162,7 @@ export function Acls() {
   const { data, problem } = useGet<{ namespaces: Namespace[]; next?: string | null }>("/acls", { limit: 100 });
   const who = useStore(identity);
   const namespaces = data?.namespaces ?? [];
-  // The user's own namespace or first grant is a better proposal than one that is forbidden.
+  // If no namespace is selected, the permission to create an ACL is checked in one that the user may administer.
   const administered = who?.grants.find(({ place, roles }) => roles.includes("admin") && !place.includes("*"))?.place;
   const proposed = administered && [...administered.split("/"), "default", "default"].slice(0, 3).join("/");
   const selected = useQuery().get("namespace") ?? namespaces[0]?.namespace;
@@ -149,7 +174,12 @@ export function Acls() {
     <>
       <PageHeading title="ACLs">
         {data && valid && (
-          <Button primary needs="manage_acls" on={namespace.split("/")} onClick={() => createAcl(namespace)}>
+          <Button
+            primary
+            needs="manage_acls"
+            on={namespace.split("/")}
+            onClick={() => createAcl(selected ?? who?.namespace ?? "")}
+          >
             New ACL
           </Button>
         )}
@@ -158,7 +188,7 @@ export function Acls() {
         Kafka ACLs add to the <Link to={["users"]}>permissions of users</Link>, and apply to all clients. An ACL that
         denies an operation overrides every permission.
       </p>
-      <UncheckedWarning />
+      {selected && valid && <UncheckedNamespaceWarning namespace={selected} />}
       <ErrorBox problem={valid ? problem : invalidNamespace(namespace)} />
       {tabs.length > 0 && (
         <nav className="tabs" aria-label="Namespaces">

@@ -46,7 +46,7 @@ function GrantEditor({ grants, onChange }: { grants: Grant[]; onChange: (grants:
       <Button onClick={() => onChange([...grants, { place: "", roles: "consume" }])}>Add a permission</Button>
       <small>
         A resource is a scope, the full path of a topic, or * for the whole cluster. Only the most specific grant
-        applies
+        applies. consume also allows acknowledging the messages of any subscription in the resource
       </small>
     </fieldset>
   );

@@ -11,6 +11,8 @@ import type { ClusterStatus } from "./cluster_status";
 import { type ProblemReport, Problems, withDiskForecasts } from "./problems";
 
 const kLaggingRows = 10;
+// The names of the server's own subscriptions start with this.
+const kInternalPrefix = "andyx.";
 
 interface Lagging {
   topic: string;
@@ -21,21 +23,27 @@ interface Lagging {
   blocked_code: string;
 }
 
+const isInternal = (row: { subscription: string }) => row.subscription.startsWith(kInternalPrefix);
+
 async function load(signal: AbortSignal) {
-  const [cluster, report, lagging, topics, subscriptions] = await Promise.all([
+  const [cluster, report, lagging, topics, subscriptions, matching] = await Promise.all([
     get<ClusterStatus>("/clusters", {}, signal),
     get<ProblemReport>("/activities/problems", {}, signal),
     get<{ subscriptions: Lagging[] }>("/activities/subscriptions/lagging", { limit: 50 }, signal),
     get<{ count: number }>("/activities/topics/count", {}, signal),
     get<{ count: number }>("/activities/subscriptions/count", {}, signal),
+    get<{ subscriptions: { subscription: string }[] }>(
+      "/activities/subscriptions",
+      { match: kInternalPrefix, limit: 1000 },
+      signal,
+    ),
   ]);
   return {
     cluster,
     report: withDiskForecasts(report, cluster.nodes),
-    // The server's own subscriptions start with "andyx.".
-    lagging: lagging.subscriptions.filter((row) => !row.subscription.startsWith("andyx.")).slice(0, kLaggingRows),
+    lagging: lagging.subscriptions.filter((row) => !isInternal(row)).slice(0, kLaggingRows),
     topics: topics.count,
-    subscriptions: subscriptions.count,
+    subscriptions: Math.max(0, subscriptions.count - matching.subscriptions.filter(isInternal).length),
   };
 }
 

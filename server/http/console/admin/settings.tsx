@@ -5,6 +5,8 @@ import { Button } from "../shared/button";
 import { openDialog } from "../shared/dialog";
 import { useGet } from "../shared/polling";
 import { type Column, Table } from "../shared/table";
+import { loadIdentity } from "../shell/session";
+import { LockoutWarning } from "./authorization";
 import { Retention } from "./retention";
 
 const kCleanupWarning =
@@ -17,7 +19,29 @@ interface Setting {
   origin: string;
 }
 
+function changeAuthorization(path: string, current: string) {
+  openDialog({
+    title: "Change a setting",
+    text: <LockoutWarning />,
+    fields: [
+      {
+        name: "value",
+        label: "authorization",
+        value: current,
+        options: ["true", "report", "false", "inherit"],
+        hint: "true enforces permissions. report allows every request, but logs those that would be rejected",
+      },
+    ],
+    action: "Change",
+    async run({ value }) {
+      await request("PUT", path, { body: { authorization: value === "inherit" ? null : value } });
+      await loadIdentity(); // The menu offers to sign in only if permissions are checked.
+    },
+  });
+}
+
 function changeSetting(path: string, { key, value: current }: Setting) {
+  if (key === "authorization") return changeAuthorization(path, current);
   const danger = key === "cleanup-policy";
   openDialog({
     title: "Change a setting",

@@ -11,8 +11,8 @@ import { Link } from "../shared/router";
 import { useStore } from "../shared/store";
 import { type Column, Table } from "../shared/table";
 import { basicAuthorization, identity, signIn } from "../shell/session";
+import { UncheckedWarning } from "./authorization";
 import { Grants, grantText, grantsField, readGrants } from "./grants";
-import { UncheckedWarning } from "./unchecked_warning";
 
 interface User {
   user: string;

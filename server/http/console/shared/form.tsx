@@ -10,6 +10,8 @@ export interface FieldOptions {
   // An input type, or "textarea". It is ignored if there are options to choose from.
   type?: string;
   options?: readonly string[];
+  // Values to offer for an input, which also accepts others.
+  suggestions?: readonly string[];
   required?: boolean;
   min?: number;
   step?: number | string;
@@ -22,7 +24,17 @@ interface FieldProps extends FieldOptions {
   onChange: (value: string) => void;
 }
 
-export function Field({ label, hint, type = "text", options, value, onChange, required, ...input }: FieldProps) {
+export function Field({
+  label,
+  hint,
+  type = "text",
+  options,
+  suggestions,
+  value,
+  onChange,
+  required,
+  ...input
+}: FieldProps) {
   const id = useId();
   const control = {
     id,
@@ -43,7 +55,21 @@ export function Field({ label, hint, type = "text", options, value, onChange, re
       ) : type === "textarea" ? (
         <textarea {...control} placeholder={input.placeholder} spellCheck={false} />
       ) : (
-        <input {...control} type={type} autoComplete="off" spellCheck={false} {...input} />
+        <input
+          {...control}
+          list={suggestions && `${id}-list`}
+          type={type}
+          autoComplete="off"
+          spellCheck={false}
+          {...input}
+        />
+      )}
+      {suggestions && (
+        <datalist id={`${id}-list`}>
+          {suggestions.map((suggestion) => (
+            <option key={suggestion} value={suggestion} />
+          ))}
+        </datalist>
       )}
       {hint && <small id={`${id}-hint`}>{hint}</small>}
     </div>

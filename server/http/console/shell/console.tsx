@@ -40,6 +40,14 @@ function CurrentPage({ who }: { who: Identity }) {
             </div>
           )}
         </div>
+        {who.checked && who.user === null && (
+          <p className="box warn">
+            You are not signed in, so some topics may be hidden.{" "}
+            <Button plain onClick={() => openSignInDialog()}>
+              Sign in now
+            </Button>
+          </p>
+        )}
         <ErrorBoundary key={`${key} ${who.user ?? ""}`}>
           {Content ? (
             <Content names={names} />
