@@ -4,11 +4,8 @@ shown_lib = static_library('andyx_shown',
   files(
     'choices.cc',
     'dead_letters.cc',
-    'field_condition.cc',
     'json_members.cc',
-    'json_path.cc',
     'json_text.cc',
-    'message_filter.cc',
     'message_text.cc',
     'parsed_message.cc',
     'progress.cc',
@@ -22,10 +19,18 @@ shown_lib = static_library('andyx_shown',
     'show_user.cc',
     'start_check.cc',
     'table.cc',
-    'text_search.cc',
     'time_text.cc',
   ),
   include_directories: root_inc,
   override_options: quickly_built,
   dependencies: [clients_dep, json])
-shown_dep = declare_dependency(link_with: shown_lib, include_directories: root_inc, dependencies: [clients_dep, json])
+# A search runs this code for every message, so it is fully optimized.
+filter_lib = static_library('andyx_filter',
+  files('field_condition.cc', 'json_path.cc', 'message_filter.cc', 'text_search.cc'),
+  include_directories: root_inc,
+  link_with: shown_lib,
+  dependencies: clients_dep)
+shown_dep = declare_dependency(
+  link_with: [filter_lib, shown_lib],
+  include_directories: root_inc,
+  dependencies: [clients_dep, json])
