@@ -151,3 +151,5 @@ def test_dead_letters_are_reported_on_their_topic_and_redriven(server, look, top
     )
     page.get_by_role("link", name="View messages").click()
     expect(page.locator(".message .preview")).to_have_text(["was dead"] * 3)
+    page.goto(f"{server.url}/#/subscriptions?match={topic}.dead")
+    expect(page.locator("td[data-label=Type]")).to_contain_text("internal")

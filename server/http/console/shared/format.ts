@@ -88,12 +88,13 @@ export const writeDuration = (ms: number | null | undefined) => write(ms, kDurat
 export const readSize = (text: string) => parse(text, sizeFactor, "10GB or 500MB");
 export const writeSize = (size: number | null | undefined) => write(size, kSizeUnits);
 
-// Returns the time in the browser's time zone.
+// Returns the time in the browser's time zone, followed by the name of that zone.
 export function time(value: string | number): string {
   const at = new Date(value);
   const two = (number: number) => String(number).padStart(2, "0");
   const day = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
-  return `${day} ${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  return `${day} ${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())} ${zone}`;
 }
 
 // Returns the path of a topic, or only its name if it is in default/default/default.

@@ -47,6 +47,7 @@ export interface SubscriptionInfo extends Kind {
 // A queue has only one mode, so its mode is not shown.
 export function kindOf({ subscription, type, mode }: Kind): string {
   if (type === "kafka-group") return "Kafka consumer group";
+  if (subscription === "andyx.redrive") return "internal: tracks waiting dead letters";
   if (subscription.startsWith("share:")) return "Kafka share group";
   return type === "queue" || !mode ? type : `${type}, ${mode}`;
 }
