@@ -198,8 +198,8 @@ TEST_CASE("csv: the options that the errors suggest make the file readable") {
   CHECK(messages_of({.input = Input::kCsv, .csv = {.number_columns = {"n"}}}, "n\n007\n")
             .back()
             .contains("not a plain number"));
-  const Produce with_comma{.input = Input::kCsv,
-                           .csv = {.number_columns = {"n"}, .decimal_comma = true}};
+  const cli::Produce with_comma{.input = Input::kCsv,
+                                .csv = {.number_columns = {"n"}, .decimal_comma = true}};
   CHECK(messages_of(with_comma, "n;s\n-113,50;a,b\n") == Sent{R"({"n":-113.50,"s":"a,b"})"});
   CHECK(messages_of(with_comma, "n;s\n1.234;x\n").back().contains("not a plain number"));
   CHECK(messages_of({.input = Input::kCsv, .skipped_lines = {{2, 2}, {4, 9}}},
