@@ -58,7 +58,7 @@ BROKER_PARTS = ["server/broker/activity", "server/broker/compaction", "server/br
 
 # The only server files that may use the embedded client, which is how HTTP reaches the messages on other nodes.
 # Everything else calls server/api, and may use only the client's values and their text.
-EMBEDDED_CLIENT_USERS = ["dead_letters", "fetch", "gateway", "live_messages", "positions", "publish", "subscribed", "taken_messages", "topic_tail"]
+EMBEDDED_CLIENT_USERS = ["dead_letters", "fetch", "gateway", "live_messages", "positions", "publish", "search", "subscribed", "taken_messages", "topic_tail"]
 EMBEDDED_CLIENT = re.compile(r'\b(InnerClient|Caller|client::(Client|Admin|Producer|Consumer))\b|\bby_(\w+_)?client<')
 
 INCLUDE = re.compile(r'^\s*#\s*include "([^"]+)"', re.MULTILINE)
