@@ -85,7 +85,7 @@ def test_options_that_would_be_ignored_are_rejected(node: Node, topic: str, word
 def test_a_slow_pipe_is_sent_as_it_arrives_and_shows_progress(node: Node, topic: str) -> None:
     node.create_topic(topic)
     screen, terminal = pty.openpty()
-    command = [CLI, "--server", node.data / "admin.sock", "produce", topic, "--input", "csv"]
+    command = [str(CLI), "--server", str(node.data / "admin.sock"), "produce", topic, "--input", "csv"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=terminal, env=ENVIRONMENT, bufsize=0) as producer:
         pipe = producer.stdin
         assert pipe
