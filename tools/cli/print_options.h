@@ -8,11 +8,11 @@
 namespace andyx::cli {
 
 inline const tools::Choices<Print>& print_choices() {
-  static const tools::Choices<Print> kChoices{{{"value", Print::kValue},
-                                               {"key-value", Print::kKeyValue},
-                                               {"tsv", Print::kTsv},
-                                               {"json", Print::kJson}}};
-  return kChoices;
+  static const tools::Choices<Print> choices{{{"value", Print::kValue},
+                                              {"key-value", Print::kKeyValue},
+                                              {"tsv", Print::kTsv},
+                                              {"json", Print::kJson}}};
+  return choices;
 }
 
 template <typename Printing>

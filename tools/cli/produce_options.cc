@@ -15,14 +15,14 @@ using tools::add_number;
 using tools::add_parsed;
 
 const tools::Choices<Input>& input_choices() {
-  static const tools::Choices<Input> kChoices{{{"lines", Input::kLines},
-                                               {"null-separated", Input::kNullSeparated},
-                                               {"file", Input::kFile},
-                                               {"tsv", Input::kTsv},
-                                               {"json", Input::kJson},
-                                               {"jsonl", Input::kJsonl},
-                                               {"csv", Input::kCsv}}};
-  return kChoices;
+  static const tools::Choices<Input> choices{{{"lines", Input::kLines},
+                                              {"null-separated", Input::kNullSeparated},
+                                              {"file", Input::kFile},
+                                              {"tsv", Input::kTsv},
+                                              {"json", Input::kJson},
+                                              {"jsonl", Input::kJsonl},
+                                              {"csv", Input::kCsv}}};
+  return choices;
 }
 
 std::pair<std::string, std::string> parse_header(const std::string& text) {
