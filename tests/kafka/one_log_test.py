@@ -200,7 +200,11 @@ def test_large_and_mixed_batches_are_read_from_the_cache_and_from_disk(
         expected += [*records, RECORDS[3]]
     with node.client() as client:
         assert len({each.append_time_us for each in client.admin.messages(topic, 0)}) == 6, "one batch for each write"
-    for name in ("cache", "disk"):
+
+    def wait_for_dead_letters(offsets: str) -> None:
+        wait_for(lambda: node.try_cli("read", f"{topic}.dead", "--format", "%o").stdout == offsets, "the dead letters")
+
+    for name, dead_offsets in (("cache", "0"), ("disk", "01")):
         assert native_read(node, topic) == expected
         assert native_read(node, topic, 200) == expected[200:]
         assert native_consume(node, topic, len(expected), name) == expected
@@ -209,8 +213,9 @@ def test_large_and_mixed_batches_are_read_from_the_cache_and_from_disk(
             client.subscribe(topic, f"{name}-dead", start=andyx.Start.offset(250)) as consumer,
         ):
             consumer.dead_letter(receive(consumer))
+        # After a crash, a move that had not started waits for the subscription's next consumer.
+        wait_for_dead_letters(dead_offsets)
         node.restart()
-    wait_for(lambda: node.try_cli("read", f"{topic}.dead", "--format", "%o").stdout == "01", "the dead letters")
     assert [each.value for each in native_read(node, f"{topic}.dead")] == [expected[250].value] * 2
 
 
