@@ -161,7 +161,8 @@ def test_replacing_a_profile_reports_the_options_that_it_loses(shell: Shell) -> 
 
 
 def test_the_first_administrator_is_pointed_to_the_admin_socket(shell: Shell, secured: Node) -> None:
-    assert "admin.sock user create" in shell.run(f"user create first --admin * --server {secured.native}").stderr
+    rejected = shell.run(f"user create first --admin * --server {secured.native}", "a-long-password\n")
+    assert "admin.sock user create" in rejected.stderr
 
 
 def test_a_topic_is_created_with_its_settings_and_retention(shell: Shell, topic: str) -> None:
