@@ -58,7 +58,7 @@ void print_warning(const client::Warning& warning) {
 Error with_login_remedy(Error error, bool anonymous) {
   if (!anonymous || error.code != ErrorCode::kUnauthorized) return error;
   error.specific_remedy = "Authenticate with --user, --token-file or --profile.";
-  if (error.message.contains("manage users")) {
+  if (error.message.contains("manage users") || error.message.contains("requires authentication")) {
     error.specific_remedy +=
         " If no administrator exists yet, run this on the server's machine: andyx-cli --server "
         "DATA_DIR/admin.sock user create NAME --admin '*'";
