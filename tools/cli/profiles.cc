@@ -7,14 +7,13 @@
 #include <nlohmann/json.hpp>
 #include <string_view>
 
+#include "clients/text/show_text.h"
 #include "protocol/base/durable_file.h"
 #include "protocol/base/secret_text.h"
 #include "tools/cli/command_options.h"
 
 namespace andyx::cli {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 // What a profile may have; of files the whole path is kept.
 struct Kept {

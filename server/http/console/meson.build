@@ -9,4 +9,6 @@ console_files = custom_target('console_files',
   input: [files('index.html', 'icon.svg'), console_bundle],
   output: 'console_files.cc',
   command: [find_program('../../../tools/support/embed.py'), '@OUTPUT@', '@INPUT@'])
-console_lib = static_library('andyx_console', console_files, include_directories: server_inc)
+console_lib = static_library('andyx_console', console_files,
+  include_directories: server_inc,
+  cpp_args: '-Wno-overlength-strings')

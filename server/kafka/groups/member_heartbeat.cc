@@ -135,7 +135,8 @@ class HeartbeatCall : public std::enable_shared_from_this<HeartbeatCall<Response
     response.member_epoch = result.epoch;
     response.heartbeat_interval_ms = result.interval_ms;
     if (result.assignment) {
-      auto& topics = response.assignment.emplace().topic_partitions;
+      using Assignment = typename decltype(response.assignment)::value_type;
+      auto& topics = response.assignment.emplace(Assignment{}).topic_partitions;
       for_each_topic(*result.assignment, [&](TopicId id, std::vector<std::int32_t> indexes) {
         topics.push_back({topic_uuid(*image_, id), std::move(indexes)});
       });
