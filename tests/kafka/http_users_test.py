@@ -1,4 +1,4 @@
-"""Identity, users and ACLs over HTTP. Each test has a tenant of its own on one node that requires authentication."""
+"""Identity, users and ACLs over HTTP. Each test has a dedicated tenant on one node that requires authentication."""
 
 import base64
 import json

@@ -9,7 +9,7 @@ namespace {
 using tools::add_number;
 using tools::add_parsed;
 
-constexpr std::uint64_t kMostLast = 1'000'000;  // read --last keeps the place of each in memory
+constexpr std::uint64_t kMaxLast = 1'000'000;  // --last keeps each message's position in memory
 
 [[noreturn]] void reject_filter_option(const std::string& name, const Error& error) {
   throw CLI::ValidationError(name, error.message + "\n" + std::string(error.remedy()));
@@ -78,8 +78,7 @@ void add_read(CLI::App& parent, Read& read, Chosen& chosen) {
              "Print only messages stored before TIME. With --follow, exit when TIME has passed");
   add_number<std::uint64_t>(
       app, "--last", read.last, "N",
-      "Print the N most recently stored messages of each topic that match the filters", 0,
-      kMostLast)
+      "Print the N most recently stored messages of each topic that match the filters", 0, kMaxLast)
       ->excludes(offset)
       ->excludes("--since");
   app.add_option("-k,--key", read.key, "Print only messages with this key")->type_name("KEY");

@@ -30,7 +30,7 @@ class ActivityHistory {
 
   // Records the period up to `end_ms`. Entries may be in any order, and those of the same topic and
   // reader are added. If the clock has been set back, the samples of the future are dropped. A
-  // sample that exceeds the memory by itself is not kept.
+  // sample that alone exceeds the memory limit is not kept.
   void record(std::int64_t end_ms, std::vector<ActivityEntry> entries);
 
   // Returns the sum over the query's topics. The points of a reader include the incoming traffic

@@ -1,4 +1,4 @@
-// Warnings about permission checks that are turned off, or that nobody could turn off again.
+// Warnings that appear if permission checks are off, or if turning them on would lock out every user.
 import { request } from "../shared/api";
 import type { Grant, Identity } from "../shared/permissions";
 import { useGet, usePolling } from "../shared/polling";

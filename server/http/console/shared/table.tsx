@@ -8,7 +8,7 @@ export interface Column<Row> {
   right?: boolean;
   // Omits the column in a narrow window.
   wide?: boolean;
-  // Gives the value a line of its own in a narrow window.
+  // Puts the value on a separate line in a narrow window.
   long?: boolean;
   // Makes the heading a button that selects this sort key.
   sort?: string;

@@ -33,7 +33,7 @@ export function sum<T>(items: readonly T[], valueOf: (item: T) => number): numbe
   return items.reduce((total, item) => total + valueOf(item), 0);
 }
 
-// Returns one sentence for each way in which these partitions have lost messages.
+// Returns one sentence for each cause of message loss in these partitions.
 export function lossesIn(partitions: Partition[]): string[] {
   const lost = sum(partitions, (partition) => partition.lost);
   const discarded = sum(partitions, (partition) => partition.discarded);
