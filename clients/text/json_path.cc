@@ -122,6 +122,10 @@ std::string_view json_member(std::string_view position, std::string_view name,
   return {};
 }
 
+std::string_view json_after_name(std::string_view text) {
+  return text.starts_with('"') ? after_json_mark(text.substr(1), ':') : std::string_view();
+}
+
 std::string_view json_first_element(std::string_view position) {
   const std::string_view first = after_json_mark(position, '[');
   return first.starts_with(']') ? std::string_view() : first;

@@ -26,6 +26,9 @@ std::string_view json_value(std::string_view position);
 std::string_view json_member(std::string_view position, std::string_view name,
                              std::string& scratch);
 
+// Returns the position of a member's value, if `text` starts with the closing quote of its name.
+std::string_view json_after_name(std::string_view text);
+
 // Returns the position of the first element, if `position` is that of an array.
 std::string_view json_first_element(std::string_view position);
 // Returns the position of the element that follows the one at `position`.

@@ -136,9 +136,28 @@ bool MessageFilter::meets(const client::Message& message, const FieldCondition& 
 }
 
 bool MessageFilter::bytes_meet(std::string_view bytes, const FieldCondition& condition) {
-  if (!condition.path.empty()) return path_meets(json_root(bytes), condition.path, condition);
+  if (!condition.path.empty())
+    return may_meet(bytes, condition) && path_meets(json_root(bytes), condition.path, condition);
   if (client::is_null(bytes)) return value_meets("null", condition.op, condition);
   return string_meets(bytes, condition.op, condition);
+}
+
+// Returns false only if no member with the field's name, at any depth, meets the condition.
+// Searching for the name rejects most messages much faster than following the path does.
+bool MessageFilter::may_meet(std::string_view document, const FieldCondition& condition) {
+  // Values can be nested, so checking all of them could take quadratic time.
+  constexpr int kMaxOccurrences = 8;
+  const std::string& name = condition.path.back().name;
+  if (name.empty()) return true;  // the field may be an element of an array
+  std::string_view rest = document;
+  for (int occurrence = 0; occurrence < kMaxOccurrences; ++occurrence) {
+    const std::size_t at = find_bytes(rest, name);
+    if (at == std::string_view::npos) return document.contains('\\');  // the name may be escaped
+    const std::string_view position = json_after_name(rest.substr(at + name.size()));
+    if (value_meets(json_value(position), condition.op, condition)) return true;
+    rest.remove_prefix(at + 1);
+  }
+  return true;
 }
 
 bool MessageFilter::path_meets(std::string_view position, Path path,

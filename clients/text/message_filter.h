@@ -55,6 +55,7 @@ class MessageFilter {
   bool has_text(std::string_view bytes, std::string_view text);
   bool meets(const client::Message& message, const FieldCondition& condition);
   bool bytes_meet(std::string_view bytes, const FieldCondition& condition);
+  bool may_meet(std::string_view document, const FieldCondition& condition);
   bool path_meets(std::string_view position, Path path, const FieldCondition& condition);
   bool value_meets(std::string_view value, FieldCondition::Operator op,
                    const FieldCondition& condition);

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <random>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "clients/text/decimal_text.h"
@@ -105,6 +106,45 @@ TEST_CASE("conditions compare fields as the manual says") {
   CHECK(where("\xef\xbb\xbf[{\"a\":1}]", "[0].a = 1"));
   CHECK_FALSE(where(R"({"a":12)", "a = 12"));
   CHECK_FALSE(where("a = 1", "a = 1"));
+}
+
+TEST_CASE("a field is found wherever else its name occurs") {
+  CHECK(where(R"({"paid":0,"idle":0,"note":"id","item":{"id":0},"id" : 1})", "id = 1"));
+  CHECK(where(R"({"item":{"id":0},"\u0069d":1})", "id = 1"));
+  CHECK(where(R"({"a":",",",":1})", R"("," = 1)"));
+  CHECK(where(R"({"":1})", R"("" = 1)"));
+  CHECK(where(R"({"ids":[0,1]})", "ids[1] = 1"));
+  CHECK_FALSE(where(R"({"paid":1,"item":{"id":1},"id":0})", "id = 1"));
+  std::string items;
+  for (int count = 0; count < 20; ++count, items += R"({"id":0},)") {
+    CHECK(where(R"({"items":[)" + items + R"({}],"id":1})", "id = 1"));
+    CHECK_FALSE(where(R"({"items":[)" + items + R"({}],"id":1})", "id = 0"));
+  }
+}
+
+TEST_CASE("text is found and folded at every length and position") {
+  const std::uint64_t seed = std::random_device()();
+  INFO("seed ", seed);
+  std::mt19937_64 random(seed);
+  // Each piece is followed by its lower-case form, which is longer for the last one.
+  constexpr auto kPieces = std::to_array<std::pair<const char*, const char*>>(
+      {{"A", "a"}, {"Z", "z"}, {"@", "@"}, {"[", "["}, {"É", "é"}, {"\xff", "\xff"}, {"Ⱥ", "ⱥ"}});
+  std::string scratch;
+  for (std::size_t round = 0; round < 20'000; ++round) {
+    std::string text, folded;
+    for (auto left = random() % 120; left > 0; --left) {
+      const auto& [piece, lower] = kPieces[random() % (1 + round % kPieces.size())];
+      text += piece;
+      folded += lower;
+    }
+    std::string part = text.substr(random() % (text.size() + 1), random() % 80);
+    if (!part.empty() && round % 2 == 0) part[random() % part.size()] = 'Z';
+    // The vector has no spare byte at its end, so the sanitizers detect a read beyond it.
+    const std::vector<char> exact(text.begin(), text.end());
+    INFO(part, " in ", text);
+    REQUIRE(find_bytes({exact.data(), exact.size()}, part) == text.find(part));
+    REQUIRE(fold_case({exact.data(), exact.size()}, scratch) == folded);
+  }
 }
 
 TEST_CASE("a condition that could be misread is rejected") {
