@@ -19,7 +19,9 @@ MENU = {
 FITS = "[document.documentElement, ...document.querySelectorAll('.scroll')].every(e => e.scrollWidth <= e.clientWidth)"
 
 
-@pytest.mark.parametrize(("width", "scheme"), [(1400, "light"), (360, "dark")])
+@pytest.mark.parametrize(
+    ("width", "scheme"), [(1400, "light"), (1152, "dark"), (1024, "light"), (360, "dark")]
+)
 def test_every_page_opens_from_the_menu_and_fits_the_window(
     server, look, topic, width, scheme
 ):
@@ -28,7 +30,7 @@ def test_every_page_opens_from_the_menu_and_fits_the_window(
     )
     menu = page.get_by_role("navigation", name="Pages")
     for title, address in MENU.items():
-        if width < 900:
+        if width <= 1100:
             expect(menu).to_be_hidden()
             press(page, "Menu")
         menu.get_by_role("link", name=title).click()
@@ -46,6 +48,26 @@ def test_every_page_opens_from_the_menu_and_fits_the_window(
     assert (
         background == {"light": "rgb(246, 247, 249)", "dark": "rgb(18, 22, 28)"}[scheme]
     )
+
+
+def test_the_buttons_of_a_busy_node_fit_a_small_laptop(server, look):
+    def add_load(route):
+        cluster = route.fetch().json()
+        cluster["nodes"][0] |= {
+            "draining": True,
+            "zone": "eu-1a",
+            "in_rate": 123 * 10**6,
+            "out_rate": 456 * 10**6,
+            "disk_bytes": 789 * 10**9,
+        }
+        route.fulfill(json=cluster)
+
+    page = look(server.url, "producers", viewport={"width": 1152, "height": 800})
+    page.route("**/api/v3/clusters", add_load)
+    page.get_by_role("link", name="Cluster", exact=True).click()
+    expect(page.get_by_role("button", name="Remove")).to_be_visible()
+    assert page.evaluate(FITS)
+    page.unroute_all(behavior="ignoreErrors")
 
 
 def test_the_security_policy_blocks_inline_scripts_and_styles(server, browser):
