@@ -153,3 +153,30 @@ def test_dead_letters_are_reported_on_their_topic_and_redriven(server, look, top
     expect(page.locator(".message .preview")).to_have_text(["was dead"] * 3)
     page.goto(f"{server.url}/#/subscriptions?match={topic}.dead")
     expect(page.locator("td[data-label=Type]")).to_contain_text("internal")
+
+
+def test_single_dead_letters_are_discarded_and_redriven(server, look, topic):
+    source = topic.ljust(128, "x")  # The name of its dead-letter topic is shortened.
+    server.cli("produce", source, text="bad\ngood\nundecided\n")
+    rejecting = ["-s", "billing", "--from=earliest", "--count=3", "--answer=dead"]
+    server.cli("consume", source, *rejecting)
+    page = look(server.url, f"{AT}/{source}")
+    page.locator(".box.warn", has_text="3 dead letters").get_by_role("link").click()
+    waiting = page.locator("td[data-label=Waiting]")
+    expect(waiting).to_have_text("3")
+    page.get_by_role("link", name="View messages").click()
+    for payload, action, result in [
+        ("bad", "Discard", "was discarded"),
+        ("good", "Redrive", "was redriven"),
+    ]:
+        page.get_by_role("cell", name=payload, exact=True).click()
+        press(page, action)
+        submit(page, action)
+        expect(page.get_by_role("status")).to_contain_text(result)
+    press(page, "Redrive")
+    press(dialog(page), "Redrive")
+    expect(dialog(page).get_by_role("alert")).to_contain_text("no pending dead letter")
+    submit(page, "Cancel")
+    page.go_back()
+    expect(waiting).to_have_text("1")
+    assert server.cli("read", source).split() == ["bad", "good", "undecided", "good"]

@@ -175,6 +175,11 @@ def test_buttons_are_disabled_without_the_permission(secured, look):
     expect(page.get_by_role("button", name="Redrive")).to_have_attribute(
         "title", re.compile("produce permission")
     )
+    page.get_by_role("link", name="View messages").click()
+    page.locator("tr.message").click()
+    expect(page.get_by_role("button", name="Redrive")).to_be_disabled()
+    expect(page.get_by_role("button", name="Discard")).to_be_enabled()
+    page.go_back()
     press(page, "Sign out")
     sign_in(page, "market-writer")
     expect(page.get_by_role("button", name="Redrive")).to_have_attribute(

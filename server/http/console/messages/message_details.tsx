@@ -5,10 +5,11 @@ import { ErrorBox } from "../shared/boxes";
 import { Button } from "../shared/button";
 import { bytes } from "../shared/format";
 import { hrefOf } from "../shared/router";
+import { DeadLetterActions } from "../subscriptions/dead_letter_actions";
 import { copyText } from "./clipboard";
 import { parseJson } from "./json_tree";
 import { JsonView } from "./json_view";
-import { type Message, addressOf, headersOf, keyOf, previewBytesOf } from "./message";
+import { type Message, addressOf, headersOf, idOf, keyOf, previewBytesOf } from "./message";
 import { formatTime, useTimeZone, zoneName } from "./time_zone";
 
 const kMaxJsonBytes = 1_000_000;
@@ -157,6 +158,7 @@ export function MessageDetails({ topic, message }: { topic: string[]; message: M
           </section>
         )}
       </div>
+      <DeadLetterActions topic={topic} id={idOf(message)} />
       <ErrorBox problem={problem} />
       {message.payload === null ? (
         <p className="soft">The payload is null. In a compacted topic, this deletes the key.</p>

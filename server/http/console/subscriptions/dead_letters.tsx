@@ -68,7 +68,9 @@ const kColumns: Column<Row>[] = [
 ];
 
 export function DeadLetters() {
-  const match = `${useQuery().get("match") ?? ""} .dead`;
+  // A dead-letter topic keeps only the first 89 characters of a name that has more than 123.
+  const words = (useQuery().get("match") ?? "").replace(/[^\s/]{124,}/g, (name) => name.slice(0, 89));
+  const match = `${words} .dead`;
   const { data, problem } = usePage<TopicPage>("/activities/topics", { details: true, match });
   const rows = data?.topics.filter((row): row is Row => row.source_topic !== undefined);
   return (
@@ -76,8 +78,8 @@ export function DeadLetters() {
       <PageHeading title="Dead letters" />
       <p className="about">
         Dead letters are messages whose delivery failed too many times. Their headers record the subscription, the
-        original position and the number of deliveries. To discard or redrive single messages, use{" "}
-        <code>andyx-cli dead</code>.
+        original position and the number of deliveries. To redrive or discard a single message, open it under View
+        messages.
       </p>
       <SearchBox label="Search topics" />
       <ErrorBox problem={problem} />
