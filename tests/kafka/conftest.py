@@ -1,7 +1,8 @@
 """Fixtures for the tests of the Kafka listener. tests/kafka/run runs the tests.
 
     node            a node with default settings, shared by all tests: use only your own topics and groups
-    cluster         three such nodes, also shared: a test may kill them, and the next test finds them running
+    cluster         three such nodes, also shared: a test may kill them, and the next test finds them running.
+                    Tests wait until a node is safe to stop, so no topic here may have only one replica.
     start_node      start_node(*options) starts a node for this test
     start_cluster   start_cluster(*options, size=3) starts a cluster for this test
     servers         the Servers object behind these two, which can also return nodes that are not started yet
