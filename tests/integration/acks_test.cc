@@ -97,7 +97,7 @@ TEST_CASE_FIXTURE(TwoReplicas, "below min-in-sync only writes that ask for less 
     return one.at("key") == "min-in-sync" && one.at("value") == "1";
   }));
   set("min-in-sync=2");
-  CHECK(partition().at("min_in_sync") == 2);
+  CHECK(wait_until([&] { return partition().at("min_in_sync") == 2; }));
   kill_follower();
   REQUIRE(wait_until([&] { return rejected(Acks::quorum); }));
   CHECK(replicas_of_ack(Acks::main) == 1);
@@ -149,8 +149,12 @@ TEST_CASE_FIXTURE(TwoReplicas,
 
   // The former main knows of both producers' messages. The first three are not counted again.
   nodes.node(2).start();
-  REQUIRE(wait_until([&] { return partition().at("discarded") != 3; }));
-  CHECK(partition().at("discarded") == 4);
+  int discarded = 0;  // Either broker may report it, and their metadata can lag.
+  REQUIRE(wait_until([&] {
+    discarded = partition().at("discarded");
+    return discarded > 3;
+  }));
+  CHECK(discarded == 4);
 }
 
 TEST_CASE_FIXTURE(TwoReplicas, "a failover that keeps every message reports nothing") {
