@@ -85,11 +85,11 @@ TEST_CASE("any node takes over from the one that was asked: dead, hung, or stopp
 }
 
 TEST_CASE("what a silent node was asked, another one is asked too") {
+  std::atomic<int> asked_1{0}, asked_3{0};
   FakeCluster cluster(3, 3);
   auto client = Client::connect(doubting_options(cluster)).value();
   REQUIRE(client.admin().lookup_offset("t", 1, Start::latest())->offset == 2);
   cluster.node(2).hang();
-  std::atomic<int> asked_1{0}, asked_3{0};
   const auto count = [&](NodeId node, std::atomic<int>& asked) {
     cluster.node(node).intercept([&asked](FakeServer::Session&, const protocol::Frame& frame) {
       asked += frame.body_type() == Body::LookupOffset;
@@ -135,6 +135,7 @@ TEST_CASE("the main of a partition dies: the request is answered by the next one
 }
 
 TEST_CASE("two nodes that point at each other end with the request's time, and are not hammered") {
+  std::atomic<int> asked{0};
   FakeCluster cluster(2, 1);
   auto options = cluster_options(cluster);
   options.request_timeout_ms = 400;
@@ -144,7 +145,6 @@ TEST_CASE("two nodes that point at each other end with the request's time, and a
   cluster.move_main(0, 0);  // nobody
   cluster.let_claim(1, 0, 2);
   cluster.let_claim(2, 0, 1);
-  std::atomic<int> asked{0};
   for (const NodeId id : {1u, 2u}) {
     cluster.node(id).intercept([&](FakeServer::Session&, const protocol::Frame& frame) {
       asked += frame.body_type() == Body::LookupOffset;

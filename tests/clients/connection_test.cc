@@ -144,11 +144,11 @@ TEST_CASE("a change that may have been made is not sent twice") {
 }
 
 TEST_CASE("a retriable error is tried again, until the request's timeout") {
+  std::atomic<int> refuse{2};
   FakeServer server;
   auto options = to({server.address()});
   options.request_timeout_ms = 300;
   auto client = Client::connect(options).value();
-  std::atomic<int> refuse{2};
   server.intercept([&](FakeServer::Session& session, const protocol::Frame& frame) {
     if (frame.body_type() == Body::TopicList && refuse-- > 0) {
       session.error(frame.correlation_id(), ErrorCode::kOverloaded, "too much to do");

@@ -65,6 +65,8 @@ class FakeServer {
   auto on(Work work) {
     return thread_->on(std::move(work));
   }
+  // Calls `intercept` for every frame. Frames can still arrive while a test ends, so declare the
+  // variables that it uses for such frames before the server.
   void intercept(Intercept intercept) {
     on([&] { intercept_ = std::move(intercept); });
   }

@@ -98,8 +98,8 @@ TEST_CASE("a producer sends its newest acknowledgement, and forgets it once its 
 TEST_CASE("a producer continues on a recreated topic whose main has a lower epoch") {
   constexpr TopicId kOldTopicId = test::kTopicId - 1;
   constexpr MainEpoch kOldEpoch = 5;
-  FakeServer server;
   bool recreated = false;
+  FakeServer server;
   server.intercept([&](FakeServer::Session& session, const protocol::Frame& frame) {
     const auto id = frame.correlation_id();
     if (const auto* produce = frame.body_as_Produce()) {
