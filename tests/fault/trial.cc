@@ -22,7 +22,8 @@ WorkloadOptions options_of(const Cluster& cluster, const TestTopic& topic,
           .partitions = topic.partitions,
           .acks = acks,
           .light = topic.async,
-          .kafka = topic.async ? KafkaProperties{} : cluster.kafka_properties()};
+          .kafka = topic.async ? KafkaProperties{} : cluster.kafka_properties(),
+          .address_changes = [&cluster] { return cluster.address_changes(); }};
 }
 
 }  // namespace

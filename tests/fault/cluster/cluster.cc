@@ -298,6 +298,7 @@ void Cluster::change_address(Place place) {
   REQUIRE_FALSE(running(place));
   Seat& at = seat(place);
   at.subnet = next_subnet(at.subnet);
+  ++address_changes_;
   const net::Address service = proxy_address(place, kServiceSubnet);
   const net::Address target = listen_address(place, at.subnet);
   proxy_->redirect(service, target);

@@ -7,6 +7,7 @@
 // One thread: the one that made it (the processes die with it).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -83,6 +84,8 @@ class Cluster {
   void wipe(Place place);            // deletes its data directory and its backup
   void change_node_id(Place place);  // to one that has never been used
   void change_address(Place place);  // also in the join list of every node that starts later
+  // Returns how often change_address() has been called. Any thread.
+  std::uint32_t address_changes() const { return address_changes_; }
 
   // Copies the data directory. A running node is paused, so that the copy is an atomic snapshot.
   void back_up(Place place);
@@ -128,6 +131,7 @@ class Cluster {
   std::vector<Seat> seats_;
   std::optional<Secured> secured_;
   NodeId next_node_ = 1;
+  std::atomic<std::uint32_t> address_changes_ = 0;
   std::uint16_t port_ = 0, peer_port_ = 0, kafka_port_ = 0;  // of every node
   std::unique_ptr<CutProxy> proxy_;
 };

@@ -19,6 +19,7 @@ constexpr int kKafkaMaxInFlight = 500;
 constexpr int kKafkaPollMs = 50;
 constexpr int kKafkaFlushMs = 60'000;
 constexpr int kKafkaOffsetFetchMs = 1'000;
+constexpr std::uint32_t kKafkaRestartAfterMs = 15'000;
 constexpr std::uint32_t kKafkaKeys = 50;
 constexpr std::uint32_t kKafkaMaxPayloadBytes = 500;
 constexpr std::size_t kKafkaRecordsPerCommit = 50;
@@ -124,13 +125,14 @@ void commit_kafka_offsets(RdKafka::KafkaConsumer& member, Stage& stage, Subscrip
   }
 }
 
-void fetch_kafka_offsets(RdKafka::KafkaConsumer& member, Stage& stage, SubscriptionIndex group) {
+// Returns false if the request failed.
+bool fetch_kafka_offsets(RdKafka::KafkaConsumer& member, Stage& stage, SubscriptionIndex group) {
   KafkaPartitionList list;
   for (std::uint32_t partition = 0; partition < stage.history.cast().partitions; ++partition) {
     list.items.push_back(RdKafka::TopicPartition::create(stage.topic, static_cast<int>(partition)));
   }
   const std::uint64_t events_before = stage.history.size();
-  if (member.committed(list.items, kKafkaOffsetFetchMs) != RdKafka::ERR_NO_ERROR) return;
+  if (member.committed(list.items, kKafkaOffsetFetchMs) != RdKafka::ERR_NO_ERROR) return false;
   for (RdKafka::TopicPartition* item : list.items) {
     if (item->err() != RdKafka::ERR_NO_ERROR) continue;
     stage.history.add(
@@ -139,6 +141,7 @@ void fetch_kafka_offsets(RdKafka::KafkaConsumer& member, Stage& stage, Subscript
                            .offset = item->offset() < 0 ? 0 : static_cast<Offset>(item->offset()),
                            .events_before = events_before});
   }
+  return true;
 }
 
 Record record_of_message(const RdKafka::Message& message) {
@@ -148,6 +151,51 @@ Record record_of_message(const RdKafka::Message& message) {
           .offset = static_cast<Offset>(message.offset()),
           .id = id_in(payload).value_or(kNobody),
           .content = content_of(payload, key)};
+}
+
+// Returns true if the client must be restarted.
+bool run_kafka_consumer(const std::stop_token& stop, Stage& stage,
+                        const KafkaProperties& properties, SubscriptionIndex subscription,
+                        ConsumerId consumer, Progress& progress,
+                        const std::function<std::uint32_t()>& address_changes) {
+  KafkaEventNotes notes(stage.history);
+  KafkaRebalances rebalances;
+  const auto conf = new_kafka_conf();
+  std::string unused;
+  conf->set("rebalance_cb", &rebalances, unused);
+  const auto member = notes.create<RdKafka::KafkaConsumer>(*conf, properties);
+  if (!member) return false;
+
+  member->subscribe({stage.topic});
+  std::size_t records = 0;  // since the last commit
+  // These two describe the last time that the coordinator responded.
+  std::uint32_t responded_ms = stage.history.now_ms(), known_changes = address_changes();
+  while (!stop.stop_requested()) {
+    const std::unique_ptr<RdKafka::Message> message(member->consume(kKafkaPollMs));
+    if (message->err() == RdKafka::ERR_NO_ERROR) {
+      const Record record = record_of_message(*message);
+      stage.history.add(Delivered{subscription, consumer, record});
+      progress.note(record.partition, record.offset);
+      rebalances.uncommitted[message->partition()] = message->offset() + 1;
+      if (++records < kKafkaRecordsPerCommit) continue;
+    } else if (message->err() != RdKafka::ERR__TIMED_OUT) {
+      stage.history.add(Note{"member of the Kafka group: " + message->errstr()});
+    }
+    records = 0;
+    // The fetch comes first, because the next commit would hide an offset that was lost.
+    if (const auto changes = address_changes(); fetch_kafka_offsets(*member, stage, subscription)) {
+      responded_ms = stage.history.now_ms();
+      known_changes = changes;
+    } else if (changes != known_changes &&
+               stage.history.now_ms() - responded_ms > kKafkaRestartAfterMs) {
+      break;
+    }
+    if (rebalances.uncommitted.empty()) continue;
+    commit_kafka_offsets(*member, stage, subscription, rebalances.uncommitted);
+    rebalances.uncommitted.clear();
+  }
+  member->close();
+  return !stop.stop_requested();
 }
 
 }  // namespace
@@ -190,36 +238,12 @@ void run_kafka_producer(const std::stop_token& stop, Stage& stage,
 }
 
 void run_kafka_member(const std::stop_token& stop, Stage& stage, const KafkaProperties& properties,
-                      SubscriptionIndex subscription, ConsumerId consumer, Progress& progress) {
-  KafkaEventNotes notes(stage.history);
-  KafkaRebalances rebalances;
-  const auto conf = new_kafka_conf();
-  std::string unused;
-  conf->set("rebalance_cb", &rebalances, unused);
-  const auto member = notes.create<RdKafka::KafkaConsumer>(*conf, properties);
-  if (!member) return;
-
-  member->subscribe({stage.topic});
-  std::size_t records = 0;  // since the last commit
-  while (!stop.stop_requested()) {
-    const std::unique_ptr<RdKafka::Message> message(member->consume(kKafkaPollMs));
-    if (message->err() == RdKafka::ERR_NO_ERROR) {
-      const Record record = record_of_message(*message);
-      stage.history.add(Delivered{subscription, consumer, record});
-      progress.note(record.partition, record.offset);
-      rebalances.uncommitted[message->partition()] = message->offset() + 1;
-      if (++records < kKafkaRecordsPerCommit) continue;
-    } else if (message->err() != RdKafka::ERR__TIMED_OUT) {
-      stage.history.add(Note{"member of the Kafka group: " + message->errstr()});
-    }
-    records = 0;
-    // The fetch comes first, because the next commit would hide an offset that was lost.
-    fetch_kafka_offsets(*member, stage, subscription);
-    if (rebalances.uncommitted.empty()) continue;
-    commit_kafka_offsets(*member, stage, subscription, rebalances.uncommitted);
-    rebalances.uncommitted.clear();
+                      SubscriptionIndex subscription, ConsumerId consumer, Progress& progress,
+                      const std::function<std::uint32_t()>& address_changes) {
+  while (run_kafka_consumer(stop, stage, properties, subscription, consumer, progress,
+                            address_changes)) {
+    stage.history.add(Note{"a member of the Kafka group restarts after an address change"});
   }
-  member->close();
 }
 
 }  // namespace andyx::test::fault

@@ -165,7 +165,7 @@ void Workload::add_kafka_clients([[maybe_unused]] std::uint64_t& seed) {
   for (std::size_t i = 0; i < 2; ++i) {
     kafka_members_.emplace_back(run_kafka_member, std::ref(stage_), member, index,
                                 static_cast<ConsumerId>(consumers_.size() + i),
-                                std::ref(*group.progress));
+                                std::ref(*group.progress), options_.address_changes);
   }
 #else
   FAIL("this program was built without librdkafka; run tools/setup --test, and configure again");

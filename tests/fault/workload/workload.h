@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +26,7 @@ struct WorkloadOptions {
   std::optional<client::Acks> acks;  // unset: the client's default
   bool light = false;  // few producers and subscriptions, for a topic beside the one that matters
   KafkaProperties kafka{};  // if not empty, Kafka producers and a Kafka group take part
+  std::function<std::uint32_t()> address_changes{};  // of the cluster; required with `kafka`
 };
 
 // Who will take part: to make the history with.
