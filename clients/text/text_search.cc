@@ -24,9 +24,9 @@ static_assert(std::endian::native == std::endian::little);
 // find_short_part() may compare the whole part at every index, so longer parts are left to memmem.
 constexpr std::size_t kMaxShortPartBytes = 64;
 
-ByteBlock block_at(const char* bytes) {
+ByteBlock block_at(std::string_view text, std::size_t index) {
   ByteBlock block;
-  std::memcpy(&block, bytes, sizeof block);
+  std::memcpy(&block, &text[index], sizeof block);
   return block;
 }
 
@@ -38,7 +38,7 @@ std::size_t find_short_part(std::string_view text, std::string_view part) {
   const std::size_t final_block = text.size() - part.size() + 1 - sizeof(ByteBlock);
   for (std::size_t at = 0;; at = std::min(at + sizeof(ByteBlock), final_block)) {
     const auto [low, high] = std::bit_cast<BlockHalves>(
-        (block_at(&text[at]) == first) & (block_at(&text[at + part.size() - 1]) == last));
+        (block_at(text, at) == first) & (block_at(text, at + part.size() - 1) == last));
     if ((low | high) != 0) {
       for (const auto& [start, half] : {std::pair{at, low}, std::pair{at + sizeof low, high}}) {
         for (std::uint64_t bits = half & kHighBits; bits != 0; bits &= bits - 1) {
@@ -54,7 +54,7 @@ std::size_t find_short_part(std::string_view text, std::string_view part) {
 // Appends the ASCII characters at the start of `text` in lower case, and removes them.
 void fold_ascii_prefix(std::string_view& text, char*& out) {
   for (; text.size() >= sizeof(ByteBlock); text.remove_prefix(sizeof(ByteBlock))) {
-    ByteBlock block = block_at(text.data());
+    ByteBlock block = block_at(text, 0);
     const auto [low, high] = std::bit_cast<BlockHalves>(block);
     if (((low | high) & kHighBits) != 0) break;
     block |= std::bit_cast<ByteBlock>((block >= 'A') & (block <= 'Z')) & ('a' - 'A');
