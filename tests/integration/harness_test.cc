@@ -107,6 +107,15 @@ TEST_CASE("commands end at their deadline or by a signal") {
   CHECK(run_command({.argv = {"sh", "-c", "kill -TERM $$"}}).exit_code == 128 + SIGTERM);
 }
 
+TEST_CASE("a process has stopped when sending SIGSTOP returns") {
+  Process process({.argv = {"sleep", "600"}});
+  for (int round = 0; round < 200; ++round) {
+    process.send_signal(SIGSTOP);
+    REQUIRE(read_file("/proc/" + std::to_string(process.pid()) + "/stat").contains(") T "));
+    process.send_signal(SIGCONT);
+  }
+}
+
 TEST_CASE("settings of the machine do not reach what is tested") {
   setenv("ANDYX_SERVER", "elsewhere:1", 1);
   const CommandResult result =

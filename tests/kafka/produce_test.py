@@ -1,5 +1,6 @@
 """Produce, InitProducerId and DescribeProducers."""
 
+import os
 import signal
 import time
 import uuid
@@ -282,6 +283,7 @@ def test_an_unreplicated_batch_times_out_and_stays_invisible(cluster: Cluster, t
     try:
         for process in followers:
             process.send_signal(signal.SIGSTOP)
+            os.waitpid(process.pid, os.WUNTRACED)  # The follower can replicate until all its threads have stopped.
         assert produce(main, topic, second, timeout_ms=1).error_code == errors.RequestTimedOutError.errno
         for offset in 1, 2:
             result = fetch(main, topic, offset)

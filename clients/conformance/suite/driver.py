@@ -8,6 +8,8 @@ import threading
 from pathlib import Path
 from typing import Any
 
+from suite.signals import send_signal
+
 Answer = dict[str, Any]
 
 PATIENCE_S = 120.0
@@ -39,7 +41,7 @@ class Driver:
         self._process = self._start()
 
     def send_signal(self, number: signal.Signals) -> None:
-        self._process.send_signal(number)
+        send_signal(self._process.pid, number)
 
     def ask(self, request: dict[str, Any]) -> Answer:
         """What it answers: {"ok": …} or {"error": …}."""

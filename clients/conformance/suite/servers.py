@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 from suite.cutter import Cutter
+from suite.signals import send_signal
 
 ROOT = Path(__file__).parents[3]
 READY_WITHIN_S = 60
@@ -56,7 +57,7 @@ class OneServer:
         self._process.wait()
 
     def send_signal(self, node: int, number: signal.Signals) -> None:
-        self._process.send_signal(number)
+        send_signal(self._process.pid, number)
 
     def start(self, node: int) -> None:
         self._start()
@@ -119,7 +120,7 @@ class Cluster:
         self.send_signal(node, signal.SIGKILL)
 
     def send_signal(self, node: int, number: signal.Signals) -> None:
-        os.kill(self._pid(node), number)
+        send_signal(self._pid(node), number)
 
     def start(self, node: int) -> None:
         self._run()

@@ -98,7 +98,14 @@ bool Process::running() {
 }
 
 void Process::send_signal(int signal) {
-  if (running()) kill(pid_, signal);
+  if (!running()) return;
+  kill(pid_, signal);
+  if (signal != SIGSTOP) return;
+  // The other threads can still respond to requests until the kernel has stopped them all.
+  siginfo_t state{};
+  while (waitid(P_PID, static_cast<id_t>(pid_), &state, WSTOPPED | WEXITED | WNOWAIT) != 0) {
+    if (errno != EINTR) break;
+  }
 }
 
 std::optional<int> Process::wait(Millis deadline) {
