@@ -33,6 +33,11 @@ class StepsTest(unittest.TestCase):
     def test_a_failure_in_the_background_fails_the_run(self) -> None:
         self.check("in_background step a false; step b true; wait $!", "1 passed, 1 failed", 1)
 
+    def test_failures_are_repeated_at_the_end(self) -> None:
+        nested = "bash -c '. tools/support/steps.sh; begin .ci/run all; step b false' >/dev/null || true"
+        output = self.check(f"step a sh -c 'echo why; false'; {nested}; step c true", "1 passed, 1 failed", 1)
+        self.assertRegex(output, r"ok     c .*\n\n== failures\n  FAILED a: .*\n    why\n  FAILED b: .*\n\ntook ")
+
     def test_a_failure_of_the_script_itself_fails_the_run(self) -> None:
         self.check("step a true; false; step b true", "1 passed, 1 failed", 1)
 

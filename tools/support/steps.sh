@@ -43,6 +43,10 @@ begin() {
   # The counts are in a file, so that steps in the background can add to them.
   counts=$logs/${script##*/}.counts
   : >"$counts"
+  # A script that another one calls, as .ci/run calls tools/test, adds its failures to the caller's list.
+  failures=$logs/failures
+  [ "${FAILURES_OF_STEPS:-}" = "$failures" ] || : >"$failures"
+  export FAILURES_OF_STEPS=$failures
   trap finish EXIT
   trap 'exit 130' INT TERM
 }
@@ -52,12 +56,20 @@ wanted() { [[ " ${parts[*]} " == *" $1 "* ]]; }
 # count PASSED FAILED SKIPPED
 count() { echo "$*" >>"$counts"; }
 
+# Repeats the beginning of each failure, because a long output is often truncated in the middle.
+list_failures() {
+  [ -s "$failures" ] || return 0
+  printf '\n== failures\n'
+  awk '/^  FAILED / { left = 9 } /^  (ok|skip) / { left = 0 } NF && left-- > 0 { print substr($0, 1, 200) }' "$failures"
+}
+
 finish() {
   local status=$? job passed failed skipped
   trap - EXIT
   for job in $(jobs -p); do stop_process_tree "$job"; done
   read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$counts")
   [ $status -eq 0 ] || [ "$failed" -gt 0 ] || failed=1 # the script itself failed
+  list_failures
   printf '\ntook %d min %d s; %d skipped; logs are in %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$skipped" "$logs"
   echo "$passed passed, $failed failed"
   [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ] || exit 1
@@ -89,8 +101,9 @@ run() {
     0) echo "  ok     $name ($((SECONDS - started)) s)" ;;
     "$skip_status") skip "$name" "$(tail -n 1 "$log")" ;;
     *)
-      echo "  FAILED $name: exit status $status after $((SECONDS - started)) s; the end of $log:"
+      echo "  FAILED $name: exit status $status after $((SECONDS - started)) s; the end of $log:" | tee -a "$failures"
       tail -n 60 "$log" | sed 's/^/    /'
+      tail -n 8 "$log" | sed 's/^/    /' >>"$failures"
       count 0 1 0
       ;;
   esac
@@ -140,13 +153,14 @@ suites() {
   rm -f "$directory/meson-logs/$name.json"
   meson test -C "$directory" --logbase "$name" --print-errorlogs "$@" >"$logs/$name.log" 2>&1 || true
   if [ ! -s "$directory/meson-logs/$name.json" ]; then
-    echo "  FAILED $name: no test ran; the end of $logs/$name.log:"
+    echo "  FAILED $name: no test ran; the end of $logs/$name.log:" | tee -a "$failures"
     tail -n 60 "$logs/$name.log" | sed 's/^/    /'
     count 0 1 0
     return
   fi
   summary=$(python3 tools/support/meson_summary.py "$directory/meson-logs/$name.json")
   sed '$d' <<<"$summary"
+  sed -n '$d; /^  FAILED /,$p' <<<"$summary" >>"$failures"
   count "${summary##*$'\n'}"
 }
 
