@@ -54,25 +54,33 @@ double metric(const Served& served, const std::string& prefix) {
   return sum;
 }
 
-// Measures how far the server's resident memory rises above what it is now.
+// Measures how far the server's resident memory rises above what it is now. Program code does not
+// count, because the kernel can evict it and load it again at any time.
 class PeakMemory {
  public:
   explicit PeakMemory(Served& served)
       : folder_("/proc/" + std::to_string(served.server().process().pid())),
-        before_(served.server().rss_bytes()) {
+        before_(read_file(folder_ + "/status")) {
     std::ofstream(folder_ + "/clear_refs") << "5";
   }
 
   void check_growth_below(std::size_t bytes) const {
     const std::string status = read_file(folder_ + "/status");
-    const std::size_t peak = std::stoull(status.substr(status.find("VmHWM:") + 6)) * 1'024;
-    const std::size_t growth = peak - std::min(peak, before_);
+    const std::size_t code = std::max(bytes_in(before_, "RssFile:"), bytes_in(status, "RssFile:"));
+    const std::size_t base = bytes_in(before_, "RssAnon:") + code;
+    const std::size_t peak = bytes_in(status, "VmHWM:");
+    const std::size_t growth = peak - std::min(peak, base);
+    INFO("before:\n", before_, "after:\n", status);
     if (kMeasuresMemory) CHECK(growth < bytes);
   }
 
  private:
+  static std::size_t bytes_in(const std::string& status, const std::string& field) {
+    return std::stoull(status.substr(status.find(field) + field.size())) * 1'024;
+  }
+
   const std::string folder_;
-  const std::size_t before_;
+  const std::string before_;
 };
 
 TEST_CASE("a slow client receives all of a large response before the connection is closed") {
