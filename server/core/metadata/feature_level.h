@@ -15,9 +15,11 @@ enum class FeatureLevel : std::uint32_t {
   // groups, ACLs, namespaces, topic names and settings), compaction, transactions, and snapshot
   // format 6.
   kSafeDefaults = 1,
+  // Version 0.4.0. docs/operate/upgrade.md lists what it enables.
+  kLongRunning = 2,
 };
 
 // The highest level that this program supports.
-inline constexpr FeatureLevel kSupportedFeatureLevel = FeatureLevel::kSafeDefaults;
+inline constexpr FeatureLevel kSupportedFeatureLevel = FeatureLevel::kLongRunning;
 
 }  // namespace andyx::server
