@@ -7,7 +7,7 @@ import sys
 import unittest
 import xml.etree.ElementTree
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools" / "support"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools" / "measure"))
 import compare_iggy as iggy  # noqa: E402
 import compare_perf_test as perf_test  # noqa: E402
 import compare_report as report  # noqa: E402

@@ -1,4 +1,4 @@
-// `andyx-bench subscriptions`: what issue 3 promises about delivery, in figures.
+// `andyx-bench subscriptions`: measures the delivery of messages to subscriptions.
 #pragma once
 
 #include "andyx/client.h"

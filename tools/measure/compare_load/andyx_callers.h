@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "protocol/base/ids.h"
-#include "tools/compare_load/publish.h"
+#include "tools/measure/compare_load/publish.h"
 
 namespace andyx::compare {
 

@@ -1,11 +1,10 @@
-module github.com/andyx/andyx/tools/compare_kafka
+module github.com/andyx/andyx/tools/measure/compare_compaction
 
 go 1.26.0
 
 require (
 	github.com/twmb/franz-go v1.22.3
 	github.com/twmb/franz-go/pkg/kmsg v1.15.1
-	golang.org/x/sync v0.14.0
 )
 
 require (

@@ -1,4 +1,4 @@
-#include "tools/compare_load/andyx_callers.h"
+#include "tools/measure/compare_load/andyx_callers.h"
 
 #include <deque>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "tools/compare_load/connection.h"
+#include "tools/measure/compare_load/connection.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>

@@ -33,7 +33,7 @@ class Kind(enum.Enum):
 CONSUMING = frozenset({Kind.CONSUME, Kind.READ, Kind.BACKLOG, Kind.WORKERS})
 GO_CLIENTS = frozenset({Kind.CALL, Kind.HTTP, Kind.READ, Kind.BACKLOG, Kind.WORKERS})
 BULK = frozenset({Kind.PUBLISH, Kind.CONSUME, Kind.ONE, Kind.PACE})
-KAFKA_SCENARIOS = frozenset({Kind.TRANSACT, Kind.SHARE, Kind.SETTLE})  # subcommands of tools/compare_kafka
+KAFKA_SCENARIOS = frozenset({Kind.TRANSACT, Kind.SHARE, Kind.SETTLE})  # subcommands of tools/measure/compare_kafka
 KAFKA_ONLY = KAFKA_SCENARIOS | {Kind.START, Kind.PERF_TEST, Kind.END_TO_END}
 PACED = frozenset({Kind.PACE, Kind.BURSTS, Kind.END_TO_END})
 

@@ -12,7 +12,7 @@
 
 #include "protocol/base/error.h"
 #include "protocol/net/loop.h"
-#include "tools/compare_load/connection.h"
+#include "tools/measure/compare_load/connection.h"
 
 namespace andyx::compare {
 

@@ -1,4 +1,4 @@
-module github.com/andyx/andyx/tools/compare_clients
+module github.com/andyx/andyx/tools/measure/compare_clients
 
 go 1.23.0
 
@@ -21,4 +21,4 @@ require (
 	golang.org/x/sys v0.32.0 // indirect
 )
 
-replace github.com/andyx/andyx/clients/go => ../../clients/go
+replace github.com/andyx/andyx/clients/go => ../../../clients/go

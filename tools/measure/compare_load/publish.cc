@@ -1,4 +1,4 @@
-#include "tools/compare_load/publish.h"
+#include "tools/measure/compare_load/publish.h"
 
 #include <algorithm>
 #include <random>

@@ -1,9 +1,9 @@
-#include "tools/compare_load/kafka_wire.h"
+#include "tools/measure/compare_load/kafka_wire.h"
 
 #include <array>
 #include <cstring>
 
-#include "tools/compare_load/fields.h"
+#include "tools/measure/compare_load/fields.h"
 
 namespace andyx::compare {
 namespace {

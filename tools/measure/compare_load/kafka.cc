@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "protocol/net/loop.h"
-#include "tools/compare_load/fields.h"
-#include "tools/compare_load/kafka_wire.h"
-#include "tools/compare_load/peer.h"
+#include "tools/measure/compare_load/fields.h"
+#include "tools/measure/compare_load/kafka_wire.h"
+#include "tools/measure/compare_load/peer.h"
 
 namespace andyx::compare {
 namespace {

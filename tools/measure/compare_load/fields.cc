@@ -1,4 +1,4 @@
-#include "tools/compare_load/fields.h"
+#include "tools/measure/compare_load/fields.h"
 
 namespace andyx::compare {
 

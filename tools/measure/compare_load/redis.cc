@@ -3,7 +3,7 @@
 #include <charconv>
 #include <vector>
 
-#include "tools/compare_load/peer.h"
+#include "tools/measure/compare_load/peer.h"
 
 namespace andyx::compare {
 namespace {

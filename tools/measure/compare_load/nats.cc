@@ -7,7 +7,7 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 
-#include "tools/compare_load/peer.h"
+#include "tools/measure/compare_load/peer.h"
 
 namespace andyx::compare {
 namespace {

@@ -2,8 +2,8 @@
 // by which it is confirmed, in order. Reading is a subscription from the first offset: chunks, each
 // of which is credited by another one as soon as it is there. The server sees payloads as they are:
 // its own clients wrap them in AMQP 1.0, which costs only the clients.
-#include "tools/compare_load/fields.h"
-#include "tools/compare_load/peer.h"
+#include "tools/measure/compare_load/fields.h"
+#include "tools/measure/compare_load/peer.h"
 
 namespace andyx::compare {
 namespace {

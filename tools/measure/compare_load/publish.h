@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "tools/bench/histogram.h"
-#include "tools/compare_load/peer.h"
+#include "tools/measure/compare_load/peer.h"
 
 namespace andyx::compare {
 

@@ -7,8 +7,8 @@
 
 #include "protocol/net/loop.h"
 #include "tools/common/exit_status.h"
-#include "tools/compare_load/andyx_callers.h"
-#include "tools/compare_load/publish.h"
+#include "tools/measure/compare_load/andyx_callers.h"
+#include "tools/measure/compare_load/publish.h"
 
 namespace andyx::compare {
 namespace {

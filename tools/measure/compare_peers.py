@@ -93,7 +93,7 @@ class System:
     """What is common to all; a subclass for each."""
 
     key = ""
-    protocol = ""  # what tools/compare_load speaks to it; by default, its key
+    protocol = ""  # what tools/measure/compare_load speaks to it; by default, its key
     contestants: tuple[Contestant, ...] = ()
     installable = True
     connections = 1
@@ -157,7 +157,7 @@ class System:
         raise NotImplementedError
 
     def run_scenario(self, server: typing.Any, name: str, work: Work) -> Result:
-        """Runs a scenario of tools/compare_kafka, which verifies its own result."""
+        """Runs a scenario of tools/measure/compare_kafka, which verifies its own result."""
         raise NotImplementedError
 
     def fill(self, server: typing.Any, name: str, work: Work, stored: int) -> int:
@@ -170,7 +170,7 @@ class System:
         return self.consume(server, name, work, stored)
 
     def consume_with_go(self, server: typing.Any, action: str, name: str, work: Work, stored: int) -> Result:
-        """Consumes the stored messages once, with an action of tools/compare_clients."""
+        """Consumes the stored messages once, with an action of tools/measure/compare_clients."""
         result = self.go_clients(server, action, name, work)
         if result.get("payload_bytes") != result["messages"] * work.size:
             raise Failed(f"{result.get('payload_bytes', 0)} bytes came in {result['messages']} messages")
@@ -440,7 +440,7 @@ class KafkaProtocol(System):
 
     protocol = "kafka"
     one_node_kinds = BULK | KAFKA_ONLY
-    cluster_kinds = frozenset({Kind.END_TO_END})  # tools/compare_load does not route requests to leaders
+    cluster_kinds = frozenset({Kind.END_TO_END})  # tools/measure/compare_load does not route requests to leaders
 
     def jars_folder(self) -> pathlib.Path:
         return pathlib.Path(self.tools.programs.get("kafka") or
