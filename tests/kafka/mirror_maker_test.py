@@ -1,4 +1,4 @@
-"""Follows docs/operate/migrating-from-kafka.md: MirrorMaker 2 copies a real Kafka, and the applications move."""
+"""Follows docs/kafka/migrating.md: MirrorMaker 2 copies a real Kafka, and the applications move."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -100,7 +100,7 @@ def test_topics_and_groups_move_from_kafka(kafka: str, start_cluster: Callable[.
     assert consume_until(kafka, "billing", range(OLD)) == list(range(OLD))
 
     addresses = {"kafka.bootstrap.servers": kafka, "andyx.bootstrap.servers": cluster.kafka}
-    recommended = recipe("operate/migrating-from-kafka.md", "mirror.properties")
+    recommended = recipe("kafka/migrating.md", "mirror.properties")
     file = write_properties(tmp_path / "mirror.properties", addresses, recommended)
     main = "org.apache.kafka.connect.mirror.MirrorMaker"
     command = java(f"{packages.engine('connect')}/*", main, file, "--clusters", "andyx")

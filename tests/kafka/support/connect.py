@@ -1,4 +1,4 @@
-"""Runs the Kafka Connect worker of docs/clients/kafka-connect.md."""
+"""Runs the Kafka Connect worker of docs/kafka/connect.md."""
 
 import json
 import urllib.request
@@ -10,7 +10,7 @@ from support.engines import Engine, java, recipe, write_properties
 from support.nodes import free_address
 from support.waiting import PATIENCE_S
 
-PAGE = "clients/kafka-connect.md"
+PAGE = "kafka/connect.md"
 INTERNAL_TOPICS = {"connect-configs", "connect-offsets", "connect-status"}
 
 
