@@ -191,8 +191,8 @@ void add_node_options(CLI::App& app, Config& config, RawOptions& raw) {
   group.number(
       "--busy-poll-us", config.busy_poll_us, 0, 10'000,
       "During and after a small write, the event loop and the storage writer poll for this "
-      "long before they sleep. Polling cuts the latency of single messages by a "
-      "quarter or more, and costs each thread up to this much CPU time per message. The "
+      "long before they sleep. Polling slightly lowers the latency of single "
+      "messages, and costs each thread up to this much CPU time per message. The "
       "value 0 disables it.",
       &kInMicroseconds);
   group.number("--history-interval-ms", config.history_interval_ms, 100, 10'000,
