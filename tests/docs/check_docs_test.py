@@ -55,6 +55,18 @@ class CheckDocsTest(unittest.TestCase):
         self.assertEqual(check({GUIDE: generated}), (0, []))
         self.assertEqual(check({GUIDE: text}), (1, []))
 
+    def test_each_page_counts_toward_exactly_one_budget(self) -> None:
+        full = {
+            GUIDE: "x" * 210_000,
+            f"{MANUAL}/internals/page.md": "x" * 125_000,
+            f"{MANUAL}/reference/page.md": "x" * 100_000,
+            f"{MANUAL}/protocol.md": "x" * 40_000,
+        }
+        self.assertEqual(check(full), (0, []))
+        for name in ["new-folder/more.md", "internals/more.md", "reference/more.md", "benchmarks.md"]:
+            with self.subTest(name):
+                self.assertEqual(check(full | {f"{MANUAL}/{name}": "x"}), (1, []))
+
 
 if __name__ == "__main__":
     unittest.main()
