@@ -34,6 +34,8 @@ class Session;
 
 namespace andyx::server::kafka {
 
+class BrokerDepartures;
+
 class Exchange {
  public:
   virtual ~Exchange() = default;
@@ -50,6 +52,9 @@ class Exchange {
   virtual const std::string& client_host() const = 0;
   // Returns the name of the listener that accepted the connection.
   virtual const std::string& listener() const = 0;
+  // Returns the brokers that have left that listener. Only on the connection's loop, and only while
+  // session() is not null.
+  virtual const BrokerDepartures& departures() const = 0;
   // Returns the component that Kafka names refer to, such as "default/default/default".
   virtual const std::string& name_space() const = 0;
   // Returns the size of the request's frame.

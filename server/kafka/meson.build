@@ -4,6 +4,7 @@ subdir('wire')
 
 kafka_lib = static_library('andyx_kafka',
   files(
+    'broker_departures.cc',
     'errors.cc',
     'names.cc',
   ),

@@ -228,13 +228,9 @@ def test_transactions_stay_atomic_if_the_coordinator_is_killed(cluster: Cluster,
 
 
 @pytest.mark.nightly
-def test_an_idle_timeout_lets_librdkafka_find_the_new_group_coordinator(
-    cluster: Cluster, topic: str, group: str
-) -> None:
-    """Without the setting, which the manual recommends, the second transaction blocks."""
+def test_librdkafka_finds_the_new_group_coordinator(cluster: Cluster, topic: str, group: str) -> None:
     cluster.create_topic(topic)
-    idle = {"connections.max.idle.ms": 10_000}
-    producer = transactional(cluster.kafka, topic, **idle)
+    producer = transactional(cluster.kafka, topic)
     consumer = Consumer({"bootstrap.servers": cluster.kafka, "group.id": group})
     member = consumer.consumer_group_metadata()
     consumer.close()

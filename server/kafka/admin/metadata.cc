@@ -10,6 +10,7 @@
 #include "server/kafka/admin/cluster.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/topic_configs.h"
+#include "server/kafka/broker_departures.h"
 #include "server/kafka/errors.h"
 #include "server/kafka/names.h"
 
@@ -135,6 +136,7 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
       response.brokers.push_back(
           {.node_id = broker.id, .host = broker.host, .port = broker.port, .rack = broker.rack});
     }
+    if (admitted_ && !topics_.empty()) list_departed_brokers(response);
     response.cluster_id = cluster_id_text(loop_.image());
     response.controller_id = listed_controller(*exchange_, brokers_);
     if (admitted_ && wants_all_topics()) list_namespace(response.topics);
@@ -144,6 +146,18 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
           cluster_operations(*exchange_->session(), exchange_->name_space());
     }
     exchange_->respond(response);
+  }
+
+  // Producers name their topics. An admin client names none when it looks for the brokers to send
+  // ListGroups or ListTransactions to, and would wait for an offline one.
+  void list_departed_brokers(wire::MetadataResponse& response) const {
+    for (const auto& broker : exchange_->departures().lingering()) {
+      auto& listed = response.brokers.emplace_back();
+      listed.node_id = static_cast<std::int32_t>(broker.id);
+      listed.host = broker.listener.host;
+      listed.port = broker.listener.port;
+      if (!broker.zone.empty()) listed.rack = broker.zone;
+    }
   }
 
   void list_namespace(std::vector<TopicMetadata>& out) const {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "kafka_messages_generated.h"
 #include "protocol/frame/foreign_protocol.h"
 #include "protocol/frame/frame_prefix.h"
 #include "server/base/log.h"
@@ -18,6 +19,7 @@ namespace andyx::server::kafka {
 namespace {
 
 constexpr std::uint32_t kKafkaLingerMs = 1'000;
+constexpr std::uint64_t kStalledOffsetsMs = 3'000;
 
 // franz-go and Sarama fill a request with the batches of many partitions, up to Kafka's default for
 // socket.request.max.bytes. A node with little memory accepts less.
@@ -175,6 +177,8 @@ void KafkaConnection::start_next() {
          .specific_remedy = "Send only the requests that ApiVersions lists."});
   }
   ++loop_.counters().kafka_requests[api->api.name];
+  if (header.key != wire::MetadataRequest::kApi.key)
+    adds_offsets_ = header.key == wire::AddOffsetsToTxnRequest::kApi.key;
   Status started = check_allowed(*api);
   if (started) started = start_request(*api, pending, reader);
   if (!started) pending->close(std::move(started.error()));
@@ -402,9 +406,22 @@ void KafkaConnection::check_idle(std::uint64_t now_ms, std::uint32_t) {
   }
   // A client that does not read its responses is idle even if its next request is waiting.
   if (!in_flight_.empty() || (paused_ && connection_.queued_bytes() == 0)) busy_ms_ = now_ms;
-  if (now_ms - std::max(connection_.last_received_ms(), busy_ms_) > config.kafka.idle_timeout_ms)
+  const std::uint64_t idle_ms = now_ms - std::max(connection_.last_received_ms(), busy_ms_);
+  wake_stalled_producer(idle_ms);
+  if (idle_ms > config.kafka.idle_timeout_ms)
     close({ErrorCode::kIdleTimeout,
            "the connection was idle for longer than --kafka-idle-timeout-ms"});
+}
+
+// After AddOffsetsToTxn, librdkafka waits for its cached group coordinator, even if that broker is
+// gone. Any closed connection makes it look for the new one. A producer that was merely slow
+// reconnects and continues its transaction.
+void KafkaConnection::wake_stalled_producer(std::uint64_t idle_ms) {
+  if (!adds_offsets_ || idle_ms < kStalledOffsetsMs ||
+      !door_.update_departures().may_have_stale_coordinators())
+    return;
+  close_with_error({ErrorCode::kConnectionLost,
+                    "the transactional producer may be waiting for a former group coordinator"});
 }
 
 // A producer with acks=0 may close its side as soon as it has sent its last request.

@@ -32,6 +32,7 @@ class KafkaConnection final : private link::FrameHandler, private ConnectionMemo
   KafkaConnection& operator=(const KafkaConnection&) = delete;
 
   Session& session() { return session_; }
+  KafkaDoor& door() const { return door_; }
 
   // Records the outcome of a request, and sends the responses whose turn has come.
   void finished(std::uint64_t number, RequestOutcome outcome);
@@ -80,6 +81,7 @@ class KafkaConnection final : private link::FrameHandler, private ConnectionMemo
   void report_input();
   void send(const ServedApi* api, wire::Encoded response);
   void close_if_finished();
+  void wake_stalled_producer(std::uint64_t idle_ms);
 
   KafkaDoor& door_;
   CoreLoop& loop_;
@@ -100,6 +102,7 @@ class KafkaConnection final : private link::FrameHandler, private ConnectionMemo
   bool greeted_ = false;          // a request has arrived
   bool known_ = false;            // the client has authenticated, or does not have to
   bool receiving_large_ = false;  // memory has been requested for the next request
+  bool adds_offsets_ = false;     // the last request other than Metadata was AddOffsetsToTxn
   bool send_queue_full_ = false;
   bool paused_ = false;
   bool rejected_ = false;  // a request in flight will close the connection

@@ -28,7 +28,13 @@ Status KafkaDoor::start() {
   return listen(listener_.listen, listener_.requires_tls || loop_.node().tls.required);
 }
 
+const BrokerDepartures& KafkaDoor::update_departures() {
+  departures_.update(loop_.image(), loop_.net_loop().now_ms());
+  return departures_;
+}
+
 void KafkaDoor::short_tick() {
+  update_departures();
   for (const std::uint64_t id : std::exchange(throttled_, {})) {
     if (KafkaConnection* connection = find(id)) connection->advance();
   }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "server/api/listening_door.h"
+#include "server/kafka/broker_departures.h"
 #include "server/kafka/listener/kafka_connection.h"
 
 namespace andyx::server::kafka {
@@ -26,6 +27,8 @@ class KafkaDoor final : public ListeningDoor<KafkaConnection> {
   Status start();
   // Lets the connection check its quotas again at the next short tick.
   void add_throttled(std::uint64_t id) { throttled_.insert(id); }
+  // Brings the departures up to date with the loop's image and time, and returns them.
+  const BrokerDepartures& update_departures();
 
   void short_tick() override;
   void every_second() override { check_idle(); }
@@ -38,6 +41,7 @@ class KafkaDoor final : public ListeningDoor<KafkaConnection> {
   const KafkaListenerConfig& listener_;
   const std::shared_ptr<PasswordHasher> hasher_;  // shared by all Kafka doors of the node
   std::unordered_set<std::uint64_t> throttled_;
+  BrokerDepartures departures_{listener_.name};
 };
 
 }  // namespace andyx::server::kafka

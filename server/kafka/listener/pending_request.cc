@@ -6,6 +6,7 @@
 #include "protocol/frame/frame_prefix.h"
 #include "server/broker/core_loop.h"
 #include "server/kafka/listener/kafka_connection.h"
+#include "server/kafka/listener/kafka_door.h"
 #include "server/kafka/names.h"
 #include "server/kafka/wire/writer.h"
 
@@ -26,6 +27,10 @@ PendingRequest::~PendingRequest() {
 
 Session* PendingRequest::session() const {
   return link_->connection == nullptr ? nullptr : &link_->connection->session();
+}
+
+const BrokerDepartures& PendingRequest::departures() const {
+  return link_->connection->door().update_departures();
 }
 
 void PendingRequest::on_closed(std::move_only_function<void()> callback) {

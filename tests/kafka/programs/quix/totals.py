@@ -25,11 +25,7 @@ def main(servers: str, state_folder: str) -> None:
         commit_interval=1,
         # These let a restarted process take over sooner than the defaults of 45 s and 60 s.
         consumer_extra_config={"session.timeout.ms": 10_000},
-        producer_extra_config={
-            "transaction.timeout.ms": 30_000,
-            # librdkafka looks for a failed group coordinator's successor only when a connection opens or closes.
-            "connections.max.idle.ms": 10_000,
-        },
+        producer_extra_config={"transaction.timeout.ms": 30_000},
     )
     payments = app.dataframe(app.topic("payments", value_deserializer="str"))
     accounts = payments.group_by(lambda payment: payment.split()[0], name="account")

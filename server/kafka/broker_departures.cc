@@ -1,0 +1,69 @@
+#include "server/kafka/broker_departures.h"
+
+#include <algorithm>
+
+#include "server/kafka/names.h"
+
+namespace andyx::server::kafka {
+namespace {
+
+// Longer than a graceful stop, and than librdkafka's default reconnect.backoff.max.ms of 10 s.
+constexpr std::uint64_t kBrokerLingerMs = 15'000;
+// By default, librdkafka forgets a coordinator that it has not used for 15 minutes.
+constexpr std::uint64_t kStaleCoordinatorMs = 1'200'000;
+
+bool all_coordinators_online(const Image& image) {
+  const auto topic = image.find_topic(image.group_topic_id);
+  return !topic || std::ranges::none_of(topic->partitions(), [](const PartitionRecord& partition) {
+    return partition.main == 0;
+  });
+}
+
+}  // namespace
+
+void BrokerDepartures::update(const Image& image, std::uint64_t now_ms) {
+  now_ms_ = now_ms;
+  // This node does not know which brokers left before it started.
+  if (!position_) stale_until_ms_ = now_ms + kStaleCoordinatorMs;
+  if (std::exchange(position_, image.position) != image.position) {
+    follow_brokers(image);
+    coordinators_online_ = all_coordinators_online(image);
+  }
+  if (coordinators_online_) return;
+  // Failed connections to the old coordinator keep librdkafka looking until there is a new one.
+  for (auto& [id, known] : known_) {
+    if (known.listed_until_ms > now_ms) known.listed_until_ms = now_ms + kBrokerLingerMs;
+  }
+  stale_until_ms_ = now_ms + kStaleCoordinatorMs;
+}
+
+void BrokerDepartures::follow_brokers(const Image& image) {
+  for (auto& [id, known] : known_) {
+    if (known.listed_until_ms || find_listener(image, id, listener_) != nullptr) continue;
+    known.listed_until_ms = now_ms_ + kBrokerLingerMs;
+    stale_until_ms_ = now_ms_ + kStaleCoordinatorMs;
+  }
+  // The addresses of these nodes may belong to another cluster.
+  std::erase_if(known_, [&](const auto& entry) {
+    const auto node = image.find_node(entry.first);
+    return !node || node->left_behind;
+  });
+  for (const NodeRecord& node : image.nodes) {
+    if (const KafkaListener* listener = find_listener(image, node.id, listener_))
+      known_[node.id] = {.broker = {node.id, *listener, node.zone}};
+  }
+}
+
+std::vector<BrokerDepartures::Broker> BrokerDepartures::lingering() const {
+  std::vector<Broker> brokers;
+  for (const auto& [id, known] : known_) {
+    if (known.listed_until_ms > now_ms_) brokers.push_back(known.broker);
+  }
+  return brokers;
+}
+
+bool BrokerDepartures::may_have_stale_coordinators() const {
+  return coordinators_online_ && now_ms_ < stale_until_ms_;
+}
+
+}  // namespace andyx::server::kafka

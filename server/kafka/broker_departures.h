@@ -1,0 +1,57 @@
+// Tracks the brokers that have gone offline, for the clients of one listener.
+//
+// When a broker disappears from a Metadata response, librdkafka abandons its requests to that
+// broker and sends them again, although a broker that is shutting down still responds to them. It
+// also keeps that broker as the cached coordinator of a group, and looks for another one only when
+// one of its connections opens, closes or fails.
+//
+// Pure; the loop's. Owned by the listener.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/core/metadata/image.h"
+
+namespace andyx::server::kafka {
+
+class BrokerDepartures {
+ public:
+  struct Broker {
+    NodeId id = 0;
+    KafkaListener listener;
+    std::string zone;
+  };
+
+  explicit BrokerDepartures(std::string listener) : listener_(std::move(listener)) {}
+
+  // Follows the metadata and the time. Call it regularly, and before the other methods.
+  void update(const Image& image, std::uint64_t now_ms);
+
+  // Returns the offline brokers that producers should still see in Metadata responses.
+  std::vector<Broker> lingering() const;
+  // Returns whether a client may have cached a coordinator that has disappeared from Metadata
+  // responses, and would find the new one if it asked now.
+  bool may_have_stale_coordinators() const;
+
+ private:
+  struct Known {
+    Broker broker;
+    std::optional<std::uint64_t> listed_until_ms{};  // set while it is offline
+  };
+
+  void follow_brokers(const Image& image);
+
+  const std::string listener_;
+  std::map<NodeId, Known> known_;     // at most the nodes of the cluster
+  std::optional<Position> position_;  // of the last image
+  std::uint64_t now_ms_ = 0;
+  std::uint64_t stale_until_ms_ = 0;
+  bool coordinators_online_ = true;
+};
+
+}  // namespace andyx::server::kafka

@@ -1,0 +1,150 @@
+"""librdkafka with default options keeps committing offsets in transactions after the group's coordinator has left."""
+
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
+from kafka.protocol.metadata import FindCoordinatorRequest, MetadataRequest
+
+from support.clients import Clients, Process
+from support.coordinator import committed_offsets, find_coordinator
+from support.nodes import Cluster, Node
+from support.waiting import PATIENCE_S, wait_for
+from transactions_test import read_committed
+
+PARTITIONS = 3
+
+
+class Application:
+    """Writes a number to every partition, and commits it as the group's offset in the same transaction."""
+
+    def __init__(self, servers: str, topic: str, group: str, transactional_id: str) -> None:
+        self.commits = 0
+        self.producer = Producer({"bootstrap.servers": servers, "transactional.id": transactional_id})
+        self.producer.init_transactions(PATIENCE_S)
+        self._topic = topic
+        self._group = group
+        consumer = Consumer({"bootstrap.servers": servers, "group.id": group})
+        self._member = consumer.consumer_group_metadata()
+        consumer.close()
+
+    def transact(self, before_commit: Callable[[], object] = lambda: None) -> None:
+        try:
+            self.producer.begin_transaction()
+            for partition in range(PARTITIONS):
+                self.producer.produce(self._topic, b"%d" % self.commits, partition=partition)
+            self.producer.flush(PATIENCE_S)
+            offsets = [TopicPartition(self._topic, 0, self.commits + 1)]
+            self.producer.send_offsets_to_transaction(offsets, self._member, PATIENCE_S)
+            before_commit()
+            self.producer.commit_transaction(PATIENCE_S)
+            self.commits += 1
+        except KafkaException as error:
+            if not error.args[0].txn_requires_abort():
+                raise
+            self.producer.abort_transaction(PATIENCE_S)
+
+    def check_results(self, node: Node) -> None:
+        numbers = [b"%d" % number for number in range(self.commits)]
+        assert read_committed(node, self._topic, PARTITIONS) == numbers * PARTITIONS
+        assert committed_offsets(node, self._group) == {0: self.commits}
+
+
+def listed_brokers(node: Node, *topics: str) -> set[int]:
+    request = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name=name) for name in topics])
+    return {broker.node_id for broker in node.request(request, 12).brokers}
+
+
+def wait_until_safe_to_stop(node: Node) -> None:
+    wait_for(lambda: node.try_cli("cluster", "safe-to-stop", str(node.id)).returncode == 0, "safe-to-stop")
+
+
+def test_a_busy_application_survives_a_rolling_restart(
+    start_cluster: Callable[..., Cluster], topic: str, group: str
+) -> None:
+    cluster = start_cluster()
+    cluster.create_topic(topic, PARTITIONS)
+    application = Application(cluster.kafka, topic, group, topic)
+    stop = threading.Event()
+
+    def run() -> None:
+        while not stop.is_set():
+            application.transact()
+
+    def wait_for_commits() -> None:
+        wanted = application.commits + 2
+        wait_for(lambda: running.done() or application.commits >= wanted, "commits")
+
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(run)
+        try:
+            wait_for_commits()
+            for node in cluster:
+                wait_until_safe_to_stop(node)
+                node.stop()
+                wait_for_commits()
+                cluster.start()
+        finally:
+            stop.set()
+        running.result()
+    application.check_results(cluster.running())
+
+
+def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_returns(
+    start_cluster: Callable[..., Cluster], clients: Clients, topic: str, group: str
+) -> None:
+    list_groups = [*clients.java, "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand", "--list"]
+    cluster = start_cluster()
+    cluster.create_topic(topic, PARTITIONS)
+    lost = cluster[find_coordinator(cluster[1], group).node_id]
+    # A connection to a new transaction coordinator would also make librdkafka look for the group's.
+    transactional_id = next(
+        name
+        for name in (f"{topic}-{number}" for number in range(100))
+        if cluster[1].request(FindCoordinatorRequest(key=name, key_type=1), 2).node_id != lost.id
+    )
+    application = Application(cluster.kafka, topic, group, transactional_id)
+    application.transact()
+    wait_until_safe_to_stop(lost)
+    lost.kill()
+
+    survivor = cluster.running()
+    wait_for(lambda: lost.id not in listed_brokers(survivor), "the failover")
+    assert lost.id in listed_brokers(survivor, topic)
+    assert committed_offsets(survivor, group) == {0: 1}
+    with Process([*list_groups, "--bootstrap-server", survivor.kafka]) as java:
+        assert (java.wait(), java.output().split()) == (0, [group])
+    admin = AdminClient({"bootstrap.servers": survivor.kafka})
+    listing = admin.list_consumer_groups(request_timeout=PATIENCE_S).result()
+    assert ([each.group_id for each in listing.valid], listing.errors) == ([group], [])
+
+    wait_for(lambda: lost.id not in application.producer.list_topics(topic, PATIENCE_S).brokers, pause_s=0.5)
+    application.transact()
+    assert application.commits == 2
+    application.check_results(survivor)
+
+
+def test_an_application_survives_the_restart_of_a_single_node(
+    start_node: Callable[..., Node], topic: str, group: str
+) -> None:
+    node = start_node()
+    node.create_topic(topic, PARTITIONS)
+    application = Application(node.kafka, topic, group, topic)
+    application.transact()
+    node.restart()
+    application.transact()
+    assert application.commits == 2
+    application.check_results(node)
+
+
+def test_a_slow_transaction_commits_after_its_connection_was_closed(
+    start_node: Callable[..., Node], topic: str, group: str
+) -> None:
+    node = start_node()
+    node.create_topic(topic, PARTITIONS)
+    application = Application(node.kafka, topic, group, topic)
+    application.transact(lambda: wait_for(lambda: "former group coordinator" in node.log(), "the disconnect"))
+    assert application.commits == 1
+    application.check_results(node)
