@@ -97,6 +97,7 @@ void CoreLoop::release() {
   image_waiters_.clear();
   deadlines_.clear();
   healing_.release();
+  hand_overs_.release();
   partitions_.clear();
 }
 
@@ -217,7 +218,7 @@ void CoreLoop::check_drained() {
     for (auto& [id, partition] : partitions_) partition->snapshot_producers();
     if (!writes_.idle()) return;
   }
-  std::exchange(drained_, {})();
+  if (hand_overs_.idle()) std::exchange(drained_, {})();
 }
 
 void CoreLoop::send_away(const Error& why) {

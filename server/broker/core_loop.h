@@ -23,6 +23,7 @@
 #include "server/broker/node.h"
 #include "server/broker/partition/producer_places.h"
 #include "server/broker/replication/former_mains.h"
+#include "server/broker/replication/hand_overs.h"
 #include "server/broker/replication/healing.h"
 #include "server/broker/replication/pull_sessions.h"
 #include "server/broker/session.h"
@@ -73,6 +74,7 @@ class CoreLoop {
   PullSessions& pulls() { return pulls_; }
   Healing& healing() { return healing_; }
   FormerMains& former_mains() { return former_mains_; }
+  HandOvers& hand_overs() { return hand_overs_; }
   GroupCoordinators& groups() { return groups_; }
   const Access& access() const { return access_; }
   FailedAttempts& failed_attempts() { return failed_attempts_; }
@@ -171,6 +173,7 @@ class CoreLoop {
   PullSessions pulls_;
   Healing healing_{*this};
   FormerMains former_mains_{*this};
+  HandOvers hand_overs_{*this};
   std::shared_ptr<const Image> image_;
   Access access_;
   FailedAttempts failed_attempts_;

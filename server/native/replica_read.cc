@@ -1,6 +1,7 @@
 // Serves another replica that requests batches which are corrupt on its disk or missing at the end
-// of its log, or that requests this replica's compaction marks.
+// of its log, or that requests this replica's compaction marks or the end of an epoch.
 #include "server/api/cluster_requests.h"
+#include "server/api/epoch_end.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {
@@ -25,9 +26,21 @@ void send_copy(CopyRange read, Reply reply) {
   reply.send(frame_writer().write_with_payload(correlation_id, std::move(read.batches), fill));
 }
 
+void send_epoch_end(Offset end, Reply reply) {
+  reply.body(protocol::Body::ReplicaReadReply, [end](flatbuffers::FlatBufferBuilder& builder) {
+    protocol::ReplicaReadReplyBuilder response(builder);
+    response.add_epoch_end(end);
+    return response.Finish();
+  });
+}
+
 }  // namespace
 
 void handle(FromNode admitted, const protocol::ReplicaRead& body, Reply reply) {
+  if (body.end_of_epoch() != 0) {
+    return find_epoch_end(std::move(admitted), body.partition_id(), body.end_of_epoch(),
+                          then<Offset>(std::move(reply), send_epoch_end));
+  }
   if (body.tail()) {
     return read_tail(std::move(admitted), body.partition_id(), body.from(), body.last_epoch(),
                      then<CopyRange>(std::move(reply), send_copy));

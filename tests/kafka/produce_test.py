@@ -184,7 +184,7 @@ def test_an_unknown_producer_cannot_overtake_its_rejected_batch(
         node.create_topic(topic)
         if reason == "corrupt":
             assert send(connection, topic, one[:-1] + b"\x01").error_code == errors.CorruptRecordError.errno
-        assert send(connection, topic, two).error_code == OUT_OF_ORDER
+        assert send(connection, topic, two).error_code == errors.NotLeaderForPartitionError.errno
         for batch in one, two:
             connection.send(produce_request(topic, {0: batch}), PRODUCE_VERSION)
         assert [produced(connection.receive())[0].base_offset for _ in range(2)] == [0, 1]

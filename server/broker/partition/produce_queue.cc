@@ -14,6 +14,11 @@
 namespace andyx::server {
 namespace {
 
+constexpr std::uint64_t kReorderedRetriesMs = 5'000;
+constexpr const char* kUnacknowledgedByReplicas =
+    ": the replicas did not acknowledge the batch while this node was the main, so it may or may "
+    "not have been stored";
+
 // A refusal by storage, for whom it concerns.
 std::string why_refused(ErrorCode error) {
   switch (error) {
@@ -52,6 +57,14 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
                         .specific_remedy = open.error().specific_remedy});
   if (auto held = partition_.discards().check(newest_ack); !held) return waiter.fail(held.error());
   if (auto may = may_take(header, acks); !may) return waiter.fail(may.error());
+  if (header.is_kafka() && expects_reordered_retries()) {
+    const auto verdict = core_.producers().check(header);
+    if (!verdict && verdict.error().code == ErrorCode::kOutOfSequence) {
+      return waiter.fail({ErrorCode::kNotMain,
+                          partition_.describe() +
+                              ": the new main is waiting for an earlier batch of this producer"});
+    }
+  }
   if (may_overtake && core_.producers().begins_midway(header)) {
     return waiter.fail(
         {ErrorCode::kOutOfSequence,
@@ -74,9 +87,22 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
   }
   waiter.produced = *produced;
   waiter.memory = std::move(memory);
+  // An idempotent native producer can always retry safely, so it does not have to wait.
+  waiter.survives_move =
+      (header.is_kafka() || header.producer_id == 0) && produced->repeated.empty();
   const bool append_it = !produced->duplicate && produced->repeated.empty();
   const std::uint64_t token = wait_for(std::move(waiter), append_it);
   if (append_it) partition_.append(*produced, header, std::move(batch), acks, token);
+}
+
+// librdkafka can send a batch to the new main before it has requeued an earlier one that the old
+// main rejected. A sequence error would make it raise its epoch, which defeats deduplication. The
+// period starts with the first Kafka batch of a main epoch.
+bool ProduceQueue::expects_reordered_retries() {
+  const std::uint64_t now_ms = partition_.loop().net_loop().now_ms();
+  if (std::exchange(retries_epoch_, core_.epoch()) != core_.epoch() && partition_.replicated())
+    retries_until_ms_ = now_ms + kReorderedRetriesMs;
+  return now_ms < retries_until_ms_;
 }
 
 // A duplicate is not refused here: its original may be stored, which a refusal would deny.
@@ -163,11 +189,23 @@ void ProduceQueue::answer(std::uint64_t token, ErrorCode error) {
   if (found.empty()) return;  // told before it was appended: acks none
   Waiter waiter = std::move(found.mapped());
   if (error == ErrorCode::kOk) return give(std::move(waiter));
+  if (waiter.survives_move && error == ErrorCode::kTimedOut && log_.main() != nullptr &&
+      log_.main()->resigned())
+    return hand_over(std::move(waiter));
   refuse(waiter.done, error,
-         error == ErrorCode::kDiskFull
-             ? why_refused(error)
-             : ": the replicas did not acknowledge the batch while this node was the "
-               "main, so it may or may not have been stored");
+         error == ErrorCode::kDiskFull ? why_refused(error) : kUnacknowledgedByReplicas);
+}
+
+void ProduceQueue::hand_over(Waiter waiter) {
+  const Offset end = waiter.produced.end_offset;
+  const Appended appended = acknowledgement(waiter);
+  partition_.loop().hand_overs().add(
+      {partition_.topic_id(), partition_.index(), log_.copy().epochs.last_epoch()}, end,
+      [waiter = std::move(waiter), appended,
+       where = partition_.describe()](bool committed) mutable {
+        if (committed) return waiter.done(appended);
+        waiter.fail({ErrorCode::kTimedOut, where + kUnacknowledgedByReplicas});
+      });
 }
 
 void ProduceQueue::refused(Offset from, ErrorCode error) {
@@ -213,12 +251,17 @@ void ProduceQueue::give(Waiter waiter) {
   }
   if (DiscardWatch& discards = partition_.discards(); discards.at_risk(waiter.acks))
     discards.acknowledged({produced.epoch, produced.end_offset});
-  waiter.done(Appended{.base_offset = produced.base_offset,
-                       .append_time_us = produced.append_time_us,
-                       .epoch = produced.epoch,
-                       .duplicate = produced.duplicate,
-                       .copies = copies(waiter.acks),
-                       .start_offset = core_.start_offset()});
+  waiter.done(acknowledgement(waiter));
+}
+
+Appended ProduceQueue::acknowledgement(const Waiter& waiter) const {
+  const PartitionCore::Produced& produced = waiter.produced;
+  return {.base_offset = produced.base_offset,
+          .append_time_us = produced.append_time_us,
+          .epoch = produced.epoch,
+          .duplicate = produced.duplicate,
+          .copies = copies(waiter.acks),
+          .start_offset = core_.start_offset()};
 }
 
 // On how many nodes that is which is answered now.

@@ -50,7 +50,8 @@ class ProduceQueue {
     AppendDone done;
     protocol::Acks acks = protocol::Acks::quorum;
     PartitionCore::Produced produced;
-    MemoryCharge memory{};  // for the batch, until it is answered
+    MemoryCharge memory{};       // for the batch, until it is answered
+    bool survives_move = false;  // if the main changes, the batch goes to HandOvers
 
     void fail(const Error& error) { done(std::unexpected(AppendRefusal{.error = error})); }
   };
@@ -58,6 +59,9 @@ class ProduceQueue {
   Status may_take(const batch::Header& header, protocol::Acks acks) const;
   std::uint64_t wait_for(Waiter waiter, bool append_it);
   void give(Waiter waiter);
+  void hand_over(Waiter waiter);
+  Appended acknowledgement(const Waiter& waiter) const;
+  bool expects_reordered_retries();
   void refuse(AppendDone& done, ErrorCode error, const std::string& why) const;
   std::uint8_t copies(protocol::Acks acks) const;
 
@@ -67,6 +71,8 @@ class ProduceQueue {
   AckQueue<Waiter> waiters_;                           // of a main without other copies
   std::unordered_map<std::uint64_t, Waiter> waiting_;  // by token, of others
   std::uint64_t next_token_ = 1;
+  MainEpoch retries_epoch_ = 1;  // the first epoch has no predecessor whose batches are retried
+  std::uint64_t retries_until_ms_ = 0;
 };
 
 }  // namespace andyx::server

@@ -14,6 +14,7 @@
 #include "server/broker/transaction/transaction_calls.h"
 #include "server/core/batch/kafka_batch.h"
 #include "server/kafka/data/handlers.h"
+#include "server/kafka/data/recent_retries.h"
 #include "server/kafka/data/requested_topic.h"
 #include "server/kafka/data/unconfirmed_batches.h"
 #include "server/kafka/transactions/transaction_exchange.h"
@@ -69,6 +70,14 @@ wire::ErrorCode produce_error_code(const Error& error, std::int16_t version) {
   }
 }
 
+// Returns whether librdkafka sends the batch again with the same epoch and sequence.
+bool causes_retry(wire::ErrorCode code) {
+  using enum wire::ErrorCode;
+  return code == kNotLeaderOrFollower || code == kRequestTimedOut || code == kNotEnoughReplicas ||
+         code == kKafkaStorageError || code == kUnknownTopicOrPartition ||
+         code == kUnknownTopicId || code == kCorruptMessage;
+}
+
 struct BatchProducer {
   std::int64_t id = -1;  // negative: the producer is not idempotent
   UnconfirmedBatches::Position position{};
@@ -106,6 +115,7 @@ class ProduceCall;
 class ProduceState : public std::enable_shared_from_this<ProduceState> {
  public:
   UnconfirmedBatches& unconfirmed() { return unconfirmed_; }
+  RecentRetries& retries() { return retries_; }
   // Makes the call time out unless it finishes before its deadline.
   void supervise(CoreLoop& loop, std::weak_ptr<ProduceCall> call);
   // Submits the batches of the call after those of all earlier calls, immediately if possible.
@@ -120,6 +130,7 @@ class ProduceState : public std::enable_shared_from_this<ProduceState> {
   void resume(CoreLoop& loop);
 
   UnconfirmedBatches unconfirmed_;
+  RecentRetries retries_;
   std::deque<std::weak_ptr<ProduceCall>> calls_;
   std::shared_ptr<bool> check_scheduled_ = std::make_shared<bool>(false);
   std::deque<std::shared_ptr<ProduceCall>> waiting_;  // have batches that are not submitted yet
@@ -175,6 +186,7 @@ class ProduceCall : public std::enable_shared_from_this<ProduceCall> {
   void release();
   void finish();
   void complete(Part& part, std::int16_t version);
+  void track_retries(const Part& part);
 
   ExchangePtr exchange_;          // null once the call has finished
   wire::ProduceRequest request_;  // valid until all its batches have been submitted
@@ -414,13 +426,27 @@ void ProduceCall::complete(Part& part, std::int16_t version) {
     result.log_append_time_ms = batch::timestamp_of_time(part.answer->append_time_us);
 }
 
+void ProduceCall::track_retries(const Part& part) {
+  if (!part.stream) return;
+  const wire::ErrorCode code = part.result->error_code;
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  if (causes_retry(code)) return state_.retries().add(*part.stream, now_ms);
+  if (code == wire::ErrorCode::kOutOfOrderSequenceNumber &&
+      state_.retries().contains(*part.stream, now_ms)) {
+    reject_batch(*part.result, {wire::ErrorCode::kNotLeaderOrFollower,
+                                "an earlier batch of this producer must be retried first"});
+  }
+}
+
 void ProduceCall::finish() {
   if (!exchange_) return;
   const ExchangePtr exchange = std::exchange(exchange_, nullptr);
   const ProduceResult* failed = nullptr;
   for (Part& part : parts_) {
     if (part.submitted) complete(part, exchange->version());
-    if (part.result->error_code != wire::ErrorCode::kNone) failed = part.result;
+    if (part.result->error_code == wire::ErrorCode::kNone) continue;
+    track_retries(part);
+    failed = part.result;
   }
   if (acks_ != protocol::Acks::none) return exchange->respond(response_);
   if (failed == nullptr) return exchange->respond_nothing();

@@ -68,7 +68,10 @@ TEST_CASE("Kafka batches and their producers reach every replica, also from with
   REQUIRE(repeated);
   CHECK(repeated->duplicate);
   CHECK(repeated->base_offset == 10);
-  CHECK(produce_kafka(cluster, 3, 130).error().error.code == ErrorCode::kOutOfSequence);
+  // A new main first waits for the missing batch.
+  const auto gap = [&] { return produce_kafka(cluster, 3, 130).error().error.code; };
+  CHECK(gap() == ErrorCode::kNotMain);
+  CHECK(andyx::test::wait_until([&] { return gap() == ErrorCode::kOutOfSequence; }));
   CHECK(produce_kafka(cluster, 3, 120).value().base_offset == 20);
 }
 
