@@ -34,6 +34,12 @@ std::uint64_t us_since(std::int64_t since) {
                     : static_cast<std::uint64_t>(std::max<std::int64_t>(1, steady_us() - since));
 }
 
+// Table::kMeta is synced even if fsync is off: a node cannot start without its identity, and must
+// not reuse the ids that it has recorded there.
+bool has_metadata(const QueuedGroup& queued) {
+  return std::ranges::count(queued.group.puts, Table::kMeta, &StatePut::table) > 0;
+}
+
 }  // namespace
 
 ShardWriter::ShardWriter(DataDirectory& directory, Database& database, LogTable& table,
@@ -193,7 +199,8 @@ void ShardWriter::write_round(std::vector<QueuedGroup>& groups) {
   const std::uint64_t bytes = put_groups(groups);
   if (overlaps) return commit_overlapping(std::exchange(groups, {}), bytes);
   put_changes();
-  conclude(commit(batch_, options_.fsync), groups, bytes);
+  conclude(commit(batch_, options_.fsync || std::ranges::any_of(groups, has_metadata)), groups,
+           bytes);
 }
 
 // Only batches may: other rows can be read as soon as they are written.

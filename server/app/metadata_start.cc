@@ -106,8 +106,7 @@ Result<FoundStore> open_store(const raft::StoreOptions& options, const Membershi
 raft::StoreOptions store_options(const Config& config, const NodeSpec& node,
                                  const Membership& membership) {
   return {.path = store_path(config.data_dir),
-          .identity = store_identity(membership, node.node_id, node.disk_id),
-          .fsync = config.fsync};
+          .identity = store_identity(membership, node.node_id, node.disk_id)};
 }
 
 raft::HostOptions host_options(const Config& config, const NodeSpec& node,
@@ -213,8 +212,7 @@ Status take_empty_store(const Config& config, const NodeSpec& node, const Member
   {
     auto made =
         raft::RaftStore::open({.path = store_path(config.data_dir, membership),
-                               .identity = store_identity(membership, node.node_id, node.disk_id),
-                               .fsync = config.fsync});
+                               .identity = store_identity(membership, node.node_id, node.disk_id)});
     if (!made) return std::unexpected(made.error());
   }
   if (auto written = write_new_peer(shard, membership); !written) return written;

@@ -428,7 +428,8 @@ void add_storage_options(CLI::App& app, Config& config) {
   OptionGroup group(app, "Storage");
   group.boolean("--fsync", config.fsync,
                 "Whether messages are synced to disk before they are acknowledged. If false, a "
-                "power failure or a crash of the operating system can lose acknowledged messages.");
+                "power failure or a crash of the operating system can lose acknowledged messages. "
+                "Metadata is always synced.");
   group.boolean("--direct-io", config.direct_io,
                 "Whether writes to a fast disk bypass the page cache under heavy load, which gives "
                 "more throughput for less CPU time. This needs --fsync and ext4 or XFS; the log "

@@ -212,5 +212,39 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("with fsync off, a power loss takes neither metadata nor the node's identity") {
+  server::log::setup("critical", "text");
+  const std::uint64_t seed = printed_seed();
+  for (std::uint64_t round = 0; round < 10; ++round) {
+    CAPTURE(round);
+    const TempDir directory;
+    auto files = std::make_shared<FaultFileSystem>(directory.file("graveyard"), seed + round);
+    server::Config config;
+    config.data_dir = directory.file("data");
+    config.listen = {"127.0.0.1", 0};
+    config.cores = 1;
+    config.generation_bytes = kSmallGeneration;
+    config.min_free_bytes = kMinFreeBytes;
+    config.fsync = false;
+    TopicId topic = 0;
+    {
+      const auto server = server::Server::start(config, files);
+      REQUIRE(server.has_value());
+      RawConnection connection = open_local(**server);
+      const Received created = connection.request<protocol::TopicCreate>([](Builder& builder) {
+        return protocol::CreateTopicCreateDirect(builder, kTopicPath, kPartitions);
+      });
+      REQUIRE(created.as<protocol::TopicReply>() != nullptr);
+      topic = created.as<protocol::TopicReply>()->topics()->Get(0)->topic_id();
+      if (round % 2 == 1) connection.produce_text({topic, 0}, "may be lost");
+      files->lose_power_at(0);
+    }
+    files->lose_power();
+    const auto server = server::Server::start(config, nullptr);
+    REQUIRE_MESSAGE(server.has_value(), server.error().message);
+    CHECK(open_local(**server).produce_text({topic, 1}, "first") == 0);
+  }
+}
+
 }  // namespace
 }  // namespace andyx::test::power_test
