@@ -121,3 +121,17 @@ def test_soft_retention_keeps_what_a_group_has_not_read(node: Node, topic: str, 
     admin = AdminClient({"bootstrap.servers": node.kafka})
     admin.delete_consumer_groups([group])[group].result(PATIENCE_S)
     wait_for(lambda: start() == 10, "retention to delete the rest")
+
+
+def test_soft_retention_sees_a_group_that_has_just_replaced_a_subscription(node: Node, topic: str, group: str) -> None:
+    node.create_topic(topic)
+    node.cli("subscription", "create", topic, "old")
+    fill(node, topic, 10)
+    node.cli("retention", "set", topic, "--soft", "1", "--yes")
+    consumer = Consumer({"bootstrap.servers": node.kafka, "group.id": group})
+    consumer.committed([TopicPartition(topic, 0)], PATIENCE_S)
+    node.http("GET", "/api/v3/activities/subscriptions")  # The node now has positions without the group.
+    consumer.commit(offsets=[TopicPartition(topic, 0, 4)], asynchronous=False)
+    node.cli("subscription", "delete", topic, "old", "--yes")
+    consumer.close()
+    assert wait_for(lambda: node.partitions(topic)[0]["start_offset"]) == 4

@@ -15,8 +15,6 @@ constexpr std::uint64_t kRecentMs = 1'000;
 constexpr std::uint64_t kRefreshAfterMs = 3'000;
 constexpr std::uint64_t kKnownMs = 6'000;
 
-std::uint64_t node_clock_ms() { return net::boottime_ns() / 1'000'000; }
-
 std::string subscription_name(const GroupKey& key, const Topic& topic) {
   const bool same_namespace = topic.name.path() == key.name_space + '/' + topic.name.topic;
   return std::string(kKafkaGroupPrefix) +
@@ -70,9 +68,11 @@ std::span<const GroupOnTopic> GroupsByTopic::of(TopicId topic) const {
 
 void find_groups(CoreLoop& here, TopicId topic, Done<KnownGroups> done) {
   collect_groups(here, {.topic = topic},
-                 [&here, done = std::move(done)](Result<std::vector<GroupView>> groups) mutable {
+                 [&here, queried_ns = net::boottime_ns(),
+                  done = std::move(done)](Result<std::vector<GroupView>> groups) mutable {
                    if (!groups) return done(std::unexpected(groups.error()));
                    auto all = std::make_shared<GroupsByTopic>();
+                   all->queried_ns = queried_ns;
                    for (const GroupView& group : *groups) add_group(here.image(), group, *all);
                    done(KnownGroups(std::move(all)));
                  });
@@ -82,7 +82,8 @@ KnownGroups GroupPositions::not_older_than(CoreLoop& here, std::uint64_t max_age
   static const KnownGroups none = std::make_shared<GroupsByTopic>();
   if (!here.image().group_topic()) return none;
   const std::scoped_lock lock(mutex_);
-  return node_clock_ms() - queried_ms_ <= max_age_ms ? known_ : nullptr;
+  return known_ && (net::boottime_ns() - known_->queried_ns) / 1'000'000 <= max_age_ms ? known_
+                                                                                       : nullptr;
 }
 
 void GroupPositions::recent(CoreLoop& here, Done<KnownGroups> done) {
@@ -95,14 +96,11 @@ void GroupPositions::recent(CoreLoop& here, Done<KnownGroups> done) {
     waiters_ = waiters = std::make_shared<Waiters>();
     waiters->push_back({&here, std::move(done)});
   }
-  find_groups(here, 0, [this, waiters, started_ms = node_clock_ms()](Result<KnownGroups> groups) {
+  find_groups(here, 0, [this, waiters](Result<KnownGroups> groups) {
     {
       const std::scoped_lock lock(mutex_);
       waiters_.reset();
-      if (groups) {
-        known_ = *groups;
-        queried_ms_ = started_ms;
-      }
+      if (groups) known_ = *groups;
     }
     for (Waiter& waiter : *waiters)
       waiter.loop->run_or_post([groups, done = std::move(waiter.done)]() mutable { done(groups); });

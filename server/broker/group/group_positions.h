@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -37,6 +38,9 @@ struct GroupsByTopic {
   std::unordered_map<TopicId, std::vector<GroupOnTopic>> topics;
   // A share group is a real subscription. These are its members, by its topic and its name.
   std::map<std::pair<TopicId, std::string>, std::vector<GroupOnTopic::Member>> share_members;
+  // When the query started, by net::boottime_ns(). The result includes every commit that was
+  // confirmed before. The default is for a cluster without groups, which needs no query.
+  std::uint64_t queried_ns = std::numeric_limits<std::uint64_t>::max();
 
   std::span<const GroupOnTopic> of(TopicId topic) const;
 };
@@ -64,7 +68,6 @@ class GroupPositions {
 
   std::mutex mutex_;
   KnownGroups known_;
-  std::uint64_t queried_ms_ = 0;    // when the query for `known_` started
   std::weak_ptr<Waiters> waiters_;  // owned by the query in flight
 };
 

@@ -82,12 +82,20 @@ void Retention::look_up(const RetentionCore::Look& look) {
   looking_ = loop_.node().read_pool->submit(std::move(job));
 }
 
-void Retention::advance() {
+// Returns the first offset that soft retention may not delete now.
+Offset Retention::soft_limit() {
   const Offset start = partition_.core().start_offset();
-  Offset needed = start;  // what soft retention may not touch
-  if (core_.soft_start() > start)
-    needed = std::min(
-        {lowest_needed(), lowest_unread_by_groups(), partition_.due_index().oldest_delayed()});
+  Offset deletable = std::min(core_.soft_start(), partition_.core().stable_offset());
+  if (deletable > start)
+    deletable = std::min({deletable, lowest_needed(), partition_.due_index().oldest_delayed()});
+  if (deletable > start && is_dead_letter_topic(partition_.topic_name()))
+    deletable = std::min(deletable, handled_dead_letters(partition_).floor());
+  const auto groups = deletable > start ? read_groups() : std::nullopt;
+  return candidate_.decide(start, deletable, groups, net::boottime_ns());
+}
+
+void Retention::advance() {
+  const Offset needed = soft_limit();
   if (is_dead_letter_topic(partition_.topic_name()))
     advance_dead_letter_topic(needed);
   else
@@ -100,7 +108,7 @@ void Retention::advance_dead_letter_topic(Offset needed) {
     // Both are taken first, because moving the start of the log raises every ack floor.
     OffsetSet handled = handled_dead_letters(partition_);
     const Offset lowest_ack_floor = lowest_needed();
-    partition_.advance_start(core_.start(std::min(needed, handled.floor())));
+    partition_.advance_start(core_.start(needed));
 
     // After a failover, the new main may delete letters that the previous one has counted.
     const ExpiredDeadLetters before = partition_.cursor_log().expired_dead_letters();
@@ -154,14 +162,13 @@ Offset Retention::lowest_needed() const {
   return lowest;
 }
 
-// Everything is needed while the offsets of the Kafka groups are unknown.
-Offset Retention::lowest_unread_by_groups() const {
+std::optional<DeletionCandidate::Groups> Retention::read_groups() const {
   const KnownGroups groups = loop_.node().group_positions.if_known(loop_);
-  if (!groups) return partition_.core().start_offset();
+  if (!groups) return std::nullopt;
   Offset lowest = kNoOffset;
   for (const GroupOnTopic& group : groups->of(partition_.topic_id()))
     lowest = std::min(lowest, group_lag(partition_, group).next);
-  return lowest;
+  return DeletionCandidate::Groups{lowest, groups->queried_ns};
 }
 
 }  // namespace andyx::server

@@ -8,7 +8,9 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 
+#include "server/core/partition/deletion_candidate.h"
 #include "server/core/partition/retention_core.h"
 
 namespace andyx::server {
@@ -29,10 +31,14 @@ class Retention {
   // The log ends at `end`, and may be another one than before; without a policy.
   void restart(Offset end) {
     core_ = RetentionCore(end);
+    candidate_ = {};
     looking_ = false;
     ++life_;
   }
-  void set_policy(const RetentionPolicy& policy) { core_.set_policy(policy); }
+  void set_policy(const RetentionPolicy& policy) {
+    core_.set_policy(policy);
+    if (core_.soft_start() == 0) candidate_ = {};
+  }
   bool active() const { return core_.active(); }
   // A batch has become durable.
   void appended(Offset end, TimeUs append_time_us, std::uint64_t size_bytes) {
@@ -44,14 +50,16 @@ class Retention {
  private:
   void look_up(const RetentionCore::Look& look);
   void advance();
+  Offset soft_limit();
   Offset lowest_needed() const;
-  Offset lowest_unread_by_groups() const;
+  std::optional<DeletionCandidate::Groups> read_groups() const;
   void advance_dead_letter_topic(Offset needed);
   void log_expired_dead_letters();
 
   CoreLoop& loop_;
   Partition& partition_;
   RetentionCore core_;
+  DeletionCandidate candidate_;
   bool looking_ = false;
   std::uint64_t life_ = 0;
   std::uint64_t unlogged_dead_letters_ = 0;

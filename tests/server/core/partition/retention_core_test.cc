@@ -6,6 +6,8 @@
 #include <random>
 #include <vector>
 
+#include "server/core/partition/deletion_candidate.h"
+
 using namespace andyx;
 using namespace andyx::server;
 
@@ -209,5 +211,29 @@ TEST_CASE("whatever comes in between, what goes was old, and what is old goes") 
     const auto by_time = log.find_time(now_us - 3 * kSecondUs).offset;
     const auto by_size = log.find_size(700).offset;
     CHECK(core.start(0) == std::max(by_time, by_size));
+  }
+}
+
+TEST_CASE("soft retention deletes only what positions read after its choice permit") {
+  using Groups = DeletionCandidate::Groups;
+  DeletionCandidate candidate;
+  REQUIRE(candidate.decide(0, 100, Groups{50, 5}, 10) == 0);
+
+  SUBCASE("a query that did not start later decides nothing") {
+    CHECK(candidate.decide(0, 100, Groups{50, 10}, 20) == 0);
+    CHECK(candidate.decide(0, 100, Groups{50, 11}, 30) == 50);
+  }
+  SUBCASE("a new group limits it") { CHECK(candidate.decide(0, 100, Groups{4, 11}, 20) == 4); }
+  SUBCASE("a query that misses both groups of a handover does not extend it") {
+    CHECK(candidate.decide(0, 100, Groups{kNoOffset, 11}, 20) == 50);
+    CHECK(candidate.decide(50, 100, Groups{kNoOffset, 11}, 30) == 50);
+  }
+  SUBCASE("a subscription that existed in between withdraws it") {
+    CHECK(candidate.decide(0, 0, std::nullopt, 20) == 0);
+    CHECK(candidate.decide(0, 100, Groups{50, 11}, 30) == 0);
+  }
+  SUBCASE("a slow query only delays it") {
+    CHECK(candidate.decide(0, 100, std::nullopt, 20) == 0);
+    CHECK(candidate.decide(0, 100, Groups{50, 11}, 30) == 50);
   }
 }
