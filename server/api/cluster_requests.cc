@@ -187,14 +187,20 @@ void read_copy(FromNode admitted, PartitionId partition, bool internal, Offset f
                Offset compact_to, Done<CopyRange> done) {
   CoreLoop& here = admitted.loop();
   CoreLoop& owner = here.node().loop_of(partition);
-  owner.net_loop().post(
-      [&owner, partition, compact_to, repairs = from < to, node = admitted.session().node_id()] {
-        if (repairs) owner.healing().asked_by(partition, node);
-        Partition* const copy = owner.find_copy(partition);
-        if (copy != nullptr && compact_to != 0) copy->compaction().wanted(compact_to, repairs);
-      });
-  read_from_disk(here, internal ? internal_log(partition) : data_log(partition), from, to,
-                 std::move(done));
+  const storage::LogId log = internal ? internal_log(partition) : data_log(partition);
+  owner.net_loop().post([&here, &owner, partition, log, from, to, compact_to,
+                         node = admitted.session().node_id(), done = std::move(done)]() mutable {
+    const bool repairs = from < to;
+    if (repairs) owner.healing().asked_by(partition, node);
+    Partition* const copy = owner.find_copy(partition);
+    if (copy != nullptr && compact_to != 0) copy->compaction().wanted(compact_to, repairs);
+    // A kept log may belong to another topic, unless the partition has opened it.
+    if (copy != nullptr || !here.node().kept_logs.contains(log))
+      return read_from_disk(here, log, from, to, std::move(done));
+    here.net_loop().post([done = std::move(done)]() mutable {
+      done(fail(ErrorCode::kUnknownPartition, "the partition is not open on this node"));
+    });
+  });
 }
 
 }  // namespace andyx::server

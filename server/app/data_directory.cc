@@ -103,6 +103,10 @@ void drop_orphan_logs(storage::StorageShard& shard, const Image& image, const Ke
   }
   for (storage::LogId log : shard.logs()) {
     if (known.contains(log) || kept.contains(log)) continue;
+    // A new partition may still get this id, and a dropped log would reject its appends.
+    if (log / 2 >= image.next_partition_id &&
+        shard.log_state(log).value_or(storage::LogState{}).end_offset == 0)
+      continue;
     auto dropped = shard.drop_log(log);
     log::info("removed the log of a deleted topic",
               {{"log", log}, {"outcome", dropped ? "ok" : dropped.error().message}});

@@ -34,9 +34,10 @@ void continue_alone(Image& image, NodeId self) {
 }
 
 // The recorded addresses of the other nodes are those of the original cluster.
-Image forked_image(const Image& origin, const Uuid& cluster_id, NodeId self, bool alone) {
-  Image image =
-      *recovered_image(origin, {.group = next_group(origin.group), .alone = {}, .survivor = self});
+Image forked_image(const storage::StorageShard& shard, const Image& origin, const Uuid& cluster_id,
+                   NodeId self, bool alone) {
+  Image image = *recover_on(shard, origin,
+                            {.group = next_group(origin.group), .alone = {}, .survivor = self});
   image.cluster_id = cluster_id;
   image.relocations.clear();
   for (const NodeRecord& node : origin.nodes) {
@@ -133,7 +134,7 @@ Status complete_fork(const Config& config, NodeSpec node, storage::StorageShard&
     if (!before) return std::unexpected(before.error());
     const auto begun = begin_group(
         {config.data_dir, node.node_id, node.disk_id, shard}, *before,
-        forked_image(**origin, joined->cluster_id, node.node_id, config.join.empty()), 0);
+        forked_image(shard, **origin, joined->cluster_id, node.node_id, config.join.empty()), 0);
     if (!begun) return std::unexpected(begun.error());
   } else if (auto taken = has_peer ? take_empty_store(config, node, membership, shard)
                                    : write_membership(shard, membership);

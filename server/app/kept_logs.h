@@ -1,7 +1,7 @@
 // Logs of partitions that the metadata do not give to this node. With the metadata that it went on
 // with these are leftovers, and a start frees them. With older or other ones (restored, recovered
 // by force) they may be all that there is of a topic: they are kept, by a row of the shard, until
-// the operator decides.
+// the operator decides. So is a log whose id the metadata assigns to another topic (log_owner.h).
 #pragma once
 
 #include <string>
@@ -13,7 +13,7 @@
 namespace andyx::server {
 
 // At start, before anything is freed or noted as applied (applied_metadata.h); says what is kept
-// and what to do. Blocks.
+// and what to do. Also deletes the rows of partitions that are neither assigned nor kept. Blocks.
 Result<KeptLogs> logs_to_keep(storage::StorageShard& shard, const Image& image, NodeId self,
                               const std::string& data_dir);
 

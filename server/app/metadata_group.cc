@@ -11,6 +11,7 @@
 #include "server/app/held_metadata.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/core/metadata/cluster_scope.h"
+#include "server/core/metadata/content_hash.h"
 #include "server/core/metadata/metadata_peer.h"
 #include "server/metadata/snapshot.h"
 
@@ -20,12 +21,22 @@ namespace {
 // Above every epoch that the group before may have given.
 constexpr ControllerEpoch kLostControllerEpochs = ControllerEpoch{1} << 32;
 
+// A recovery skips up to this many additional ids, depending on its time. It is then unlikely to
+// reuse the ids of a recovery that only other nodes have seen. The ids suffice for about 1,000
+// recoveries.
+constexpr std::uint32_t kRecoveryIdSpread = 2 * kLostIds;
+
+PartitionId first_id_above_logs(const storage::StorageShard& shard) {
+  PartitionId id = 1;
+  for (const storage::LogId log : shard.logs()) id = std::max(id, log / 2 + 1);
+  return id;
+}
+
 std::shared_ptr<const Image> without_topics(const storage::StorageShard& shard,
                                             const Uuid& cluster_id) {
   auto image = std::make_shared<Image>();
   image->cluster_id = cluster_id;
-  for (const storage::LogId log : shard.logs())
-    image->next_partition_id = std::max(image->next_partition_id, log / 2 + 1);
+  image->next_partition_id = first_id_above_logs(shard);
   return image;
 }
 
@@ -52,6 +63,19 @@ Result<FoundMetadata> find_metadata(const storage::StorageShard& shard, const Uu
 
 std::uint64_t next_group(std::uint64_t last) {
   return std::max(static_cast<std::uint64_t>(net::wall_time_us()), last + 1);
+}
+
+// Unreadable records are ignored, because they must not prevent a recovery.
+std::shared_ptr<const Image> recover_on(const storage::StorageShard& shard, const Image& from,
+                                        RecoveredGroup as) {
+  if (const auto mark = read_applied_mark(shard); mark && *mark && (*mark)->group != from.group)
+    as.skipped_positions = std::max((*mark)->position, from.position) - from.position;
+  PartitionId unused = std::max(from.next_partition_id, first_id_above_logs(shard));
+  if (const auto applied = read_applied_image(shard); applied && *applied)
+    unused = std::max(unused, (*applied)->next_partition_id);
+  const auto spread = ContentHash().number(as.group).finish() % kRecoveryIdSpread;
+  as.skipped_ids = unused - from.next_partition_id + static_cast<std::uint32_t>(spread);
+  return recovered_image(from, as);
 }
 
 Result<Membership> begin_group(const OwnDirectory& own, const std::optional<Membership>& before,

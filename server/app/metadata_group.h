@@ -10,6 +10,7 @@
 #include "server/app/raft_directory.h"
 #include "server/core/metadata/image.h"
 #include "server/metadata/raft_metadata_log_content.h"
+#include "server/metadata/recovered_image.h"
 #include "storage/storage_shard.h"
 
 namespace andyx::server {
@@ -36,6 +37,11 @@ Result<FoundMetadata> find_metadata(const storage::StorageShard& shard, const Uu
 
 // Above every one that was given, and those of `image`.
 std::uint64_t next_group(std::uint64_t last);
+
+// Returns recovered_image(from, as), continued above the versions, epochs and ids that this node
+// has seen, because the same image may have been recovered before. Blocks.
+std::shared_ptr<const Image> recover_on(const storage::StorageShard& shard, const Image& from,
+                                        RecoveredGroup as);
 
 // Makes the store of the new group, then says in the shard that it is the one, then puts it in its
 // place. `image`: as recovered_image() made it; `before`: what the directory was a member of.

@@ -28,6 +28,7 @@ constexpr std::uint32_t kEntriesAtOnce = 64;
 struct Metadata {
   std::shared_ptr<const Image> image;  // null: there are none
   ControllerEpoch epoch = 0;
+  Position skipped = 0;  // because of earlier recoveries; these versions do not make it newer
 };
 
 Result<Metadata> read_store(MetadataStore& store) {
@@ -140,8 +141,9 @@ Result<std::optional<Metadata>> read_other(const std::string& from, const Stoppe
     return fail(ErrorCode::kWrongCluster,
                 "this metadata belongs to a different cluster, " + image->cluster_id.text(),
                 "Specify a backup of the cluster that this data directory belongs to.");
-  return Metadata{
-      recovered_image(*image, {.group = next_group(image->group), .alone = {}, .survivor = 0}), 0};
+  const auto recovered = recover_on(
+      *directory.shard, *image, {.group = next_group(image->group), .alone = {}, .survivor = 0});
+  return Metadata{recovered, 0, recovered->position - image->position - kLostPositions};
 }
 
 std::string version_of(const Image& image) {
@@ -169,7 +171,8 @@ Result<std::string> to_store(const Metadata& from, const MetadataStoreConfig& co
   if (!there && !force) return std::unexpected(there.error());
   const auto head = (*store)->head();
   const bool current = there && there->image && head && head->claim.holder != kMovedAway;
-  const bool as_new = !from.image || (current && there->image->position >= from.image->position);
+  const bool as_new =
+      !from.image || (current && there->image->position >= from.image->position - from.skipped);
   if (current && as_new && !force)
     return (*store)->name() + " already contains the metadata: " + version_of(*there->image);
   if (!from.image)
@@ -241,7 +244,7 @@ Result<std::string> copy_metadata(const RecoveryTarget& target, const MetadataSt
                   "Specify the store that the cluster currently uses with --from.");
     const auto group = next_group(std::max(source->image->group, member.group));
     const auto image =
-        recovered_image(*source->image, {.group = group, .alone = {}, .survivor = 0});
+        recover_on(*directory->shard, *source->image, {.group = group, .alone = {}, .survivor = 0});
     const auto begun = begin_group(directory->own(target), member, *image, source->epoch);
     if (!begun) return std::unexpected(begun.error());
     done = "node " + std::to_string(target.node_id) +

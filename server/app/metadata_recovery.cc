@@ -143,7 +143,7 @@ Result<std::string> restore_metadata(const RecoveryTarget& target, ByteSpan byte
     as.alone = {Uuid::random(), target.node_id, directory->disk_id};
     where += " as the new cluster " + as.alone->cluster_id.text();
   }
-  const auto recovered = recovered_image(image, as);
+  const auto recovered = recover_on(*directory->shard, image, as);
   if (auto begun = begin(target, *directory, *recovered, there ? there->epoch : 0); !begun)
     return std::unexpected(begun.error());
   return "restored " + where + " at version " + std::to_string(image.position) + ": " +
@@ -181,8 +181,8 @@ Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool ac
   if (!accept_data_loss)
     return fail(ErrorCode::kDataLoss, loss + ". Nothing was changed",
                 "To proceed, run the command again with --accept-data-loss.");
-  const auto recovered = recovered_image(
-      *found->image,
+  const auto recovered = recover_on(
+      *directory->shard, *found->image,
       {.group = next_group(directory->membership->group), .alone = {}, .survivor = target.node_id});
   if (auto begun = begin(target, *directory, *recovered, found->epoch); !begun)
     return std::unexpected(begun.error());

@@ -139,8 +139,9 @@ Result<Membership> go_on_alone(const Config& config, const NodeSpec& node, const
   }
   const auto found = find_metadata(shard, before.cluster_id, lost.held);
   if (!found) return std::unexpected(found.error());
-  const auto recovered = recovered_image(
-      *found->image, {.group = next_group(before.group), .alone = {}, .survivor = node.node_id});
+  const auto recovered =
+      recover_on(shard, *found->image,
+                 {.group = next_group(before.group), .alone = {}, .survivor = node.node_id});
   log::warn("continuing from an earlier version of the metadata",
             {{"why", lost.lost.message},
              {"version", found->image->position},

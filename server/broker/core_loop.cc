@@ -9,6 +9,7 @@
 #include "server/broker/mains.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/log_owner.h"
 #include "server/broker/partition/partition.h"
 #include "server/cluster/node_links.h"
 #include "server/core/metadata/partition_replication.h"
@@ -297,7 +298,10 @@ Status CoreLoop::free_leftover(const PartitionRecord& record) {
 
 bool CoreLoop::open_partition(const std::shared_ptr<const Topic>& topic,
                               const PartitionRecord& record) {
-  auto partition = Partition::open(*this, topic, record, replication_record(*image_, record));
+  const Status claimed = claim_logs(*node_.shard, cursor_writes_, *image_, *topic, record);
+  auto partition = claimed
+                       ? Partition::open(*this, topic, record, replication_record(*image_, record))
+                       : std::unexpected(claimed.error());
   if (!partition) {
     const std::string& why = partition.error().message;
     log::error(
@@ -306,9 +310,10 @@ bool CoreLoop::open_partition(const std::shared_ptr<const Topic>& topic,
         {{"topic", topic->name.path()},
          {"partition", record.index},
          {"error", why},
-         {"remedy",
-          "start the node once with --accept-data-loss; the missing messages are "
-          "then fetched from other replicas"}});
+         {"remedy", !claimed
+                        ? std::string(claimed.error().remedy())
+                        : "start the node once with --accept-data-loss; the missing messages are "
+                          "then fetched from other replicas"}});
     unopened_[record.partition_id] = why;
     healing_.tell_damaged();
     return false;

@@ -9,8 +9,14 @@
 namespace andyx::server {
 namespace {
 
-std::uint64_t recovered_chain_hash(const Image& from, std::uint64_t group) {
-  return ContentHash().number(from.chain_hash).number(group).finish();
+std::uint64_t recovered_chain_hash(const Image& from, const Image& now) {
+  const Position skipped = now.position - from.position - kLostPositions;
+  return ContentHash().number(from.chain_hash + skipped).number(now.group).finish();
+}
+
+std::uint32_t lost_epochs(const RecoveredGroup& as) {
+  return kLostEpochs +
+         static_cast<std::uint32_t>(as.skipped_positions / (kLostPositions / kLostEpochs));
 }
 
 void settle_for_survivors(PartitionRecord& partition, const Image& from, NodeId survivor) {
@@ -25,8 +31,8 @@ void settle_for_survivors(PartitionRecord& partition, const Image& from, NodeId 
 }
 
 PartitionRecord recovered(PartitionRecord partition, const Image& from, const RecoveredGroup& as) {
-  partition.main_epoch += kLostEpochs;
-  partition.version += kLostEpochs;
+  partition.main_epoch += lost_epochs(as);
+  partition.version += lost_epochs(as);
   if (as.survivor != 0) settle_for_survivors(partition, from, as.survivor);
   if (!as.alone) return partition;
   partition.main = as.alone->node;
@@ -52,38 +58,39 @@ std::shared_ptr<const NodeRecord> node_of(const RecoveredGroup::Alone& alone) {
 
 // The next open has to be above every epoch that was given: what a producer writes under an epoch
 // of before would be taken for a repetition.
-void raise_producers(Topic& topic) {
+void raise_producers(Topic& topic, std::uint32_t epochs) {
   const auto producers = topic.producers;
   for (const ProducerRecord& known : producers) {
     if (known.epoch == 0) continue;
     auto producer = std::make_shared<ProducerRecord>(known);
-    producer->epoch += kLostEpochs;
+    producer->epoch += epochs;
     topic.producers.put(std::move(producer));
   }
   const auto fences = topic.fences;
   for (const ProducerFence& known : fences) {
     if (known.epoch == kFencedForGood) continue;
     topic.fences.put(std::make_shared<const ProducerFence>(
-        ProducerFence{known.producer_id, known.epoch + kLostEpochs}));
+        ProducerFence{known.producer_id, known.epoch + epochs}));
   }
 }
 
 }  // namespace
 
 bool is_recovered_from(const Image& now, const Image& from) {
-  return now.position == from.position + kLostPositions &&
-         now.chain_hash == recovered_chain_hash(from, now.group);
+  return now.position >= from.position + kLostPositions &&
+         now.chain_hash == recovered_chain_hash(from, now);
 }
 
 std::shared_ptr<const Image> recovered_image(const Image& from, const RecoveredGroup& as) {
   auto image = std::make_shared<Image>(from);
   image->group = as.group;
-  image->position += kLostPositions;
-  image->chain_hash = recovered_chain_hash(from, as.group);
-  image->next_topic_id += kLostIds;
-  image->next_partition_id += kLostIds;
-  image->next_subscription_id += kLostIds;
-  image->next_producer_id += kLostProducerIds;
+  image->position += kLostPositions + as.skipped_positions;
+  image->chain_hash = recovered_chain_hash(from, *image);
+  const std::uint32_t ids = kLostIds + as.skipped_ids;
+  image->next_topic_id += ids;
+  image->next_partition_id += ids;
+  image->next_subscription_id += ids;
+  image->next_producer_id += ids * (kLostProducerIds / kLostIds);
   if (as.alone) {
     image->cluster_id = as.alone->cluster_id;
     for (const NodeRecord& node : from.nodes) image->nodes.erase(node.id);
@@ -96,7 +103,7 @@ std::shared_ptr<const Image> recovered_image(const Image& from, const RecoveredG
     for (const PartitionRecord& partition : known.partitions())
       partitions.push_back(recovered(partition, from, as));
     topic->set_partitions(std::move(partitions));
-    raise_producers(*topic);
+    raise_producers(*topic, lost_epochs(as));
     image->loads.changed({}, topic->partitions());
     image->topics.put(topic);
     image->topics_by_id.put(topic);

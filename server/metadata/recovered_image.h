@@ -32,6 +32,9 @@ struct RecoveredGroup {
   // in sync, and too few copies would be left, min-in-sync is what is left, until the set has grown
   // again: else nothing of the partition could be read before.
   NodeId survivor = 0;
+  // How far earlier recoveries are known to have gone beyond the image. This is skipped as well.
+  Position skipped_positions = 0;  // epochs advance in proportion
+  std::uint32_t skipped_ids = 0;   // producer ids advance in proportion
 };
 
 std::shared_ptr<const Image> recovered_image(const Image& from, const RecoveredGroup& as);

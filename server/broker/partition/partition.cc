@@ -8,6 +8,7 @@
 #include "server/broker/partition/dedup_recover.h"
 #include "server/broker/partition/due_rows.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/partition_rows.h"
 #include "server/broker/replication/replication_control.h"
 #include "server/core/batch/kafka_batch.h"
 #include "server/core/metadata/partition_replication.h"
@@ -41,19 +42,6 @@ Result<LostMessages> read_lost_messages(const storage::StorageShard& shard, Part
   const auto row = shard.get(storage::Table::kCursor, lost_messages_key(id));
   if (!row) return std::unexpected(row.error());
   return *row ? LostMessages::decode(**row) : LostMessages();
-}
-
-// All small state of a partition but the rows of its due index.
-std::vector<storage::StatePut> rows_to_delete(PartitionId id) {
-  std::vector<storage::StatePut> puts;
-  for (std::string key : {producer_snapshot_key(id), cursor_snapshot_key(id), due_removed_key(id),
-                          epochs_row_key(id, false), epochs_row_key(id, true), cut_note_key(id),
-                          lost_messages_key(id), sole_copy_key(id), DiscardWatch::row_key(id)})
-    puts.push_back({storage::Table::kCursor, std::move(key), std::nullopt});
-  for (const CompactionRow row :
-       {CompactionRow::kMarksWithLog, CompactionRow::kMarksAlone, CompactionRow::kCleanHistory})
-    puts.push_back({storage::Table::kCursor, compaction_row_key(id, row), std::nullopt});
-  return puts;
 }
 
 }  // namespace

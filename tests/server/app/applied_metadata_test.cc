@@ -8,8 +8,12 @@
 
 #include "server/app/data_directory.h"
 #include "server/app/kept_logs.h"
+#include "server/app/metadata_group.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/log_owner.h"
+#include "server/core/partition/state_keys.h"
 #include "server/metadata/recovered_image.h"
+#include "server/metadata/snapshot.h"
 #include "tests/server/core/metadata/cluster_history.h"
 #include "tests/storage/support/test_batches.h"
 
@@ -50,6 +54,11 @@ struct AppliedFixture {
     const AppliedMark mark = mark_of(image, kSelf);
     REQUIRE(put_durably(*shard, "metadata-applied",
                         std::string(reinterpret_cast<const char*>(&mark), sizeof mark)));
+  }
+  void note_with_copy(const Image& image) {
+    note(image);
+    const EntryBytes bytes = encode_snapshot(image);
+    REQUIRE(put_durably(*shard, "metadata-image", std::string(bytes.begin(), bytes.end())));
   }
   KeptLogs keep(const Image& image) {
     auto kept = logs_to_keep(*shard, image, kSelf, "data");
@@ -92,6 +101,78 @@ TEST_CASE_FIXTURE(AppliedFixture,
   note(cluster.image());
   REQUIRE(cluster.image().position == other.image().position);
   CHECK(keep(other.image()) == KeptLogs{data_log(5)});
+}
+
+TEST_CASE_FIXTURE(AppliedFixture, "a log without an owner belongs to the last applied metadata") {
+  Cluster other{1};
+  REQUIRE(cluster.create("a", 1, 1).status);
+  REQUIRE(other.create("b", 1, 1).status);
+  append(1);
+  REQUIRE(write_durably(*shard, {{storage::Table::kCursor, producer_snapshot_key(1), "state"}}));
+  note_with_copy(cluster.image());
+  CHECK(keep(cluster.image()).empty());
+  CHECK(keep(other.image()) == KeptLogs{data_log(1)});
+  note_with_copy(other.image());
+  CHECK(keep(other.image()) == KeptLogs{data_log(1)});
+
+  CHECK(*give_up_kept_logs(*shard) == 1);
+  CHECK(*give_up_kept_logs(*shard) == 0);
+  CHECK(keep(other.image()).empty());
+  for (const std::string& key : {producer_snapshot_key(1), log_owner_key(1)})
+    CHECK_FALSE(shard->get(storage::Table::kCursor, key)->has_value());
+  append(1);
+}
+
+TEST_CASE_FIXTURE(AppliedFixture, "a kept log of an unknown topic is not given to a new topic") {
+  Cluster lost{1};
+  REQUIRE(lost.create("lost", 1, 1).status);
+  append(1);
+  note(lost.image());
+  REQUIRE(keep(cluster.image()) == KeptLogs{data_log(1)});
+  note(cluster.image());
+
+  SUBCASE("only a backup can claim it") {
+    REQUIRE(cluster.create("new", 1, 1).status);
+    CHECK(keep(cluster.image()) == KeptLogs{data_log(1)});
+    CHECK(keep(*recovered_image(lost.image(), {.group = 9, .alone = {}})).empty());
+    CHECK(shard->log_state(data_log(1))->end_offset == 1);
+  }
+  SUBCASE("its id is usable after it has been freed") {
+    REQUIRE(give_up_kept_logs(*shard));
+    CHECK(keep(cluster.image()).empty());
+    append(1);
+  }
+}
+
+TEST_CASE("a malformed owner row matches no topic") {
+  const LogOwner owner{.topic = 1, .index = 2, .created_us = 3, .path = "a/b/c/d"};
+  const std::string row = *owner.row(1).value;
+  Image image;
+  image.group = 9;
+  for (std::size_t size = 0; size <= row.size(); ++size)
+    CHECK(LogOwner::decode(row.substr(0, size)).matches(owner, image) == (size == row.size()));
+}
+
+TEST_CASE_FIXTURE(AppliedFixture,
+                  "each recovery continues above the previous one, from any backup") {
+  REQUIRE(cluster.create("t", 1, 1).status);
+  std::vector<Image> backups{cluster.image()};
+  for (std::uint64_t group = 1; group <= 30; ++group) {
+    CAPTURE(group);
+    const Image last = backups.back();
+    const Image from = backups[97 % backups.size()];
+    const Image now = *recover_on(*shard, from, {.group = group, .alone = {}});
+    CHECK(is_recovered_from(now, from));
+    CHECK(now.position >= last.position + kLostPositions);
+    CHECK(now.next_topic_id >= last.next_topic_id + kLostIds);
+    CHECK(now.next_partition_id >= last.next_partition_id + kLostIds);
+    CHECK(now.next_subscription_id >= last.next_subscription_id + kLostIds);
+    CHECK(now.next_producer_id >= last.next_producer_id + kLostProducerIds);
+    CHECK(now.find_partition(1, 0)->main_epoch >=
+          last.find_partition(1, 0)->main_epoch + kLostEpochs);
+    note_with_copy(now);
+    backups.push_back(now);
+  }
 }
 
 }  // namespace

@@ -1,0 +1,26 @@
+#include "server/broker/partition/partition_rows.h"
+
+#include <string>
+#include <utility>
+
+#include "server/broker/partition/discard_watch.h"
+#include "server/core/partition/due_row.h"
+#include "server/core/partition/state_keys.h"
+#include "server/core/replication/compaction_marks.h"
+
+namespace andyx::server {
+
+std::vector<storage::StatePut> rows_to_delete(PartitionId id) {
+  std::vector<storage::StatePut> puts;
+  for (std::string key :
+       {producer_snapshot_key(id), cursor_snapshot_key(id), due_removed_key(id),
+        epochs_row_key(id, false), epochs_row_key(id, true), cut_note_key(id),
+        lost_messages_key(id), sole_copy_key(id), DiscardWatch::row_key(id), log_owner_key(id)})
+    puts.push_back({storage::Table::kCursor, std::move(key), std::nullopt});
+  for (const CompactionRow row :
+       {CompactionRow::kMarksWithLog, CompactionRow::kMarksAlone, CompactionRow::kCleanHistory})
+    puts.push_back({storage::Table::kCursor, compaction_row_key(id, row), std::nullopt});
+  return puts;
+}
+
+}  // namespace andyx::server
