@@ -9,6 +9,7 @@
 
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/session.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/data/handlers.h"
 #include "server/kafka/groups/handlers.h"
@@ -135,6 +136,15 @@ void api_versions(const PendingRequestPtr& pending, const wire::ApiVersionsReque
   pending->respond(wire::ApiVersionsResponse{.error_code = wire::ErrorCode::kRebootstrapRequired});
 }
 
+// Many responses have no error code that clients retry, so a connection that exceeds its user's
+// quota is closed, as in Kafka. Produce gets a response, which tells that nothing was stored.
+Status check_connection_quota(const ServedApi& api, Usage& usage) {
+  if (api.request_class == RequestClass::kHandshake ||
+      api.request_class == RequestClass::kProduce || !usage.counts())
+    return {};
+  return usage.enter(Place{});
+}
+
 }  // namespace
 
 const ServedApi* find_api(std::int16_t key) {
@@ -146,6 +156,8 @@ const ServedApi* find_api(std::int16_t key) {
 Status start_request(const ServedApi& api, const PendingRequestPtr& pending, wire::Reader& reader) {
   const std::int16_t version = pending->version();
   if (version >= api.first_version && version <= api.last_version) {
+    if (auto within = check_connection_quota(api, pending->session()->usage()); !within)
+      return within;
     Status started = api.start(pending, reader);
     if (started) return started;
     return fail(ErrorCode::kBadFrame,

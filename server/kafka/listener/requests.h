@@ -37,8 +37,8 @@ inline constexpr const char* kMalformedRemedy =
 // Returns null if the API is not served.
 const ServedApi* find_api(std::int16_t key);
 
-// Starts a request of `api` in the version that `pending` has. Returns kUnsupportedVersion or
-// kBadFrame, in which case the caller must close the connection.
+// Starts a request of `api` in the version that `pending` has. Returns kUnsupportedVersion,
+// kLimitReached or kBadFrame, in which case the caller must close the connection.
 Status start_request(const ServedApi& api, const PendingRequestPtr& pending, wire::Reader& reader);
 
 }  // namespace andyx::server::kafka
