@@ -6,6 +6,7 @@
 #include "clients/text/show_text.h"
 #include "clients/text/table.h"
 #include "clients/text/time_text.h"
+#include "protocol/base/escaped_text.h"
 
 namespace andyx::cli {
 namespace {
@@ -108,7 +109,7 @@ std::string scope_table(const client::ScopeInfo& scope) {
                     (scope.active ? "" : "  deactivated") + "  created " +
                     tools::format_time_s(scope.created_us) + "  " +
                     counted(scope.children, child_of(scope.path)) + '\n';
-  if (!scope.description.empty()) out += scope.description + '\n';
+  if (!scope.description.empty()) out += escape_field(scope.description) + '\n';
   return out + retention_line(scope) + settings_rows(scope);
 }
 

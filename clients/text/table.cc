@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cassert>
 
+#include "protocol/base/escaped_text.h"
+
 namespace andyx::tools {
 namespace {
 
@@ -44,6 +46,7 @@ Table::Table(std::vector<std::string> columns, bool wide) : wide_(wide) {
 
 void Table::add(std::vector<std::string> row) {
   assert(row.size() == columns_.size());
+  for (std::string& cell : row) cell = escape_field(cell);
   rows_.push_back(std::move(row));
 }
 

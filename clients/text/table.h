@@ -15,6 +15,7 @@ class Table {
   //   ~  may be cut at its end so that a line has no more than 100 letters; the last one only
   explicit Table(std::vector<std::string> columns, bool wide = false);
 
+  // Escapes the control characters in the cells.
   void add(std::vector<std::string> row);  // asserts as many cells as columns
 
   // Header and rows, each line ended by LF, without trailing blanks.

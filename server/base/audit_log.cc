@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "protocol/base/escaped_text.h"
 #include "protocol/base/secret_text.h"
 #include "server/base/log.h"
 
@@ -50,8 +51,8 @@ void AuditLog::tell(const AuditEvent& event) {
   if (!event.change.empty()) line["change"] = event.change;
   if (event.refused != nullptr) line["why"] = event.refused->message;
   // Without the braces, which the pattern has. Bytes that are no text are replaced.
-  const std::string text =
-      mask_tokens(line.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  const std::string text = escape_json_line(
+      mask_tokens(line.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)));
   log_->info(spdlog::string_view_t(text.data() + 1, text.size() - 2));
 }
 

@@ -7,6 +7,7 @@
 #include <mutex>
 #include <utility>
 
+#include "protocol/base/escaped_text.h"
 #include "protocol/base/secret_text.h"
 #include "server/base/log_output.h"
 #include "server/base/log_upkeep.h"
@@ -66,7 +67,8 @@ void append_quoted(std::string& out, std::string_view text) {
 }
 
 bool plain(std::string_view text) {
-  return !text.empty() && text.find_first_of(" \"=\\\n\r\t") == std::string_view::npos;
+  return !text.empty() && text.find_first_of(" \"=\\\n\r\t") == std::string_view::npos &&
+         escape_field(text) == text;
 }
 
 void write(spdlog::level::level_enum level, std::string_view event,
@@ -94,6 +96,7 @@ void write(spdlog::level::level_enum level, std::string_view event,
     }
   }
   line = mask_tokens(line);  // a client may send a token in place of a name
+  line = json_format ? escape_json_line(line) : escape_field(line);
   spdlog::log(level, spdlog::string_view_t(line.data(), line.size()));
 }
 

@@ -7,6 +7,8 @@
 #include <fstream>
 #include <iostream>
 
+#include "protocol/base/escaped_text.h"
+
 namespace andyx::cli {
 namespace {
 
@@ -22,7 +24,7 @@ bool ask_yes_or_no(const std::string& question) {
   // The question must be visible even if standard error is redirected.
   std::ofstream terminal("/dev/tty");
   std::ostream& out = terminal ? terminal : std::cerr;
-  out << question << " [y/N] " << std::flush;
+  out << escape_lines(question) << " [y/N] " << std::flush;
   std::string line;
   if (!std::getline(std::cin, line)) out << std::endl;
   std::string word;

@@ -9,6 +9,8 @@
 #include "clients/text/dead_letters.h"
 #include "clients/text/show_text.h"
 #include "protocol/auth/dead_letter_topic.h"
+#include "protocol/base/escaped_text.h"
+#include "tools/cli/message_printer.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/session.h"
 #include "tools/common/output.h"
@@ -16,8 +18,8 @@
 namespace andyx::cli {
 namespace {
 
-std::string_view header(const client::Message& message, std::string_view name) {
-  return origin_header(message, name).value_or("-");
+std::string header(const client::Message& message, std::string_view name) {
+  return escape_field(origin_header(message, name).value_or("-"));
 }
 
 void append_line(std::string& out, const client::DeadLetter& letter, bool wide) {
@@ -28,10 +30,11 @@ void append_line(std::string& out, const client::DeadLetter& letter, bool wide) 
   out.append(header(message, "andyx-dead-offset")).append("\t");
   out.append(header(message, "andyx-dead-deliveries")).append("\t");
   if (wide) {  // The reason is a consumer's text, so it is quoted.
-    out.append(json_line(Json(letter.reason)));
+    out.append(escape_lines(json_line(Json(letter.reason))));
     out.back() = '\t';
   }
-  append_message(out, Print::kKeyValue, message);
+  if (message.key) out.append(escape_field(*message.key)).append("\t");
+  out.append(escape_field(message.payload)).append("\n");
 }
 
 // Explains why a command found no dead letters.
@@ -75,7 +78,7 @@ Outcome run_command(Session& session, const DeadList& command) {
   const auto print = [&](const client::DeadLetter& letter) {
     if (printed++ == 0) note_columns(session);
     if (session.json())
-      append_message(output.buffer(), Print::kJson, letter.message);
+      append_escaped_message(output.buffer(), Print::kJson, letter.message);
     else
       append_line(output.buffer(), letter, session.options.wide);
     written = output.written();

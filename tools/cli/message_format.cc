@@ -1,5 +1,6 @@
 #include "tools/cli/message_format.h"
 
+#include "protocol/base/escaped_text.h"
 #include "tools/cli/message_arguments.h"
 
 namespace andyx::cli {
@@ -77,11 +78,14 @@ Result<MessageFormat> MessageFormat::parse(std::string_view text) {
   return format;
 }
 
-void MessageFormat::append(std::string& out, std::string_view topic,
-                           const client::Message& message) const {
+void MessageFormat::append(std::string& out, std::string_view topic, const client::Message& message,
+                           bool escapes) const {
   for (const Piece& piece : pieces_) {
     out += piece.text;
+    const std::size_t start = out.size();
     append_part(out, piece.letter, topic, message);
+    if (escapes)
+      out.replace(start, std::string::npos, escape_lines(std::string_view(out).substr(start)));
   }
 }
 

@@ -15,8 +15,10 @@ class MessageFormat {
   // kBadArgument names what is not understood.
   static Result<MessageFormat> parse(std::string_view text);
 
-  // `topic` as it was given on the command line.
-  void append(std::string& out, std::string_view topic, const client::Message& message) const;
+  // `topic` as it was given on the command line. If `escapes` is set, control characters are
+  // escaped in the message, but not in the format's own text.
+  void append(std::string& out, std::string_view topic, const client::Message& message,
+              bool escapes = false) const;
 
  private:
   struct Piece {

@@ -2,12 +2,23 @@
 // thread.
 #pragma once
 
+#include <unistd.h>
+
 #include <string>
 
 #include "clients/text/show_text.h"
+#include "protocol/base/escaped_text.h"
 #include "tools/cli/session.h"
 
 namespace andyx::cli {
+
+// Appends what append_message() would, with control characters escaped.
+inline void append_escaped_message(std::string& out, Print print, const client::Message& message,
+                                   std::string_view label = {}) {
+  std::string text;
+  append_message(text, print, message, label);
+  out += escape_lines(text);
+}
 
 class MessagePrinter {
  public:
@@ -16,7 +27,9 @@ class MessagePrinter {
   MessagePrinter(const Session& session, const Command& command, bool several_topics = false)
       : format_(command.format),
         print_(command.print.value_or(session.json() ? Print::kJson : Print::kValue)),
-        several_topics_(several_topics) {}
+        several_topics_(several_topics) {
+    if constexpr (requires { command.exec; }) escapes_ = escapes_ && !command.exec;
+  }
 
   // What append() says of a topic.
   std::string label(const std::string& topic) const {
@@ -27,7 +40,9 @@ class MessagePrinter {
 
   void append(std::string& out, std::string_view label, const client::Message& message) const {
     if (format_) {
-      format_->append(out, label, message);
+      format_->append(out, label, message, escapes_);
+    } else if (escapes_) {
+      append_escaped_message(out, print_, message, label);
     } else {
       append_message(out, print_, message, label);
     }
@@ -37,6 +52,8 @@ class MessagePrinter {
   const std::optional<MessageFormat>& format_;
   Print print_;
   bool several_topics_;
+  // Pipes, files and the command of --exec get the exact bytes.
+  bool escapes_ = ::isatty(STDOUT_FILENO) == 1;
 };
 
 }  // namespace andyx::cli

@@ -5,22 +5,25 @@
 
 #include <cstdio>
 #include <string>
+#include <string_view>
 
+#include "protocol/base/escaped_text.h"
 #include "tools/cli/session.h"
 #include "tools/common/output.h"
 
 namespace andyx::cli {
 
-inline Outcome print(std::string text) {
+// Prints a result with its control characters escaped, which does not change the value of JSON.
+inline Outcome print(std::string_view text) {
   tools::Output output(STDOUT_FILENO);
-  output.buffer() = std::move(text);
+  output.buffer() = escape_lines(text);
   if (Status flushed = output.flush(); !flushed) return std::unexpected(flushed.error());
   return tools::kDone;
 }
 
 // Prints a remark on standard error, so that the output that scripts read does not change.
 inline void print_note(const std::string& text) {
-  std::fprintf(stderr, "andyx-cli: note: %s\n", text.c_str());
+  std::fprintf(stderr, "andyx-cli: note: %s\n", escape_field(text).c_str());
 }
 
 // Prints what came, as JSON or as a table; or hands the error on.

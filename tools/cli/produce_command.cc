@@ -15,6 +15,7 @@
 
 #include "clients/text/json_text.h"
 #include "clients/text/show_text.h"
+#include "protocol/base/escaped_text.h"
 #include "protocol/base/names.h"
 #include "protocol/net/loop.h"
 #include "tools/cli/memory_file.h"
@@ -98,7 +99,7 @@ InputNote note_printer() {
   return [count = 0](const std::string& note) mutable {
     if (count > kMaxNotes) return;
     std::fprintf(stderr, "andyx-cli: %s\n",
-                 count++ < kMaxNotes ? note.c_str() : "further notes are not shown");
+                 count++ < kMaxNotes ? escape_field(note).c_str() : "further notes are not shown");
   };
 }
 
@@ -120,6 +121,7 @@ Result<std::uint64_t> read_through(const InputFile& file, const Produce& command
   ProduceInput input(file.fd(), command, signal, note_printer());
   ImportProgress progress("checked", file, command);
   const bool shows_progress = output == nullptr || output_is_file();
+  const bool escapes = ::isatty(STDOUT_FILENO) == 1;
   client::OutMessage message;
   while (output == nullptr || !output->closed()) {
     const Result<bool> more = input.next(message);
@@ -131,8 +133,10 @@ Result<std::uint64_t> read_through(const InputFile& file, const Produce& command
     if (!*more) break;
     if (shows_progress) progress.update(input);
     if (output == nullptr) continue;
-    if (message.key) append_key_column(output->buffer(), *message.key);
-    output->buffer().append(message.payload) += '\n';
+    std::string line;
+    if (message.key) append_key_column(line, *message.key);
+    line.append(message.payload) += '\n';
+    output->buffer() += escapes ? escape_lines(line) : line;
     if (Status written = output->written(); !written) return std::unexpected(written.error());
   }
   return input.messages();

@@ -6,6 +6,7 @@
 #include <string>
 #include <thread>
 
+#include "protocol/base/escaped_text.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/watch.h"
 #include "tools/common/output.h"
@@ -48,7 +49,7 @@ Outcome watch(const Session& session, const Watching& watching,
   if (!watching.watch) {
     auto once = look();
     if (!once) return std::unexpected(once.error());
-    return print(std::move(*once));
+    return print(*once);
   }
   tools::Output output(STDOUT_FILENO);
   const tools::StopSignal signal;
@@ -60,7 +61,7 @@ Outcome watch(const Session& session, const Watching& watching,
       cut_to_terminal(*now);
       output.buffer() += kRedraw;
     }
-    output.buffer() += *now;
+    output.buffer() += escape_lines(*now);
     if (Status flushed = output.flush(); !flushed) return std::unexpected(flushed.error());
     if (output.closed() || ++shown == watching.count.value_or(0)) break;
     pause(signal, std::chrono::milliseconds(watching.interval_ms));

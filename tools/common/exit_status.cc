@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <string>
 
+#include "protocol/base/escaped_text.h"
 #include "protocol/base/secret_text.h"
 
 namespace andyx::tools {
@@ -93,11 +94,12 @@ void print_error(std::string_view program, const Error& error) {
   text += ": " + std::to_string(static_cast<unsigned>(error.code)) + ' ';
   text += error.name();
   text += ": ";
-  text += error.message.empty() ? std::string(error_info(error.code).text) : error.message;
+  text += error.message.empty() ? std::string(error_info(error.code).text)
+                                : escape_field(error.message);
   text += '\n';
   if (const std::string_view remedy = error.remedy(); !remedy.empty()) {
     text += "remedy: ";
-    text += remedy;
+    text += escape_field(remedy);
     text += '\n';
   }
   // The client library's remedies for a wrong address or TLS setting cannot name the flags.

@@ -3,36 +3,16 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <string_view>
 
 #include "protocol/base/error.h"
+#include "protocol/base/escaped_text.h"
 
 namespace andyx::server {
 
 // OpenID Connect allows a subject of this length.
 inline constexpr std::size_t kMaxExternalNameBytes = 255;
-
-// Removes the first character from non-empty `text` and returns it, or nothing if it is not UTF-8.
-inline std::optional<char32_t> take_code_point(std::string_view& text) {
-  const auto byte = [&text](std::size_t i) -> char32_t {
-    return static_cast<unsigned char>(text[i]);
-  };
-  const char32_t lead = byte(0);
-  const std::size_t size = lead < 0x80 ? 1 : lead < 0xE0 ? 2 : lead < 0xF0 ? 3 : 4;
-  if ((lead & 0xC0) == 0x80 || lead > 0xF4 || text.size() < size) return std::nullopt;
-  char32_t code = size == 1 ? lead : lead & (0x7FU >> size);
-  for (std::size_t i = 1; i < size; ++i) {
-    if ((byte(i) & 0xC0) != 0x80) return std::nullopt;
-    code = (code << 6) | (byte(i) & 0x3F);
-  }
-  const std::size_t shortest = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-  if (size != shortest || code > 0x10FFFF || (code >= 0xD800 && code <= 0xDFFF))
-    return std::nullopt;
-  text.remove_prefix(size);
-  return code;
-}
 
 // Returns whether `text` is UTF-8 without characters that control a terminal, break a line or
 // reverse the writing direction. The set is part of the metadata log's rules and must not change.
