@@ -1,9 +1,10 @@
 #include "server/api/users.h"
 
 #include <algorithm>
-#include <ranges>
+#include <iterator>
 #include <utility>
 
+#include "server/api/delegation.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/dead_letter_access.h"
 #include "server/broker/follow.h"
@@ -16,6 +17,7 @@ namespace {
 struct Checked {
   const Grants& grants;
   bool quotas = false;  // are given, or changed
+  Status otherwise{};   // the outcome if the session administers all of `grants`
 };
 
 bool changes_quotas(const Settings& settings) {
@@ -26,7 +28,6 @@ bool changes_quotas(const Settings& settings) {
 // Whoever sets a user's secret gains what ACLs allow that user, so they count as grants on their
 // namespaces. They do not count for other changes, or an ACL could keep a user from being revoked.
 Grants with_acl_namespaces(const Image& image, const std::string& name, Grants grants) {
-  if (grants.empty()) return grants;  // this requires an administrator of the cluster anyway
   const std::string principal = std::string(kAclUserPrefix) + name;
   for (const Acl& acl : image.acls) {
     if (acl.principal == principal && acl.permission == AclPermission::kAllow &&
@@ -37,14 +38,54 @@ Grants with_acl_namespaces(const Image& image, const std::string& name, Grants g
 }
 
 Status check(Session& session, const Checked& checked) {
-  Status may = session.loop().access().check_users(session, checked.grants);
+  Status may = session.loop().access().check_users(session, checked.grants, checked.otherwise);
   if (may && checked.quotas) may = check_quotas(session);
   return may;
 }
 
-Status check_creation(Session& session, const IdentitySpec& spec, const Settings& quotas) {
-  return check(session, {.grants = with_acl_namespaces(session.image(), spec.name, spec.grants),
-                         .quotas = changes_quotas(quotas)});
+// Returns `user` with the changed grants and settings. Invalid ones are rejected when the command
+// is applied.
+IdentitySpec user_after(IdentitySpec user, const Grants& grants, const Settings& settings) {
+  user.grants = changed_grants(std::move(user.grants), grants);
+  static_cast<void>(change_user_settings(user, settings));
+  return user;
+}
+
+// Returns kUnauthorized if `user` would give the session something that it does not have, although
+// it administers the user's resources. `is_new_role_namespace` is set if the user has no secret and
+// gets its first namespace.
+Status check_no_gain(Session& session, const IdentitySpec& user, bool is_new_role_namespace) {
+  if (!session.identity()) return {};
+  const IdentitySpec& own = session.identity()->spec;
+  // The name may be that of another tenant's subject or role, whose records would be diverted.
+  if (is_new_role_namespace && session.loop().node().jwt && !administers(own.grants, "*")) {
+    return fail(ErrorCode::kUnauthorized,
+                "only a cluster administrator can give a Kafka namespace to a user without a "
+                "password, because it applies to every subject and role of that name in the "
+                "identity provider",
+                "Ask a cluster administrator to set kafka-namespace.");
+  }
+  for (const Grant& grant : user.grants) {
+    if (auto valid = check_place(grant.place); !valid) return valid;
+  }
+  const Acl* deny = find_escaped_deny(session.image(), acl_names(session), own.grants, user);
+  if (deny == nullptr) return {};
+  return fail(
+      ErrorCode::kUnauthorized,
+      own.name + " cannot give a user or token access that an ACL denies: " + acl_text(*deny),
+      "Ask an administrator of " + deny->name_space + " to make this change.");
+}
+
+Status check_creation(Session& session, IdentitySpec spec, const Settings& quotas,
+                      bool has_secret) {
+  if (auto valid = check_grant_count(spec.grants); !valid) return valid;
+  const Grants requested = std::exchange(spec.grants, {});
+  const IdentitySpec user = user_after(std::move(spec), requested, quotas);
+  return check(
+      session,
+      {.grants = with_acl_namespaces(session.image(), user.name, owning_resources(user)),
+       .quotas = changes_quotas(quotas),
+       .otherwise = check_no_gain(session, user, !has_secret && !user.kafka_namespace.empty())});
 }
 
 // Not of who comes from an identity provider: he would get in without it.
@@ -56,10 +97,33 @@ bool changes_own_secret(const Session& session, const AlterIdentityCommand& chan
 Status check_alteration(Session& session, const Identity& identity,
                         const AlterIdentityCommand& change, bool sets_secret) {
   if (changes_own_secret(session, change)) return {};
-  Grants touched = identity.spec.grants;
+  if (auto valid = check_grant_count(change.grants); !valid) return valid;
+  const IdentitySpec& before = identity.spec;
+  const IdentitySpec after = user_after(before, change.grants, change.quotas);
+  Grants touched = owning_resources(before);
   touched.insert(touched.end(), change.grants.begin(), change.grants.end());
+  const bool moves =
+      !after.kafka_namespace.empty() && after.kafka_namespace != before.kafka_namespace;
+  if (moves) std::ranges::copy(owning_resources(after), std::back_inserter(touched));
   if (sets_secret) touched = with_acl_namespaces(session.image(), change.name, std::move(touched));
-  return check(session, {.grants = touched, .quotas = changes_quotas(change.quotas)});
+  const bool is_role = !sets_secret && before.verifier.iterations == 0;
+  return check(session, {.grants = touched,
+                         .quotas = changes_quotas(change.quotas),
+                         .otherwise = check_no_gain(
+                             session, after, is_role && moves && before.kafka_namespace.empty())});
+}
+
+// Adds an empty grant to `change` if the user would otherwise lose its last tie to what the session
+// administers. The grant is as wide as possible, so that it overrides none that is given later.
+void keep_ownership(Session& session, const IdentitySpec& before, AlterIdentityCommand& change) {
+  const IdentitySpec after = user_after(before, change.grants, change.quotas);
+  if (!after.grants.empty() || may_manage_users(session, owning_resources(after))) return;
+  std::string resource = owning_resources(before).front().place;
+  for (std::string parent = resource; parent.contains('/');) {
+    parent.resize(parent.rfind('/'));
+    if (may_manage_users(session, {{parent, 0}})) resource = parent;
+  }
+  change.grants.push_back({std::move(resource), 0});
 }
 
 // "admin:shop produce+consume:lab", and what else is another.
@@ -113,7 +177,8 @@ void create_user(Admitted<Action::kUserCreate> admitted, IdentitySpec spec, cons
   CoreLoop& here = admitted.loop();
   if (auto good = change_user_settings(spec, quotas); !good)
     return done(std::unexpected(good.error()));
-  const Status may = check_creation(admitted.session(), spec, quotas);
+  const Status may =
+      check_creation(admitted.session(), spec, quotas, spec.verifier.iterations != 0);
   audit_creation(admitted.session(), spec, quotas, spec.verifier.iterations != 0, may);
   if (!may) return done(std::unexpected(may.error()));
   std::string name = spec.name;
@@ -131,7 +196,10 @@ void alter_user(Admitted<Action::kUserAlter> admitted, AlterIdentityCommand chan
   const Status may = check_alteration(session, *identity, change, sets_secret);
   audit_alteration(session, change, sets_secret, may);
   if (!may) return done(std::unexpected(may.error()));
-  if (changes_own_secret(session, change)) session.may_change_to(change.verifier);
+  if (changes_own_secret(session, change))
+    session.may_change_to(change.verifier);
+  else
+    keep_ownership(session, identity->spec, change);
   change.seen = hash_content(*identity);
   std::string name = change.name;
   change_users(here, std::move(name), std::move(change), std::move(done));
@@ -142,7 +210,7 @@ void delete_user(Admitted<Action::kUserDelete> admitted, Done<UserChange> done) 
   CoreLoop& here = admitted.loop();
   const auto identity = here.image().identities.find(std::string_view(name));
   if (!identity) return done(std::unexpected(unknown(name)));
-  const Status may = check(admitted.session(), {.grants = identity->spec.grants});
+  const Status may = check(admitted.session(), {.grants = owning_resources(identity->spec)});
   tell_audit(admitted.session(), "user delete", name, may);
   if (!may) return done(std::unexpected(may.error()));
   change_users(here, name, DeleteIdentityCommand{name, hash_content(*identity)}, std::move(done));
@@ -151,7 +219,7 @@ void delete_user(Admitted<Action::kUserDelete> admitted, Done<UserChange> done) 
 Status check_new_user(Admitted<Action::kUserCreate> admitted, IdentitySpec spec,
                       const Settings& quotas) {
   spec.name = admitted.resource().path;
-  Status may = check_creation(admitted.session(), spec, quotas);
+  Status may = check_creation(admitted.session(), spec, quotas, true);
   if (!may) audit_creation(admitted.session(), spec, quotas, true, may);
   return may;
 }
@@ -185,18 +253,6 @@ Identity current_user(const Session& session) {
   Identity user = *session.identity();
   user.spec.kafka_namespace = user_namespace(session);
   return user;
-}
-
-// An identity provider's user has the namespace of the last of its roles that has one, which is
-// the rule for quotas too.
-std::string_view user_namespace(const Session& session) {
-  for (const std::string& role : session.speaker().roles | std::views::reverse) {
-    const auto user = session.image().identities.find(std::string_view(role));
-    if (user && !user->spec.token && user->spec.verifier.iterations == 0 &&
-        !user->spec.kafka_namespace.empty())
-      return user->spec.kafka_namespace;
-  }
-  return session.identity() ? std::string_view(session.identity()->spec.kafka_namespace) : "";
 }
 
 std::vector<const Identity*> list_users(Admitted<Action::kUserList> admitted, bool tokens,

@@ -32,7 +32,8 @@ Status check_new_user(Admitted<Action::kUserCreate> admitted, IdentitySpec spec,
                       const Settings& quotas);
 Status check_new_secret(Admitted<Action::kUserAlter> admitted, AlterIdentityCommand change);
 
-// Returns whether the session may change or delete a user that has `grants`. It logs nothing.
+// Returns whether the session may change or delete a user whose owning_resources() are `grants`. It
+// logs nothing.
 bool may_manage_users(Session& session, const Grants& grants);
 
 // Returns kUnknownIdentity unless the user or token `name` exists and the session may see it.
@@ -41,8 +42,6 @@ Result<const Identity*> find_user(Admitted<Action::kUserList> admitted, std::str
 // Returns the session's own principal with its default namespace. The name is empty if the session
 // is anonymous.
 Identity current_user(const Session& session);
-// Returns the default namespace of the session's principal, or an empty string.
-std::string_view user_namespace(const Session& session);
 
 // Returns up to `most` users or tokens that the session may see, by name, starting after `after`.
 // The pointers are valid until control returns to the loop.

@@ -1,6 +1,8 @@
 #include "server/broker/access.h"
 
 #include <algorithm>
+#include <cassert>
+#include <ranges>
 #include <utility>
 
 #include "protocol/auth/dead_letter_topic.h"
@@ -37,18 +39,6 @@ std::string name_of(const Place& place) {
 
 // ---- ACLs ----
 
-// Returns the user names by which ACLs apply to an authenticated session. An identity provider
-// cannot select a user that has its own secret, because it has not verified that secret.
-std::vector<std::string> acl_users(const Session& session) {
-  std::vector<std::string> users = session.speaker().roles;
-  if (users.empty()) return {session.identity()->spec.name};
-  std::erase_if(users, [&](std::string_view name) {
-    const auto user = session.image().identities.find(name);
-    return user && (user->spec.token || user->spec.verifier.iterations != 0);
-  });
-  return users;
-}
-
 // Returns the client's IP address, or nothing if the request came through a proxy or over HTTP.
 std::string_view acl_host(const Session& session) {
   if (session.speaker().forwarded) return {};
@@ -57,12 +47,40 @@ std::string_view acl_host(const Session& session) {
   return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
 }
 
+// A user of no tenant works in the namespace of whichever listener it connects to.
+bool is_user_of_namespace(const Session& session, std::string_view name_space) {
+  const Grants& grants = session.identity()->spec.grants;
+  const std::string_view own = user_namespace(session);
+  if (!own.empty() || !grants.empty()) return own == name_space || sees(grants, name_space);
+  const auto& listeners = session.loop().node().config.kafka.listeners;
+  if (listeners.empty()) return name_space == KafkaListenerConfig{}.name_space;
+  return std::ranges::find(listeners, name_space, &KafkaListenerConfig::name_space) !=
+         listeners.end();
+}
+
+// Describes an authenticated session, and reorders `names`, into which the result points. An
+// identity provider cannot select a user that has its own secret, because it has not verified that
+// secret. Denies for the name still apply, or creating such a user would lift them.
+AclSubject acl_subject(const Session& session, std::string_view name_space,
+                       std::vector<std::string>& names) {
+  const auto unverified = std::ranges::partition(names, [&](std::string_view name) {
+    if (session.speaker().roles.empty()) return true;
+    const auto user = session.image().identities.find(name);
+    return !user || (!user->spec.token && user->spec.verifier.iterations == 0);
+  });
+  return {.users = {names.begin(), unverified.begin()},
+          .host = acl_host(session),
+          .is_in_namespace = is_user_of_namespace(session, name_space),
+          .unverified_users = {unverified.begin(), unverified.end()}};
+}
+
 AclVerdict resource_verdict(const Session& session, std::string_view name_space,
                             AclResource resource, std::string_view name, AclOperation operation) {
   const Acls& acls = session.image().acls;
   if (acls.empty() || session.identity() == local_administrator()) return AclVerdict::kNone;
-  const std::vector<std::string> users = acl_users(session);
-  return acl_verdict(acls, name_space, {users, acl_host(session)}, resource, name, operation);
+  std::vector<std::string> names = acl_names(session);
+  return acl_verdict(acls, name_space, acl_subject(session, name_space, names), resource, name,
+                     operation);
 }
 
 // Returns kNone if `path` is not that of a topic. The ACLs of a topic also apply to its dead
@@ -82,8 +100,8 @@ AclVerdict topic_verdict(const Session& session, std::string_view path, AclOpera
 }
 
 bool is_covered_by_own_acls(const Session& session, const Acl& acl) {
-  const std::vector<std::string> users = acl_users(session);
-  return acls_cover(session.image().acls, {users, acl_host(session)}, acl);
+  std::vector<std::string> names = acl_names(session);
+  return acls_cover(session.image().acls, acl_subject(session, acl.name_space, names), acl);
 }
 
 // ---- Grants ----
@@ -364,7 +382,8 @@ Status Access::check_acl_change(Session& session, const Acl& acl) const {
                        "Ask an administrator of " + acl.name_space + " to make this change."));
 }
 
-Status Access::check_users(Session& session, const Grants& grants) const {
+Status Access::check_users(Session& session, const Grants& grants, Status otherwise) const {
+  assert(!grants.empty());
   if (session.is_node()) return {};
   Status outcome = check(session, Right::kAdminister, Place{});
   if (of_cluster_ == Authorization::kOff || !outcome) return outcome;
@@ -373,15 +392,17 @@ Status Access::check_users(Session& session, const Grants& grants) const {
                    "authentication is required to manage users and tokens", kAuthenticateRemedy);
   } else {
     const Grants& own = session.identity()->spec.grants;
-    const Grants asked = grants.empty() ? Grants{{"*", 0}} : grants;
-    for (const Grant& grant : asked) {
+    outcome = std::move(otherwise);
+    for (const Grant& grant : grants) {
       if (may_grant(session.image(), own, grant.place)) continue;
       outcome = fail(
           ErrorCode::kUnauthorized,
           session.identity()->spec.name +
-              " does not have permission to manage users or tokens with a grant on " + grant.place,
+              " does not have permission to manage users or tokens that belong to " + grant.place,
           "Ask an administrator to make this change, or to grant you the admin permission on " +
-              grant.place + " and on everything in it, including dead-letter topics.");
+              grant.place +
+              " and on everything in it, including dead-letter topics. A user belongs to the "
+              "resources of its grants and to its kafka-namespace, or to * if it has neither.");
       break;
     }
   }
@@ -396,7 +417,7 @@ bool Access::shows(const Session& session, const Identity& identity) const {
   const bool is_own = own.name == identity.spec.name &&
                       (session.speaker().in_metadata || identity.spec.verifier.iterations == 0);
   return is_own || administers(own.grants, "*") ||
-         std::ranges::any_of(identity.spec.grants, [&](const Grant& grant) {
+         std::ranges::any_of(owning_resources(identity.spec), [&](const Grant& grant) {
            return may_grant(session.image(), own.grants, grant.place);
          });
 }
@@ -432,6 +453,23 @@ bool Access::shows_all_quotas(const Session& session) const {
   };
   const Grants& grants = session.identity()->spec.grants;
   return monitors(roles_at(grants, "")) && std::ranges::all_of(grants, monitors, &Grant::roles);
+}
+
+std::vector<std::string> acl_names(const Session& session) {
+  if (session.speaker().roles.empty()) return {session.identity()->spec.name};
+  return session.speaker().roles;
+}
+
+// An identity provider's user has the namespace of the last of its roles that has one, which is
+// the rule for quotas too.
+std::string_view user_namespace(const Session& session) {
+  for (const std::string& role : session.speaker().roles | std::views::reverse) {
+    const auto user = session.image().identities.find(std::string_view(role));
+    if (user && !user->spec.token && user->spec.verifier.iterations == 0 &&
+        !user->spec.kafka_namespace.empty())
+      return user->spec.kafka_namespace;
+  }
+  return session.identity() ? std::string_view(session.identity()->spec.kafka_namespace) : "";
 }
 
 void tell_audit(const Session& session, std::string_view request, std::string_view on,

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/base/config.h"
 #include "server/core/metadata/image.h"
@@ -101,8 +102,9 @@ class Access {
   // give to others or take from them.
   Status check_acl_change(Session& session, const Acl& acl) const;
   // The same for users and tokens with these rights: nobody gives or takes what he doesn't have.
-  // Checked as soon as any level checks rights.
-  Status check_users(Session& session, const Grants& grants) const;
+  // Checked as soon as any level checks rights. `otherwise` is the outcome if the grants are in
+  // order.
+  Status check_users(Session& session, const Grants& grants, Status otherwise) const;
   bool shows(const Session& session, const Identity& identity) const;
   // Whether a list has it for this session.
   bool shows(const Session& session, const Topic& topic) const;
@@ -131,6 +133,12 @@ class Access {
   bool checks_ = false;
   bool tenants_have_quotas_ = false;
 };
+
+// Returns the user names by which ACLs can refer to an authenticated session.
+std::vector<std::string> acl_names(const Session& session);
+
+// Returns the default namespace of the session's principal, or an empty string.
+std::string_view user_namespace(const Session& session);
 
 // A line about a request, where one is kept. `change`: to what; empty: the request says it all.
 void tell_audit(const Session& session, std::string_view request, std::string_view on,

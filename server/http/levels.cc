@@ -194,11 +194,11 @@ void delete_token(AdminCall& call) {
         std::ranges::find(tokens, key, [](const auto* one) { return one->spec.name; });
     if (found == tokens.end()) return removed(same, Status{});
     if (!is_of(**found, same.path)) {
-      return same.respond(
-          problem({.code = ErrorCode::kUnknownIdentity,
-                   .message = "token " + key + " belongs to " +
-                              (*found)->spec.grants.front().place + ", not to " + same.path,
-                   .specific_remedy = "Use the path of the scope that the token belongs to."}));
+      return same.respond(problem(
+          {.code = ErrorCode::kUnknownIdentity,
+           .message = "token " + key + " belongs to " +
+                      owning_resources((*found)->spec).front().place + ", not to " + same.path,
+           .specific_remedy = "Use the path of the scope that the token belongs to."}));
     }
     same.path = key;
     same.run(delete_user, removed);

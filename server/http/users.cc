@@ -86,7 +86,7 @@ Result<UserFields> finish_user_fields(Input& body) {
 
 cli::Json user_object(const Identity& user, Session& session) {
   cli::Json object = cli::Json::parse(cli::user_json(client_value(client::user_info, user)));
-  object["manageable"] = may_manage_users(session, user.spec.grants);
+  object["manageable"] = may_manage_users(session, owning_resources(user.spec));
   return object;
 }
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/api/users.h"
+#include "server/broker/access.h"
 #include "server/broker/session.h"
 
 namespace andyx::server::kafka {

@@ -20,6 +20,7 @@ from kafka.protocol.metadata import ApiVersionsRequest, MetadataRequest
 from kafka.protocol.producer import ProduceRequest
 from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 
+from http_users_test import Http, topic_acl
 from support.nodes import ENVIRONMENT, Node, free_address
 from support.packages import SERVER, program
 from support.raw import Connection, record_batch
@@ -299,6 +300,26 @@ def test_a_user_has_its_own_namespace(secure: Node) -> None:
     with secure.connect() as connection:
         sign_in(connection, "PLAIN", "dave")
         assert [each.name for each in connection.request(MetadataRequest(topics=None), 12).topics] == ["own"]
+
+
+def test_another_tenant_cannot_divert_a_providers_subject_or_lift_its_deny(
+    start_node: Callable[..., Node], files: Path
+) -> None:
+    secure = start_node("--require-auth", "--jwt-issuer", "provider", "--jwt-keys", files / "keys.json")
+    add_user(secure, "alice")
+    secure.cli("user", "create", "carol", "--certificate", "--admin", "default")
+    secure.cli("user", "create", "lab", "--admin", "lab", stdin=PASSWORD)
+    lab = Http(secure, "lab", PASSWORD)
+    acls = "/tenants/default/products/default/components/default/acls"
+    Http(secure, "alice", PASSWORD)("POST", acls, topic_acl("erin", "read", "deny"))
+    role = {"user": "erin", "certificate": True, "grants": ["produce:lab"]}
+    assert lab.error("POST", "/users", role | {"kafka_namespace": "lab/p/c"}) == 403
+    lab("POST", "/users", role)
+    assert lab.error("PATCH", "/users/erin", {"kafka_namespace": "lab/p/c"}) == 403
+    lab("PATCH", "/users/erin", {"password": PASSWORD, "kafka_namespace": "lab/p/c"})
+    bearer = {"Authorization": f"Bearer {web_token(files, 'erin')}"}
+    erin = secure.http("GET", "/api/v3/whoami?path=default/default/default/orders", None, bearer)
+    assert (erin["namespace"], erin["can"]["produce"], erin["can"]["read"]) == (None, True, False)
 
 
 def test_a_quota_becomes_a_throttle_time_and_loses_nothing(secure: Node, topic: str, group: str) -> None:

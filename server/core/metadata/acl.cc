@@ -32,11 +32,13 @@ bool operator<(const Acl& acl, const AclPosition& position) {
   return AclPosition::of(acl) < position;
 }
 
-// Calls `visit` with the principals that stand for the subject.
+// Calls `visit` with the principals that stand for the subject, and whether their allows apply.
 template <typename Visit>
 void each_principal(const AclSubject& subject, Visit visit) {
-  visit(std::string_view("User:*"));
-  for (const std::string& user : subject.users) visit(std::string(kAclUserPrefix) + user);
+  visit(std::string_view("User:*"), subject.is_in_namespace);
+  for (const std::string& user : subject.users) visit(std::string(kAclUserPrefix) + user, true);
+  for (const std::string& user : subject.unverified_users)
+    visit(std::string(kAclUserPrefix) + user, false);
 }
 
 // One address has several spellings in IPv6, including those of a mapped IPv4 address.
@@ -158,9 +160,10 @@ AclVerdict acl_verdict(const Acls& acls, std::string_view name_space, const AclS
                        AclResource resource, std::string_view name, AclOperation operation) {
   AclVerdict verdict = AclVerdict::kNone;
   // Considers the ACLs from `first` to `last`, inclusive.
-  const auto consider = [&](const AclPosition& first, const AclPosition& last) {
+  const auto consider = [&](const AclPosition& first, const AclPosition& last, bool may_allow) {
     for (auto it = acls.lower_bound(first); it != acls.end() && AclPosition::of(*it) <= last;
          ++it) {
+      if (it->permission == AclPermission::kAllow && !may_allow) continue;
       if (!matches_name(*it, name) || !applies_to_host(*it, subject.host) ||
           !applies_to_operation(*it, operation))
         continue;
@@ -168,21 +171,22 @@ AclVerdict acl_verdict(const Acls& acls, std::string_view name_space, const AclS
           verdict, it->permission == AclPermission::kDeny ? AclVerdict::kDeny : AclVerdict::kAllow);
     }
   };
-  each_principal(subject, [&](std::string_view principal) {
+  each_principal(subject, [&](std::string_view principal, bool may_allow) {
     const auto at = [&](AclPattern pattern, std::string_view text) {
       return AclPosition{name_space, principal, resource, pattern, text};
     };
     for (const std::string_view literal : {kAclWildcard, name})
-      consider(at(AclPattern::kLiteral, literal), at(AclPattern::kLiteral, literal));
+      consider(at(AclPattern::kLiteral, literal), at(AclPattern::kLiteral, literal), may_allow);
     // Every prefix of a name sorts between its first character and the name itself.
-    consider(at(AclPattern::kPrefixed, name.substr(0, 1)), at(AclPattern::kPrefixed, name));
+    consider(at(AclPattern::kPrefixed, name.substr(0, 1)), at(AclPattern::kPrefixed, name),
+             may_allow);
   });
   return verdict;
 }
 
 bool acls_cover(const Acls& acls, const AclSubject& subject, const Acl& acl) {
   bool allowed = false, denied = false;
-  each_principal(subject, [&](std::string_view principal) {
+  each_principal(subject, [&](std::string_view principal, bool may_allow) {
     const AclPosition first{acl.name_space, principal, acl.resource, AclPattern::kLiteral, {}};
     for (auto it = acls.lower_bound(first); it != acls.end(); ++it) {
       if (std::tie(it->name_space, it->resource) != std::tie(acl.name_space, acl.resource) ||
@@ -190,7 +194,7 @@ bool acls_cover(const Acls& acls, const AclSubject& subject, const Acl& acl) {
         break;
       if (it->permission == AclPermission::kDeny)
         denied = true;
-      else if ((it->host == kAclWildcard || it->host == acl.host) &&
+      else if (may_allow && (it->host == kAclWildcard || it->host == acl.host) &&
                applies_to_operation(*it, acl.operation) && includes_pattern(*it, acl))
         allowed = true;
     }

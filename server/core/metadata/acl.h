@@ -79,6 +79,9 @@ struct AclSubject {
   // The client's IP address. If it is empty, the address is unknown: every deny applies whatever
   // its host, and only an allow for all hosts does.
   std::string_view host;
+  // Whether an allow for User:* applies. A deny for User:* applies to everyone.
+  bool is_in_namespace = true;
+  std::span<const std::string> unverified_users{};  // further names, to which only denies apply
 };
 
 // In the order of precedence, so that std::max() combines two verdicts.

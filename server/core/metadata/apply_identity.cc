@@ -77,12 +77,7 @@ Status check_namespace_of(const Image& image, const IdentitySpec& spec) {
 }
 
 Status check_grants(const Image& image, const Grants& grants) {
-  if (grants.size() > limits::kMaxGrants)
-    return fail(
-        ErrorCode::kLimitReached,
-        "a user or token can have at most " + std::to_string(limits::kMaxGrants) + " grants",
-        "Grant permissions on a tenant, product or component instead of on each "
-        "topic.");
+  if (auto good = check_grant_count(grants); !good) return good;
   for (const Grant& grant : grants) {
     if (auto good = check_place(grant.place); !good) return good;
     if (auto usable = check_granted_topic(image, grant.place); !usable) return usable;
@@ -96,15 +91,6 @@ Status check_grants(const Image& image, const Grants& grants) {
       return usable;
   }
   return {};
-}
-
-// `changes` in the place of what `grants` say of the same places.
-Grants changed(Grants grants, const Grants& changes) {
-  for (const Grant& change : changes) {
-    std::erase_if(grants, [&](const Grant& grant) { return grant.place == change.place; });
-    if ((change.roles & role::kRemoved) == 0) grants.push_back(change);
-  }
-  return grants;
 }
 
 Outcome unknown_identity(std::string_view name) {
@@ -149,7 +135,7 @@ Outcome CreateIdentityCommand::apply(Image& image, TimeUs time_us) const {
                    "Delete users or tokens that are no longer needed.");
   IdentitySpec made = spec;
   made.verifier_sha512 = sha512;
-  made.grants = changed({}, spec.grants);
+  made.grants = changed_grants({}, spec.grants);
   put_identity(image, time_us, std::move(made));
   return {};
 }
@@ -169,7 +155,7 @@ Outcome AlterIdentityCommand::apply(Image& image, TimeUs) const {
   }
   if (auto good = check_name_of(image, spec); !good) return {.status = good};
   if (expires_us >= 0) spec.expires_us = expires_us;
-  spec.grants = changed(std::move(spec.grants), grants);
+  spec.grants = changed_grants(std::move(spec.grants), grants);
   if (auto good = check_grants(image, spec.grants); !good) return {.status = good};
   for (const auto& [key, value] : quotas) {
     if (key != kKafkaNamespaceSetting) continue;
@@ -203,6 +189,11 @@ void forget_grants(Image& image, const LevelPath& gone) {
     std::erase_if(spec.grants, is_in);
     const bool allows =
         std::ranges::any_of(spec.grants, [](const Grant& grant) { return grant.roles != 0; });
+    // The user stays in its tenant. Otherwise, it would gain what the listeners' namespaces allow
+    // users of no tenant.
+    if (spec.grants.empty() && spec.kafka_namespace.empty() &&
+        image.feature_level >= FeatureLevel::kLongRunning)
+      spec.grants.push_back({gone.path.substr(0, gone.path.find('/')), 0});
     if (spec.token && !allows)
       image.identities.erase(std::string_view(spec.name));
     else

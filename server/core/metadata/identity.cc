@@ -76,6 +76,16 @@ Status check_place(std::string_view place) {
       "TENANT/PRODUCT/COMPONENT/TOPIC. A trailing * matches any suffix.");
 }
 
+Status check_grant_count(const Grants& grants) {
+  if (grants.size() > limits::kMaxGrants)
+    return fail(
+        ErrorCode::kLimitReached,
+        "a user or token can have at most " + std::to_string(limits::kMaxGrants) + " grants",
+        "Grant permissions on a tenant, product or component instead of on each "
+        "topic.");
+  return {};
+}
+
 std::string roles_text(std::uint8_t roles) {
   if ((roles & role::kRemoved) != 0) return "removed";
   std::string text;
@@ -115,6 +125,30 @@ bool sees(const Grants& grants, std::string_view place) {
   return roles_at(grants, place) != 0 || std::ranges::any_of(grants, [&](const Grant& grant) {
            return grant.roles != 0 && (place.empty() || asked.covers(Area(grant.place)));
          });
+}
+
+bool works_in(const IdentitySpec& user, std::string_view name_space) {
+  return user.kafka_namespace == name_space || sees(user.grants, name_space);
+}
+
+Grants owning_resources(const IdentitySpec& user) {
+  Grants resources = user.grants;
+  const Area name_space(user.kafka_namespace);
+  const auto overlaps = [&](const Grant& grant) {
+    return name_space.covers(Area(grant.place)) || Area(grant.place).covers(name_space);
+  };
+  if (!user.kafka_namespace.empty() && std::ranges::none_of(resources, overlaps))
+    resources.push_back({user.kafka_namespace, 0});
+  if (resources.empty()) resources.push_back({"*", 0});
+  return resources;
+}
+
+Grants changed_grants(Grants grants, const Grants& changes) {
+  for (const Grant& change : changes) {
+    std::erase_if(grants, [&](const Grant& grant) { return grant.place == change.place; });
+    if ((change.roles & role::kRemoved) == 0) grants.push_back(change);
+  }
+  return grants;
 }
 
 }  // namespace andyx::server

@@ -69,6 +69,8 @@ Status change_user_settings(IdentitySpec& spec,
 // kBadName, kBadArgument.
 Status check_identity_name(std::string_view name);
 Status check_place(std::string_view place);
+// Returns kLimitReached if there are more grants than a user or token can have.
+Status check_grant_count(const Grants& grants);
 
 std::string roles_text(std::uint8_t roles);  // "produce+consume", "nothing", "removed"
 // The roles that the nearest grant gives at a place, admin as all of them. "" is the cluster as a
@@ -78,5 +80,16 @@ std::uint8_t roles_at(const Grants& grants, std::string_view place);
 bool administers(const Grants& grants, std::string_view place);
 // Whether something is allowed there, or anywhere below.
 bool sees(const Grants& grants, std::string_view place);
+
+// Returns whether the namespace is the user's own, or the user has a permission in it.
+bool works_in(const IdentitySpec& user, std::string_view name_space);
+
+// Returns the resources that a user or token belongs to, all of which an administrator needs in
+// order to change it. They are those of its grants, and its Kafka namespace unless a grant overlaps
+// that. A user that has neither belongs to the cluster, so the result is never empty.
+Grants owning_resources(const IdentitySpec& user);
+
+// Returns `grants` after `changes` have replaced or removed those on the same resources.
+Grants changed_grants(Grants grants, const Grants& changes);
 
 }  // namespace andyx::server

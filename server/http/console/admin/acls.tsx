@@ -81,7 +81,7 @@ function createAcl(initialNamespace: string) {
         label: "Principal",
         required: true,
         placeholder: "User:ann",
-        hint: "User:NAME, or User:* for all users",
+        hint: "User:NAME, or User:* for all users of this namespace",
       },
       { name: "permission", label: "Permission", options: ["allow", "deny"] },
       { name: "operation", label: "Operation", options: kOperations },

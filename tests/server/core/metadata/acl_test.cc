@@ -67,6 +67,18 @@ TEST_CASE_FIXTURE(Stored, "an ACL does not apply to another namespace or type of
   CHECK(verdict("ann", kRead, "orders") == kSilent);
 }
 
+TEST_CASE_FIXTURE(Stored, "only denies apply to an outsider and to an unverified name") {
+  add({allow("*", kRead, "t"), allow("ann", kRead, "t"), deny("*", kWrite, "t"),
+       deny("ann", kDelete, "t")});
+  const std::string name = "ann";
+  const AclSubject subject{
+      .users = {}, .host = {}, .is_in_namespace = false, .unverified_users = {&name, 1}};
+  for (const AclOperation operation : {kRead, kWrite, kDelete}) {
+    CHECK(acl_verdict(image().acls, kNamespace, subject, AclResource::kTopic, "t", operation) ==
+          (operation == kRead ? kSilent : kDenied));
+  }
+}
+
 TEST_CASE_FIXTURE(Stored, "a deny wins over a more specific allow, but only for its operation") {
   add({allow("ann", kAll, "secret"), deny("*", kRead, "s+")});
   CHECK(verdict("ann", kRead, "secret") == kDenied);

@@ -254,5 +254,18 @@ TEST_CASE("with a deleted level goes what was allowed there, and its tokens") {
   CHECK(found(history, "u")->spec.grants == Grants{{"shop/b", 0}, {"shops", 1}});
 }
 
+TEST_CASE("a user stays in its tenant if its only scope is deleted, but not in an older log") {
+  for (const FeatureLevel level : {FeatureLevel::kSafeDefaults, FeatureLevel::kLongRunning}) {
+    History history = History::with_node();
+    REQUIRE(history.apply(RaiseFeatureLevelCommand{level, {{1, 1}}}).status);
+    REQUIRE(history.apply(CreateScopeCommand{"shop", {}}).status);
+    REQUIRE(history.apply(CreateScopeCommand{"shop/a", {}}).status);
+    REQUIRE(history.apply(CreateIdentityCommand{{.name = "u", .grants = {{"shop/a", 1}}}}).status);
+    REQUIRE(history.apply(DeleteScopeCommand{"shop/a"}).status);
+    const Grants expected = level == FeatureLevel::kLongRunning ? Grants{{"shop", 0}} : Grants{};
+    CHECK(found(history, "u")->spec.grants == expected);
+  }
+}
+
 }  // namespace
 }  // namespace andyx::server::test

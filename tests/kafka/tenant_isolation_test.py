@@ -1,0 +1,241 @@
+"""What the administrators of one tenant, or of a few topics, cannot do to others."""
+
+import os
+import random
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+from urllib.error import HTTPError
+
+import andyx
+import pytest
+
+from http_users_test import PASSWORD, Http, acls_of, topic_acl
+from support.nodes import Node
+from support.servers import Servers
+
+
+def attempt(user: Http, method: str, path: str, body: Any = None) -> bool:
+    """Returns whether the request was accepted."""
+    try:
+        user(method, path, body)
+    except HTTPError as error:
+        if error.code >= 500:
+            raise
+        return False
+    return True
+
+
+def new_user(name: str, *grants: str, namespace: str | None = None) -> dict[str, Any]:
+    return {"user": name, "password": PASSWORD, "grants": grants, "kafka_namespace": namespace}
+
+
+def create(creator: Http, name: str, *grants: str, namespace: str | None = None) -> Http:
+    creator("POST", "/users", new_user(name, *grants, namespace=namespace))
+    return Http(creator.node, name)
+
+
+def root_of(node: Node) -> Http:
+    node.cli("user", "create", "root", "--admin", "*", stdin=PASSWORD)
+    return Http(node, "root")
+
+
+def new_tenant(root: Http, name: str) -> Http:
+    """Returns the administrator of a new tenant, who has the tenant's name."""
+    root("PUT", f"/topics/{name}/p/c/orders")
+    return root.create(name, f"admin:{name}")
+
+
+@pytest.fixture(scope="module")
+def root(module_servers: Servers) -> Http:
+    return root_of(module_servers.start_node("--require-auth"))
+
+
+@pytest.fixture
+def shop(root: Http, topic: str) -> Http:
+    return new_tenant(root, f"shop-{topic}")
+
+
+@pytest.fixture
+def lab(root: Http, topic: str) -> Http:
+    return new_tenant(root, f"lab-{topic}")
+
+
+def test_a_user_without_grants_belongs_to_its_namespace(shop: Http, lab: Http, topic: str) -> None:
+    billing = create(shop, topic, namespace=f"{shop.name}/p/c")
+    shop("POST", acls_of(shop.name), topic_acl(billing.name, "write"))
+    path = f"/users/{billing.name}"
+    assert lab.error("PATCH", path, {"grants": [f"produce:{lab.name}"], "kafka_namespace": f"{lab.name}/p/c"}) == 403
+    assert [lab.error("GET", path), lab.error("DELETE", path)] == [404, 403]
+    assert billing.can(f"{shop.name}/p/c/orders") == {"produce"}
+    assert shop("PATCH", path, {"password": PASSWORD})["manageable"]
+    shop("DELETE", path)
+
+
+def test_a_token_without_grants_is_not_deleted_through_a_scope(root: Http, shop: Http) -> None:
+    key = shop("POST", f"/tenants/{shop.name}/tokens", {"roles": ["consume"]})["token"]
+    root.node.cli("user", "alter", key, "--remove", shop.name)
+    root.node.cli("user", "alter", key, "--expires", "+1d")
+    assert root.error("DELETE", f"/tenants/{shop.name}/tokens/{key}") == 404
+
+
+def test_an_allow_for_everyone_stays_in_its_namespace(root: Http, shop: Http, lab: Http, topic: str) -> None:
+    namespace, orders = f"{shop.name}/p/c", f"{shop.name}/p/c/orders"
+    shop("POST", acls_of(shop.name), topic_acl("*", "write"))
+    assert create(root, f"a-{topic}", namespace=namespace).can(orders) == {"produce"}
+    assert create(shop, f"b-{topic}", f"monitor:{namespace}/other").can(orders) == {"produce"}
+    assert lab.error("POST", f"/topics/{orders}/messages", b"x") == 403
+    assert lab.error("PATCH", f"/users/{lab.name}", {"kafka_namespace": namespace}) == 403
+    assert lab.error("POST", "/users", new_user(topic, f"monitor:{lab.name}", namespace=namespace)) == 403
+
+    shop("POST", acls_of(shop.name), topic_acl(lab.name, "read"))
+    assert lab.can(orders) == {"read", "consume"}
+    shop("POST", acls_of(shop.name), topic_acl("*", "read", "deny"))
+    assert lab.can(orders) == set()
+
+
+def test_a_user_that_loses_its_last_grant_stays_in_its_tenant(root: Http, lab: Http, topic: str) -> None:
+    orders = "default/default/default/orders"
+    root("POST", "/tenants/default/products/default/components/default/acls", topic_acl("*", "write"))
+    assert root.create(topic).can(orders) == {"produce"}
+
+    revoked = lab.create(f"a-{topic}", f"consume:{lab.name}/p")
+    lab("PATCH", f"/users/{revoked.name}", {"revoke": [f"{lab.name}/p"]})
+    lab("PUT", f"/tenants/{lab.name}/products/gone")
+    deleted = lab.create(f"b-{topic}", f"consume:{lab.name}/gone")
+    lab("DELETE", f"/tenants/{lab.name}/products/gone")
+    cleared = create(lab, f"c-{topic}", namespace=f"{lab.name}/p/c")
+    lab("PATCH", f"/users/{cleared.name}", {"kafka_namespace": ""})
+    for user in (revoked, deleted, cleared):
+        assert user.can(orders) == set()
+        lab("PATCH", f"/users/{user.name}", {"grants": [f"produce:{lab.name}"]})
+        assert user.can(f"{lab.name}/p/c/orders") == {"produce"}
+
+
+@pytest.mark.parametrize(
+    ("deny", "rejected", "accepted"),
+    [
+        ({}, "consume:orders", "produce:orders"),
+        ({}, "admin:or*", "admin:other"),
+        ({}, "consume:orders.dead", "consume:orders.*"),
+        ({}, "consume:o* nothing:other", "consume:o* nothing:orders"),
+        ({"pattern_type": "prefixed"}, "consume:o* nothing:orders", "consume:o* nothing:ord*"),
+        ({"pattern_type": "prefixed", "resource_name": "orders."}, "consume:orders", "consume:other"),
+        ({"resource_name": "*", "operation": "delete"}, "admin:other", "consume:other"),
+        ({"host": "192.0.2.1"}, "consume:orders", "monitor:orders"),
+        ({"resource_type": "group"}, "consume:other", "produce:other"),
+        ({"resource_type": "transactional_id", "operation": "write"}, "produce:other", "consume:other"),
+    ],
+)
+def test_a_denied_operation_cannot_be_granted(shop: Http, deny: dict[str, str], rejected: str, accepted: str) -> None:
+    def grants(text: str) -> list[str]:
+        return text.replace(":", f":{shop.name}/p/c/").split()
+
+    denied = shop.create(f"denied-{shop.name}", *grants("admin:o*"))
+    shop("POST", acls_of(shop.name), topic_acl(denied.name, "read", "deny") | deny)
+    assert denied.error("POST", "/users", new_user(f"new-{shop.name}", *grants(rejected))) == 403
+    denied.create(f"new-{shop.name}", *grants(accepted))
+
+
+def test_a_deny_is_not_escaped_through_tokens_or_existing_users(shop: Http, topic: str) -> None:
+    orders, prefix = f"{shop.name}/p/c/orders", f"{shop.name}/p/c/o*"
+    denied = shop.create(topic, f"admin:{prefix}")
+    reader = denied.create(f"a-{topic}", f"consume:{orders}")
+    excluded = denied.create(f"b-{topic}", f"consume:{prefix}", f"nothing:{orders}")
+    shop("POST", acls_of(shop.name), topic_acl(denied.name, "read", "deny"))
+    with shop.node.client(user=denied.name, password=PASSWORD) as client:
+        with pytest.raises(andyx.Error, match="unauthorized"):
+            client.admin.users.create_token(andyx.Grant(orders, consume=True))
+        client.admin.users.create_token(andyx.Grant(orders, produce=True))
+    assert denied.error("PATCH", f"/users/{reader.name}", {"password": PASSWORD}) == 403
+    assert denied.error("PATCH", f"/users/{excluded.name}", {"revoke": [orders]}) == 403
+    denied("PATCH", f"/users/{reader.name}", {"revoke": [orders]})
+    denied("DELETE", f"/users/{reader.name}")
+
+    shop("POST", acls_of(shop.name), topic_acl("*", "read"))
+    assert denied.error("POST", "/users", new_user(reader.name, f"monitor:{orders}")) == 403
+
+
+LAB_USERS = ["lab-1", "lab-2", "lab-3"]
+OTHER_USERS: dict[str, tuple[list[str], str | None]] = {
+    "reader": (["consume:shop"], None),
+    "billing": ([], "shop/p/c"),
+    "guest": (["consume:lab/p"], "shop/p/c"),
+    "shared": (["produce:shop/p", "produce:lab/p"], None),
+    "unassigned": ([], None),
+}
+
+
+def random_change(generator: random.Random, tokens: list[str]) -> tuple[str, str, str, Any]:
+    """Returns the kind, method, path and body of a request, which is more often about lab than about shop."""
+    choose = generator.choice
+
+    def tenant() -> str:
+        return choose(["lab", "lab", "lab", "shop"])
+
+    def resources() -> list[str]:
+        suffixes = ["", "", "/p", "/spare", "/p/c", "/p/c/orders", "/p/c/o*", "*"]
+        return [tenant() + choose(suffixes) for _ in range(choose([0, 1, 1, 2]))]
+
+    own = choose(LAB_USERS)
+    user = choose([own, choose([*OTHER_USERS, "shop", *tokens])])
+    scope = f"/tenants/{tenant()}"
+    fields = {
+        "grants": [f"{choose(['admin', 'admin', 'produce', 'consume', 'nothing'])}:{each}" for each in resources()],
+        "kafka_namespace": choose([None, "", f"{tenant()}/p/c"]),
+    }
+    more: dict[str, Any] = choose([{}, {"revoke": resources()}, {"password": PASSWORD}, {"expires": "+1d"}])
+    acl = topic_acl(choose([user, "*"]), choose(["all", "read", "write"]), choose(["allow", "deny"]))
+    setting = choose([{"authorization": False}, {"max-message-bytes": 1}, {"quota-requests": 1}])
+    changes: list[tuple[str, str, str, Any]] = [
+        *[("create user", "POST", "/users", new_user(user) | fields)] * 3,
+        *[("alter user", "PATCH", f"/users/{user}", fields | more)] * 6,
+        ("delete user", "DELETE", f"/users/{user}", None),
+        ("token", "POST", f"{scope}/tokens", {"roles": ["admin"]}),
+        ("token", "DELETE", f"{scope}/tokens/{choose(tokens)}", None),
+        *[("acl", "POST", acls_of(tenant()) + choose(["", "/delete"]), acl)] * 2,
+        ("settings", "PUT", f"{scope}/settings", setting),
+        ("settings", "PUT", f"{choose([scope, '/clusters'])}/retentions", {"hard_ms": 1}),
+        ("scope", choose(["PUT", "DELETE"]), f"{scope}/products/spare", None),
+    ]
+    return choose(changes)
+
+
+def test_random_changes_by_one_tenant_leave_another_unchanged(start_node: Callable[..., Node]) -> None:
+    seed = int(os.environ.get("ANDYX_TEST_SEED", random.SystemRandom().getrandbits(32)))
+    print("seed", seed)
+    generator = random.Random(seed)
+    root = root_of(start_node("--require-auth", "--kafka-namespace", "shop/p/c"))
+    shop, lab = new_tenant(root, "shop"), new_tenant(root, "lab")
+    orders = "shop/p/c/orders"
+    token = Http(root.node, *shop("POST", "/tenants/shop/tokens", {"roles": ["consume"]})["secret"].split(":"))
+    others = [create(root, name, *grants, namespace=namespace) for name, (grants, namespace) in OTHER_USERS.items()]
+    for acl in (topic_acl("*", "read"), topic_acl("billing", "write"), topic_acl("shared", "read", "deny")):
+        shop("POST", acls_of("shop"), acl)
+    shop("POST", f"/topics/{orders}/messages", b"paid")
+
+    def state_of_shop() -> list[Any]:
+        paths = ["/users", acls_of("shop"), "/tenants/shop", "/tenants/shop/tokens", f"/topics/{orders}/messages"]
+        return [
+            *(shop("GET", path) for path in paths),
+            *(user("GET", f"/whoami?path={orders}") for user in (shop, token, *others)),
+            *(user for user in root("GET", "/users")["users"] if user["user"] in OTHER_USERS),
+        ]
+
+    expected = state_of_shop()
+    accepted: Counter[str] = Counter()
+    lab_users = [lab]
+    for _ in range(600):
+        actor = generator.choice([lab, generator.choice(lab_users)])
+        kind, *request = random_change(generator, [token.name])
+        if not attempt(actor, *request):
+            continue
+        print(actor.name, *request)
+        accepted[kind] += 1
+        assert state_of_shop() == expected
+        existing = [user["user"] for user in root("GET", "/users")["users"]]
+        lab_users = [Http(root.node, name) for name in existing if name.startswith("lab")]
+        for user in lab_users:
+            assert user.can(orders) == set(), user.name
+    assert state_of_shop() == expected
+    assert {"create user", "alter user", "token", "acl", "settings"} <= set(accepted)
