@@ -77,6 +77,7 @@ void take_in(FromNode admitted, NodeSpec node, const std::string& cluster_id,
 void take_heartbeat(FromNode admitted, NodeReport report, Done<NodeSessions::Answer> done) {
   Session& session = admitted.session();
   session.carries_heartbeats();
+  report.connection = session.id();
   on_control_loop(admitted.loop(),
                   [id = session.node_id(), incarnation = session.node_incarnation(),
                    report = std::move(report), done = std::move(done)](Result<Node*> node) mutable {

@@ -357,8 +357,8 @@ void Session::end() {
   release();
   if (!std::exchange(carries_heartbeats_, false)) return;
   Node& node = loop_.node();
-  node.control_loop->post([&node, id = node_id_, incarnation = node_incarnation_] {
-    if (node.sessions != nullptr) node.sessions->connection_closed(id, incarnation);
+  node.control_loop->post([&node, id = node_id_, connection = id_] {
+    if (node.sessions != nullptr) node.sessions->connection_closed(id, connection);
   });
 }
 

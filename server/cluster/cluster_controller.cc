@@ -27,7 +27,8 @@ NodeHealth health_of(const NodeReport& report) {
           .stopping = report.stopping,
           .metadata_stopped = !report.metadata_stopped.empty(),
           .load = report.load,
-          .feature_level = report.feature_level};
+          .feature_level = report.feature_level,
+          .connection = report.connection};
 }
 
 raft::ConfChange conf_change(const VoterChange& change) {
@@ -179,9 +180,8 @@ std::string ClusterController::tell_astray(NodeId node) {
   return told == astray_.end() ? std::string() : told->second;
 }
 
-void ClusterController::connection_closed(NodeId node, std::uint64_t incarnation) {
-  const auto known = image_->find_node(node);
-  if (known && known->incarnation == incarnation) core_.connection_closed(node, now_ms());
+void ClusterController::connection_closed(NodeId node, std::uint64_t connection) {
+  core_.connection_closed(node, now_ms(), connection);
 }
 
 void ClusterController::tick() {

@@ -61,7 +61,7 @@ class ClusterController final : public NodeSessions {
 
   Result<Answer> heartbeat(NodeId node, std::uint64_t incarnation,
                            const NodeReport& report) override;
-  void connection_closed(NodeId node, std::uint64_t incarnation) override;
+  void connection_closed(NodeId node, std::uint64_t connection) override;
 
   // For descriptions. Any thread.
   struct Members {

@@ -195,9 +195,9 @@ NodeId ClusterCore::whole_successor(const PartitionRecord& partition) const {
   return best;
 }
 
-void ClusterCore::connection_closed(NodeId node, std::int64_t now_ms) {
+void ClusterCore::connection_closed(NodeId node, std::int64_t now_ms, std::uint64_t connection) {
   const auto session = sessions_.find(node);
-  if (session == sessions_.end()) return;
+  if (session == sessions_.end() || session->second.health.connection != connection) return;
   session->second.until_ms = std::min(session->second.until_ms, now_ms + options_.closed_ms);
 }
 

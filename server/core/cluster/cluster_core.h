@@ -31,6 +31,7 @@ struct NodeHealth {
   bool metadata_stopped = false;           // follows no more
   std::optional<MeasuredLoad> load;
   FeatureLevel feature_level = FeatureLevel::kInitial;  // the highest that it supports
+  std::uint64_t connection = 0;                         // on which the heartbeat arrived
 };
 
 struct ClusterOptions {
@@ -61,7 +62,9 @@ class ClusterCore {
   // for a sign that its session stands, because its end has been decided, and perhaps is on its
   // way into the log still. A main would go on answering alone after another one was elected.
   bool heartbeat(NodeId node, std::uint64_t incarnation, NodeHealth health, std::int64_t now_ms);
-  void connection_closed(NodeId node, std::int64_t now_ms);
+  // Shortens the session only if `connection` carried the latest heartbeat. A node closes others
+  // when it no longer needs them, such as the one over which it joined.
+  void connection_closed(NodeId node, std::int64_t now_ms, std::uint64_t connection = 0);
   // Every 50 to 100 ms.
   void tick(std::int64_t now_ms);
   // What became of an action; a refused one comes again later, if it is still wanted.

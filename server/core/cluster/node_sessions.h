@@ -33,6 +33,7 @@ struct NodeReport {
   std::optional<MeasuredLoad> load;
   FeatureLevel feature_level = kSupportedFeatureLevel;
   std::string server_version{};  // empty before 0.3.0
+  std::uint64_t connection = 0;  // on which the report arrived; set by the receiver
 };
 
 class NodeSessions {
@@ -50,8 +51,9 @@ class NodeSessions {
   // of an incarnation that has ended. kUnknownNode.
   virtual Result<Answer> heartbeat(NodeId node, std::uint64_t incarnation,
                                    const NodeReport& report) = 0;
-  // One that heartbeats came over. No proof of death; ignored where this is not the controller.
-  virtual void connection_closed(NodeId node, std::uint64_t incarnation) = 0;
+  // Shortens the node's session if this connection carried its latest heartbeat. It is ignored if
+  // this node is not the controller.
+  virtual void connection_closed(NodeId node, std::uint64_t connection) = 0;
 };
 
 }  // namespace andyx::server

@@ -70,6 +70,19 @@ TEST_CASE("a closed connection shortens the session, a heartbeat makes it whole 
   CHECK(is_alive(running, 3));
 }
 
+TEST_CASE("only the connection of the latest heartbeat can shorten a session") {
+  RunningCore running(3);
+  running.beating = {1, 2};
+  running.core.heartbeat(3, 1, {.connection = 7}, running.now);
+  running.core.heartbeat(3, 1, {.connection = 8}, running.now);
+  running.core.connection_closed(3, running.now, 7);
+  running.run(300);
+  CHECK(is_alive(running, 3));
+  running.core.connection_closed(3, running.now, 8);
+  running.run(300);
+  CHECK_FALSE(is_alive(running, 3));
+}
+
 TEST_CASE("a new controller gives every node a whole session, and never loses itself") {
   RunningCore running(3);
   running.run(300);
