@@ -67,6 +67,7 @@ void ClusterParts::set_controller(Controller& controller) {
   if (node_.raft != nullptr) group_ = std::make_unique<Group>(*node_.raft);
   cluster_ = std::make_unique<ClusterController>(
       loop_, controller, group_.get(), ClusterControllerOptions{.self = node_.config.node_id});
+  controller.guard_removals([this](NodeId node) { return cluster_->prepare_removal(node); });
   replication_ = std::make_unique<NodeReplication>(
       controller, [this] { return heard_ms_.load(std::memory_order_relaxed); },
       [this] {

@@ -101,6 +101,7 @@ void ClusterController::image(std::shared_ptr<const Image> image) {
 
 void ClusterController::role(bool leading) {
   leading_ = leading;
+  departures_ = {};
   if (leading)
     core_.lead(now_ms());
   else
@@ -128,6 +129,11 @@ void ClusterController::resign() {
   if (const raft::PeerId to = successor(); to != raft::kNone) group_->transfer_leader(to);
 }
 
+Status ClusterController::prepare_removal(NodeId node) {
+  if (!leading_) return fail(ErrorCode::kOverloaded, "the new controller is not ready yet");
+  return departures_.prepare_removal(*image_, node, now_ms());
+}
+
 Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint64_t incarnation,
                                                           const NodeReport& report) {
   if (!leading_ || !controller_.leading()) {
@@ -146,6 +152,8 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
   }
   const bool stands = core_.heartbeat(node, incarnation, health_of(report), now_ms());
   const std::string astray = tell_astray(node);
+  if (stands && !report.stopping && report.metadata_stopped.empty())
+    departures_.heartbeat(node, report.version);
   {
     const std::lock_guard lock(mutex_);
     reports_[node] = report;
@@ -186,6 +194,7 @@ void ClusterController::connection_closed(NodeId node, std::uint64_t connection)
 
 void ClusterController::tick() {
   core_.tick(now_ms());
+  departures_.tick(now_ms());
   act();
 }
 
@@ -258,13 +267,14 @@ void ClusterController::group_seen(const raft::NodeStatus& status) {
                      .draining = node.draining,
                      .caught_up = progress != status.progress.end() && progress->second.match > 0 &&
                                   progress->second.match + kCaughtUpEntries >= status.last_index,
-                     .away_since_ms = away == away_since_.end() ? 0 : away->second});
+                     .away_since_ms = away == away_since_.end() ? 0 : away->second,
+                     .leaving = departures_.is_leaving(node.id)});
   }
   const auto self = image_->find_node(options_.self);
   if (!self) return;
   const auto change = next_voter_change(nodes, status.conf.voters, status.conf.learners,
                                         peer_of(*self), now_ms(), ZoneMap(*image_));
-  if (!change) return;
+  if (!departures_.review(*image_, status.conf.voters, change)) return;
   log::info(
       "changing the metadata voters",
       {{"what", text_of(change->kind)}, {"node", node_of(change->peer)}, {"peer", change->peer}});

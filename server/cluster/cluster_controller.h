@@ -17,6 +17,7 @@
 #include "protocol/net/tcp.h"
 #include "raft/core/raw_node.h"
 #include "server/core/cluster/cluster_core.h"
+#include "server/core/cluster/departures.h"
 #include "server/core/cluster/node_sessions.h"
 #include "server/metadata/controller.h"
 
@@ -58,6 +59,8 @@ class ClusterController final : public NodeSessions {
   void resign();
   // Whom resign() would leave it to; kNone: nobody, or it does not lead.
   raft::PeerId successor() const;
+  // See Departures::prepare_removal.
+  Status prepare_removal(NodeId node);
 
   Result<Answer> heartbeat(NodeId node, std::uint64_t incarnation,
                            const NodeReport& report) override;
@@ -89,6 +92,7 @@ class ClusterController final : public NodeSessions {
   MetadataGroup* group_;
   const ClusterControllerOptions options_;
   ClusterCore core_;
+  Departures departures_;
   std::unique_ptr<net::Loop::Timer> ticks_, looks_;
   std::shared_ptr<const Image> image_ = std::make_shared<const Image>();
   bool leading_ = false;

@@ -51,6 +51,7 @@ class FallbackMetadataLog final : public MetadataLog {
   void on_leader(std::function<void(LogLeader)> changed) override {
     own_->on_leader(std::move(changed));
   }
+  void retire() override { own_->retire(); }
 
  private:
   // Asks the others where the own log is away; its error is told where they cannot help.

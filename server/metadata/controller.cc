@@ -28,6 +28,10 @@ void Controller::on_failed(std::function<void(const Error&)> listener) {
   shell_->on_failed_.push_back(std::move(listener));
 }
 
+void Controller::guard_removals(std::function<Status(NodeId)> guard) {
+  shell_->removal_guard_ = std::move(guard);
+}
+
 void Controller::start(StatusDone ready) {
   shell_->loop_.post([shell = shell_.get(), ready = std::move(ready)]() mutable {
     shell->start(std::move(ready));

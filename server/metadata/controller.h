@@ -93,6 +93,9 @@ class Controller {
   void on_image(ImageListener listener);
   void on_role(std::function<void(bool leading)> listener);
   void on_failed(std::function<void(const Error&)> listener);
+  // Sets the check that the removal of a node must pass while this node leads the log. It runs on
+  // the control loop, and is repeated while it returns kOverloaded. Call this before start().
+  void guard_removals(std::function<Status(NodeId)> guard);
 
   // Loads snapshot and log, bootstraps where the log is empty, registers the node: by itself, or
   // through the node that leads, for which it waits as long as it takes. Any thread.

@@ -94,8 +94,21 @@ void Controller::Shell::propose_on_loop(Uuid command_id, Wish wish, Open open, b
   const std::uint64_t ticket = next_ticket_++;
   open_.emplace(ticket, std::move(open));
   if (lasting) relay_.never_give_up(ticket);
-  core_.propose({ticket, command_id, net::wall_time_us(), std::move(wish), decided_in});
+  submit({ticket, command_id, net::wall_time_us(), std::move(wish), decided_in});
   act();
+}
+
+// Passes the proposal to the core, unless it is a removal that the guard delays or rejects.
+void Controller::Shell::submit(Proposal proposal) {
+  const auto* removal = std::get_if<RemoveNodeCommand>(&proposal.wish);
+  const bool guarded = removal != nullptr && removal_guard_ && core_.leader().here && !stopping_;
+  Status allowed = guarded ? removal_guard_(removal->node_id) : Status{};
+  if (allowed) return core_.propose(std::move(proposal));
+  // A proposal from another node is retried by that node.
+  if (allowed.error().code == ErrorCode::kOverloaded && !open_.at(proposal.ticket).passed_on)
+    return relay_.hand_on(std::move(proposal), loop_.now_ms());
+  relay_.forget(proposal.ticket);
+  complete({.ticket = proposal.ticket, .status = std::move(allowed), .image = core_.image()});
 }
 
 // Any thread, as propose().
@@ -158,6 +171,10 @@ void Controller::Shell::act_once(ControllerActions actions) {
 }
 
 void Controller::Shell::publish(std::shared_ptr<const Image> image) {
+  // Other nodes do not connect to a node that has been removed, so it must not be their controller.
+  const auto self = image_->find_node(options_.node.node_id);
+  if (self && self->incarnation == options_.node.incarnation && !image->find_node(self->id))
+    log_->retire();
   {
     const std::lock_guard lock(image_mutex_);
     image_ = image;
@@ -202,7 +219,7 @@ void Controller::Shell::relay_turn() {
                           options_.peer != nullptr && options_.peer->nobody_leads());
   for (ControllerCompletion& completion : turn.completions) complete(std::move(completion));
   for (ProposalRelay::Send& one : turn.sends) send(std::move(one));
-  for (Proposal& proposal : turn.propose) core_.propose(std::move(proposal));
+  for (Proposal& proposal : turn.propose) submit(std::move(proposal));
   if (relay_.idle() == relay_timer_runs_) {
     relay_timer_runs_ = !relay_.idle();
     if (relay_timer_runs_) {

@@ -44,6 +44,7 @@ struct Controller::Shell {
   void propose_on_loop(Uuid command_id, Wish wish, Open open, bool lasting = false,
                        ControllerEpoch decided_in = 0);
   void propose_for(const Uuid& command_id, Wish wish, AnswerDone done);
+  void submit(Proposal proposal);
   Error not_leading() const;
   void act();
   void act_once(ControllerActions actions);
@@ -79,6 +80,7 @@ struct Controller::Shell {
   std::vector<std::function<void(bool)>> on_role_;
   std::vector<std::function<void(const Error&)>> on_failed_;
   std::vector<std::move_only_function<void()>> on_stopped_;
+  std::function<Status(NodeId)> removal_guard_;
 
   mutable std::mutex image_mutex_;
   std::shared_ptr<const Image> image_ = std::make_shared<const Image>();

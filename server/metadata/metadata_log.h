@@ -96,6 +96,10 @@ class MetadataLog {
   // Tells who may campaign: first what is, then each change. A hint, too: an append tells for sure.
   // Set once, before campaign().
   virtual void on_leader(std::function<void(LogLeader)> changed) = 0;
+
+  // Stops this node from leading the log, permanently. A Raft peer has nothing to do, because its
+  // group decides which peers can lead.
+  virtual void retire() {}
 };
 
 }  // namespace andyx::server

@@ -97,6 +97,13 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
 
   // ---- On the worker ----
 
+  // Lets the claim expire, and never offers to take it again.
+  Status retire() {
+    retired_ = true;
+    lose(0);
+    return {};
+  }
+
   Result<ControllerEpoch> campaign(NodeId node, std::uint32_t ttl_ms) {
     const std::uint64_t asked_ms = boottime_ms();
     auto head = look_at_head();
@@ -106,7 +113,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
                           .epoch = before.epoch + 1,
                           .holder = node,
                           .ttl_ms = ttl_ms};
-    if (is_free(*head, asked_ms)) {
+    if (is_free(*head, asked_ms) && !retired_) {
       if (before.epoch < last_held_epoch_) {
         return lost_metadata(*store_, "it has controller epoch " + std::to_string(before.epoch) +
                                           ", but previously had epoch " +
@@ -392,7 +399,8 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     if (!head) return;
     const StoreClaim still_own = held();
     if (!still_own.token.empty() && head->claim.token == still_own.token) return;
-    const bool free = is_free(*head, asked_ms), may_claim = free && asked_ms >= claim_again_ms_;
+    const bool free = is_free(*head, asked_ms),
+               may_claim = free && !retired_ && asked_ms >= claim_again_ms_;
     const NodeId holder = free ? 0 : head->claim.holder;
     if (holder != 0) unwritable_.reset();  // that is another one's business now
     const std::lock_guard lock(mutex_);
@@ -464,6 +472,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
   std::uint64_t seen_ms_ = 0;  // when that was new
   std::uint64_t beat_ms_ = 0;
   std::uint64_t claim_again_ms_ = 0;
+  bool retired_ = false;
   std::optional<Error> away_;        // why the last look found nothing
   std::optional<Error> unwritable_;  // why the last write came to nothing
   std::string said_;
@@ -521,6 +530,9 @@ class StoreMetadataLog final : public MetadataLog {
   void watch(std::function<void(Position)> hint) override { log_->watch(std::move(hint)); }
   void on_leader(std::function<void(LogLeader)> changed) override {
     log_->on_leader(std::move(changed));
+  }
+  void retire() override {
+    log_->submit<Status>([](const Status&) {}, [](StoreLog& log) { return log.retire(); });
   }
 
  private:

@@ -9,6 +9,7 @@ cluster_core_sources = files(
 cluster_core_lib = static_library('andyx_cluster_core', cluster_core_sources,
   files(
     'cluster_status.cc',
+    'departures.cc',
     'formation.cc',
     'introduction.cc',
     'safe_to_stop.cc',

@@ -33,7 +33,12 @@ class Policy {
     } else if (has_bad_voter() || can_improve_spread()) {
       if (auto change = promotion()) return change;
     }
-    return learner_to_add();
+    if (auto change = learner_to_add()) return change;
+    // A removal does not wait for a replacement, which may be offline.
+    const auto must_go = [this](const MetadataNode& node) {
+      return node.leaving && is_voter(node.peer);
+    };
+    return std::ranges::any_of(nodes_, must_go) ? demotion() : std::nullopt;
   }
 
  private:
@@ -52,10 +57,11 @@ class Policy {
   bool away_for_long(const MetadataNode& node) const {
     return !node.alive && now_ms_ - node.away_since_ms >= kReplaceVoterMs;
   }
-  // 2: not of the cluster any more; 1: away for long, or draining; 0: a good one.
+  // 3: not of the cluster any more; 2: leaving; 1: away for long, or draining; 0: a good one.
   int badness(raft::PeerId id) const {
     const MetadataNode* node = find(id);
-    if (node == nullptr) return 2;
+    if (node == nullptr) return 3;
+    if (node->leaving) return 2;
     return away_for_long(*node) || node->draining ? 1 : 0;
   }
   bool has_bad_voter() const {
@@ -84,7 +90,7 @@ class Policy {
     if (zones_.empty()) return kMaxVoters;
     std::vector<NodeId> staying;
     for (const MetadataNode& node : nodes_) {
-      if (!node.draining) staying.push_back(node_of(node.peer));
+      if (!node.draining && !node.leaving) staying.push_back(node_of(node.peer));
     }
     const bool only_three = zones_.majority_can_survive(staying, 3) &&
                             !zones_.majority_can_survive(staying, kMaxVoters);
@@ -92,16 +98,17 @@ class Policy {
   }
 
   std::size_t wanted() const {
-    const std::size_t most = std::min(nodes_.size(), max_voters());
+    const auto staying = std::ranges::count(nodes_, false, &MetadataNode::leaving);
+    const std::size_t most = std::min(static_cast<std::size_t>(staying), max_voters());
     const std::size_t odd = most % 2 == 1 || most == 0 ? most : most - 1;
-    return std::max<std::size_t>(odd, voters_.size() >= 3 ? 3 : 1);
+    return std::max<std::size_t>(odd, 1);
   }
 
   std::vector<raft::PeerId> ready() const {
     std::vector<raft::PeerId> ready;
     for (const raft::PeerId id : learners_) {
       const MetadataNode* node = find(id);
-      if (node != nullptr && node->alive && node->caught_up && !node->draining) {
+      if (node != nullptr && node->alive && node->caught_up && badness(id) == 0) {
         ready.push_back(id);
       }
     }

@@ -1,8 +1,8 @@
-// Which nodes vote on the metadata: an odd number up to five, replaced when they are away for long,
-// and never fewer than three once there were three. Every node of the metadata role that is no
-// voter is a learner, ready to take over. A peer whose node began another life (metadata_peer.h) is
-// as one of a node that is gone. The voters are spread over the zones, and there are three instead
-// of five if only that lets a majority survive the loss of any zone. Pure.
+// Which nodes vote on the metadata: an odd number up to five, replaced when they are away for long.
+// Their number falls only when nodes are removed from the cluster. Every node of the metadata role
+// that is no voter is a learner, ready to take over. A peer whose node began another life
+// (metadata_peer.h) is as one of a node that is gone. The voters are spread over the zones, and
+// there are three instead of five if only that lets a majority survive the loss of any zone. Pure.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +23,7 @@ struct MetadataNode {
   bool draining = false;
   bool caught_up = false;          // its Raft peer has applied (nearly) all
   std::int64_t away_since_ms = 0;  // when it is not alive
+  bool leaving = false;            // it is removed from the cluster as soon as it is not a voter
 };
 
 struct VoterChange {

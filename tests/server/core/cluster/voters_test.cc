@@ -23,6 +23,9 @@ MetadataNode away(raft::PeerId node, std::int64_t for_ms) {
 MetadataNode draining(raft::PeerId node) {
   return {.peer = node, .alive = true, .draining = true, .caught_up = true};
 }
+MetadataNode leaving(raft::PeerId node) {
+  return {.peer = node, .alive = true, .caught_up = true, .leaving = true};
+}
 
 TEST_CASE("the next change of the voters") {
   struct Row {
@@ -74,7 +77,26 @@ TEST_CASE("the next change of the voters") {
        {},
        {{Kind::kDemote, 3}}},
       {"no learner, no replacement", {well(1), well(2), away(3, 900'000)}, {1, 2, 3}, {}, none},
-      {"never below three", {well(1), well(2)}, {1, 2, 3}, {}, none},
+      {"a removed node loses its vote", {well(1), well(2)}, {1, 2, 3}, {}, {{Kind::kRemove, 3}}},
+      {"two voters become one", {well(1), well(2)}, {1, 2}, {}, {{Kind::kDemote, 2}}},
+      {"a drain alone keeps three voters", {well(1), well(2), draining(3)}, {1, 2, 3}, {}, none},
+      {"a leaving node goes first",
+       {leaving(1), well(2), draining(3)},
+       {1, 2, 3},
+       {},
+       {{Kind::kDemote, 1}}},
+      {"unless the majority needs it", {well(1), away(2, 5), leaving(3)}, {1, 2, 3}, {}, none},
+      {"it does not wait for an offline learner",
+       {well(1), well(2), leaving(3), away(4, 5)},
+       {1, 2, 3},
+       {4},
+       {{Kind::kDemote, 3}}},
+      {"the only voter is replaced before it leaves",
+       {leaving(1), well(2)},
+       {1},
+       {2},
+       {{Kind::kPromote, 2}}},
+      {"but not by another leaving node", {leaving(1), leaving(2)}, {1}, {2}, none},
       {"a removed node goes when it is replaced",
        {well(1), well(2), well(4)},
        {1, 2, 3, 4},

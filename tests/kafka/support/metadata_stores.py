@@ -1,0 +1,40 @@
+"""Provides the places in which a cluster can keep its metadata."""
+
+import contextlib
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+from support import packages
+from support.nodes import Cluster, Node, free_address
+from support.waiting import wait_for
+
+
+@contextlib.contextmanager
+def metadata_store(kind: str, directory: Path) -> Iterator[str]:
+    """Yields the value for --metadata-store. `kind` is raft or redis."""
+    if kind == "raft":
+        yield kind
+        return
+    host, port = free_address().split(":")
+    log = directory / "redis.log"
+    log.touch()
+    command = [packages.program("redis-server"), "--bind", host, "--port", port, "--logfile", str(log)]
+    with subprocess.Popen([*command, "--appendonly", "yes", "--appendfsync", "always"], cwd=directory) as redis:
+        try:
+            wait_for(lambda: "Ready to accept connections" in log.read_text(), "Redis to start")
+            yield f"redis://{host}:{port}"
+        finally:
+            redis.kill()
+
+
+def start_with_store(cluster: Cluster, store: str) -> None:
+    for node in cluster:
+        node.options += ["--metadata-store", store]
+        node.start()
+    if store == "raft":
+        cluster.start()  # waits for the voters
+
+
+def controller_of(cluster: Cluster) -> Node:
+    return cluster[wait_for(lambda: cluster.running().cli_json("cluster", "status")["controller"], "a controller")]
