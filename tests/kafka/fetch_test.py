@@ -334,15 +334,10 @@ def test_a_deposed_main_does_not_make_consumers_reset_their_position(
     cluster: Cluster, topic: str, is_controller: bool
 ) -> None:
     controller = cluster.running().cli_json("cluster", "status")["controller"]
-    prefix = topic
-    for attempt in range(10):
-        topic = f"{prefix}-{attempt}"
-        cluster.create_topic(topic)
-        deposed = cluster.main_of(topic)
-        if (deposed.id == controller) == is_controller:
-            break
-    else:
-        pytest.fail("no new topic got a suitable main")
+    deposed = next(node for node in cluster if (node.id == controller) == is_controller)
+    cluster.create_topic(topic)
+    if cluster.main_of(topic) is not deposed:
+        deposed.cli("cluster", "elect", topic, "0", "--to", str(deposed.id))
     batch = record_batch([b"a", b"b"])
     on_main(cluster, topic, lambda node: produce(node, topic, batch))
     assert deposed.process
