@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "protocol/base/kafka_group_name.h"
+#include "server/api/prove_main.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/routing.h"
 #include "server/broker/session.h"
@@ -160,7 +161,6 @@ void on_stream(const Session::Stream& stream, Work work) {
   });
 }
 
-constexpr std::uint64_t kProveMainMs = 2'000;
 constexpr std::size_t kMaxReasonBytes = 512;
 
 // Does not split a UTF-8 sequence.
@@ -185,25 +185,6 @@ Result<Subscription*> may_open(Partition& partition, SubscriptionId id) {
   if (subscription != nullptr && subscription->ready()) return subscription;
   return fail(ErrorCode::kUnknownSubscription,
               partition.describe() + " has no subscription with id " + std::to_string(id));
-}
-
-// Where the controller is not heard another node may be main by now: then the in-sync set has to
-// say that there is none.
-void prove_main(Partition& partition, StatusDone done) {
-  const auto owed = std::make_shared<StatusDone>(std::move(done));
-  const auto answer = [owed](const Status& proved) {
-    if (auto waiting = std::exchange(*owed, nullptr)) waiting(proved);
-  };
-  partition.cursor_log().prove_main(answer);
-  CoreLoop& here = partition.loop();
-  const auto alive = std::make_shared<bool>(true);
-  here.deadlines().add(
-      here.net_loop().now_ms() + kProveMainMs, alive, [alive, answer, name = partition.describe()] {
-        answer(fail(
-            ErrorCode::kNotMain,
-            name +
-                ": this node cannot confirm that it is still the main, because it cannot reach the controller or all in-sync replicas"));
-      });
 }
 
 struct StreamOpening : StreamRequest {

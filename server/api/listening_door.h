@@ -101,6 +101,11 @@ class ListeningDoor : public Door {
     listeners_.clear();
     for (auto& [id, connection] : connections_) connection->close(why);
   }
+  void disconnect_clients(const Error& why) override {
+    for (auto& [id, connection] : connections_) {
+      if (connection->session().node_id() == 0) connection->close_with_error(why);
+    }
+  }
   void loop_ended() override {
     listeners_.clear();
     connections_.clear();

@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "server/api/prove_main.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/time_lookup.h"
 #include "server/broker/routing.h"
@@ -19,14 +20,21 @@ constexpr std::uint64_t kMaxWaitForMarkersMs = 5'000;
 template <typename T, typename Work>
 void with_serving_partition(const Admission& admitted, PartitionAtEpoch wanted, Done<T> done,
                             Work work) {
-  with_partition(admitted.loop(), admitted.resource().topic, wanted.index,
-                 [epoch = wanted.epoch, done = std::move(done),
-                  work = std::move(work)](Result<Partition*> found) mutable {
-                   if (!found) return done(std::unexpected(found.error()));
-                   if (auto serving = check_serving(**found, epoch); !serving)
-                     return done(std::unexpected(serving.error()));
-                   work(**found, std::move(done));
-                 });
+  with_partition(
+      admitted.loop(), admitted.resource().topic, wanted.index,
+      [wanted, done = std::move(done), work = std::move(work)](Result<Partition*> found) mutable {
+        if (!found) return done(std::unexpected(found.error()));
+        if (auto serving = check_serving(**found, wanted.epoch); !serving)
+          return done(std::unexpected(serving.error()));
+        if (!wanted.must_be_current || (*found)->replicated_log(false).heard_controller())
+          return work(**found, std::move(done));
+        prove_main(**found, [partition = (*found)->shared_from_this(), done = std::move(done),
+                             work = std::move(work)](const Status& proved) mutable {
+          if (!proved) return done(fail(ErrorCode::kNotMain, proved.error().message));
+          if (!partition->serving()) return done(std::unexpected(partition->not_main()));
+          work(*partition, std::move(done));
+        });
+      });
 }
 
 void delete_below(Partition& partition, Offset before, Done<Offset> done) {

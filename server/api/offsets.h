@@ -21,7 +21,8 @@ namespace andyx::server {
 
 struct PartitionAtEpoch {
   std::uint32_t index = 0;
-  MainEpoch epoch = 0;  // as the client knows it; 0: any
+  MainEpoch epoch = 0;           // as the client knows it; 0: any
+  bool must_be_current = false;  // fails with kNotMain if another node may have become the main
 };
 
 struct LogOffsets {

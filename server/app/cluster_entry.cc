@@ -88,12 +88,20 @@ Result<Whereabouts> read_whereabouts(const Node& node, const NodeSpec& spec) {
 }  // namespace
 
 NodeLinksOptions link_options(Node& node) {
+  // Pings must also keep the other node from closing the connection as idle.
+  const NodeLinksOptions defaults;
+  const FailureTimeout timeout = node.config.failure_timeout;
+  const std::uint32_t keep_alive_ms =
+      std::clamp(node.config.idle_timeout_ms / 3, defaults.keep_alive_ms,
+                 timeout.scale(defaults.keep_alive_ms));
   return {.self = node.config.node_id,
           .incarnation = node.incarnation,
           .metadata_group = [&node] { return node.said_group(); },
           .tls = node.tls.client,
           .credentials = cluster_credentials(node.config),
-          .must_prove = node.config.access.required};
+          .must_prove = node.config.access.required,
+          .connect_timeout_ms = timeout.scale(defaults.connect_timeout_ms),
+          .keep_alive_ms = keep_alive_ms};
 }
 
 Result<std::unique_ptr<ClusterEntry>> ClusterEntry::begin(

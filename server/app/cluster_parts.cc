@@ -16,9 +16,10 @@
 namespace andyx::server {
 namespace {
 
-constexpr int kSayRefusedAfter = 10;                 // heartbeats
-constexpr std::uint64_t kControllerHeardMs = 1'500;  // the length of a session
-constexpr std::uint32_t kLeaveMs = 50;               // between the steps of a node that stops
+constexpr int kSayRefusedAfter = 10;    // heartbeats
+constexpr std::uint32_t kLeaveMs = 50;  // between the steps of a node that stops
+// How long a node can be stuck before it suspends its service, at the default failure timeout.
+constexpr std::uint64_t kStalledAfterMs = 5'000;
 
 }  // namespace
 
@@ -49,12 +50,15 @@ ClusterParts::ClusterParts(Node& node, net::Loop& loop, std::vector<net::Address
       loop_(loop),
       links_(NodeLinks::create(loop, link_options(node))),
       peers_(MetadataPeers::create(*links_, node.config.node_id, std::move(known))),
-      link_(*links_, peers_, heard_ms_) {}
+      link_(*links_, peers_, heard_ms_, node.config.failure_timeout),
+      progress_(node.config.failure_timeout.scale(kStalledAfterMs)) {}
 
 ClusterParts::~ClusterParts() = default;
 
 std::unique_ptr<MetadataLog> ClusterParts::remote_log() {
-  auto log = std::make_unique<RemoteMetadataLog>(loop_, peers_);
+  RemoteMetadataLogOptions options;
+  options.call_timeout_ms = node_.config.failure_timeout.scale(options.call_timeout_ms);
+  auto log = std::make_unique<RemoteMetadataLog>(loop_, peers_, options);
   remote_ = log.get();
   return log;
 }
@@ -64,12 +68,14 @@ void ClusterParts::set_controller(Controller& controller) {
   for (const KafkaListenerConfig& listener : node_.config.kafka.listeners)
     listeners.push_back({listener.name, listener.advertise.host, listener.advertise.port});
   if ((node_.config.roles & kBrokerRole) != 0) kafka_announcer_.set_listeners(std::move(listeners));
+  const FailureTimeout timeout = node_.config.failure_timeout;
   if (node_.raft != nullptr) group_ = std::make_unique<Group>(*node_.raft);
   cluster_ = std::make_unique<ClusterController>(
-      loop_, controller, group_.get(), ClusterControllerOptions{.self = node_.config.node_id});
+      loop_, controller, group_.get(),
+      ClusterControllerOptions{.self = node_.config.node_id, .failure_timeout = timeout});
   controller.guard_removals([this](NodeId node) { return cluster_->prepare_removal(node); });
   replication_ = std::make_unique<NodeReplication>(
-      controller, [this] { return heard_ms_.load(std::memory_order_relaxed); },
+      controller, timeout, [this] { return heard_ms_.load(std::memory_order_relaxed); },
       [this] {
         if (beat_posted_.exchange(true)) return;  // for thousands of partitions at a time
         loop_.post([this] {
@@ -78,7 +84,10 @@ void ClusterParts::set_controller(Controller& controller) {
         });
       });
   Heartbeats::Inputs inputs;
-  inputs.report = [this] { return report(); };
+  inputs.report = [this] {
+    suspend_or_resume();
+    return report();
+  };
   inputs.leader = [&controller] { return controller.leader(); };
   inputs.local = cluster_.get();
   inputs.heard = [this, &controller](const NodeSessions::Answer& answer) {
@@ -95,8 +104,11 @@ void ClusterParts::set_controller(Controller& controller) {
       remote_->leader_is(answer.controller);
     }
     // Who does not follow the metadata cannot know whether it is still main of anything.
-    if (metadata_stopped_.empty())
-      heard_ms_.store(heartbeats_->heard_controller_ms(), std::memory_order_relaxed);
+    if (!metadata_stopped_.empty()) return;
+    heard_ms_.store(heartbeats_->heard_controller_ms(), std::memory_order_relaxed);
+    extend_lease(answer);
+    cluster_->session_granted(answer.session_ms);
+    progress_.controller_has(answer.tail, net::boottime_ns() / 1'000'000);
   };
   // With every heartbeat; and a few times while a node that comes back is being registered.
   inputs.refused = [said = std::string(), times = 0](const Error& error) mutable {
@@ -105,20 +117,78 @@ void ClusterParts::set_controller(Controller& controller) {
     log::error("the controller rejects this node's heartbeats",
                {{"error", error.name()}, {"message", error.message}, {"remedy", error.remedy()}});
   };
-  heartbeats_ = std::make_unique<Heartbeats>(
-      loop_, peers_,
-      HeartbeatsOptions{.self = node_.config.node_id, .incarnation = node_.incarnation},
-      std::move(inputs));
+  heartbeats_ = std::make_unique<Heartbeats>(loop_, peers_,
+                                             HeartbeatsOptions{.self = node_.config.node_id,
+                                                               .incarnation = node_.incarnation,
+                                                               .failure_timeout = timeout},
+                                             std::move(inputs));
   node_.sessions = cluster_.get();
   node_.cluster = cluster_.get();
   node_.replication = replication_.get();
 }
 
-void ClusterParts::start(std::function<void(const Error&)> rejected) {
+// The lease ends before the controller can replace this node, whether for its silence or for a sync
+// that hangs. A node with such a sync may not be able to apply that decision.
+void ClusterParts::extend_lease(const NodeSessions::Answer& answer) {
+  if (answer.sent_ms == 0) return;
+  const FailureTimeout timeout{std::min(node_.config.failure_timeout.ms, answer.session_ms)};
+  const std::uint64_t sync_start_ms =
+      (net::boottime_ns() / 1'000 - node_.shard->status().sync_running_us) / 1'000;
+  const auto hang_ms = static_cast<std::uint64_t>(timeout.scale(ClusterOptions{}.hang_ms));
+  replication_->extend_lease(answer.tail,
+                             std::min(answer.sent_ms + timeout.ms, sync_start_ms + hang_ms));
+}
+
+// Returns why clients must use other nodes, or an empty string if this one can serve them.
+std::string ClusterParts::why_stalled() const {
+  // A node that counts as offline would never be added to the Raft group.
+  if (!registered_) return {};
+  if (progress_.stalled()) return "it cannot apply metadata updates";
+  // Without a Raft peer, a node applies metadata even if its disk hangs. It remains useful only for
+  // what no other node can take over: reading its partitions, and being the controller.
+  if (node_.shard->status().sync_running_us / 1'000 <
+      node_.config.failure_timeout.scale(kStalledAfterMs))
+    return {};
+  const auto image = node_.controller->image();
+  const NodeId self = node_.config.node_id;
+  if (image->loads.of(self).mains > 0 && !node_.hold.suspended()) return {};
+  for (const NodeRecord& other : image->nodes) {
+    if (other.id != self && other.alive && (other.roles & kMetadataRole) != 0)
+      return "its disk does not complete writes";
+  }
+  return {};
+}
+
+void ClusterParts::suspend_or_resume() {
+  const std::string why = why_stalled();
+  if (node_.hold.suspended() == !why.empty()) return;
+  if (why.empty()) {
+    node_.hold.resume();
+    return log::info("this node has recovered and serves clients again");
+  }
+  Error reason{
+      .code = ErrorCode::kUnreachable,
+      .message = "node " + std::to_string(node_.config.node_id) +
+                 " does not serve clients, because " + why,
+      .specific_remedy =
+          "Connect to another node. Check this node's disk and its connections to the metadata nodes; it resumes automatically."};
+  log::error(reason.message, {{"remedy", reason.specific_remedy}});
+  node_.hold.suspend(reason);
+  reason.code = ErrorCode::kConnectionLost;  // writes in flight may have been stored
+  on_suspended_(reason);
+  // A controller never declares itself offline, so clients would still be directed to it.
+  cluster_->resign();
+  if (node_.controller->leading()) node_.controller->stand_aside();
+}
+
+void ClusterParts::start(std::function<void(const Error&)> rejected,
+                         std::function<void(const Error&)> suspended) {
+  on_suspended_ = std::move(suspended);
   MemberWatch::Inputs inputs;
   inputs.has_controller = [this] {
     const std::uint64_t heard_ms = heard_ms_.load(std::memory_order_relaxed);
-    return heard_ms != 0 && net::boottime_ns() / 1'000'000 < heard_ms + kControllerHeardMs;
+    return heard_ms != 0 &&
+           net::boottime_ns() / 1'000'000 < heard_ms + node_.config.failure_timeout.ms;
   };
   inputs.registered = [this] { return registered_.load(); };
   inputs.addresses_changed = [this] { use_addresses(); };
@@ -134,6 +204,7 @@ void ClusterParts::image(const std::shared_ptr<const Image>& image) {
   node_.introductions->with([&](Whereabouts& whereabouts) { whereabouts.image(image); });
   use_addresses();
   cluster_->image(image);
+  progress_.applied(image->position);
   others_ = other_nodes(*image, node_.config.node_id);
   keep_others();
   // The controller is in the middle of applying its log.
@@ -266,7 +337,8 @@ NodeReport ClusterParts::report() const {
   report.load = std::move(measured.load);
   report.disk_bytes = storage.disk_bytes;
   report.disk_free_bytes = storage.free_bytes;
-  report.stopping = stopping_;
+  // The controller moves the mains of a stopping node away, and then treats the node as offline.
+  report.stopping = stopping_ || node_.hold.suspended();
   report.metadata_stopped = metadata_stopped_;
   report.storage_problem = why_it_stores_nothing(storage, node_.config.data_dir);
   report.expired = node_.expired.of_last_day();

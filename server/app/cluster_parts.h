@@ -21,6 +21,7 @@
 #include "server/cluster/membership.h"
 #include "server/cluster/node_links.h"
 #include "server/cluster/zone_announcer.h"
+#include "server/core/cluster/metadata_progress.h"
 
 namespace andyx::server {
 
@@ -41,7 +42,9 @@ class ClusterParts {
   void set_controller(Controller& controller);
 
   // `rejected` is called if the node turns out to be a copy before it has registered.
-  void start(std::function<void(const Error&)> rejected);
+  // `suspended` is called whenever the node stops serving clients, to disconnect them.
+  void start(std::function<void(const Error&)> rejected,
+             std::function<void(const Error&)> suspended);
   // Any thread. From now on, the addresses in the metadata are those of this node's cluster.
   void registered();
   void image(const std::shared_ptr<const Image>& image);
@@ -58,6 +61,9 @@ class ClusterParts {
  private:
   class Group;
   NodeReport report() const;
+  void extend_lease(const NodeSessions::Answer& answer);
+  std::string why_stalled() const;
+  void suspend_or_resume();
   void announce_kafka_listeners();
   void use_addresses();
   void keep_others();
@@ -81,6 +87,8 @@ class ClusterParts {
   std::vector<KnownNode> others_, kept_;  // as the image has them; as the disk has them
   bool keeping_ = false;
   std::string metadata_stopped_;  // why
+  MetadataProgress progress_;
+  std::function<void(const Error&)> on_suspended_;
   std::atomic<std::uint64_t> heard_ms_{0};
   std::atomic<bool> stopping_{false}, may_stop_{false}, registered_{false};
   std::unique_ptr<net::Loop::Timer> leaving_;

@@ -25,6 +25,8 @@ class HttpService {
   void stop();                                     // ends the thread
   void release() { loop_->release(); }             // when all loops have stopped
 
+  void disconnect_clients(const Error& why) { loop_->disconnect_clients(why); }  // any thread
+
  private:
   HttpService(HealthListener& listener, std::unique_ptr<CoreLoop> loop);
 

@@ -252,6 +252,8 @@ Status Server::start_controller(std::shared_ptr<rocksdb::FileSystem> file_system
   if (!spec) return std::unexpected(spec.error());
   ControllerOptions options;
   options.node = std::move(*spec);
+  // A proposal must outlast the election of a controller.
+  options.patience_ms += node_.config.failure_timeout.ms - FailureTimeout::kDefaultMs;
   known_ = entry_->contacts();
   // A node that is moving sends requests only to the addresses that its probes have verified.
   parts_ = std::make_unique<ClusterParts>(
@@ -281,8 +283,14 @@ Status Server::start_controller(std::shared_ptr<rocksdb::FileSystem> file_system
   });
   control_thread_ = std::thread([this] { control_loop_->run(); });
   pthread_setname_np(control_thread_.native_handle(), "andyx-control");
-  control_loop_->post(
-      [this] { parts_->start([this](const Error& error) { rejection_.hold(error); }); });
+  control_loop_->post([this] {
+    parts_->start([this](const Error& error) { rejection_.hold(error); },
+                  [this](const Error& why) {
+                    if (!loops_listen_) return;
+                    for (auto& each : node_.loops) each->disconnect_clients(why);
+                    if (http_) http_->disconnect_clients(why);
+                  });
+  });
   return {};
 }
 
@@ -305,7 +313,7 @@ Result<std::unique_ptr<MetadataLog>> Server::open_metadata(
     node_.cluster_id = stored->membership.cluster_id;
     node_.metadata_store = std::move(stored->store);
     if (stored->membership.founder) options.bootstrap_cluster = node_.cluster_id;
-    options.ttl_ms = kStoreClaimMs;
+    options.ttl_ms = node_.config.failure_timeout.scale(kStoreClaimMs);
     log::info("the metadata is stored in a database",
               {{"cluster", node_.cluster_id.text()}, {"store", node_.metadata_store}});
     return std::move(stored->log);

@@ -1,5 +1,6 @@
 #include "server/app/stored_metadata.h"
 
+#include <algorithm>
 #include <chrono>
 #include <thread>
 #include <utility>
@@ -47,7 +48,8 @@ Status check_store_is_unused(const Config& config, const Uuid& cluster_id) {
   if (!store) return std::unexpected(store.error());
   const auto before = (*store)->head();
   if (!before) return std::unexpected(before.error());
-  std::this_thread::sleep_for(std::chrono::milliseconds(kStoreClaimMs));
+  std::this_thread::sleep_for(std::chrono::milliseconds(
+      std::clamp(before->claim.ttl_ms, kStoreClaimMs, FailureTimeout::kMaxMs)));
   const auto after = (*store)->head();
   if (!after) return std::unexpected(after.error());
   if (after->claim == before->claim && after->beats == before->beats) return {};

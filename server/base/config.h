@@ -12,6 +12,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/net/tcp.h"
 #include "server/base/kafka_config.h"
+#include "server/core/cluster/failure_timeout.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
@@ -94,6 +95,7 @@ struct Config {
   std::uint64_t generation_bytes = limits::kGenerationBytes;
   std::uint64_t min_free_bytes = 0;  // 0: storage's default
   std::uint32_t idle_timeout_ms = limits::kIdleTimeoutMs;
+  FailureTimeout failure_timeout;
   MetadataStoreConfig metadata_store;
   HttpConfig http;
   KafkaConfig kafka;

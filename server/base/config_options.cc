@@ -246,6 +246,12 @@ void add_cluster_options(CLI::App& app, Config& config, RawOptions& raw) {
             "Availability zone or rack of this node. Replicas and metadata voters are spread "
             "over zones.")
       ->check(CLI::Validator(check_zone, ""));
+  group.number("--failure-timeout-ms", config.failure_timeout.ms, FailureTimeout::kDefaultMs,
+               FailureTimeout::kMaxMs,
+               "How long a node can be silent before others take over. The timeouts for elections, "
+               "lagging replicas and hung disks grow in proportion. Raise it on all nodes if the "
+               "network is slow or the machines are overloaded.",
+               &kInMilliseconds);
 }
 
 void add_store_options(CLI::App& app, MetadataStoreConfig& store) {

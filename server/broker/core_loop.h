@@ -62,6 +62,12 @@ class CoreLoop {
   void close_sessions(net::Task closed);
   // The same, and nobody is taken any more; the loop goes on.
   void send_away(const Error& why);
+  // Closes the connections of the clients on all frontends. Any thread.
+  void disconnect_clients(const Error& why) {
+    loop_->post([this, why] {
+      for (auto& door : doors_) door->disconnect_clients(why);
+    });
+  }
 
   Node& node() const { return node_; }
   std::uint32_t index() const { return index_; }

@@ -14,6 +14,8 @@ class Door {
   virtual void take_no_more() = 0;  // new connections are refused
   // The same, and those that are there end when what is queued for them was sent.
   virtual void close(const Error& why) = 0;
+  // Closes the connections of clients, but keeps listening and keeps those of other nodes.
+  virtual void disconnect_clients(const Error& why) = 0;
   // The loop has ended: lets go of the connections. What is still answered goes nowhere.
   virtual void loop_ended() = 0;
 };

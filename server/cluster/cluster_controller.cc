@@ -70,7 +70,10 @@ ClusterController::ClusterController(net::Loop& loop, Controller& controller, Me
       controller_(controller),
       group_(group),
       options_(options),
-      core_(ClusterOptions{.self = options.self}) {}
+      core_(ClusterOptions{.self = options.self,
+                           .session_ms = options.failure_timeout.ms,
+                           .closed_ms = options.failure_timeout.scale(ClusterOptions{}.closed_ms),
+                           .hang_ms = options.failure_timeout.scale(ClusterOptions{}.hang_ms)}) {}
 
 ClusterController::~ClusterController() = default;
 
@@ -112,6 +115,10 @@ void ClusterController::role(bool leading) {
     astray_.clear();
   }
   act();
+}
+
+void ClusterController::session_granted(std::uint32_t session_ms) {
+  core_.session_granted(session_ms, now_ms());
 }
 
 raft::PeerId ClusterController::successor() const {
@@ -166,7 +173,7 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
   return Answer{.controller = options_.self,
                 .epoch = controller_.epoch(),
                 .tail = image_->position,
-                .session_ms = static_cast<std::uint32_t>(ClusterOptions{}.session_ms),
+                .session_ms = options_.failure_timeout.ms,
                 .astray = astray};
 }
 

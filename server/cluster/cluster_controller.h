@@ -38,6 +38,7 @@ struct ClusterControllerOptions {
   NodeId self = 0;
   std::uint32_t tick_ms = 50;
   std::uint32_t group_ms = 500;  // between two looks at the Raft group
+  FailureTimeout failure_timeout{};
 };
 
 class ClusterController final : public NodeSessions {
@@ -53,7 +54,8 @@ class ClusterController final : public NodeSessions {
   // Tells the Raft peer the addresses of the nodes in `image`.
   void meet_peers(const Image& image);
   void role(bool leading);
-  void controller_failed() { failed_ = true; }  // this node never leads any more
+  void session_granted(std::uint32_t session_ms);  // see ClusterCore::session_granted
+  void controller_failed() { failed_ = true; }     // this node never leads any more
   // This node is about to stop: where it leads the metadata, another voter is to. Called until that
   // is so, as it may not succeed at once.
   void resign();

@@ -30,14 +30,14 @@ void ControllerLink::propose(NodeId to, const Uuid& command_id, std::vector<std:
   if (links_ == nullptr)
     return answered(fail(ErrorCode::kShuttingDown, "this node is shutting down"));
   // What the controller refuses is its answer: nobody else is asked then.
-  if (to != 0) return links_->call(to, fill, kTimeoutMs, std::move(answered));
-  peers_->ask_controller(to, fill, protocol::Body::ControllerProposeReply, kTimeoutMs,
-                         std::move(answered));
+  if (to != 0) return links_->call(to, fill, timeout_.scale(kTimeoutMs), std::move(answered));
+  peers_->ask_controller(to, fill, protocol::Body::ControllerProposeReply,
+                         timeout_.scale(kTimeoutMs), std::move(answered));
 }
 
 bool ControllerLink::nobody_leads() const {
   const std::uint64_t since_ms = std::max(heard_ms_.load(std::memory_order_relaxed), made_ms_);
-  return net::boottime_ns() / 1'000'000 >= since_ms + limits::kControllerSilentMs;
+  return net::boottime_ns() / 1'000'000 >= since_ms + timeout_.scale(limits::kControllerSilentMs);
 }
 
 }  // namespace andyx::server

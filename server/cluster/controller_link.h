@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "server/cluster/metadata_peers.h"
+#include "server/core/cluster/failure_timeout.h"
 #include "server/metadata/controller.h"
 
 namespace andyx::server {
@@ -15,8 +16,8 @@ class ControllerLink final : public ControllerPeer {
   // `links` may end after close(). `heard_ms`: when the controller was heard of, in ms of BOOTTIME;
   // 0: not yet.
   ControllerLink(NodeLinks& links, std::shared_ptr<MetadataPeers> peers,
-                 const std::atomic<std::uint64_t>& heard_ms)
-      : links_(&links), peers_(std::move(peers)), heard_ms_(heard_ms) {}
+                 const std::atomic<std::uint64_t>& heard_ms, FailureTimeout timeout)
+      : links_(&links), peers_(std::move(peers)), heard_ms_(heard_ms), timeout_(timeout) {}
 
   // From here on everything is answered with kShuttingDown.
   void close() { links_ = nullptr; }
@@ -29,6 +30,7 @@ class ControllerLink final : public ControllerPeer {
   NodeLinks* links_;
   std::shared_ptr<MetadataPeers> peers_;  // asked where the controller is not known
   const std::atomic<std::uint64_t>& heard_ms_;
+  const FailureTimeout timeout_;
   const std::uint64_t made_ms_ = net::boottime_ns() / 1'000'000;
 };
 

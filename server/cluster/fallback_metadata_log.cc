@@ -51,7 +51,7 @@ class FallbackMetadataLog final : public MetadataLog {
   void on_leader(std::function<void(LogLeader)> changed) override {
     own_->on_leader(std::move(changed));
   }
-  void retire() override { own_->retire(); }
+  void stand_aside(std::uint64_t duration_ms) override { own_->stand_aside(duration_ms); }
 
  private:
   // Asks the others where the own log is away; its error is told where they cannot help.

@@ -1,5 +1,6 @@
 #include "server/cluster/heartbeats.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "protocol/net/loop.h"
@@ -73,6 +74,7 @@ Heartbeats::Heartbeats(net::Loop& loop, std::shared_ptr<MetadataPeers> peers,
                        HeartbeatsOptions options, Inputs inputs)
     : peers_(std::move(peers)), options_(options), timer_(loop.timer()) {
   state_->inputs = std::move(inputs);
+  state_->session = options.failure_timeout;
 }
 
 Heartbeats::~Heartbeats() { state_->ended = true; }
@@ -95,14 +97,18 @@ void Heartbeats::answered(State& state, std::uint64_t sent_ms,
   state.controller = answer->controller;
   if (sent_ms > state.heard_ms.load(std::memory_order_relaxed))
     state.heard_ms.store(sent_ms, std::memory_order_relaxed);
-  state.inputs.heard(*answer);
+  state.session.ms =
+      std::clamp(answer->session_ms, FailureTimeout::kDefaultMs, FailureTimeout::kMaxMs);
+  NodeSessions::Answer dated = *answer;
+  dated.sent_ms = sent_ms;
+  state.inputs.heard(dated);
 }
 
 void Heartbeats::beat() {
   const std::uint64_t sent_ms = boottime_ms();
   const std::uint64_t previous_ms = std::exchange(last_beat_ms_, sent_ms);
   if (previous_ms != 0 && sent_ms - previous_ms >= kLongPauseMs + options_.interval_ms)
-    distrust_self_until_ms_ = sent_ms + kStepDownMs;
+    distrust_self_until_ms_ = sent_ms + options_.failure_timeout.scale(kStepDownMs);
   NodeReport report = state_->inputs.report();
   if (state_->inputs.local != nullptr) {
     const auto answer =
@@ -113,23 +119,22 @@ void Heartbeats::beat() {
   if (state_->in_flight >= kMaxHeartbeatsInFlight) return;
   ++state_->in_flight;
   const NodeId leader = state_->inputs.leader();
-  peers_->ask_controller(leader != 0 ? leader : state_->controller,
-                         heartbeat_of(options_, std::move(report)),
-                         protocol::Body::NodeHeartbeatReply, options_.timeout_ms,
-                         [state = state_, sent_ms](Result<NodeFrame> frame) {
-                           --state->in_flight;
-                           if (state->ended) return;
-                           if (!frame)
-                             return answered(*state, sent_ms, std::unexpected(frame.error()));
-                           const auto* reply = frame->frame->body_as_NodeHeartbeatReply();
-                           const auto* astray = reply->astray();
-                           answered(*state, sent_ms,
-                                    NodeSessions::Answer{.controller = reply->controller(),
-                                                         .epoch = reply->controller_epoch(),
-                                                         .tail = reply->version(),
-                                                         .session_ms = reply->session_ms(),
-                                                         .astray = astray ? astray->str() : ""});
-                         });
+  peers_->ask_controller(
+      leader != 0 ? leader : state_->controller, heartbeat_of(options_, std::move(report)),
+      protocol::Body::NodeHeartbeatReply, state_->session.scale(options_.timeout_ms),
+      [state = state_, sent_ms](Result<NodeFrame> frame) {
+        --state->in_flight;
+        if (state->ended) return;
+        if (!frame) return answered(*state, sent_ms, std::unexpected(frame.error()));
+        const auto* reply = frame->frame->body_as_NodeHeartbeatReply();
+        const auto* astray = reply->astray();
+        answered(*state, sent_ms,
+                 NodeSessions::Answer{.controller = reply->controller(),
+                                      .epoch = reply->controller_epoch(),
+                                      .tail = reply->version(),
+                                      .session_ms = reply->session_ms(),
+                                      .astray = astray ? astray->str() : ""});
+      });
 }
 
 }  // namespace andyx::server

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "server/cluster/metadata_peers.h"
+#include "server/core/cluster/failure_timeout.h"
 #include "server/core/cluster/node_sessions.h"
 
 namespace andyx::server {
@@ -17,7 +18,8 @@ struct HeartbeatsOptions {
   NodeId self = 0;
   std::uint64_t incarnation = 0;
   std::uint32_t interval_ms = 300;
-  std::uint32_t timeout_ms = 1'000;  // of each node that is asked
+  std::uint32_t timeout_ms = 1'000;  // of each node that is asked, at the default failure timeout
+  FailureTimeout failure_timeout{};
 };
 
 class Heartbeats {
@@ -52,7 +54,8 @@ class Heartbeats {
   struct State {
     std::atomic<std::uint64_t> heard_ms{0};
     Inputs inputs;
-    NodeId controller = 0;  // that answered last
+    NodeId controller = 0;   // that answered last
+    FailureTimeout session;  // that the controller granted last; before that, this node's own
     std::uint32_t in_flight = 0;
     bool ended = false;
   };

@@ -196,6 +196,13 @@ void HttpConnection::check_who_asks() {
     return respond(problem({.code = ErrorCode::kNotEncrypted,
                             .message = "this node accepts only HTTPS",
                             .specific_remedy = "Use an https:// URL."}));
+  const ServiceHold& hold = door_.loop().node().hold;
+  if (hold.suspended() && !is_health_check(request_) && request_.path != "/metrics") {
+    // On a new connection, a load balancer can choose another node.
+    request_.keep_alive = false;
+    if (const auto reason = hold.reason())
+      return respond(respond_while_unavailable(request_, reason->message, true));
+  }
   const std::string credentials(request_.field("authorization"));
   if (std::exchange(must_sign_in_again_, false) || credentials != signed_in_as_) {
     session_.set_speaker({.encrypted = session_.encrypted()});

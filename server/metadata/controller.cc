@@ -51,6 +51,11 @@ void Controller::assume(std::shared_ptr<const Image> image) {
   });
 }
 
+// The others wait for the claim to expire before they take it.
+void Controller::stand_aside() {
+  shell_->log_->stand_aside(std::uint64_t{3} * shell_->options_.ttl_ms);
+}
+
 void Controller::give_up(Error error) {
   shell_->loop_.post([shell = shell_.get(), error = std::move(error)]() mutable {
     shell->core_.give_up(std::move(error));

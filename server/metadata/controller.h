@@ -103,6 +103,8 @@ class Controller {
   // Ends the following for good, as a log that cannot be followed does: the image here is not what
   // it should be. Any thread.
   void give_up(Error error);
+  // Gives the other nodes time to take over this node's claim on a database. Control loop.
+  void stand_aside();
   // Until there is a controller: the image that this node had last. Any thread.
   void assume(std::shared_ptr<const Image> image);
   // Refuses new proposals; `stopped` when nothing is in flight any more. Any thread.

@@ -174,7 +174,7 @@ void Controller::Shell::publish(std::shared_ptr<const Image> image) {
   // Other nodes do not connect to a node that has been removed, so it must not be their controller.
   const auto self = image_->find_node(options_.node.node_id);
   if (self && self->incarnation == options_.node.incarnation && !image->find_node(self->id))
-    log_->retire();
+    log_->stand_aside(MetadataLog::kPermanently);
   {
     const std::lock_guard lock(image_mutex_);
     image_ = image;

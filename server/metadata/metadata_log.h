@@ -97,9 +97,10 @@ class MetadataLog {
   // Set once, before campaign().
   virtual void on_leader(std::function<void(LogLeader)> changed) = 0;
 
-  // Stops this node from leading the log, permanently. A Raft peer has nothing to do, because its
+  // Stops this node from leading the log for this long. A Raft peer has nothing to do, because its
   // group decides which peers can lead.
-  virtual void retire() {}
+  virtual void stand_aside(std::uint64_t /*duration_ms*/) {}
+  static constexpr std::uint64_t kPermanently = std::uint64_t{1} << 62;
 };
 
 }  // namespace andyx::server

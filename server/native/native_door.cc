@@ -47,7 +47,8 @@ void NativeDoor::give_away(std::uint64_t id, const CoreLoop& owner, MovingConnec
 
 void NativeDoor::take_over(MovingConnection moving) {
   auto connection = net::take_over(loop_.net_loop(), std::move(moving.socket));
-  if (closed_ || !connection) {  // it ends here, as those of the loop did
+  if (closed_ || loop_.node().hold.suspended() ||
+      !connection) {  // it ends here, as those of the loop did
     loop_.node().connections.fetch_sub(1, std::memory_order_relaxed);
     return;
   }

@@ -97,9 +97,9 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
 
   // ---- On the worker ----
 
-  // Lets the claim expire, and never offers to take it again.
-  Status retire() {
-    retired_ = true;
+  // Lets the claim expire, and does not take it again for this long.
+  Status stand_aside(std::uint64_t duration_ms) {
+    aside_until_ms_ = std::max(aside_until_ms_, boottime_ms() + duration_ms);
     lose(0);
     return {};
   }
@@ -113,7 +113,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
                           .epoch = before.epoch + 1,
                           .holder = node,
                           .ttl_ms = ttl_ms};
-    if (is_free(*head, asked_ms) && !retired_) {
+    if (is_free(*head, asked_ms) && asked_ms >= aside_until_ms_) {
       if (before.epoch < last_held_epoch_) {
         return lost_metadata(*store_, "it has controller epoch " + std::to_string(before.epoch) +
                                           ", but previously had epoch " +
@@ -400,7 +400,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     const StoreClaim still_own = held();
     if (!still_own.token.empty() && head->claim.token == still_own.token) return;
     const bool free = is_free(*head, asked_ms),
-               may_claim = free && !retired_ && asked_ms >= claim_again_ms_;
+               may_claim = free && asked_ms >= std::max(claim_again_ms_, aside_until_ms_);
     const NodeId holder = free ? 0 : head->claim.holder;
     if (holder != 0) unwritable_.reset();  // that is another one's business now
     const std::lock_guard lock(mutex_);
@@ -472,7 +472,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
   std::uint64_t seen_ms_ = 0;  // when that was new
   std::uint64_t beat_ms_ = 0;
   std::uint64_t claim_again_ms_ = 0;
-  bool retired_ = false;
+  std::uint64_t aside_until_ms_ = 0;
   std::optional<Error> away_;        // why the last look found nothing
   std::optional<Error> unwritable_;  // why the last write came to nothing
   std::string said_;
@@ -531,8 +531,9 @@ class StoreMetadataLog final : public MetadataLog {
   void on_leader(std::function<void(LogLeader)> changed) override {
     log_->on_leader(std::move(changed));
   }
-  void retire() override {
-    log_->submit<Status>([](const Status&) {}, [](StoreLog& log) { return log.retire(); });
+  void stand_aside(std::uint64_t duration_ms) override {
+    log_->submit<Status>([](const Status&) {},
+                         [duration_ms](StoreLog& log) { return log.stand_aside(duration_ms); });
   }
 
  private:

@@ -34,10 +34,15 @@ Result<std::vector<SharedBytes>> read_for_replica(storage::StorageShard& shard, 
 
 void MainLog::begin(const ReplicationRecord& record) {
   const Node& node = loop_.node();
+  const FailureTimeout timeout = node.config.failure_timeout;
+  MainOptions options = options_;
+  options.session_ms = timeout.scale(options.session_ms);
+  options.max_lag_ms = timeout.scale(options.max_lag_ms);
+  options.join_lag_ms = timeout.scale(options.join_lag_ms);
   core_ = std::make_unique<MainCore>(
       node.config.node_id, record, log_.copy_,
-      node.replication != nullptr ? node.replication->heard_controller_ms() : 0,
-      replication_now_ms(), options_);
+      node.replication != nullptr ? node.replication->lease_start_ms(loop_.image().position) : 0,
+      replication_now_ms(), options);
   loop_.pulls().watch(log_.partition_);
 }
 
@@ -59,9 +64,13 @@ void MainLog::end() {
 }
 
 bool MainLog::heard_controller() const {
+  // Reading the node's lease takes a lock, so the core's copy is used until it is about to end.
+  constexpr std::uint64_t kRefreshAheadMs = 500;
+  const std::uint64_t now_ms = replication_now_ms();
+  if (core_->heard_controller(now_ms + kRefreshAheadMs)) return true;
   if (const auto* control = loop_.node().replication)
-    core_->controller_answered(control->heard_controller_ms());
-  return core_->heard_controller(replication_now_ms());
+    core_->controller_answered(control->lease_start_ms(loop_.image().position));
+  return core_->heard_controller(now_ms);
 }
 
 // ---- Appends ----

@@ -13,9 +13,23 @@ constexpr std::size_t kMaxReported = 1'024;
 
 }  // namespace
 
-NodeReplication::NodeReplication(Controller& controller, std::function<std::uint64_t()> heard_ms,
+NodeReplication::NodeReplication(Controller& controller, FailureTimeout timeout,
+                                 std::function<std::uint64_t()> heard_ms,
                                  std::function<void()> turned_bad)
-    : controller_(controller), heard_ms_(std::move(heard_ms)), turned_bad_(std::move(turned_bad)) {}
+    : controller_(controller),
+      timeout_(timeout),
+      heard_ms_(std::move(heard_ms)),
+      turned_bad_(std::move(turned_bad)) {}
+
+std::uint64_t NodeReplication::lease_start_ms(Position applied) const {
+  const std::lock_guard lock(mutex_);
+  return std::max<std::uint64_t>(lease_.end_ms(applied), timeout_.ms) - timeout_.ms;
+}
+
+void NodeReplication::extend_lease(Position tail, std::uint64_t until_ms) {
+  const std::lock_guard lock(mutex_);
+  lease_.extend(tail, until_ms);
+}
 
 // What these come to is seen in the image; a main asks again until it is.
 void NodeReplication::propose_in_sync(TopicId topic, std::uint32_t index,

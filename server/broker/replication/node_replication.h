@@ -11,6 +11,8 @@
 #include <vector>
 
 #include "server/broker/replication/replication_control.h"
+#include "server/core/cluster/failure_timeout.h"
+#include "server/core/cluster/lease.h"
 #include "server/metadata/controller.h"
 
 namespace andyx::server {
@@ -19,8 +21,8 @@ class NodeReplication final : public ReplicationControl {
  public:
   // `heard_ms`: as ReplicationControl, any thread. `turned_bad`: any thread; there is something
   // that the controller should hear at once.
-  NodeReplication(Controller& controller, std::function<std::uint64_t()> heard_ms,
-                  std::function<void()> turned_bad);
+  NodeReplication(Controller& controller, FailureTimeout timeout,
+                  std::function<std::uint64_t()> heard_ms, std::function<void()> turned_bad);
 
   void propose_in_sync(TopicId topic, std::uint32_t index, const SetProposal& proposal) override;
   void ask_new_epoch(TopicId topic, std::uint32_t index, MainEpoch epoch) override;
@@ -28,6 +30,8 @@ class NodeReplication final : public ReplicationControl {
   void pulls_failing(PartitionId partition, bool failing) override;
   void copy_damaged(PartitionId partition, bool damaged) override;
   std::uint64_t heard_controller_ms() const override { return heard_ms_(); }
+  std::uint64_t lease_start_ms(Position applied) const override;
+  void extend_lease(Position tail, std::uint64_t until_ms);  // see Lease::extend
 
   // For heartbeats: some of them, where there are many. What the controller hears of is replaced,
   // and then the others have their turn.
@@ -39,9 +43,11 @@ class NodeReplication final : public ReplicationControl {
   std::vector<PartitionId> some_of(const std::set<PartitionId>& list) const;
 
   Controller& controller_;
+  const FailureTimeout timeout_;
   const std::function<std::uint64_t()> heard_ms_;
   const std::function<void()> turned_bad_;
   mutable std::mutex mutex_;
+  Lease lease_;
   std::set<PartitionId> failing_, damaged_;  // at most the partitions of this node
   // Proposals for sets that the controller has not answered yet: a main asks again twice a second,
   // which would bury a controller that has thousands to decide. Shared with who waits for answers.

@@ -66,9 +66,10 @@ void ReplicaLog::follow(const ReplicationRecord& record) {
   if (!core_) {
     core_ = std::make_unique<ReplicaCore>(
         node.config.node_id, node.incarnation, log_.copy_, next_request_,
-        ReplicaOptions{.answer_timeout_ms = PullSessions::kAnswerTimeoutMs,
-                       .parked_timeout_ms = PullSessions::kParkedTimeoutMs,
-                       .failing_after_ms = PullSessions::kAnswerTimeoutMs});
+        ReplicaOptions{
+            .answer_timeout_ms = PullSessions::kAnswerTimeoutMs,
+            .parked_timeout_ms = PullSessions::kParkedTimeoutMs,
+            .failing_after_ms = node.config.failure_timeout.scale(PullSessions::kAnswerTimeoutMs)});
   }
   const bool in_sync = record.is_in_sync(node.config.node_id);
   const bool too_few = record.in_sync.size() < record.min_in_sync;

@@ -6,6 +6,7 @@
 
 #include "protocol/base/ids.h"
 #include "server/core/metadata/discarded.h"
+#include "server/core/metadata/image.h"
 #include "server/core/replication/replication_record.h"
 
 namespace andyx::server {
@@ -24,6 +25,9 @@ class ReplicationControl {
   virtual void copy_damaged(PartitionId partition, bool damaged) = 0;
   // BOOTTIME milliseconds at which the newest question was asked that the controller has answered.
   virtual std::uint64_t heard_controller_ms() const = 0;
+  // Returns the time from which a loop that has applied the metadata up to `applied` holds the
+  // lease for one failure timeout.
+  virtual std::uint64_t lease_start_ms(Position /*applied*/) const { return heard_controller_ms(); }
 
  protected:
   ~ReplicationControl() = default;

@@ -72,6 +72,12 @@ void ClusterCore::follow() {
   evenness_ = {};
 }
 
+void ClusterCore::session_granted(std::int64_t session_ms, std::int64_t now_ms) {
+  if (session_ms <= options_.session_ms) return;
+  // A controller that is cut off keeps granting sessions for less than the length of one.
+  inherited_until_ms_ = std::max(inherited_until_ms_, now_ms + 2 * session_ms);
+}
+
 void ClusterCore::image(std::shared_ptr<const Image> image, std::int64_t now_ms) {
   image_ = std::move(image);
   divergence_.published(image_->position, image_->hash());
@@ -125,6 +131,7 @@ bool ClusterCore::heartbeat(NodeId node, std::uint64_t incarnation, NodeHealth h
   if (record->left_behind) propose(NodeFoundCommand{node, incarnation}, now_ms);
   Session& session = sessions_[node];
   session.until_ms = now_ms + options_.session_ms;
+  session.closed = false;
   if (health.load)
     view_.loads[node] = *std::exchange(health.load, std::nullopt);
   else
@@ -199,6 +206,7 @@ void ClusterCore::connection_closed(NodeId node, std::int64_t now_ms, std::uint6
   const auto session = sessions_.find(node);
   if (session == sessions_.end() || session->second.health.connection != connection) return;
   session->second.until_ms = std::min(session->second.until_ms, now_ms + options_.closed_ms);
+  session->second.closed = true;
 }
 
 void ClusterCore::tick(std::int64_t now_ms) {
@@ -237,7 +245,9 @@ void ClusterCore::expire_sessions(std::int64_t now_ms) {
     // Who is about to stop, and leads nothing any more, leaves every set before it pulls no more:
     // so nobody waits for it.
     const bool leaves = session.health.stopping && !leads_movable(node);
-    if (node == options_.self || (now_ms < session.until_ms && !leaves)) continue;
+    const bool lasts =
+        now_ms < session.until_ms || (!session.closed && now_ms < inherited_until_ms_);
+    if (node == options_.self || (lasts && !leaves)) continue;
     if (!is_open(tag_of(NodeLostCommand{node, session.incarnation})))
       lead_by_whole_copies(now_ms, node);
     propose(NodeLostCommand{node, session.incarnation}, now_ms);

@@ -13,6 +13,7 @@
 
 #include "server/core/cluster/cluster_view.h"
 #include "server/core/cluster/divergence.h"
+#include "server/core/cluster/failure_timeout.h"
 #include "server/core/cluster/scores.h"
 #include "server/core/metadata/proposal.h"
 
@@ -36,7 +37,7 @@ struct NodeHealth {
 
 struct ClusterOptions {
   NodeId self = 0;  // never lost to itself
-  std::int64_t session_ms = 1'500;
+  std::int64_t session_ms = FailureTimeout::kDefaultMs;
   std::int64_t closed_ms = 200;  // what is left of a session when its connection closes
   std::int64_t hang_ms = 2'000;  // of a write or a loop, until its node leads no more
 };
@@ -55,6 +56,9 @@ class ClusterCore {
   // before is forgotten.
   void lead(std::int64_t now_ms);
   void follow();
+  // Records the length of a session that another controller has granted. If this node takes over,
+  // it lets such sessions run out, because the nodes' leases may last as long.
+  void session_granted(std::int64_t session_ms, std::int64_t now_ms);
 
   // Each image that is published, also while following.
   void image(std::shared_ptr<const Image> image, std::int64_t now_ms);
@@ -90,6 +94,7 @@ class ClusterCore {
     std::uint64_t incarnation = 0;
     std::int64_t until_ms = 0;
     NodeHealth health;
+    bool closed = false;  // the connection of its latest heartbeat
   };
   // A partition whose main is said not to answer.
   struct Suspect {
@@ -133,6 +138,7 @@ class ClusterCore {
   ClusterView view_;
   Divergence divergence_;
   std::vector<ClusterAction> actions_;
+  std::int64_t inherited_until_ms_ = 0;  // until then, silence ends no session
   std::int64_t ticked_ms_ = 0;
   std::int64_t unrest_ms_ = 0;  // when a node last came, went, or fell ill
   std::int64_t next_round_ms_ = 0;

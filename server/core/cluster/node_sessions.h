@@ -44,6 +44,8 @@ class NodeSessions {
     Position tail = 0;
     std::uint32_t session_ms = 0;
     std::string astray;  // how its image differs from what it should be; empty: it does not
+    // When the heartbeat was sent, in ms of BOOTTIME; set by its sender. 0: it proves no session.
+    std::uint64_t sent_ms = 0;
   };
   virtual ~NodeSessions() = default;
 

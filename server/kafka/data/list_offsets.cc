@@ -84,8 +84,11 @@ void list_offsets(ExchangePtr exchange, wire::ListOffsetsRequest request) {
         continue;
       }
       result.error_code = wire::ErrorCode::kNotLeaderOrFollower;
-      const PartitionAtEpoch partition{static_cast<std::uint32_t>(index),
-                                       main_epoch_of(leader_epoch)};
+      // An outdated start is harmless, because retention can move it at any time.
+      const PartitionAtEpoch partition{.index = static_cast<std::uint32_t>(index),
+                                       .epoch = main_epoch_of(leader_epoch),
+                                       .must_be_current = timestamp != kEarliestTimestamp &&
+                                                          timestamp != kEarliestLocalTimestamp};
       switch (timestamp) {
         case kLatestTimestamp:
         case kEarliestTimestamp:

@@ -83,6 +83,21 @@ TEST_CASE("only the connection of the latest heartbeat can shorten a session") {
   CHECK_FALSE(is_alive(running, 3));
 }
 
+TEST_CASE("a new controller lets the longer sessions of its predecessor run out") {
+  RunningCore running(3);
+  running.core.follow();
+  running.core.session_granted(10'000, running.now);
+  running.core.lead(running.now);
+  running.run(300);
+  running.beating = {1};
+  running.core.connection_closed(2, running.now);
+  running.run(10'000);
+  CHECK_FALSE(is_alive(running, 2));
+  CHECK(is_alive(running, 3));
+  running.run(10'000);
+  CHECK_FALSE(is_alive(running, 3));
+}
+
 TEST_CASE("a new controller gives every node a whole session, and never loses itself") {
   RunningCore running(3);
   running.run(300);
