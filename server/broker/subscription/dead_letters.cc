@@ -134,8 +134,7 @@ Result<SharedBytes> DeadLetters::make_letter(const SubscriptionCore::DeadLetter&
   const std::string offset = std::to_string(letter.offset);
   const std::string index_text = std::to_string(partition_.index());
   const std::string deliveries = std::to_string(letter.deliveries);
-  const std::string_view reason =
-      letter.reason.empty() ? std::string_view("max-deliveries") : letter.reason;
+  const std::string_view reason = letter.reason.empty() ? kDeliveryLimitReason : letter.reason;
   const std::array<batch::RecordHeader, 6> origin{{{"andyx-dead-topic", partition_.topic_name()},
                                                    {"andyx-dead-partition", index_text},
                                                    {"andyx-dead-offset", offset},

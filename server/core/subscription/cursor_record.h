@@ -19,6 +19,9 @@ namespace andyx::server {
 
 // The reason of a dead letter for which the consumer gave none.
 inline constexpr std::string_view kDefaultDeadReason = "rejected";
+// The reason of a message that has reached the delivery limit. It is stored like any other, because
+// the limit can be a consumer's own, which is unknown after a restart.
+inline constexpr std::string_view kDeliveryLimitReason = "max-deliveries";
 
 // Messages that were delivered and came back unanswered (unacknowledged, or their consumer went).
 struct RedeliveryRange {
@@ -27,7 +30,7 @@ struct RedeliveryRange {
   TimeUs first_delivered_us = 0;
   std::uint32_t count = 0;    // how often each was delivered before
   TimeUs due_us = 0;          // wall clock: not delivered again before; 0: at once
-  std::string dead_reason{};  // not empty: a consumer has made them dead letters
+  std::string dead_reason{};  // not empty: they are dead letters
 
   bool operator==(const RedeliveryRange&) const = default;
 };

@@ -7,10 +7,23 @@
 
 namespace andyx::server {
 
+void DeadLetterRounds::add(Offset first, Offset last) {
+  waiting_.insert(first, last);
+  round_.for_each_in(first, last, [this](Offset from, Offset to) { waiting_.cut(from, to); });
+}
+
 void DeadLetterRounds::restore(std::uint64_t lettered, const std::vector<OffsetRange>& round) {
   lettered_ = lettered;
   round_.clear();
   for (const OffsetRange& range : round) round_.insert(range.first, range.last);
+}
+
+Offset DeadLetterRounds::next(Offset from) const {
+  Offset first = kNoOffset;
+  for (const auto* entry : {waiting_.lower(from), round_.lower(from)}) {
+    if (entry != nullptr) first = std::min(first, std::max(entry->first, from));
+  }
+  return first;
 }
 
 bool DeadLetterRounds::begin_round() {

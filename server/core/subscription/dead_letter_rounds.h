@@ -13,7 +13,7 @@ namespace andyx::server {
 
 class DeadLetterRounds {
  public:
-  void add(Offset first, Offset last) { waiting_.insert(first, last); }
+  void add(Offset first, Offset last);  // except for those that are in the round
   void drop(Offset first, Offset last) { waiting_.cut(first, last); }
   void restore(std::uint64_t lettered, const std::vector<OffsetRange>& round);
   void cut_round(Offset from) { round_.cut(from, kNoOffset); }
@@ -23,6 +23,15 @@ class DeadLetterRounds {
   bool begin_round();
   // The round that is in the topic now; empty: another one is under way, or none.
   RangeMap<Nothing> end_round(std::uint64_t sequence);
+
+  // Returns the first offset at or above `from` that waits or is in the round, or kNoOffset.
+  Offset next(Offset from) const;
+  // Calls visit(first, last) for the parts of first..last that wait or are in the round.
+  template <typename Visit>
+  void for_each_in(Offset first, Offset last, const Visit& visit) const {
+    waiting_.for_each_in(first, last, visit);
+    round_.for_each_in(first, last, visit);
+  }
 
   const RangeMap<Nothing>& waiting() const { return waiting_; }
   const RangeMap<Nothing>& round() const { return round_; }

@@ -297,15 +297,15 @@ void SubscriptionCore::open(Offset log_start, Offset committed, Now now) {
     make_rare().later.insert(entry.first, entry.last, {now.steady_us + std::min(left, kMost)});
     expire(now.steady_us + std::min(left, kMost));
   });
+  queue_dead_letters(0, kNoOffset);
   if (!rare_) return;
   rare_->dead.round().for_each(
       [&](const auto& entry) { rare_->later.cut(entry.first, entry.last); });
   for (const OffsetRange& range : ranges_of(rare_->matured)) {
     waiting_.insert(range.first, range.last);
-    rare_->later.for_each_in(range.first, range.last,
-                             [&](Offset first, Offset last) { waiting_.cut(first, last); });
-    rare_->dead.round().for_each_in(range.first, range.last,
-                                    [&](Offset first, Offset last) { waiting_.cut(first, last); });
+    const auto exclude = [&](Offset first, Offset last) { waiting_.cut(first, last); };
+    rare_->later.for_each_in(range.first, range.last, exclude);
+    rare_->dead.for_each_in(range.first, range.last, exclude);
   }
   if (!keys_) return;
   waiting_.for_each([&](const auto& entry) {
@@ -812,9 +812,9 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, const Fail
       if (at >= to) return;
       const TimeUs due_us = due_us_of(from, count);
       const TimeUs due_wall_us = due_us == 0 ? 0 : now.wall_us + (due_us - now.steady_us);
-      give_back_piece(
-          {at, to - 1, first_delivered_us, count, due_wall_us, std::string(failure.dead_reason)},
-          from, avoid, due_us);
+      std::string reason(failure.dead_reason);
+      if (reason.empty() && from.reached_limit(count)) reason = kDeliveryLimitReason;
+      give_back_piece({at, to - 1, first_delivered_us, count, due_wall_us, reason}, avoid, due_us);
       at = to;
     };
     for (const auto& known : before) {
@@ -830,8 +830,7 @@ void SubscriptionCore::give_back(std::span<const OffsetRange> ranges, const Fail
     for (const Offset first : take_back_behind(std::move(retried))) keys_->be_careful(first);
 }
 
-// Makes dead letters of the unanswered messages in `ranges`. Those that are not in flight, because
-// the answer is repeated on a new stream, are only marked: emit() finds the mark.
+// Makes dead letters of the unanswered messages in `ranges`, whether or not they are in flight.
 void SubscriptionCore::reject(std::span<const OffsetRange> ranges, std::string_view reason,
                               Now now) {
   if (reason.empty()) reason = kDefaultDeadReason;
@@ -841,8 +840,7 @@ void SubscriptionCore::reject(std::span<const OffsetRange> ranges, std::string_v
     unheld.insert(range.first, range.last);
     const auto exclude = [&](Offset first, Offset last) { unheld.cut(first, last); };
     held_.for_each_in(range.first, range.last, exclude);
-    rare().dead.waiting().for_each_in(range.first, range.last, exclude);
-    rare().dead.round().for_each_in(range.first, range.last, exclude);
+    rare().dead.for_each_in(range.first, range.last, exclude);
     if (keys_) keys_->taken_back().for_each_in(range.first, range.last, exclude);
   }
   give_back(ranges, {.backs_off = false, .dead_reason = reason}, now);
@@ -856,7 +854,18 @@ void SubscriptionCore::reject(std::span<const OffsetRange> ranges, std::string_v
     }
     apply_redelivery(mark);
     notes_.redelivery(mark);
+    queue_dead_letters(range.first, range.last);
   }
+}
+
+// Queues the messages that the history marks as dead letters, so that they need no consumer.
+void SubscriptionCore::queue_dead_letters(Offset first, Offset last) {
+  history_.for_each_in(first, last, [&](Offset from, Offset to) {
+    if (history_.lower(from)->value.dead_reason.empty()) return;
+    drop(from, to);
+    make_rare().maturing.cut(from, to);
+    rare_->dead.add(from, to);
+  });
 }
 
 // The application of a pipelined stream has not received any of the messages that it still holds.
@@ -926,12 +935,12 @@ void SubscriptionCore::first_before_others() {
   redelivery_from_ = 0;
 }
 
-void SubscriptionCore::give_back_piece(const RedeliveryRange& piece, const Stream& from,
-                                       StreamId avoid, TimeUs due_us) {
+void SubscriptionCore::give_back_piece(const RedeliveryRange& piece, StreamId avoid,
+                                       TimeUs due_us) {
   history_.insert(piece.first, piece.last,
                   {piece.count, piece.first_delivered_us, piece.due_us, piece.dead_reason});
   notes_.redelivery(piece);
-  const bool dead = !piece.dead_reason.empty() || from.reached_limit(piece.count);
+  const bool dead = !piece.dead_reason.empty();
   if (dead)
     make_rare().dead.add(piece.first, piece.last);
   else if (due_us > 0)
@@ -1125,7 +1134,8 @@ Offset SubscriptionCore::next_fresh() const {
     at = answered_.next_missing(entry->last + 1);
     return true;
   };
-  while (skip(rare_->dead.round()) || (!keys_ && skip(rare_->later))) {
+  while (skip(rare_->dead.round()) || skip(rare_->dead.waiting()) ||
+         (!keys_ && skip(rare_->later))) {
   }
   return at;
 }
@@ -1424,8 +1434,7 @@ void SubscriptionCore::take_fresh_for(Stream& stream, std::uint64_t quota, Offse
     Offset last = std::min(end - 1, next_ + allowed - 1);
     if (const auto known = answered_.next_range(next_)) last = std::min(last, known->first - 1);
     if (rare_) {
-      if (const auto* round = rare_->dead.round().lower(next_))
-        last = std::min(last, round->first - 1);
+      last = std::min(last, rare_->dead.next(next_) - 1);
       if (const auto* later = rare_->later.lower(next_)) last = std::min(last, later->first - 1);
     }
     if (take.batch.delayed) {

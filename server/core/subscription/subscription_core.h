@@ -297,7 +297,7 @@ class SubscriptionCore {
     Offset offset = 0;
     std::uint32_t deliveries = 0;
     TimeUs first_delivered_us = 0;
-    std::string reason{};  // empty: it has reached the delivery limit
+    std::string reason{};  // empty means kDeliveryLimitReason
   };
   struct DeadRound {
     std::uint64_t sequence = 0;  // of the first letter; the others follow
@@ -436,10 +436,10 @@ class SubscriptionCore {
     std::string_view dead_reason{};  // not empty: the messages become dead letters
   };
   void give_back(std::span<const OffsetRange> ranges, const Failure& failure, Now now);
+  void queue_dead_letters(Offset first, Offset last);
   void reject(std::span<const OffsetRange> ranges, std::string_view reason, Now now);
   void take_back_all(Stream& stream);
-  void give_back_piece(const RedeliveryRange& piece, const Stream& from, StreamId avoid,
-                       TimeUs due_us);
+  void give_back_piece(const RedeliveryRange& piece, StreamId avoid, TimeUs due_us);
   std::vector<Offset> take_back_behind(std::vector<Offset> waiting);
   void put_back(Offset first, Offset last, StreamId avoid);
   void return_unseen(Stream& stream, std::span<const OffsetRange> ranges);

@@ -164,7 +164,7 @@ class PipelineSimulation {
     if (!round || random_() % 2 == 0) return;
     for (const auto& letter : round->letters) {
       Seen& seen = seen_[letter.offset];
-      if (letter.reason.empty()) {
+      if (letter.reason == kDeliveryLimitReason) {
         REQUIRE(seen.nacks + seen.ends >= kMaxDeliveries);
       } else {
         REQUIRE(letter.reason == "invalid");

@@ -138,7 +138,8 @@ void Machine::crash() {
     ModelMessage& m = at(o);
     if (o < log_start_)
       m = {.state = State::kAnswered, .passed = m.passed, .count = m.count, .first_us = m.first_us};
-    if (m.state == State::kAnswered || m.state == State::kPassed || m.state == State::kRound)
+    if (m.state == State::kAnswered || m.state == State::kPassed || m.state == State::kRound ||
+        m.state == State::kDead)
       continue;
     m.ends = 0;
     m.taken_back_from = 0;

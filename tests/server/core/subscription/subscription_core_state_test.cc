@@ -273,6 +273,30 @@ TEST_CASE("answers far ahead of delivery cannot fill the set") {
   CHECK(w.core.stats().in_flight > 0);
 }
 
+TEST_CASE("dead letters do not wait for a consumer after a restart") {
+  CoreFixture f(Mode::nonresilient, 10);
+  f.attach(
+      kAlice,
+      {.attach_epoch = 1, .credit_bytes = 1'000'000, .credit_messages = 100, .max_deliveries = 1});
+  f.deliver_all();
+  REQUIRE(f.answer(Kind::dead_letter, {{2, 2}}) == ErrorCode::kOk);
+  REQUIRE(f.core.begin_dead_round());
+  REQUIRE(f.answer(Kind::dead_letter, {{3, 3}}) == ErrorCode::kOk);
+  REQUIRE(f.answer(Kind::unacknowledge, {{5, 5}}) == ErrorCode::kOk);
+  const CursorChange stored = f.core.state();
+  f.core = SubscriptionCore(stored.subscription, Type::shared, Mode::nonresilient, false);
+  f.core.apply(stored);
+  f.core.open(0, 10, f.now);
+  CHECK(f.core.stats().dead_waiting == 3);
+  f.attach();
+  REQUIRE(f.answer(Kind::dead_letter, {{8, 8}}) == ErrorCode::kOk);  // from the previous stream
+  CHECK(f.core.stats().dead_waiting == 4);
+  CHECK(ranges_of(f.deliver_all()) == Ranges{{0, 1}, {4, 4}, {6, 7}, {9, 9}});
+  f.core.dead_round_done(0);
+  REQUIRE(f.core.begin_dead_round());
+  CHECK(f.core.dead_round()->letters.size() == 3);
+}
+
 TEST_CASE("many changes that nobody takes become the whole state") {
   Wide w;
   w.deliver_all();
