@@ -118,6 +118,9 @@ type receiveBuffer struct {
 	isStarved   bool // the latest Poll found no message
 	withholds   bool // some slot does
 
+	pauseReason      string // why the server confirms nothing; empty after a confirmation
+	nextPauseWarning time.Duration
+
 	unreadable atomic.Pointer[Error] // what the application came upon in a batch
 
 	changed chan struct{} // closed when something has, while somebody waits

@@ -153,7 +153,11 @@ func (b *receiveBuffer) flushAnswers(ctx context.Context) *Error {
 		for b.failed == nil && b.unconfirmed > 0 && b.confirmed == before {
 			left := time.Until(until)
 			if left <= 0 {
-				return fail(ErrTimedOut, "the server did not confirm the acknowledgements of %s within %v", counted(b.unconfirmed, "message"), b.options.AnswerTimeout).
+				reason := ""
+				if b.pauseReason != "" {
+					reason = ": " + b.pauseReason
+				}
+				return fail(ErrTimedOut, "the server did not confirm the acknowledgements of %s within %v%s", counted(b.unconfirmed, "message"), b.options.AnswerTimeout, reason).
 					withRemedy("These messages may be redelivered. Call FlushAnswers again to wait longer.")
 			}
 			if _, err := b.await(ctx, left); err != nil {
@@ -243,12 +247,26 @@ func (b *receiveBuffer) answersWait(partition uint32) {
 func (b *receiveBuffer) answersConfirmed(partition uint32, group answerGroup) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
+	b.pauseReason = ""
 	if group.kind != AnswerGiveBack {
 		ignored := b.slots[partition].ignoredOf(group)
 		b.countRefused(group.kind, ignored)
 		b.stats.AnswersConfirmed += group.given - ignored
 	}
 	b.done(partition, group)
+}
+
+// notePause records that the server lacks replicas, and reports whether a warning is due.
+func (b *receiveBuffer) notePause(reason string) bool {
+	const warnEvery = 30 * time.Second
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	b.pauseReason = reason
+	if b.now() < b.nextPauseWarning {
+		return false
+	}
+	b.nextPauseWarning = b.now() + warnEvery
+	return true
 }
 
 // Some of the messages are not ours to answer (any more).

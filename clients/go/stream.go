@@ -65,6 +65,7 @@ func (c *consumerImpl) openStream(partition uint32, epoch uint64, l *link) {
 func (s *stream) opened(body any, err *Error, leaseUntil time.Duration) {
 	reply, err := expect[*wire.StreamOpenReply](body, err)
 	if err != nil {
+		s.reportIfPaused(err)
 		s.endedByServer(err, err.Code == ErrUnknownPartition, err.Retriable || err.Code == ErrConnectionLost)
 		return
 	}
@@ -79,6 +80,13 @@ func (s *stream) opened(body any, err *Error, leaseUntil time.Duration) {
 	s.consumer.streamOpened(s.partition)
 	s.sendAnswers()
 	s.retireIfAnswered()
+}
+
+func (s *stream) reportIfPaused(err *Error) {
+	if c := s.consumer; err.Code == ErrNotInSync && c.buffer.notePause(err.Message) {
+		c.core.logger().Warn("andyx: the consumer is paused and will resume automatically: "+err.Message,
+			"code", "not_in_sync", "topic", c.topic)
+	}
 }
 
 func (s *stream) closedByServer(reason *Error) { s.endedByServer(reason, false, reason.Retriable) }
@@ -232,6 +240,7 @@ func (s *stream) answered(id uint64, err *Error) {
 	if err == nil {
 		buffer.answersConfirmed(s.partition, group)
 	} else {
+		s.reportIfPaused(err)
 		lost := err.Code == ErrUnknownStream || err.Code == ErrStaleAttach || err.Code == ErrNotMain
 		ordered := s.pipelined || (buffer.keyOrdered && err.Code != ErrNotYours)
 		if !lost && !err.Retriable && group.kind.retries() && ordered {

@@ -94,6 +94,11 @@ void Cluster::replied(std::uint64_t id, std::uint32_t attempt, Reply reply) {
     // Somebody has to make room first, which the caller should hear now.
     const bool retriable = error.retriable && error.code != ErrorCode::kDiskFull;
     if (!shut_down_ && (lost || retriable) && harmless) {
+      if (error.code == ErrorCode::kNotInSync && call.last_error.code != error.code &&
+          options_.on_warning)
+        options_.on_warning({.code = "not_in_sync",
+                             .topic = {},
+                             .message = "waiting for replicas: " + error.message});
       call.last_error = error;
       call.sent = false;
       const bool first_redirect = error.node != 0 && !std::exchange(call.redirected, true);

@@ -46,6 +46,14 @@ frame::Body answer_body(flatbuffers::FlatBufferBuilder& builder, std::uint32_t s
                                         vector, delay_ms, text));
 }
 
+void report_if_paused(const ClientImpl& client, ReceiveBuffer& buffer, const Error& error) {
+  if (error.code != ErrorCode::kNotInSync || !buffer.note_pause(error.message)) return;
+  client.warn(
+      {.code = "not_in_sync",
+       .topic = {},
+       .message = "the consumer is paused and will resume automatically: " + error.message});
+}
+
 }  // namespace
 
 PartitionStream::PartitionStream(ClientImpl& client, ReceiveBuffer& buffer, Owner& owner,
@@ -81,6 +89,7 @@ void PartitionStream::opened(const Reply& reply, std::uint32_t own_timeout_ms,
   const auto keep = owner_.keep_alive();
   if (!reply) {
     const auto& error = reply.error();
+    report_if_paused(client_, buffer_, error);
     return ended_by_server(error, error.code == ErrorCode::kUnknownPartition,
                            error.retriable || error.code == ErrorCode::kConnectionLost);
   }
@@ -228,6 +237,7 @@ void PartitionStream::answered(std::uint64_t id, const Reply& reply) {
     buffer_.answers_sent(partition_, std::move(group), Outcome::kConfirmed);
   } else {
     const auto& error = reply.error();
+    report_if_paused(client_, buffer_, error);
     const bool lost = error.code == ErrorCode::kUnknownStream ||
                       error.code == ErrorCode::kStaleAttach || error.code == ErrorCode::kNotMain;
     const bool again = lost || error.retriable;

@@ -438,7 +438,8 @@ Status ReceiveBuffer::flush_answers() {
       return andyx::fail(
           ErrorCode::kTimedOut,
           "the server did not confirm " + count_of(unconfirmed_, "acknowledgement") + " within " +
-              std::to_string(options_.answer_timeout_ms) + " ms",
+              std::to_string(options_.answer_timeout_ms) + " ms" +
+              (pause_reason_.empty() ? "" : ": " + pause_reason_),
           "Check that the cluster is available. Unconfirmed acknowledgements are retried while the "
           "consumer is open; if you close it, those messages may be delivered again.");
     }
@@ -530,12 +531,22 @@ void ReceiveBuffer::answers_sent(std::uint32_t partition, AnswerQueue::Group gro
     // Some of the messages are not ours to answer (any more).
     if (!slot.answers.put_back_halves(group)) refuse(slot, group.kind, group.given);
   } else {
+    pause_reason_.clear();
     if (group.kind != AnswerKind::kGiveBack) {
       drop_late(slot, group);
       stats_.answers_confirmed += group.given;
     }
     settle(slot, group.given);
   }
+}
+
+bool ReceiveBuffer::note_pause(const std::string& reason) {
+  constexpr std::uint64_t kWarnEveryMs = 30'000;
+  std::lock_guard lock(mutex_);
+  pause_reason_ = reason;
+  if (clock_ms() < next_pause_warning_ms_) return false;
+  next_pause_warning_ms_ = clock_ms() + kWarnEveryMs;
+  return true;
 }
 
 void ReceiveBuffer::settle(Slot& slot, std::uint64_t messages) {

@@ -131,6 +131,9 @@ class ReceiveBuffer {
   std::optional<AnswerQueue::Group> take_answers(std::uint32_t partition);
   enum class AnswerOutcome { kConfirmed, kRefused, kSendAgain };
   void answers_sent(std::uint32_t partition, AnswerQueue::Group group, AnswerOutcome outcome);
+  // Notes that the server lacks replicas, for the error of flush_answers(). Returns true if a
+  // warning is due, which is at most every 30 seconds.
+  bool note_pause(const std::string& reason);
   void drop_answers(std::uint32_t partition);
   void all_answers_due();
 
@@ -246,6 +249,8 @@ class ReceiveBuffer {
   bool in_bulk_ = false;  // what was taken last
   bool gathers_ = false;
   std::optional<Error> failed_;
+  std::string pause_reason_;  // until the next confirmation
+  std::uint64_t next_pause_warning_ms_ = 0;
   std::uint64_t unconfirmed_ = 0;  // messages answered
   std::uint64_t late_ = 0;  // acknowledgements and skips that did not count, since the last flush
   std::uint64_t settled_ = 0;  // messages whose answers were confirmed or refused

@@ -51,9 +51,9 @@ struct Slowed {
   std::uint32_t for_ms = 0;
 };
 
-// A probable mistake that does not make a call fail.
+// A probable mistake or a delay that does not make a call fail.
 struct Warning {
-  std::string code;     // stable, for programs: "message_id_ignored" or "wrong_cluster"
+  std::string code;     // stable, for programs, such as "message_id_ignored" or "not_in_sync"
   std::string topic;    // the full name of the topic that it concerns; may be empty
   std::string message;  // what is wrong and how to correct it
 };

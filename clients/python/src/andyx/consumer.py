@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import functools
+import logging
 import random
 import time
 from collections import deque
@@ -46,6 +47,9 @@ _REFUSALS_BEFORE_ATTACHING = 3  # of one partition, in a row
 _DEFAULT_CREDIT_MESSAGES = 1_000_000
 _MAX_REASON_BYTES = 512
 _MAX_BUFFERED_SECONDS = 0.2  # until a prefetched message of a queue returns for another consumer
+_PAUSE_WARNING_SECONDS = 30
+
+_log = logging.getLogger("andyx")
 
 
 @dataclasses.dataclass
@@ -165,6 +169,7 @@ class Consumer:
         self._ack_timeout_ms = options.ack_timeout_ms  # of the stream that was opened last
         self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
         self._unsupported: Error | None = None  # for the next `flush_answers`
+        self._next_pause_warning = 0.0
 
         # The attachment.
         self._name = options.name or f"consumer-{random.getrandbits(64):016x}"
@@ -512,13 +517,12 @@ class Consumer:
                 self._ready.append(inbox)
                 self._wake_next()
 
-    async def _answers_settle(self, seconds: float) -> bool:
-        """Waits until some are. False: not in time."""
+    async def _answers_settle(self, seconds: float) -> None:
+        """Waits until some may be, or until the time has passed."""
         waiter: asyncio.Future[None] = self._loop.create_future()
         self._settle_waiters.append(waiter)
         try:
-            done, _ = await asyncio.wait({waiter}, timeout=seconds)
-            return bool(done)
+            await asyncio.wait({waiter}, timeout=seconds)
         finally:
             if waiter in self._settle_waiters:
                 self._settle_waiters.remove(waiter)
@@ -549,15 +553,23 @@ class Consumer:
         self._do_work()
         seconds = self._options.answer_timeout_ms / 1000
         left = [inbox for inbox in self._inboxes if inbox.unconfirmed]
+        since = time.monotonic()
         while left:
             if left[-1].unconfirmed == 0:
                 left.pop()
             elif self._ended is not None:
                 raise again(self._ended)
-            elif not await self._answers_settle(seconds):
+            elif time.monotonic() < since + seconds:
+                await self._answers_settle(since + seconds - time.monotonic())
+            elif (settled_at := max(inbox.settled_at for inbox in self._inboxes)) > since:
+                since = settled_at  # Retries also end the wait above, but they are not progress.
+            else:
                 count = sum(inbox.unconfirmed for inbox in left)
                 last = self._cluster.why_away(0) or self._last_error
                 away = "" if self._complete else f"; last error: {last.code}: {last.message}"
+                for stream in self._streams.values():
+                    if stream.pause_reason is not None:
+                        away = f": {stream.pause_reason.message}"
                 raise error(
                     "timed_out",
                     f"the server did not confirm the acknowledgements of "
@@ -1254,6 +1266,12 @@ class Consumer:
         retry.not_before = self._loop.time() + pause
         self._refresh()
         self._open_soon()
+
+    def stream_paused(self, reason: Error) -> None:
+        """For internal use."""
+        if self._loop.time() >= self._next_pause_warning:
+            self._next_pause_warning = self._loop.time() + _PAUSE_WARNING_SECONDS
+            _log.warning("the consumer is paused and will resume automatically: %s", reason.message)
 
     def stream_failed(self, reason: Error) -> None:
         """For internal use."""

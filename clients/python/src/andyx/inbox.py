@@ -7,6 +7,7 @@ Works on ranges: nothing here is done for each message, but where its answer is 
 from __future__ import annotations
 
 import dataclasses
+import time
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
@@ -230,6 +231,7 @@ class Inbox:
         self.withheld = (0, 0)  # granted when the application takes messages again
 
         self.answers: deque[Answers] = deque()
+        self.settled_at = 0.0  # when an answer was last confirmed or refused
         self.unconfirmed = 0  # messages answered
         self.unconfirmed_retries = 0  # of these: unacknowledged or given back
         self.confirmed = 0
@@ -602,6 +604,8 @@ class Inbox:
 
     def _settle(self, kind: AnswerKind, messages: int) -> None:
         self.unconfirmed -= messages
+        if messages:
+            self.settled_at = time.monotonic()
         if kind in RETRY_KINDS:
             self.unconfirmed_retries -= messages
 

@@ -37,6 +37,9 @@ class Owner(Protocol):
     def stream_opened(self, partition: int) -> None:
         """The server has confirmed it."""
 
+    def stream_paused(self, reason: Error) -> None:
+        """Reports that the partition has too few replicas in sync."""
+
     def stream_refused(self, partition: int, reason: Error) -> None:
         """The server does not accept the epoch of the partition (any more)."""
 
@@ -67,6 +70,7 @@ class PartitionStream:
         self.node = node
         self.is_open = False
         self.retiring = False
+        self.pause_reason: Error | None = None  # until the next confirmation
         self._owner = owner
         self._inbox = inbox
         self._number = number  # unique on the connection
@@ -98,6 +102,7 @@ class PartitionStream:
             return
         if reply is None:
             assert reason is not None
+            self._note_pause(reason)
             if reason.code != "connection_lost":  # else connection_lost() follows
                 self._ended_by_server(
                     reason, refused=reason.code == "unknown_partition", retriable=reason.retriable
@@ -114,6 +119,11 @@ class PartitionStream:
         self._owner.stream_opened(self._inbox.partition)
         self.send_answers()
         self._retire_if_answered()
+
+    def _note_pause(self, reason: Error | None) -> None:
+        self.pause_reason = reason if reason is not None and reason.code == "not_in_sync" else None
+        if self.pause_reason is not None:
+            self._owner.stream_paused(self.pause_reason)
 
     def closed(self, reason: Error) -> None:
         """Of `connection.StreamSink`."""
@@ -253,6 +263,7 @@ class PartitionStream:
             return  # connection_lost() follows
         inbox = self._inbox
         answers = self._unconfirmed.pop(correlation_id)
+        self._note_pause(reason)
         if reason is None:
             inbox.answers_confirmed(answers)
         elif reason.code in _LOST:
