@@ -57,6 +57,11 @@ void at_position_on_mains(
     CoreLoop& here, const AtPosition& what,
     std::function<frame::Body(flatbuffers::FlatBufferBuilder&, const MainShare&, Position)> remote,
     StatusDone done) {
+  // Clients retry kNotInSync, so it must mean that no partition has changed.
+  for (const std::uint32_t index : what.partitions) {
+    if (Status enough = check_min_in_sync(*what.topic, index); !enough)
+      return done(std::move(enough));
+  }
   MainsQuestion question;
   question.topic = what.topic->id;
   question.from = what.partitions.front();
@@ -68,7 +73,12 @@ void at_position_on_mains(
     at_position_here(home, mine, std::move(answered));
   };
   question.remote = std::move(remote);
-  ask_mains(here, std::move(question), std::move(done));
+  ask_mains(here, std::move(question), [done = std::move(done)](Status status) mutable {
+    if (status || status.error().code != ErrorCode::kNotInSync) return done(std::move(status));
+    done(fail(ErrorCode::kTimedOut,
+              "the change may or may not have taken effect: " + status.error().message,
+              status.error().specific_remedy));
+  });
 }
 
 }  // namespace andyx::server

@@ -178,6 +178,8 @@ Result<Subscription*> may_open(Partition& partition, SubscriptionId id) {
   if (const auto topic = partition.loop().image().find_topic(partition.topic_id())) {
     if (auto active = check_active(*topic); !active) return std::unexpected(active.error());
   }
+  if (auto readable = partition.subscriptions().check_readable(); !readable)
+    return std::unexpected(readable.error());
   if (!partition.serving()) return std::unexpected(partition.not_main());
   auto* subscription = partition.subscriptions().find(id);
   if (subscription != nullptr && subscription->pulled())

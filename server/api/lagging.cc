@@ -131,7 +131,7 @@ void look_at(CoreLoop& loop, Part& part, const Keep& keep) {
     for (const Behind& one : sum.partitions) {
       const SubscriptionCore& core = one.subscription->core();
       told.in_flight += core.stats().in_flight;
-      merge_blocked(told.blocked, core.blocked());
+      merge_blocked(told.blocked, one.subscription->blocked());
       if (&one - sum.partitions.data() >= static_cast<std::ptrdiff_t>(ages)) continue;
       one.subscription->find_lag_start([&told, keep](LagStart start) {
         const TimeUs age = std::max<TimeUs>(net::wall_time_us() - start.since_us, 0);

@@ -37,28 +37,6 @@ void with_serving_partition(const Admission& admitted, PartitionAtEpoch wanted, 
       });
 }
 
-void delete_below(Partition& partition, Offset before, Done<Offset> done) {
-  const PartitionCore& core = partition.core();
-  if (before > core.stable_offset()) {
-    return done(fail(ErrorCode::kOffsetOutOfRange,
-                     fmt::format("{}: a transaction is still open at offset {}",
-                                 partition.describe(), core.stable_offset())));
-  }
-  if (auto may = partition.cursor_log().log().may_append(protocol::Acks::quorum); !may)
-    return done(std::unexpected(may.error()));
-  partition.advance_start(before, true);
-  if (core.start_offset() < before) {
-    return done(fail(ErrorCode::kStorageFailed, "cannot delete messages of " + partition.describe(),
-                     "Check the log of the partition's main for the cause, then try again."));
-  }
-  partition.cursor_log().record_log_start(
-      [start = core.start_offset(), done = std::move(done)](const Status& recorded) mutable {
-        if (recorded) return done(start);
-        done(fail(ErrorCode::kTimedOut,
-                  "the deletion may not have been stored durably: " + recorded.error().message));
-      });
-}
-
 struct PendingDeletion {
   std::shared_ptr<Partition> partition;
   Offset before = 0;
@@ -118,6 +96,31 @@ void list_kafka_producers(const Admitted<Action::kProducerList>& admitted, std::
       admitted, {.index = partition}, std::move(done),
       [](Partition& found, Done<std::vector<KafkaProducerState>> listed) {
         listed(found.core().producers().kafka_producers());
+      });
+}
+
+void delete_below(Partition& partition, Offset before, Done<Offset> done) {
+  if (!partition.serving()) return done(std::unexpected(partition.not_main()));
+  const PartitionCore& core = partition.core();
+  if (before > core.stable_offset()) {
+    return done(fail(ErrorCode::kOffsetOutOfRange,
+                     fmt::format("{}: a transaction is still open at offset {}",
+                                 partition.describe(), core.stable_offset())));
+  }
+  if (auto may = partition.cursor_log().may_confirm(); !may)
+    return done(std::unexpected(may.error()));
+  if (auto may = partition.cursor_log().log().may_append(protocol::Acks::quorum); !may)
+    return done(std::unexpected(may.error()));
+  partition.advance_start(before, true);
+  if (core.start_offset() < before) {
+    return done(fail(ErrorCode::kStorageFailed, "cannot delete messages of " + partition.describe(),
+                     "Check the log of the partition's main for the cause, then try again."));
+  }
+  partition.cursor_log().record_log_start(
+      [start = core.start_offset(), done = std::move(done)](const Status& recorded) mutable {
+        if (recorded) return done(start);
+        done(fail(ErrorCode::kTimedOut,
+                  "the deletion may not have been stored durably: " + recorded.error().message));
       });
 }
 

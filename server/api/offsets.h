@@ -19,6 +19,8 @@
 
 namespace andyx::server {
 
+class Partition;
+
 struct PartitionAtEpoch {
   std::uint32_t index = 0;
   MainEpoch epoch = 0;           // as the client knows it; 0: any
@@ -51,6 +53,10 @@ void list_kafka_producers(const Admitted<Action::kProducerList>& admitted, std::
 // committed offset.
 void delete_messages(const Admitted<Action::kTopicPurge>& admitted, std::uint32_t partition,
                      std::optional<Offset> before, std::uint64_t max_wait_ms, Done<Offset> done);
+
+// Deletes the messages below `before` with the same guarantees, but without waiting for open
+// transactions. Both delete_messages() and a purge end here. Call it on the partition's loop.
+void delete_below(Partition& partition, Offset before, Done<Offset> done);
 
 // Returns the bytes that this node stores for a partition, as its main or as a follower, or nothing
 // if the partition has no replica here.

@@ -166,6 +166,8 @@ Offset Resolving::next_unhandled(Offset from) const {
 
 void Resolving::start() {
   if (auto serving = check_serving(); !serving) return finish(serving);
+  // Otherwise, letters would be redriven without a durable record of it.
+  if (auto may = dead_->cursor_log().may_confirm(); !may && !only_reads()) return finish(may);
   if (!only_reads()) lock_ = tracker()->lock();
   if (!only_reads() && !lock_) {
     return finish(fail(ErrorCode::kSubscriptionBusy,

@@ -249,7 +249,9 @@ void ShareFetch::visit_next_loop() {
         (*subscription)->acquire(part.key, acquisition, part.index);
       } else {
         (*subscription)->when_ready([acquisition, index = part.index](Status ready) {
-          acquisition->end(index, std::move(ready));
+          // The consumer would spin if a lack of replicas ended the wait.
+          if (ready || ready.error().code != ErrorCode::kNotInSync)
+            acquisition->end(index, std::move(ready));
         });
       }
     }

@@ -20,6 +20,34 @@ namespace {
 
 using Describing = std::shared_ptr<SubscriptionDescription>;
 
+constexpr std::uint32_t kAwaitReplicasEveryMs = 250;
+
+// Waits until the start of a new subscription is durable. Never returns kNotInSync, because the
+// client would repeat its request and be told that the subscription exists.
+void await_new_subscription(CoreLoop& here, const TopicName& topic,
+                            const std::shared_ptr<const SubscriptionRecord>& record,
+                            std::uint32_t retries, StatusDone done) {
+  when_started(here, topic, record,
+               [&here, topic, record, retries, done = std::move(done)](Status started) mutable {
+                 if (started || started.error().code != ErrorCode::kNotInSync)
+                   return done(std::move(started));
+                 if (retries == 0) {
+                   return done(fail(
+                       ErrorCode::kTimedOut,
+                       "the subscription was created, but its start position is not durable yet: " +
+                           started.error().message,
+                       started.error().specific_remedy));
+                 }
+                 const auto alive = std::make_shared<bool>();
+                 here.deadlines().add(here.net_loop().now_ms() + kAwaitReplicasEveryMs, alive,
+                                      [&here, topic, record, retries, alive,
+                                       owed = std::make_shared<StatusDone>(std::move(done))] {
+                                        await_new_subscription(here, topic, record, retries - 1,
+                                                               std::move(*owed));
+                                      });
+               });
+}
+
 // ---- Describing ----
 
 // Of the oldest unanswered message that is due: for how long, and what is stored from it on.
@@ -64,7 +92,7 @@ void look_at(Partition& partition, SubscriptionDescription& to, std::uint32_t in
   view.start = partition.core().start_offset();
   view.stats = core.stats();
   view.known = subscription->started();
-  view.blocked = core.blocked();
+  view.blocked = subscription->blocked();
   if (view.blocked.empty() && partition.reader().waits_for_healing())
     view.blocked = "waiting for damaged messages to be fetched from another copy";
   measure_subscription_lag(partition, to.record->id, [&partition, &view, keep](std::uint64_t lag) {
@@ -340,8 +368,8 @@ void create_subscription(Admitted<Action::kSubscriptionCreate> admitted, Subscri
       [&here, name = std::move(name),
        done = std::move(done)](Result<std::shared_ptr<const SubscriptionRecord>> record) mutable {
         if (!record) return done(std::unexpected(record.error()));
-        when_started(
-            here, name, *record,
+        await_new_subscription(
+            here, name, *record, limits::kMainsAnswerMs / kAwaitReplicasEveryMs,
             [&here, name, record = *record, done = std::move(done)](const Status& started) mutable {
               if (!started) return done(std::unexpected(started.error()));
               describe_when_all_know(here, name.path(), record->name, std::move(done));

@@ -5,6 +5,7 @@
 
 #include "frame_generated.h"
 #include "server/api/at_position.h"
+#include "server/api/offsets.h"
 #include "server/broker/follow.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
@@ -272,7 +273,7 @@ Result<std::vector<const Topic*>> list_topics(Admitted<Action::kTopicList> admit
   return topics;
 }
 
-// ---- Emptying. The copies follow as with retention ----
+// ---- Emptying ----
 
 namespace {
 
@@ -280,10 +281,9 @@ AtPosition purge(std::shared_ptr<const Topic> topic, const protocol::Start& befo
                  std::vector<std::uint32_t> partitions) {
   const auto work = [](Partition& partition, Offset to,
                        const std::function<void(const Status&)>& done) {
-    partition.advance_start(to, true);
-    if (partition.core().start_offset() >= to) return done({});
-    done(fail(ErrorCode::kStorageFailed, "cannot purge " + partition.describe(),
-              "Check the log of the partition's main for the cause, then purge again."));
+    delete_below(partition, to, [done](const Result<Offset>& start) {
+      done(start ? Status{} : std::unexpected(start.error()));
+    });
   };
   return {.topic = std::move(topic),
           .position = before,

@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <map>
 
+#include <fmt/format.h>
+
+#include "protocol/base/count_text.h"
+
 namespace andyx::server {
 
 std::vector<MainShare> shares_of_mains(const Topic& topic, std::uint32_t from, std::uint32_t to) {
@@ -28,6 +32,23 @@ Status check_main(const PartitionRecord& partition, NodeId self, const std::stri
   return std::unexpected(Error{ErrorCode::kNotMain,
                                needed + ", which is node " + std::to_string(partition.main),
                                partition.main});
+}
+
+std::unexpected<Error> too_few_in_sync(const std::string& partition, std::size_t in_sync,
+                                       std::uint32_t min_in_sync) {
+  return fail(
+      ErrorCode::kNotInSync,
+      fmt::format("{} cannot confirm changes: {} in sync, but min-in-sync is {}", partition,
+                  count_text(in_sync, "replica is", "replicas are"), min_in_sync),
+      "Start the nodes that hold the partition's other replicas, or wait until they have caught up.");
+}
+
+Status check_min_in_sync(const Topic& topic, std::uint32_t partition) {
+  if (partition >= topic.partitions().size()) return {};
+  const PartitionRecord& record = topic.partitions()[partition];
+  if (record.main == 0 || record.in_sync.size() >= record.min_in_sync) return {};
+  return too_few_in_sync(fmt::format("{} partition {}", topic.name.path(), partition),
+                         record.in_sync.size(), record.min_in_sync);
 }
 
 bool ask_again(ErrorCode code) {

@@ -27,6 +27,13 @@ std::vector<MainShare> shares_of_mains(const Topic& topic, std::uint32_t from = 
 // kNotMain where `self` is not main of the partition, with the node that is; `what` needs it.
 Status check_main(const PartitionRecord& partition, NodeId self, const std::string& what);
 
+// Returns kNotInSync, which explains that `partition` confirms nothing with so few replicas.
+std::unexpected<Error> too_few_in_sync(const std::string& partition, std::size_t in_sync,
+                                       std::uint32_t min_in_sync);
+
+// Returns that error if the partition exists and has a main, but is below its min-in-sync.
+Status check_min_in_sync(const Topic& topic, std::uint32_t partition);
+
 // Whether a main that answers so, or not at all, is asked again: it may be another one by then.
 bool ask_again(ErrorCode code);
 

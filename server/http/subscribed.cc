@@ -7,6 +7,7 @@
 
 #include "clients/text/show_text.h"
 #include "protocol/base/limits.h"
+#include "server/broker/mains.h"
 #include "server/broker/node.h"
 #include "server/http/input.h"
 #include "server/http/routes.h"
@@ -61,6 +62,18 @@ void take(const std::shared_ptr<Caller>& caller, const Request& request, Respond
   taken->take(count, wait_ms, std::move(respond));
 }
 
+// Returns kNotInSync if one of the messages is on a partition that cannot confirm anything now.
+Status check_confirmable(const Image& image, const std::string& path,
+                         const std::vector<TakenMessages::Answer>& answers) {
+  const auto topic = image.topic_named(path);
+  if (!topic) return {};
+  for (const TakenMessages::Answer& one : answers) {
+    if (one.kind == client::AnswerKind::kExtend) continue;
+    if (Status enough = check_min_in_sync(**topic, one.id.partition); !enough) return enough;
+  }
+  return {};
+}
+
 Response answer_taken(Caller& caller, const Request& request) {
   Input body = Input::body(request);
   const auto delay_ms = body.number("delay_ms", 0, limits::kMaxRedeliveryDelayMs).value_or(0);
@@ -87,6 +100,12 @@ Response answer_taken(Caller& caller, const Request& request) {
   }
   if (auto good = body.finish(); !good) return problem(good.error());
   const auto taken = caller.taken(level_path(request), name_in(request, "subscription"));
+  const Status confirmable =
+      check_confirmable(*caller.workers().node.controller->image(), level_path(request), answers);
+  if (!confirmable) {
+    if (taken) taken->extend_leases(answers);  // so that the caller can repeat the request
+    return problem(confirmable.error());
+  }
   const auto settled = taken ? taken->answer(answers, reason)
                              : fail(ErrorCode::kShuttingDown, "the node is shutting down");
   if (!settled) return problem(settled.error());

@@ -240,6 +240,17 @@ std::optional<TakenMessages::Id> TakenMessages::Id::parse(std::string_view text)
   return id;
 }
 
+void TakenMessages::extend_leases(const std::vector<Answer>& answers) {
+  const std::lock_guard lock(mutex_);
+  for (const Answer& one : answers) {
+    const auto given = given_.find({one.id.partition, one.id.offset});
+    if (given == given_.end() || given->second.take != one.id.take) continue;
+    given->second.until_ms = now_ms() + consumer_->ack_timeout_ms();
+    consumer_->answer(client::AnswerKind::kExtend, one.id.partition,
+                      {one.id.offset, one.id.offset});
+  }
+}
+
 Result<TakenMessages::Settled> TakenMessages::answer(const std::vector<Answer>& answers,
                                                      std::string_view reason) {
   const std::lock_guard answering(answering_);

@@ -55,6 +55,8 @@ class TakenMessages : public std::enable_shared_from_this<TakenMessages> {
   // Waits until they are durable. kStaleAttach: nothing is taken here. `reason` is stored with
   // dead letters.
   Result<Settled> answer(const std::vector<Answer>& answers, std::string_view reason = {});
+  // Extends the leases of these messages, whatever the kinds are, and does not wait.
+  void extend_leases(const std::vector<Answer>& answers);
 
   bool ended();
   bool unused(std::uint64_t now_ms);

@@ -8,6 +8,7 @@
 #include "protocol/batch/batch_builder.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/mains.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/partition.h"
 #include "server/core/partition/state_keys.h"
@@ -19,6 +20,8 @@ constexpr std::size_t kRecordBytes = 4 * limits::kMiB;         // changes in one
 constexpr std::size_t kSnapshotAfterBytes = 1 * limits::kMiB;  // of records, at least
 
 constexpr std::uint64_t kHealCursorsMs = 5'000;
+constexpr std::uint64_t kWatchRoundEveryMs = 1'000;
+constexpr std::uint64_t kRoundStallsAfterMs = 5'000;  // longer than the election of a controller
 
 ByteSpan bytes_of(std::string_view text) {
   return {reinterpret_cast<const std::uint8_t*>(text.data()), text.size()};
@@ -155,6 +158,11 @@ void CursorLog::lead(const ReplicationRecord& record) {
   log_.lead(record);
 }
 
+void CursorLog::image_moved(const ReplicationRecord& record) {
+  log_.image_moved(record);
+  if (partition_.serving() && !idle()) schedule();
+}
+
 void CursorLog::stand_down(const Error& reason) {
   log_.stand_down();  // answers the round that is being written, where there are other copies
   if (round_) {
@@ -167,7 +175,7 @@ void CursorLog::stand_down(const Error& reason) {
   told_due_ = {};
   dirty_.clear();
   deleted_.clear();
-  for (auto& confirmed : std::exchange(waiting_, {})) confirmed(std::unexpected(reason));
+  fail_waiting(reason);
 }
 
 void CursorLog::serving_begins_here(std::optional<Offset> snapshot) {
@@ -207,6 +215,19 @@ void CursorLog::store(const batch::Header& header, SharedBytes batch,
 }
 
 // ---- Changes ----
+
+Status CursorLog::may_confirm() const {
+  if (log_.main() == nullptr) return {};
+  const ReplicationRecord& record = log_.main()->record();
+  if (record.in_sync.size() < record.min_in_sync)
+    return too_few_in_sync(partition_.describe(), record.in_sync.size(), record.min_in_sync);
+  if (!round_ || !round_->stalled) return {};
+  return fail(
+      ErrorCode::kNotInSync,
+      partition_.describe() +
+          " cannot confirm changes: an in-sync replica does not respond, and neither does the controller",
+      "Check that the other nodes are running and reachable.");
+}
 
 void CursorLog::changed(SubscriptionId subscription, Confirmed confirmed) {
   if (closed_ || !log_.leads()) {
@@ -254,10 +275,34 @@ void CursorLog::prove_main(Confirmed confirmed) {
 }
 
 void CursorLog::schedule() {
-  if (round_ || std::exchange(scheduled_, true)) return;
+  if ((round_ && !round_->stalled) || std::exchange(scheduled_, true)) return;
   loop_.net_loop().at_end_of_turn([this, keep = keep()] {
     scheduled_ = false;
-    if (!round_ && !closed_ && log_.leads()) write_round();
+    if (closed_ || !log_.leads()) return;
+    if (const Status may = may_confirm(); !may) return fail_waiting(may.error());
+    if (!round_) write_round();
+  });
+}
+
+void CursorLog::fail_waiting(const Error& error) {
+  for (auto& confirmed : std::exchange(waiting_, {})) confirmed(std::unexpected(error));
+}
+
+// Without a controller, a failed replica stays in the in-sync set, and the round lasts until one of
+// them is back. Its callers are told why. The loop has at most one deadline for each log.
+void CursorLog::watch_round() {
+  if (log_.main() == nullptr || std::exchange(watching_, true)) return;
+  loop_.deadlines().add(loop_.net_loop().now_ms() + kWatchRoundEveryMs, alive_, [this] {
+    watching_ = false;
+    if (!round_) return;
+    if (loop_.net_loop().now_ms() < round_->began_ms + kRoundStallsAfterMs ||
+        log_.heard_controller())
+      return watch_round();
+    round_->stalled = true;
+    auto callers = std::exchange(round_->confirmed, {});
+    waiting_.insert(waiting_.begin(), std::make_move_iterator(callers.begin()),
+                    std::make_move_iterator(callers.end()));
+    schedule();
   });
 }
 
@@ -293,6 +338,8 @@ void CursorLog::write_round() {
   }
   if (auto may = log_.may_append(protocol::Acks::quorum); !may) return lost(may.error(), round);
   round.token = next_token_++;
+  round.began_ms = loop_.net_loop().now_ms();
+  watch_round();
   std::vector<CursorChange> states;
   if (with_snapshot) states = this->states();
   const Offset from = log_.copy().end;
@@ -421,7 +468,7 @@ void CursorLog::finish(ErrorCode error) {
          round);
   }
   // After a failure it is tried again with the next change, not in a loop.
-  if (!closed_ && error == ErrorCode::kOk && !idle()) schedule();
+  if (!closed_ && (error == ErrorCode::kOk ? !idle() : !waiting_.empty())) schedule();
 }
 
 void CursorLog::trim(Offset start) {

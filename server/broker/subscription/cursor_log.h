@@ -4,6 +4,9 @@
 // state of every subscription. When they are committed the log begins with the snapshot before
 // them: one that is damaged when it is needed costs nothing.
 //
+// While may_confirm() fails, so do the callers that wait for a confirmation. Their changes stay in
+// memory, and are written when enough replicas are back.
+//
 // Thread: the partition's loop. Owned by Partition.
 #pragma once
 
@@ -66,13 +69,17 @@ class CursorLog final : private ReplicatedLog::Owner {
   const ReplicatedLog& log() const { return log_; }
   void lead(const ReplicationRecord& record);
   void follow(const ReplicationRecord& record) { log_.follow(record); }
-  void image_moved(const ReplicationRecord& record) { log_.image_moved(record); }
+  void image_moved(const ReplicationRecord& record);
   // Answers who waits; forgets what was not written.
   void stand_down(const Error& reason);
   // The subscriptions of the partition are there. `snapshot`: of Content.
   void serving_begins_here(std::optional<Offset> snapshot);
   // The log alone says everything: no snapshot of an earlier version lies beside it.
   bool whole_in_log() const { return !old_snapshot_; }
+
+  // Returns kNotInSync if this main cannot commit a change at present: the in-sync set is below
+  // min-in-sync, or a member does not respond and there is no controller that could remove it.
+  Status may_confirm() const;
 
   // The subscription has changes to be written. `confirmed` (may be empty) when everything that it
   // has changed up to now is durable.
@@ -109,11 +116,15 @@ class CursorLog final : private ReplicatedLog::Owner {
     std::uint64_t token = 0;
     std::optional<Offset> snapshot;  // where its records begin
     std::size_t bytes = 0, snapshot_bytes = 0;
+    std::uint64_t began_ms = 0;
+    bool stalled = false;  // see watch_round()
   };
 
   bool waits_for_healing(const Content& content);
   void schedule();
   void write_round();
+  void watch_round();
+  void fail_waiting(const Error& error);
   void gather(Round& round);
   bool wants_snapshot(const Round& round) const;
   void append_records(std::span<const CursorChange> changes, bool last,
@@ -169,6 +180,8 @@ class CursorLog final : private ReplicatedLog::Owner {
   DueKey told_due_;          // by the last record that was appended here
   bool record_due_ = false;  // also without a change
   bool scheduled_ = false;
+  bool watching_ = false;  // the loop has a deadline for watch_round()
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   std::optional<Error> closed_;
   ExpiredDeadLetters expired_dead_letters_;
   RecordedLogStart log_start_;

@@ -92,9 +92,16 @@ void PartitionSubscriptions::start(const Subscription& subscription, bool lost_s
   reader.resolve(record.start_kind, record.start_value, std::move(start_at));
 }
 
+Status PartitionSubscriptions::check_readable() const {
+  if (partition_.serving() || partition_.cursor_log().may_confirm()) return {};
+  const Error why = partition_.not_main();
+  return fail(ErrorCode::kNotInSync, why.message, why.specific_remedy);
+}
+
 void PartitionSubscriptions::when_ready(SubscriptionId id,
                                         std::move_only_function<void(Status)> ready) {
   if (!partition_.is_main()) return ready(std::unexpected(partition_.not_main()));
+  if (Status readable = check_readable(); !readable) return ready(std::move(readable));
   if (!partition_.serving()) {
     when_serving_.emplace_back(id, std::move(ready));
     return;

@@ -37,6 +37,8 @@ class PartitionSubscriptions {
   // Not served here any more: answers everybody.
   void close(const Error& reason);
 
+  // Returns kNotInSync if this main cannot begin to serve until more replicas are in sync.
+  Status check_readable() const;
   // Calls `ready` when the subscription's start is fixed and durable here.
   void when_ready(SubscriptionId id, std::move_only_function<void(Status)> ready);
   // Finds the offset where a new subscription starts, and starts it there. `lost_start`: it may

@@ -107,6 +107,7 @@ void Subscription::become_ready(Status status) {
   ready_ = status.has_value();
   if (ready_) durable_due_cursor_ = core_.due_cursor();
   start_failed_ = !ready_;
+  if (start_failed_) await_replicas_if_needed();
   for (auto& waiting : std::exchange(when_ready_, {})) waiting(status);
 }
 
@@ -191,6 +192,7 @@ void Subscription::end_all_streams(const Error& reason) {
 
 void Subscription::end(const Error& reason) {
   end_all_streams(reason);
+  for (StatusDone& done : std::exchange(postponed_, {})) done(std::unexpected(reason));
   for (auto& waiting : std::exchange(when_ready_, {})) waiting(std::unexpected(reason));
   for (Drain& drain : std::exchange(drains_, {})) drain.drained();
 }
@@ -225,6 +227,13 @@ void Subscription::answer(StreamKey key, protocol::AnswerKind kind,
     return done(answered);
   if (kind == protocol::AnswerKind::extend) return done({});
   tell_taken_back();
+  if (await_replicas_if_needed()) {
+    streams_.at(id).unconfirmed = true;
+    core_.pause(id, true);
+  } else if (kind == protocol::AnswerKind::unacknowledge ||
+             kind == protocol::AnswerKind::give_back) {
+    done = postponing_failure(std::move(done));
+  }
   partition_.cursor_log().changed(core_.id(), std::move(done));
   check_drains();
   pump_later();
@@ -243,6 +252,7 @@ std::shared_ptr<void> Subscription::lock() {
 }
 
 void Subscription::reset(Offset to, StatusDone done) {
+  if (Status may = partition_.cursor_log().may_confirm(); !may) return done(std::move(may));
   auto ended = core().reset(to);
   if (!ended) return done(std::unexpected(ended.error()));
   for (StreamId id : *ended)
@@ -311,6 +321,45 @@ void Subscription::report_expired(std::string_view event, std::string_view remed
                     {"subscription", record_->name},
                     {"messages", messages},
                     {"remedy", remedy}});
+}
+
+// ---- Waiting for replicas ----
+// While the internal log cannot confirm changes, acknowledgements are applied in memory and fail
+// with kNotInSync, which clients retry. A stream gets no more messages after such a failure. Ack
+// timeouts are suspended, or an outage would turn processed messages into dead letters.
+
+// Returns true if changes cannot be confirmed now.
+bool Subscription::await_replicas_if_needed() {
+  if (partition_.cursor_log().may_confirm()) return false;
+  if (!std::exchange(awaits_replicas_, true)) later([this] { poll_replicas(false); });
+  return true;
+}
+
+// Resumes at the second successful check, so that the clients' retries arrive before a redelivery.
+void Subscription::poll_replicas(bool could_confirm) {
+  const bool can_confirm = partition_.cursor_log().may_confirm().has_value();
+  if (!can_confirm || !could_confirm)
+    return later([this, can_confirm] { poll_replicas(can_confirm); });
+  awaits_replicas_ = false;
+  for (auto& [id, stream] : streams_) {
+    if (std::exchange(stream.unconfirmed, false)) core_.pause(id, stream.paused);
+  }
+  for (StatusDone& done : std::exchange(postponed_, {}))
+    partition_.cursor_log().changed(core_.id(), postponing_failure(std::move(done)));
+  if (start_failed_) when_ready([](const Status&) {});
+}
+
+// Makes a nack wait for missing replicas instead of failing. Its message may have been redelivered
+// by then, and a retry would count as a second failure.
+StatusDone Subscription::postponing_failure(StatusDone done) {
+  return [this, alive = std::weak_ptr(alive_), done = std::move(done)](Status durable) mutable {
+    if (durable || alive.expired() || !await_replicas_if_needed()) return done(std::move(durable));
+    postponed_.push_back(std::move(done));
+  };
+}
+
+std::string_view Subscription::blocked() {
+  return awaits_replicas_ ? "waiting for enough in-sync replicas" : core().blocked();
 }
 
 // ---- Lag ----
@@ -402,7 +451,7 @@ void Subscription::resume() {
     if (found == streams_.end()) continue;
     if (found->second.to->gate.open_or_wait()) {
       found->second.paused = false;
-      core_.pause(id, false);
+      core_.pause(id, found->second.unconfirmed);
     } else {
       paused_.push_back(id);
     }
@@ -649,8 +698,9 @@ constexpr std::uint64_t kArmAgainMs = 1'000;
 // One entry in the loop's deadlines, for the earliest thing to be done.
 void Subscription::arm() {
   const Now present = now();
-  std::optional<TimeUs> next_us = core_.next_deadline_us();
+  std::optional<TimeUs> next_us;
   const auto sooner = [&](TimeUs at_us) { next_us = std::min(next_us.value_or(at_us), at_us); };
+  if (const auto due_us = core_.next_deadline_us(); due_us && !awaits_replicas_) sooner(*due_us);
   for (const Drain& drain : drains_) sooner(static_cast<TimeUs>(drain.until_ms) * 1'000);
   if (!scanning_due_ && core_.mature_room() > 0) {
     if (const auto due = partition_.due_index().next_due_us_after(core_.due_cursor()))
@@ -668,7 +718,7 @@ void Subscription::arm() {
 }
 
 void Subscription::wake() {
-  core_.advance(now());
+  if (!awaits_replicas_ && !await_replicas_if_needed()) core_.advance(now());
   tell_taken_back();
   check_drains();
   note_changes();

@@ -96,6 +96,8 @@ class Subscription {
   // Finds where and since when the subscription lags. Calls `found` on this loop, possibly
   // immediately, or never if there is no lag or the log cannot be read.
   void find_lag_start(std::function<void(LagStart)> found);
+  // Returns why nothing is delivered, as a text of blocked_reason.h.
+  std::string_view blocked();
   // Delivers what it can, up to a budget for each turn of the loop.
   void pump();
   void clock_moved() { wake(); }
@@ -109,6 +111,7 @@ class Subscription {
     bool hurries = false;               // has only so long for a frame: an ack timeout, or a drain
     Outgoing out;
     bool paused = false;
+    bool unconfirmed = false;                    // paused while the subscription awaits replicas
     std::shared_ptr<Acquisition> acquisition{};  // set while it is in `pulling_`
     std::size_t part = 0;
   };
@@ -141,6 +144,11 @@ class Subscription {
   void make_matured_durable();
   void due_passed_by_all();
   void later(std::function<void()> run);
+
+  // Waiting for replicas.
+  bool await_replicas_if_needed();
+  void poll_replicas(bool could_confirm);
+  StatusDone postponing_failure(StatusDone done);
 
   // Delivering.
   bool push();
@@ -196,6 +204,8 @@ class Subscription {
   DueKey durable_due_cursor_;
   bool pump_scheduled_ = false;
   bool scanning_due_ = false;
+  bool awaits_replicas_ = false;
+  std::vector<StatusDone> postponed_;  // only nacks that were in flight when that wait began
 };
 
 }  // namespace andyx::server

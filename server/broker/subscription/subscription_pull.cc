@@ -61,12 +61,13 @@ void Subscription::answer_acquired(StreamKey key, std::span<const RangeAnswer> a
     return one.kind == protocol::AnswerKind::extend;
   };
   if (!applied || std::ranges::all_of(answers, renews)) return done(applied);
+  await_replicas_if_needed();
   partition_.cursor_log().changed(core_.id(), std::move(done));
 }
 
 // Returns false if it has used up the budget of this turn.
 bool Subscription::serve_pulls() {
-  while (!pulling_.empty()) {
+  while (!pulling_.empty() && !awaits_replicas_) {
     Stream& stream = streams_.at(pulling_.front());
     {
       Acquisition::Turn turn(*stream.acquisition, stream.part);

@@ -348,6 +348,8 @@ PartitionCounts count_partitions(const Image& image) {
       ++counts.partitions;
       counts.discarded += partition.discarded.count();
       if (partition.main == 0) ++counts.without_main;
+      if (partition.main != 0 && partition.in_sync.size() < partition.min_in_sync)
+        ++counts.below_min_in_sync;
       if (is_under_replicated(topic, partition, brokers)) ++counts.under_replicated;
     }
   }
@@ -380,6 +382,11 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
   if (counts.without_main > 0) {
     notes.push_back(counted(counts.without_main, "partition", "has", "have") +
                     " no main and cannot be written or read");
+  }
+  if (counts.below_min_in_sync > 0) {
+    notes.push_back(
+        counted(counts.below_min_in_sync, "partition", "has", "have") +
+        " fewer in-sync replicas than min-in-sync: quorum writes and acknowledgements are paused, and a partition whose main has changed cannot be read");
   }
   if (counts.under_replicated > 0) {
     notes.push_back(counted(counts.under_replicated, "partition", "has", "have") +

@@ -38,8 +38,9 @@ struct PartitionCounts {
   std::uint32_t under_replicated =
       0;  // fewer copies in sync than wanted, or than there is room for
   std::uint32_t without_main = 0;
-  std::uint64_t discarded = 0;        // acknowledged messages that failovers discarded
-  std::uint32_t zone_violations = 0;  // partitions whose replicas could be in more zones
+  std::uint64_t discarded = 0;          // acknowledged messages that failovers discarded
+  std::uint32_t zone_violations = 0;    // partitions whose replicas could be in more zones
+  std::uint32_t below_min_in_sync = 0;  // of those that have a main
 };
 PartitionCounts count_partitions(const Image& image);
 

@@ -5,7 +5,6 @@
 namespace andyx::server {
 
 ReplicationRecord internal_log_record(ReplicationRecord record, const SetProposal* joining) {
-  record.min_in_sync = 1;
   for (ReplicaMember& member : record.replicas) {
     const bool joins = joining != nullptr &&
                        std::ranges::find(joining->in_sync, member.node,

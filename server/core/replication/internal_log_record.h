@@ -5,7 +5,7 @@
 
 namespace andyx::server {
 
-// The record of a partition's internal log: it has no min-in-sync, and only those join its in-sync
+// The record of a partition's internal log: only those join its in-sync
 // set that `joining` (the messages' main, null: nobody) has proposed, so that both logs wait for
 // the same copies.
 ReplicationRecord internal_log_record(ReplicationRecord record, const SetProposal* joining);

@@ -103,6 +103,7 @@ wire::ErrorCode share_error_code(const Error& error) {
     case ErrorCode::kOffsetOutOfRange:
       return wire::ErrorCode::kInvalidRecordState;
     case ErrorCode::kTimedOut:
+    case ErrorCode::kNotInSync:
       return wire::ErrorCode::kKafkaStorageError;
     default:
       return read_error_code_of(error);

@@ -92,10 +92,8 @@ void SimController::note_elections(const Image& before, const Wish& wish) {
       world_.checker(index, true).session_failover(was.main_epoch);
     }
     const bool forced = elect != nullptr && elect->forced && elect->partition == index;
-    if (forced) world_.checker(index, false).forced_election(is.main_epoch);
-    // The internal log goes on below min-in-sync, so that who is only eligible may lack of it.
-    const bool from_set = std::ranges::find(was.in_sync, is.main) != was.in_sync.end();
-    if (is.main == 0 || (from_set && !forced)) continue;
+    if (!forced) continue;
+    world_.checker(index, false).forced_election(is.main_epoch);
     world_.checker(index, true).forced_election(is.main_epoch);
     world_.subscriptions().lost(index, is.main_epoch);
   }

@@ -176,6 +176,7 @@ void Copy::lose(Round round, ErrorCode error) {
     dirty_.insert(id);
   }
   for (Done& confirmed : round.confirmed) confirmed(error);
+  if (!confirms_.empty()) node_.later(0, [this] { write_round(); });
 }
 
 }  // namespace andyx::server::sim
