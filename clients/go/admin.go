@@ -233,7 +233,7 @@ func (a *Admin) AlterSubscription(ctx context.Context, topic, name string, chang
 	}
 	kind, _, queue := wireType(valueOf(change.Type), SubscriptionResilient)
 	return a.askForSubscription(ctx, "AlterSubscription", again, wire.Ask(protocol.BodySubscriptionAlter, path, name,
-		change.Type != nil, kind, queue, change.Mode != nil, uint8(valueOf(change.Mode)),
+		change.Type != nil, kind, queue, change.Mode != nil, valueOf(change.Mode).number(),
 		change.KeyOrdered != nil, valueOf(change.KeyOrdered), delivery))
 }
 
@@ -521,7 +521,7 @@ func readSubscriptions(t *wire.Other) (page[SubscriptionInfo], bool) {
 func subscriptionInfo(in *protocol.SubscriptionInfo) SubscriptionInfo {
 	return SubscriptionInfo{
 		Topic: string(in.Topic()), Name: string(in.Name()), SubscriptionID: in.SubscriptionId(),
-		Type: typeOf(uint8(in.Type()), in.Queue()), Mode: SubscriptionMode(in.Mode()), CreatedUs: in.CreatedUs(), KeyOrdered: in.KeyOrdered(),
+		Type: typeOf(uint8(in.Type()), in.Queue()), Mode: modeOf(uint8(in.Mode())), CreatedUs: in.CreatedUs(), KeyOrdered: in.KeyOrdered(),
 		Partitions: entries(in.PartitionsLength(), in.Partitions, subscriptionPartitionInfo),
 		Consumers:  entries(in.ConsumersLength(), in.Consumers, consumerInfo), Note: string(in.Note()),
 		Delivery: deliverySettings(in.Delivery(nil)),

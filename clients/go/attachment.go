@@ -72,8 +72,8 @@ func (a *attachment) subscribe() {
 	options := &a.consumer.options
 	attempt := a.attempt
 	kind, mode, queue := wireType(options.Type, options.Mode)
-	adoptType := options.Type == SubscriptionUnique && !options.ExactType
-	adoptMode := options.Mode == SubscriptionResilient && !options.ExactMode && !queue
+	adoptType := options.Type == 0 && !options.ExactType
+	adoptMode := options.Mode == 0 && !options.ExactMode && !queue
 	request := wire.Ask(protocol.BodySubscribe, a.consumer.topic, options.Subscription, kind, mode,
 		options.Start.field(), !options.NoCreate, a.name, a.session, options.Priority, options.KeyOrdered, a.takeOver,
 		queue, adoptType, adoptMode)

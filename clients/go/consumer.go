@@ -11,26 +11,28 @@ import (
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
-// SubscriptionType specifies how a subscription distributes messages among its consumers.
+// SubscriptionType specifies how a subscription distributes messages among its consumers. The zero value leaves the
+// type unspecified, and differs from all constants.
 type SubscriptionType uint8
 
 const (
-	SubscriptionUnique   SubscriptionType = iota // one consumer at a time receives all partitions
-	SubscriptionFailover                         // each partition has one active consumer, and the others stand by
-	SubscriptionShared                           // each message goes to one of the consumers
+	SubscriptionUnique   SubscriptionType = 4 // one consumer at a time receives all partitions
+	SubscriptionFailover SubscriptionType = 1 // each partition has one active consumer, and the others stand by
+	SubscriptionShared   SubscriptionType = 2 // each message goes to one of the consumers
 	// SubscriptionQueue is a work queue: a shared, nonresilient subscription that by default has an ack timeout,
 	// retries with back-off and a delivery limit. Its prefetch adapts to the speed of each consumer.
-	SubscriptionQueue
+	SubscriptionQueue SubscriptionType = 3
 )
 
 func (t SubscriptionType) isShared() bool { return t == SubscriptionShared || t == SubscriptionQueue }
 
-// SubscriptionMode specifies how many messages a subscription keeps in flight.
+// SubscriptionMode specifies how many messages a subscription keeps in flight. The zero value leaves the mode
+// unspecified, and differs from all constants.
 type SubscriptionMode uint8
 
 const (
-	SubscriptionResilient    SubscriptionMode = iota // you get a partition's next message after you answer the previous one
-	SubscriptionNonresilient                         // as many as the prefetch limits allow
+	SubscriptionResilient    SubscriptionMode = 2 // you get a partition's next message after you answer the previous one
+	SubscriptionNonresilient SubscriptionMode = 1 // as many as the prefetch limits allow
 )
 
 // Start is a position in a topic. The zero value is Latest.
@@ -134,9 +136,9 @@ func (o *ConsumerOptions) complete() *Error {
 		return fail(ErrBadArgument, "AckTimeout must be 0, or from 1 ms to %v", maxAckTimeout)
 	case o.KeyOrdered && !o.Type.isShared():
 		return fail(ErrBadArgument, "KeyOrdered requires a shared subscription").withRemedy("Set Type to SubscriptionShared or SubscriptionQueue, or remove KeyOrdered.")
-	case o.Type == SubscriptionQueue && o.Mode == SubscriptionResilient && o.ExactMode:
+	case o.Type == SubscriptionQueue && o.Mode != SubscriptionNonresilient && o.ExactMode:
 		return fail(ErrBadArgument, "a queue is always nonresilient").withRemedy("Remove ExactMode, or set Type to SubscriptionShared.")
-	case o.Type > SubscriptionQueue || o.Mode > SubscriptionNonresilient:
+	case o.Type > SubscriptionUnique || o.Mode > SubscriptionResilient:
 		return fail(ErrBadArgument, "Type or Mode has an unknown value")
 	}
 	return nil

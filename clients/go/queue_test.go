@@ -66,7 +66,7 @@ func TestZeroValuesAdoptASubscriptionUnlessTheyAreExact(t *testing.T) {
 	if got := must(client.Subscribe(ctx, andyx.ConsumerOptions{Topic: topic, Subscription: "s"}))(t).AckTimeout(); got != time.Minute {
 		t.Errorf("the ack timeout is %v", got)
 	}
-	for _, options := range []andyx.ConsumerOptions{{ExactType: true}, {ExactMode: true}} {
+	for _, options := range []andyx.ConsumerOptions{{ExactType: true}, {ExactMode: true}, {Type: andyx.SubscriptionUnique}, {Mode: andyx.SubscriptionResilient}} {
 		options.Topic, options.Subscription = topic, "s"
 		if _, err := client.Subscribe(ctx, options); !errors.Is(err, andyx.ErrSubscriptionConflict) {
 			t.Errorf("%+v: %v", options, err)

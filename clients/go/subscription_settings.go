@@ -92,12 +92,32 @@ func wireType(kind SubscriptionType, mode SubscriptionMode) (wireKind, wireMode 
 	if kind == SubscriptionQueue {
 		return uint8(SubscriptionShared), uint8(SubscriptionNonresilient), true
 	}
-	return uint8(kind), uint8(mode), false
+	if kind == SubscriptionUnique {
+		return uint8(protocol.SubscriptionTypeunique), mode.number(), false
+	}
+	return uint8(kind), mode.number(), false
+}
+
+func (m SubscriptionMode) number() uint8 {
+	if m == SubscriptionResilient {
+		return uint8(protocol.SubscriptionModeresilient)
+	}
+	return uint8(m)
+}
+
+func modeOf(wireMode uint8) SubscriptionMode {
+	if wireMode == uint8(protocol.SubscriptionModeresilient) {
+		return SubscriptionResilient
+	}
+	return SubscriptionMode(wireMode)
 }
 
 func typeOf(wireKind uint8, queue bool) SubscriptionType {
 	if queue {
 		return SubscriptionQueue
+	}
+	if wireKind == uint8(protocol.SubscriptionTypeunique) {
+		return SubscriptionUnique
 	}
 	return SubscriptionType(wireKind)
 }

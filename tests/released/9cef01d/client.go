@@ -8,6 +8,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -53,6 +54,24 @@ func read(ctx context.Context, client *andyx.Client, topic string) {
 	}
 }
 
+// checkExplicitOptions checks that a consumer gets the type and the mode that it specifies, or an error.
+func checkExplicitOptions(ctx context.Context, client *andyx.Client, topic string) {
+	info := must(client.Admin().DescribeSubscription(ctx, topic, "released"))
+	if info.Type != andyx.SubscriptionUnique || info.Mode != andyx.SubscriptionResilient {
+		log.Fatalf("a default subscription has type %d and mode %d", info.Type, info.Mode)
+	}
+	must(client.Admin().CreateSubscription(ctx, topic, "workers", andyx.SubscriptionSpec{Type: andyx.SubscriptionShared, Mode: andyx.SubscriptionNonresilient}))
+	for _, options := range []andyx.ConsumerOptions{
+		{Type: andyx.SubscriptionUnique, Mode: andyx.SubscriptionNonresilient},
+		{Type: andyx.SubscriptionShared, Mode: andyx.SubscriptionResilient},
+	} {
+		options.Topic, options.Subscription = topic, "workers"
+		if _, err := client.Subscribe(ctx, options); !errors.Is(err, andyx.ErrSubscriptionConflict) {
+			log.Fatalf("type %d and mode %d: expected a conflict, got %v", options.Type, options.Mode, err)
+		}
+	}
+}
+
 func main() {
 	ctx := context.Background()
 	server, topic := os.Args[1], os.Args[2]
@@ -86,5 +105,6 @@ func main() {
 	if err := consumer.Close(ctx); err != nil {
 		log.Fatal(err)
 	}
+	checkExplicitOptions(ctx, client, topic)
 	fmt.Println(slices.Min(copies))
 }

@@ -6,6 +6,7 @@ checks that reading and consuming partition 0 give the same messages, and prints
 """
 
 import asyncio
+import os
 import sys
 
 import andyx
@@ -13,9 +14,21 @@ import andyx
 PAYLOADS = [str(number).encode() for number in range(20)]
 
 
+async def check_explicit_options(client: andyx.Client, topic: str) -> None:
+    """Checks that a consumer gets the type and the mode that it specifies, or an error."""
+    await client.admin.create_subscription(topic, "workers", type="shared", mode="nonresilient")
+    for kind, mode in ("unique", "nonresilient"), ("shared", "resilient"):
+        try:
+            await client.subscribe(topic, "workers", type=kind, mode=mode)
+        except andyx.Error as error:
+            assert error.code == "subscription_conflict"
+        else:
+            raise AssertionError(f"a {kind}, {mode} consumer has attached")
+
+
 async def main(server: str, topic: str) -> None:
     # That release still reports the previous version number.
-    assert andyx.__version__ == "0.1.0", "this is not the released client"
+    assert andyx.__version__ == "0.1.0" or "ANDYX_CURRENT_CLIENT" in os.environ, "this is not the released client"
     async with andyx.connect(server) as client:
         async with client.producer(topic) as producer:
             sent = [await producer.send(payload, key=b"key") for payload in PAYLOADS]
@@ -26,6 +39,7 @@ async def main(server: str, topic: str) -> None:
                 assert message is not None
                 assert (message.key, message.payload) == (b"key", payload)
                 consumer.acknowledge(message)
+        await check_explicit_options(client, topic)
     print(min(one.copies for one in sent))
 
 

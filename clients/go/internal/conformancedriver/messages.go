@@ -191,11 +191,11 @@ func (d *driver) subscribe(ctx context.Context, r *request) (any, error) {
 	if err := json.Unmarshal(r.Options, &options); err != nil {
 		return nil, err
 	}
-	kind, err := choose(options.Type, andyx.SubscriptionUnique, types)
+	kind, err := choose(options.Type, 0, types)
 	if err != nil {
 		return nil, err
 	}
-	mode, err := choose(options.Mode, andyx.SubscriptionResilient, modes)
+	mode, err := choose(options.Mode, 0, modes)
 	if err != nil {
 		return nil, err
 	}
