@@ -3,7 +3,10 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
+#include <optional>
+#include <utility>
 
 #include "protocol/base/ids.h"
 #include "server/core/base/delivery_policy.h"
@@ -39,36 +42,90 @@ class PipelineWindow {
   std::uint64_t size_ = kInitial;
 };
 
-// Limits the messages that wait in a worker's buffer to as many as it recently took in one period.
+// Limits the messages whose credit a worker has not returned to as many as it took in the last
+// period. The period is a round trip, for the messages in transit, plus 50 ms, for those in
+// the worker's buffer. Clients give back messages that have been in their buffer for 200 ms.
+//
+// The round trip is the shortest time from a delivery to the return of its credit, so it includes
+// proxies and needs no support in clients.
 class AdaptivePrefetch {
  public:
-  static constexpr TimeUs kPeriodUs = 50'000;
-  static constexpr std::uint64_t kMax = 1'000;
-
   // Returns how many more messages may be sent.
   std::uint64_t room() const {
-    const std::uint64_t limit = std::clamp<std::uint64_t>(std::max(current_, previous_), 1, kMax);
+    const auto round_trip_ms = static_cast<std::uint64_t>(round_trip_us_.value_or(0) / 1'000);
+    const std::uint64_t max = kMaxPerMs * std::max<std::uint64_t>(round_trip_ms, 1);
+    const std::uint64_t limit = std::clamp<std::uint64_t>(taken_, 1, max);
     return limit - std::min(limit, prefetched_);
   }
-  void delivered(std::uint64_t messages) { prefetched_ += messages; }
+  void delivered(std::uint64_t messages, TimeUs now_us) {
+    if (timed_position_ == 0) {
+      timed_position_ = prefetched_ + 1;
+      timed_since_us_ = now_us;
+    }
+    prefetched_ += messages;
+  }
+  // Records that the consumer has given back messages. It is slower than it was, and their credit
+  // will say nothing about its speed.
+  void given_back(std::uint64_t messages) {
+    given_back_ = std::min(given_back_ + messages, prefetched_);
+    timed_position_ = 0;
+    slots_ = {};
+    taken_ = 0;
+  }
   // Records that the consumer has returned credit for this many messages.
   void taken(std::uint64_t messages, TimeUs now_us) {
-    advance(now_us);
     messages = std::min(messages, prefetched_);
     prefetched_ -= messages;
-    current_ += messages;
+    if (timed_position_ > 0 && timed_position_ <= messages) measure_round_trip(now_us);
+    timed_position_ -= std::min(timed_position_, messages);
+    const std::uint64_t unused = std::min(messages, given_back_);
+    given_back_ -= unused;
+    advance(now_us);
+    slots_[slot_] += static_cast<std::uint32_t>(messages - unused);
+    taken_ += messages - unused;
+    credited_us_ = now_us;
   }
+  // Forgets the messages that were taken more than a period ago.
   void advance(TimeUs now_us) {
-    if (now_us - period_start_us_ < kPeriodUs) return;
-    previous_ = now_us - period_start_us_ < 2 * kPeriodUs ? current_ : 0;
-    current_ = 0;
-    period_start_us_ = now_us;
+    const TimeUs slot_us = period_us() / (kSlots - 1);  // The newest slot is incomplete.
+    const TimeUs elapsed_slots = (now_us - slot_start_us_) / slot_us;
+    slot_start_us_ += elapsed_slots * slot_us;
+    for (TimeUs i = 0; i < std::min(elapsed_slots, kSlots); ++i) {
+      slot_ = (slot_ + 1) % slots_.size();
+      taken_ -= std::exchange(slots_[slot_], 0);
+    }
   }
 
  private:
+  static constexpr TimeUs kBufferedUs = 50'000;
+  static constexpr TimeUs kMaxRoundTripUs = 1'000'000, kRoundTripLifetimeUs = 10'000'000;
+  static constexpr TimeUs kSlots = 16;
+  static constexpr std::uint64_t kMaxPerMs = 1'000;  // messages per millisecond of the round trip
+
+  TimeUs period_us() const { return round_trip_us_.value_or(0) + kBufferedUs; }
+  // A longer time usually includes a wait in the worker's buffer. It replaces an old estimate only
+  // after a whole period without credit, which is what a network that has become slower causes.
+  void measure_round_trip(TimeUs now_us) {
+    const TimeUs sample_us = std::clamp<TimeUs>(now_us - timed_since_us_, 0, kMaxRoundTripUs);
+    const bool outdated =
+        now_us - measured_us_ > kRoundTripLifetimeUs && now_us - credited_us_ > period_us();
+    if (round_trip_us_ && sample_us > *round_trip_us_ && !outdated) return;
+    round_trip_us_ = sample_us;
+    measured_us_ = now_us;
+  }
+
   std::uint64_t prefetched_ = 0;
-  std::uint64_t current_ = 0, previous_ = 0;  // messages taken in this period and the one before
-  TimeUs period_start_us_ = 0;
+  std::uint64_t given_back_ = 0;  // a part of prefetched_
+
+  std::array<std::uint32_t, kSlots> slots_{};  // a ring: messages taken in each part of the period
+  std::uint64_t taken_ = 0;                    // the sum of the slots
+  std::size_t slot_ = 0;
+  TimeUs slot_start_us_ = 0;
+
+  std::optional<TimeUs> round_trip_us_;
+  TimeUs measured_us_ = 0, credited_us_ = 0;
+  std::uint64_t timed_position_ = 0;  // of the prefetched message that is being timed; 0 if none is
+  TimeUs timed_since_us_ = 0;
 };
 
 }  // namespace andyx::server

@@ -649,6 +649,8 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
   if (kind == AnswerKind::unacknowledge) give_back(ranges, {.delay_us = delay_us}, now);
   if (kind == AnswerKind::dead_letter) reject(ranges, reason, now);
   if (kind == AnswerKind::give_back) return_unseen(from, ranges);
+  if (kind == AnswerKind::give_back && from.prefetch)
+    from.prefetch->given_back(held_before - from.held);
   for (const OffsetRange& range : ranges) {
     if (settles(kind)) {
       const std::uint64_t settled = settle_unless_late(range, stream);
@@ -1541,7 +1543,7 @@ Offset SubscriptionCore::emit(Offset first, Offset last, Stream& stream, Take& t
       stream.taken += messages;
       stream.credit_bytes -= charge();
       stream.credit_messages -= messages;
-      if (stream.prefetch) stream.prefetch->delivered(messages);
+      if (stream.prefetch) stream.prefetch->delivered(messages, take.now.steady_us);
     });
     at = piece.last + 1;
   }

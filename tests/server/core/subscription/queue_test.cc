@@ -101,7 +101,7 @@ TEST_CASE("the prefetch of an adaptive stream follows the worker's speed") {
   f.attach(kAlice, worker(true));
   for (int job = 0; job < 5; ++job) {
     REQUIRE(f.deliver_count() == 1);
-    f.pass_time(100'000);
+    f.pass_time(job == 0 ? 1'000 : 100'000);  // The worker is idle when the first job arrives.
     f.take(1);
   }
   std::uint64_t prefetched = 0;
@@ -112,6 +112,17 @@ TEST_CASE("the prefetch of an adaptive stream follows the worker's speed") {
   }
   CHECK(prefetched == 1'000);
   f.pass_time(kSecond);
+  CHECK(f.deliver_count() == 1);
+}
+
+TEST_CASE("jobs that a worker gives back do not count as its speed") {
+  QueueFixture f(100'000);
+  f.attach(kAlice, worker(true));
+  for (int round = 0; round < 20; ++round) f.take(f.deliver_count());
+  const Ranges prefetched = ranges_of(f.deliver_all());
+  f.pass_time(200'000);
+  REQUIRE(f.answer(Kind::give_back, prefetched) == ErrorCode::kOk);
+  f.take(1'000);
   CHECK(f.deliver_count() == 1);
 }
 
