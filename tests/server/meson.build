@@ -89,6 +89,7 @@ test('kafka-batch', kafka_batch_tests, timeout: 300, suite: ['unit'])
 # Of the pure core alone: it builds without the server.
 subscription_core_tests = executable('subscription_core_tests',
   files(
+    'core/subscription/adaptive_prefetch_test.cc',
     'core/subscription/cursor_record_test.cc',
     'core/subscription/offset_set_test.cc',
     'core/subscription/pipeline_random_test.cc',
@@ -143,6 +144,7 @@ test('cluster-core', cluster_core_tests, timeout: 300, suite: ['unit', 'tsan'])
 replication_core_tests = executable('replication_core_tests',
   files(
     'core/replication/catch_up_pace_test.cc',
+    'core/replication/distant_follower_test.cc',
     'core/replication/epoch_table_test.cc',
     'core/replication/main_core_set_test.cc',
     'core/replication/main_core_test.cc',

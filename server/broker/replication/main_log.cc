@@ -143,7 +143,7 @@ void MainLog::fetch(const FetchEntry& entry, const std::shared_ptr<ReplicaLink>&
   Puller* puller = find_puller(entry.replica);
   if (puller == nullptr) puller = &pullers_.emplace_back(Puller{.node = entry.replica});
   puller->link = link;
-  puller->max_bytes = std::min(max_bytes, PullSessions::kMaxAnswerBytes);
+  puller->max_bytes = std::min(max_bytes, FetchSizes::kLargeBytes);
   puller->until_ms = now_ms + max_wait_ms;
   heard_controller();
   core_->fetch(entry, now_ms + max_wait_ms, now_ms);
@@ -212,6 +212,7 @@ void MainLog::read_for(const AnswerFetch& action, Puller& known) {
   loop_.pulls().read_later(puller.link,
                            {.awaited = core_->waits_for(puller.node) ? Awaited::kYes : Awaited::kNo,
                             .until_ms = puller.until_ms,
+                            .max_bytes = puller.max_bytes,
                             .begin = std::move(begin),
                             .give_up = std::move(give_up)});
 }

@@ -27,6 +27,7 @@ frame::OutFrame refusal_of(PartitionId partition, bool internal, const FetchEntr
 void PullSessions::send_fetch(PartitionId partition, bool internal, const SendFetch& fetch,
                               Awaited awaited) {
   Outgoing out{partition, internal, fetch.at_once, fetch.entry};
+  if (!internal) out.max_bytes = fetch_sizes_.bytes(partition);
   // Where it is in doubt whether the main hears, that is found out soon.
   const bool paced = awaited == Awaited::kNo && !fetch.at_once && !fetch.entry.progress_only;
   if (paced)
@@ -91,8 +92,10 @@ void PullSessions::flush_fetches() {
 void PullSessions::take_paced_fetches() {
   NodePace& pace = loop_.node().catch_up_pace;
   for (auto& [main, waiting] : paced_fetches_) {
-    const std::size_t bytes = pace.share(waiting.size(), kMaxAnswerBytes);
-    while (!waiting.empty() && pace.take(bytes)) {
+    const std::size_t share = pace.share(waiting.size(), FetchSizes::kLargeBytes);
+    while (!waiting.empty()) {
+      const std::size_t bytes = std::min(share, waiting.front().max_bytes);
+      if (!pace.take(bytes)) break;
       waiting.front().max_bytes = bytes;
       fetches_[main].push_back(std::move(waiting.front()));
       waiting.pop_front();
@@ -159,7 +162,8 @@ bool PullSessions::start_read(const std::shared_ptr<ReplicaLink>& link, Reads& r
   const bool awaited = !reads.waiting.empty();
   auto& queue = awaited ? reads.waiting : reads.paced;
   if (queue.empty()) return false;
-  const std::size_t bytes = awaited ? kMaxAnswerBytes : pace.share(queue.size(), kMaxAnswerBytes);
+  const std::size_t requested = queue.front().max_bytes;
+  const std::size_t bytes = awaited ? requested : pace.share(queue.size(), requested);
   if (!awaited && !pace.take(bytes)) return false;
   Read read = std::move(queue.front());
   queue.pop_front();
@@ -186,6 +190,12 @@ void PullSessions::tick(PartitionId partition) {
 
 void PullSessions::short_tick() {
   ++ticks_;
+  if (ticks_ % kTicksOfSweep == 0) {
+    fetch_sizes_.expire();
+    // A node that seemed distant may only have been busy.
+    for (const NodeId node : std::vector(up_.begin(), up_.end()))
+      if (fetch_sizes_.is_distant(node)) measure_round_trip(node);
+  }
   if (!fetches_.empty() || !paced_fetches_.empty()) flush_later();
   if (!reads_.empty()) {
     std::vector<std::shared_ptr<ReplicaLink>> links;
@@ -223,13 +233,28 @@ void PullSessions::on_push(NodeId from, NodeFrame frame) {
     log::warn("ignored an unexpected frame on a replication connection", {{"node", from}});
     return;
   }
+  if (!body->internal()) fetch_sizes_.received(from, body->partition_id(), frame.bytes.size());
   if (Partition* found = loop_.find_copy(body->partition_id()))
     found->replicated_log(body->internal()).answered(*body, frame.bytes);
 }
 
 void PullSessions::on_up(NodeId node) {
   up_.insert(node);
+  measure_round_trip(node);
   ask_again(node);
+}
+
+// A fetch cannot be timed instead, because the main may park it.
+void PullSessions::measure_round_trip(NodeId node) {
+  if (links_ == nullptr) return;
+  const auto ping = [](flatbuffers::FlatBufferBuilder& builder) {
+    return frame::Body{static_cast<std::uint8_t>(protocol::Body::Ping),
+                       protocol::CreatePing(builder).Union()};
+  };
+  links_->call(node, ping, kAnswerTimeoutMs,
+               [this, node, sent_ms = replication_now_ms()](const Result<NodeFrame>& pong) {
+                 if (pong) fetch_sizes_.set_round_trip(node, replication_now_ms() - sent_ms);
+               });
 }
 
 void PullSessions::ask_again(NodeId node) {

@@ -21,6 +21,7 @@
 #include "protocol/frame/frame_writer.h"
 #include "server/cluster/node_links.h"
 #include "server/core/replication/fetch.h"
+#include "server/core/replication/fetch_sizes.h"
 #include "server/core/replication/replica_core.h"
 #include "server/runtime/write_queue.h"
 
@@ -69,6 +70,7 @@ class PullSessions final : public NodeLinks::Events {
   struct Read {
     Awaited awaited = Awaited::kYes;
     std::uint64_t until_ms = 0;
+    std::size_t max_bytes = kMaxAnswerBytes;
     std::move_only_function<void(std::size_t max_bytes, ReadEnded ended)> begin;
     net::Task give_up;
   };
@@ -88,7 +90,7 @@ class PullSessions final : public NodeLinks::Events {
   static constexpr std::uint32_t kMaxWaitMs = 30'000;
   static constexpr std::uint64_t kParkedTimeoutMs = 45'000;
   static constexpr std::uint64_t kAnswerTimeoutMs = 5'000;  // of one that may not wait
-  static constexpr std::size_t kMaxAnswerBytes = 1 * limits::kMiB;
+  static constexpr std::size_t kMaxAnswerBytes = FetchSizes::kNormalBytes;
 
  private:
   static constexpr std::size_t kReadsAtOnce = 4;
@@ -113,6 +115,7 @@ class PullSessions final : public NodeLinks::Events {
   void flush_later();
   void flush();
   void ask_again(NodeId node);
+  void measure_round_trip(NodeId node);
   void flush_fetches();
   void take_paced_fetches();
   bool tell_fetches(NodeId main, std::span<const Outgoing> fetches);
@@ -122,6 +125,7 @@ class PullSessions final : public NodeLinks::Events {
   bool has_room() const;
 
   CoreLoop& loop_;
+  FetchSizes fetch_sizes_;
   std::unique_ptr<NodeLinks> links_;
   std::unordered_map<NodeId, Fetches> fetches_;
   std::unordered_map<NodeId, std::deque<Outgoing>> paced_fetches_;

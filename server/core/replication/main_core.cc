@@ -274,8 +274,11 @@ bool MainCore::must_leave(NodeId node, std::uint64_t now_ms) const {
 // Has it kept up, for long enough? Where copies are missing nothing is waited for.
 bool MainCore::may_join(Peer& peer, std::uint64_t now_ms) {
   const ReplicaMember* member = record_.find(peer.node);
+  // Under steady writes, even a follower that keeps up shows a lag of up to four round trips: a
+  // record waits one for the next fetch, is confirmed after another, and the lag spans two probes.
+  const std::uint64_t transit_ms = std::min(4 * peer.round_trip_ms, options_.max_lag_ms / 3);
   const bool keeps_up = member != nullptr && member->alive && !member->observer && peer.matched &&
-                        lag_ms(peer, now_ms) <= options_.join_lag_ms;
+                        lag_ms(peer, now_ms) <= options_.join_lag_ms + transit_ms;
   if (!keeps_up) {
     peer.joinable_since_ms.reset();
     return false;
@@ -433,8 +436,10 @@ void MainCore::fetch(const FetchEntry& entry, std::uint64_t deadline_ms, std::ui
     return;
   }
   peer.matched = true;
+  if (const auto since_ms = std::exchange(peer.responded_ms, std::nullopt))
+    peer.round_trip_ms = now_ms - *since_ms;
   reached(peer, entry.durable, now_ms);
-  if (!answer_if_news(peer, entry, deadline_ms <= now_ms))
+  if (!answer_if_news(peer, entry, deadline_ms <= now_ms, now_ms))
     peer.parked = Parked{.entry = entry, .deadline_ms = deadline_ms};
 }
 
@@ -454,11 +459,13 @@ void MainCore::answer(Peer& peer, FetchEntry entry, FetchAnswer answer) {
 }
 
 // Of an entry that matches.
-bool MainCore::answer_if_news(Peer& peer, const FetchEntry& entry, bool at_any_rate) {
+bool MainCore::answer_if_news(Peer& peer, const FetchEntry& entry, bool at_any_rate,
+                              std::uint64_t now_ms) {
   const bool news = entry.fetch_offset < copy_.end || peer.told_committed < copy_.committed ||
                     peer.told_start < copy_.start;
   if (!news && !at_any_rate) return false;
   sent_end_ = std::max(sent_end_, copy_.end);
+  peer.responded_ms = now_ms;
   answer(peer, entry,
          {.kind = FetchAnswer::Kind::kMatched, .from = entry.fetch_offset, .to = copy_.end});
   return true;
@@ -468,7 +475,7 @@ void MainCore::wake_parked(std::uint64_t now_ms, bool deadlines) {
   for (Peer& peer : peers_) {
     if (!peer.parked) continue;
     const Parked parked = *peer.parked;
-    answer_if_news(peer, parked.entry, deadlines && parked.deadline_ms <= now_ms);
+    answer_if_news(peer, parked.entry, deadlines && parked.deadline_ms <= now_ms, now_ms);
   }
 }
 

@@ -133,6 +133,8 @@ class MainCore {
     std::uint64_t probe_ms = 0;
     Offset probe_end = 0;
     std::optional<std::uint64_t> joinable_since_ms;
+    std::optional<std::uint64_t> responded_ms;  // when it was last sent a matching response
+    std::uint64_t round_trip_ms = 0;            // from such a response to its next fetch
   };
   using Waiters = AckQueue<std::uint64_t>;
 
@@ -144,7 +146,7 @@ class MainCore {
   std::optional<FetchRefusal> refusal_of(const FetchEntry& entry) const;
   bool match(const FetchEntry& entry, FetchAnswer& answer) const;
   void answer(Peer& peer, FetchEntry entry, FetchAnswer answer);
-  bool answer_if_news(Peer& peer, const FetchEntry& entry, bool at_any_rate);
+  bool answer_if_news(Peer& peer, const FetchEntry& entry, bool at_any_rate, std::uint64_t now_ms);
   void wake_parked(std::uint64_t now_ms, bool deadlines);
   void reached(Peer& peer, Offset durable, std::uint64_t now_ms);
 

@@ -262,6 +262,8 @@ void TestCluster::ask(NodeId from, NodeId to, SharedBytes frame, std::weak_ptr<v
   Member* const member = reach(from, to);
   if (member == nullptr)
     return answer(from, asker, std::move(done), fail(ErrorCode::kUnreachable, "cut off, or down"));
+  if (parsed(frame).body_as_Ping() != nullptr)
+    return answer(from, asker, std::move(done), NodeFrame{frame, &parsed(frame)});
   CoreLoop& loop = member->loop();
   loop.net_loop().post(
       [this, &loop, from, frame = std::move(frame), asker, done = std::move(done)]() mutable {
