@@ -16,6 +16,8 @@ const (
 	// While a batch would only wait behind those in flight, it is filled further than it has to be, up to
 	// so many times: so there is more in each, the slower the disks are that it has to wait for.
 	mostOverfilled = 8
+	// If the round trip is long, a batch grows further. Ten batches of 1 MiB nearly fill a connection.
+	maxDistantBytes, maxDistantGrowth = 1 << 20, 16
 
 	maxAutomaticLinger = 2 * time.Millisecond
 )
@@ -163,7 +165,7 @@ func (a *accumulator) add(ctx context.Context, m *OutMessage, done func(Delivere
 	if m.Partition.number == 0 && m.Key == nil {
 		a.turns.advance()
 	}
-	if now >= a.options.BatchBytes && (!a.wouldWait(slot) || now >= mostOverfilled*a.options.BatchBytes) {
+	if now >= a.options.BatchBytes && (!a.wouldWait(slot) || now >= a.maxGrownBytes()) {
 		a.seal(partition)
 	} else if !own && !slot.due {
 		a.beginLinger()
@@ -431,6 +433,15 @@ func (a *accumulator) setMaxMessageBytes(bytes int) {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
 	a.maxBytes = bytes
+}
+
+// maxGrownBytes returns the size up to which a batch grows while it could not be sent anyway.
+func (a *accumulator) maxGrownBytes() int {
+	normal := mostOverfilled * a.options.BatchBytes
+	if !a.window.isDistant() {
+		return normal
+	}
+	return max(normal, min(maxDistantGrowth*a.options.BatchBytes, maxDistantBytes))
 }
 
 func (a *accumulator) setMaxBatchBytes(bytes int) {

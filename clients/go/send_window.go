@@ -13,6 +13,7 @@ const (
 	longestPatience = 2 * time.Second
 	measureEvery    = 50 * time.Millisecond // several syncs of the server
 	probeEvery      = 8 * time.Second       // it costs two round trips
+	distantAfter    = 20 * time.Millisecond
 	probedBatches   = 4
 	// More for each partition that waits for answers: over many, batches would be too small for their cost.
 	worthwhileBytes = 32 << 10
@@ -70,6 +71,9 @@ func newSendWindow(batchBytes int, wallAhead time.Duration) sendWindow {
 
 func (w *sendWindow) hasRoom() bool  { return w.underWayBytes <= w.sizeBytes() }
 func (w *sendWindow) halfFull() bool { return 2*w.underWayBytes > w.sizeBytes() }
+
+// isDistant reports whether a round trip is so long that the limit on batches in flight limits the rate.
+func (w *sendWindow) isDistant() bool { return w.single >= distantAfter }
 
 func (w *sendWindow) sizeBytes() int {
 	if w.toProbe > 0 {
@@ -152,7 +156,8 @@ func (w *sendWindow) learn(f *flight, now time.Duration) {
 	w.overtaken = max(w.overtaken, f.sealedAt)
 	w.metAim = w.metAim || took <= w.aim()
 	w.probe(f.sealedAt, took, now)
-	if w.toProbe == 0 && 2*took < w.aim() { // slow start: a burst would be over before its rate is known
+	hardlyQueued := 2*took < aimInSingles*w.single && took < w.aim()
+	if w.toProbe == 0 && (2*took < w.aim() || hardlyQueued) { // slow start: a burst would be over before its rate is known
 		w.grownBytes = max(w.grownBytes, min(w.grownBytes+f.bytes, 2*w.mostUnderWayBytes))
 	}
 	w.measuredBytes += f.bytes

@@ -179,3 +179,31 @@ func TestWindowThatIsHalfFullMakesBatchesLargerUntilAnAnswer(t *testing.T) {
 		t.Fatalf("%d batches follow, not one with the last three messages", len(next))
 	}
 }
+
+func TestANewProducerReachesTheServersRateWithinSecondsAtEveryRoundTrip(t *testing.T) {
+	for _, far := range []time.Duration{time.Millisecond, 60 * time.Millisecond, 200 * time.Millisecond} {
+		w := newSendWindow(windowBatch, 0)
+		busy, _ := keepBusy(&w, 0, 5*time.Second, 1300*time.Microsecond, far)
+		if busy < 0.8 || w.isDistant() != (far > time.Millisecond) {
+			t.Errorf("round trip %v: the server was %.2f busy, and distant is %v", far, busy, w.isDistant())
+		}
+	}
+}
+
+func TestABatchForADistantServerGrowsToOneMiB(t *testing.T) {
+	options := ProducerOptions{BatchBytes: windowBatch, BufferBytes: 8 << 20, MaxInFlightBatches: 1}
+	a := accumulator{
+		options: &options, ready: func() {}, lingerOn: func() {}, window: newSendWindow(windowBatch, 0),
+		now: func() time.Duration { return time.Second },
+	}
+	a.grow(1, batch.Stamp{}, 0)
+	a.window.answered(a.window.sealed(0, 1, 0), true, 60*time.Millisecond)
+	for range 17 {
+		if err := a.add(context.Background(), &OutMessage{Payload: make([]byte, windowBatch)}, nil, false, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if ready := a.takeReady(); len(ready) != 2 || ready[1].count != 16 {
+		t.Fatalf("got %d batches instead of one with 1 message and one with 16", len(ready))
+	}
+}

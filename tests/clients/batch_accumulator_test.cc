@@ -46,6 +46,31 @@ TEST_CASE("messages that cannot be sent yet gather in one batch, and hold no oth
   }
 }
 
+TEST_CASE("a batch for a distant server grows until it can be sent") {
+  const ProducerOptions options{.topic = "t", .max_in_flight_batches = 1};
+  QuietOwner owner;
+  BatchAccumulator batches(options, "t", owner);
+  batches.grow(1, {}, 0);
+  const auto send = [&](std::size_t bytes) {
+    REQUIRE(batches.add({.payload = std::string(bytes, 'm')}, nullptr,
+                        BatchAccumulator::WhenFull::kRefuse));
+    batches.linger_is_over();
+    batches.look();
+    return batches.take_ready();
+  };
+  const auto acknowledge_after_two_seconds = [&](const auto& batch) {
+    batches.batch_answered({.count = 1}, batch.charged_bytes, batch.sealed_us - 2'000'000, 1, 0);
+  };
+  acknowledge_after_two_seconds(send(1).at(0));
+  const auto in_flight = send(1);
+  for (int i = 0; i < 15; ++i) CHECK(send(options.batch_bytes).empty());
+  SUBCASE("up to a limit") { CHECK(send(options.batch_bytes).at(0).count == 16); }
+  SUBCASE("the response releases it") {
+    acknowledge_after_two_seconds(in_flight.at(0));
+    CHECK(batches.take_ready().at(0).count == 15);
+  }
+}
+
 TEST_CASE("by default, a message waits only while other batches are in flight") {
   const ProducerOptions options{.topic = "t"};
   QuietOwner owner;

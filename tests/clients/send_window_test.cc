@@ -95,6 +95,15 @@ TEST_CASE("a server far away gets as much as the way holds") {
   CHECK(seen.longest_us < 250'000);
 }
 
+TEST_CASE("a new producer reaches the server's rate within seconds at every round trip") {
+  for (const std::int64_t far_us : {1'000, 60'000, 200'000}) {
+    CAPTURE(far_us);
+    SendWindow window(2 * kBatch);
+    CHECK(keep_busy(window, {.bytes_per_us = 50, .sync_us = 20, .far_us = far_us}, 5).rate > 0.8);
+    CHECK(window.is_distant() == (far_us > 1'000));
+  }
+}
+
 TEST_CASE("a disk that has become slow, and is fast again") {
   SendWindow window(2 * kBatch);
   const Server fast{.bytes_per_us = 200, .sync_us = 200},

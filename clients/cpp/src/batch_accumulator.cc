@@ -21,6 +21,16 @@ constexpr std::uint32_t kMaxAutomaticLingerMs = 2;
 constexpr std::size_t kMostRecordOverheadBytes =
     batch::kTableEntryBytes + 3 * batch::kMaxVarintBytes;
 
+// Returns the size up to which a batch grows while it could not be sent anyway. Ten batches of 1
+// MiB nearly fill a connection, so larger ones gain nothing.
+std::size_t max_grown_bytes(const ProducerOptions& options, const SendWindow& window) {
+  constexpr std::size_t kMaxDistantGrowth = 16, kMaxDistantBytes = 1 << 20;
+  if (options.linger_ms == 0) return options.batch_bytes;
+  const std::size_t normal = kMostLarger * options.batch_bytes;
+  if (!window.is_distant()) return normal;
+  return std::clamp(kMaxDistantBytes, normal, kMaxDistantGrowth * options.batch_bytes);
+}
+
 std::int64_t steady_us() {
   using std::chrono::steady_clock;
   return std::chrono::duration_cast<std::chrono::microseconds>(
@@ -122,7 +132,7 @@ Status BatchAccumulator::add_and_decide(std::unique_lock<std::mutex>& lock,
   slot.decide_at_bytes =
       now_bytes +
       std::min(kDecideEveryBytes, options_.batch_bytes - now_bytes % options_.batch_bytes);
-  if (now_bytes >= (options_.linger_ms == 0 ? 1 : kMostLarger) * options_.batch_bytes) {
+  if (now_bytes >= max_grown_bytes(options_, window_)) {
     seal(*partition);
   } else if (now_bytes >= full_bytes() && can_send(slot)) {
     ripen(*partition);
@@ -274,7 +284,14 @@ void BatchAccumulator::look() {
   std::lock_guard lock(mutex_);
   looks_ = false;
   for (const std::uint32_t partition : unsealed_) {
-    if (slots_[partition].overdue) let_go(partition);  // no answer may come: its time has to run
+    const Slot& slot = slots_[partition];
+    if (!slot.overdue) continue;
+    // A batch for every look would be more than a distant server can acknowledge.
+    if (window_.is_distant() && !can_send(slot) &&
+        !window_.is_stuck(slot.waits_since_us, steady_us()))
+      look_soon();
+    else
+      let_go(partition);  // no answer may come: its time has to run
   }
   window_.pass(steady_us());
   seal_ripe();

@@ -58,7 +58,8 @@ void SendWindow::answered(std::size_t bytes, std::int64_t sealed_us, std::int64_
   met_aim_ |= took_us <= aim_us();
   probe(sealed_us, took_us, now_us);
   // Slow start: a burst would be over before its rate is known.
-  if (to_probe_ == 0 && 2 * took_us < aim_us())
+  const bool hardly_queued = 2 * took_us < kSingles * single_us_ && took_us < aim_us();
+  if (to_probe_ == 0 && (2 * took_us < aim_us() || hardly_queued))
     bytes_ = std::max(bytes_, std::min(bytes_ + bytes, 2 * most_under_way_bytes_));
   pass(now_us);
   if (sealed_us / kSlotUs >= oldest_) {

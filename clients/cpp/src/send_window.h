@@ -32,6 +32,8 @@ class SendWindow {
   std::size_t bytes() const { return bytes_; }
   std::size_t under_way_bytes() const { return under_way_bytes_; }
   bool has_room() const { return under_way_bytes_ < bytes_; }
+  // Returns whether a round trip is so long that the limit on batches in flight limits the rate.
+  bool is_distant() const { return single_us_ >= 2 * kShortestUs; }
 
   void sealed(std::size_t bytes, std::int64_t now_us);
   void answered(std::size_t bytes, std::int64_t sealed_us, std::int64_t now_us);

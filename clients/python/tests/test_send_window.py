@@ -1,9 +1,11 @@
 """The window of a producer: alone with a simulated server, and in drain()."""
 
 import asyncio
+import os
+import signal
 from collections import deque
 
-from conftest import connect, coroutine
+from conftest import Server, condition, connect, coroutine
 
 from andyx.send_window import SendWindow
 
@@ -39,6 +41,14 @@ def test_a_changing_server_is_kept_busy_and_waits_are_short():
     ]:
         busy, longest = keep_busy(window, begin, span, each, far)
         assert busy > 0.95 and longest < most, begin
+
+
+def test_a_new_producer_reaches_the_servers_rate_within_seconds_at_every_round_trip() -> None:
+    for far in 0.001, 0.06, 0.2:
+        window = SendWindow(BATCH)
+        busy, _ = keep_busy(window, 0, 5, 0.0013, far)
+        assert busy > 0.8, far
+        assert window.is_distant == (far > 0.001)
 
 
 def test_producers_that_share_a_server_do_not_drive_each_others_waiting_up():
@@ -110,3 +120,21 @@ async def test_drain_waits_for_the_window_but_not_for_a_server_that_is_away(own_
         await waiting
         own_server.start()
     assert held and producer.stats.messages_acked == 2
+
+
+@coroutine
+async def test_a_batch_for_a_distant_server_grows_until_it_can_be_sent(own_server: Server) -> None:
+    async with (
+        connect(own_server) as client,
+        client.producer("t", max_in_flight_batches=1) as producer,
+    ):
+        own_server.process.send_signal(signal.SIGSTOP)
+        await asyncio.to_thread(os.waitpid, own_server.process.pid, os.WUNTRACED)
+        producer.send_nowait(bytes(BATCH))
+        await asyncio.sleep(0.06)  # the round trip
+        own_server.process.send_signal(signal.SIGCONT)
+        await producer.flush()
+        for _ in range(1 + 16 + 3):
+            producer.send_nowait(bytes(BATCH))
+        await condition(lambda: producer.stats.messages_acked == 21)
+        assert producer.stats.batches_acked == 4

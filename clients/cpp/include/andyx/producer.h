@@ -66,7 +66,8 @@ struct ProducerOptions {
   Compression compression = Compression::kNone;
   // How long a batch waits for more messages. The value 0 disables the wait.
   std::uint32_t linger_ms = kAutomaticLinger;
-  // A batch of this size is sent at once; up to four times as large while the server is behind.
+  // A batch of this size is sent at once; up to four times as large while the server is behind,
+  // or 16 times (within 1 MiB) if a round trip takes 20 ms or more.
   std::size_t batch_bytes = 64 * 1024;
   std::uint32_t max_in_flight_batches = 10;  // for each partition, 1..10
   // Not yet answered. Over it send() blocks, and before that where the server has enough to do:

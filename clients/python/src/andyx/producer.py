@@ -39,6 +39,8 @@ from .values import (
 )
 
 _MAX_AUTOMATIC_LINGER_MS = 2
+_MAX_DISTANT_GROWTH = 16  # of a batch, in multiples of batch_bytes
+_MAX_DISTANT_BYTES = 2**20  # ten such batches nearly fill a connection
 _REFRESH_SECONDS = 1.0
 _MESSAGE_BYTES = 16  # what a message costs beside its own bytes, of the buffer and of a batch
 _EXTRAS_BYTES = 32  # and one with more than a payload
@@ -142,6 +144,8 @@ class Producer:
         self._room_waiters: deque[asyncio.Future[None]] = deque()
         self._linger_timer: asyncio.TimerHandle | None = None
         self._urgent: set[int] = set()
+        self._max_grown_bytes = min(_MAX_DISTANT_GROWTH * options.batch_bytes, _MAX_DISTANT_BYTES)
+        self._growing: set[int] = set()  # partitions whose open batch waits for a response
         self._unanswered: dict[int, OutBatch] = {}
         self._window = SendWindow(options.batch_bytes, time.time() - self._loop.time())
         self._failures: deque[OutBatch] = deque(maxlen=1_000)  # until flush() looks at them
@@ -247,7 +251,7 @@ class Producer:
         self._buffered_bytes += size
         batch.charged_bytes = size = batch.charged_bytes + size
         if size >= self._options.batch_bytes:
-            self._seal(number)
+            self._seal_or_grow(number)
         sent: Sent = _make_sent((batch, index))
         return sent
 
@@ -507,7 +511,7 @@ class Producer:
             batch.charged_bytes += size
             self._buffered_bytes += size
             if batch.charged_bytes >= self._options.batch_bytes:
-                self._seal(number)
+                self._seal_or_grow(number)
         if count > partitions:
             turns.advance(count % partitions)
 
@@ -529,14 +533,29 @@ class Producer:
 
     def _linger_is_over(self) -> None:
         self._linger_timer = None
-        self._seal_all()
+        begun, self._begun = self._begun, []
+        for number in begun:
+            self._seal_or_grow(number)
+
+    def _seal_or_grow(self, number: int) -> None:
+        """Seals a batch that is due, unless it would only queue for a distant server."""
+        batch = self._open[number]
+        if (
+            self._window.is_distant
+            and batch is not None
+            and self._senders[number].in_flight >= self._options.max_in_flight_batches
+            and batch.charged_bytes < self._max_grown_bytes
+        ):
+            self._growing.add(number)
+        else:
+            self._seal(number)
 
     def _seal_all(self) -> None:
         if self._linger_timer is not None:
             self._linger_timer.cancel()
             self._linger_timer = None
         begun, self._begun = self._begun, []
-        for number in begun:
+        for number in (*begun, *self._growing):
             self._seal(number)
 
     def _seal(self, number: int) -> None:
@@ -544,6 +563,7 @@ class Producer:
         if batch is None:
             return
         self._open[number] = None
+        self._growing.discard(number)
         self._turns.release(number)
         batch.seal()
         self._stats.messages_sent += batch.total
@@ -582,6 +602,8 @@ class Producer:
         batch.resolve()
         if batch.has_failures:
             self._failures.append(batch)
+        if batch.partition in self._growing:
+            self._loop.call_soon(self._seal_or_grow, batch.partition)
         following = self._open[batch.partition]
         if following is not None and following.urgent:
             self._urgent.add(batch.partition)

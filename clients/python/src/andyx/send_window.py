@@ -28,6 +28,7 @@ _LONGEST_PATIENCE_SECONDS = 2.0
 _MEASURE_SECONDS = 0.05  # several syncs of the server
 _PROBE_EVERY_SECONDS = 8.0  # it costs two round trips
 _PROBED_BATCHES = 4
+_DISTANT_SECONDS = 0.02
 # More for each partition that waits for answers: over many, batches would be too small.
 _WORTHWHILE_BYTES = 32 * 1024
 
@@ -117,6 +118,8 @@ class SendWindow:
 
     def _set_single(self, seconds: float) -> None:
         self._single = seconds  # the least that a batch has taken
+        # A round trip is so long that the limit on batches in flight limits the rate.
+        self.is_distant = seconds >= _DISTANT_SECONDS
         self._aim = max(SHORTEST_AIM_SECONDS, _AIM_IN_SINGLES * seconds)
         if not self._probed:  # most of that time may have been the queue of other producers
             self._aim = min(self._aim, seconds + _MOST_UNPROBED_SECONDS)
@@ -132,9 +135,11 @@ class SendWindow:
             self._set_single(took)
         self._overtaken = max(self._overtaken, flight.sealed_at)
         self._met_aim |= took <= self._aim
+        hardly_queued = 2 * took < _AIM_IN_SINGLES * self._single and took < self._aim
         if self._to_probe or now >= self._probe_at:
             self._probe(flight.sealed_at, took, now)
-        elif 2 * took < self._aim:  # slow start: a burst would be over before its rate is known
+        elif 2 * took < self._aim or hardly_queued:
+            # slow start: a burst would be over before its rate is known
             grown = min(self._grown_bytes + flight.size, 2 * self._most_under_way_bytes)
             self._grown_bytes = max(self._grown_bytes, grown)
         self._measured_bytes += flight.size
