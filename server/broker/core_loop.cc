@@ -310,8 +310,8 @@ bool CoreLoop::open_partition(const std::shared_ptr<const Topic>& topic,
         {{"topic", topic->name.path()},
          {"partition", record.index},
          {"error", why},
-         {"remedy", !claimed
-                        ? std::string(claimed.error().remedy())
+         {"remedy", !claimed || partition.error().code == ErrorCode::kStorageFailed
+                        ? std::string(partition.error().remedy())
                         : "start the node once with --accept-data-loss; the missing messages are "
                           "then fetched from other replicas"}});
     unopened_[record.partition_id] = why;

@@ -256,7 +256,7 @@ Notes notes_of(const Image& image, const NodeRecord& node, const ClusterFacts& f
   if (!report.damaged.empty()) {
     notes.push_back("has corrupt data in its replicas of " +
                     count_text(report.damaged.size(), "partition") +
-                    ", and is fetching that data from other replicas; check its disk");
+                    ", or cannot open them; its log has the cause and the remedy");
   }
   if (report.expired > 0) {
     notes.push_back("deleted " + count_text(report.expired, "unacknowledged message") +
