@@ -4,7 +4,10 @@
 #include "protocol/base/error.h"
 
 #include <array>
+#include <atomic>
 #include <cstddef>
+#include <functional>
+#include <memory>
 
 namespace andyx {
 namespace {
@@ -304,7 +307,35 @@ constexpr auto kRows = [] {
   return rows;
 }();
 
+// Returns a copy of the text that is never freed, or null if the limit is reached. Equal texts
+// share one copy. It takes no lock, because the child of a fork reports errors too.
+const std::string* intern_remedy(const std::string& text) {
+  constexpr std::size_t kSlots = 16'384, kMaxProbes = 64, kMaxBytes = 4 << 20;
+  static std::array<std::atomic<const std::string*>, kSlots> slots;
+  static std::atomic<std::size_t> bytes;
+  const std::size_t hash = std::hash<std::string>{}(text);
+  for (std::size_t probe = 0; probe < kMaxProbes; ++probe) {
+    auto& slot = slots[(hash + probe) % kSlots];
+    const std::string* stored = slot.load();
+    if (stored == nullptr) {
+      if (bytes + text.size() > kMaxBytes) return nullptr;
+      auto copy = std::make_unique<const std::string>(text);
+      if (slot.compare_exchange_strong(stored, copy.get())) {
+        bytes += text.size();
+        return copy.release();
+      }
+    }
+    if (*stored == text) return stored;
+  }
+  return nullptr;
+}
+
 }  // namespace
+
+std::string_view Error::remedy() const {
+  const std::string* interned = specific_remedy.empty() ? nullptr : intern_remedy(specific_remedy);
+  return interned != nullptr ? std::string_view(*interned) : error_info(code).remedy;
+}
 
 const ErrorInfo& error_info(ErrorCode code) {
   const auto number = static_cast<std::size_t>(code);

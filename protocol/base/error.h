@@ -116,11 +116,15 @@ struct Error {
   NodeId node = 0;       // kNotMain, kNotController: the node to ask instead; 0: not known
   Offset go_on_at = 0;   // kCorrupt, of a log: the next offset that can be read; 0: not known
   bool in_vain = false;  // to try again now, though it helps with other errors of this code
-  std::string specific_remedy;  // fits this cause; if empty, the remedy of the code applies
+  std::string specific_remedy{};  // fits this cause; if empty, the remedy of the code applies
 
   std::string_view name() const { return error_info(code).name; }
-  // The result is valid as long as this error is.
-  std::string_view remedy() const {
+  // Returns what to do. The text stays valid until the process ends. A process keeps about 15,000
+  // different specific remedies, within 4 MiB; for any further one, it returns the remedy of the
+  // code.
+  std::string_view remedy() const;
+  // Returns the same without that limit. The text is valid only as long as this error is.
+  std::string_view borrowed_remedy() const {
     return specific_remedy.empty() ? error_info(code).remedy : specific_remedy;
   }
   bool retriable() const { return !in_vain && error_info(code).retriable; }

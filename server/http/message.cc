@@ -170,7 +170,7 @@ Response problem(const Error& error) {
                    "Correct the request. /api/v3/openapi.json describes the parameters and the "
                    "body of each endpoint.");
   }
-  return problem(status_of(error.code), error.name(), error.message, error.remedy());
+  return problem(status_of(error.code), error.name(), error.message, error.borrowed_remedy());
 }
 
 std::string head_of(const Response& response, bool keep_alive) {

@@ -22,7 +22,7 @@ flatbuffers::Offset<protocol::ErrorReply> make_error(
   const ErrorInfo& info = error_info(error.code);
   auto name = builder.CreateString(info.name.data(), info.name.size());
   auto message = builder.CreateString(error.message);
-  auto remedy = builder.CreateString(error.remedy().data(), error.remedy().size());
+  auto remedy = builder.CreateString(error.borrowed_remedy());
   flatbuffers::Offset<flatbuffers::Vector<const protocol::DuplicateRecord*>> list;
   if (duplicates != nullptr) list = builder.CreateVectorOfStructs(*duplicates);
   return protocol::CreateErrorReply(builder, static_cast<std::uint16_t>(info.code), name, message,

@@ -95,5 +95,20 @@ TEST_CASE("an error carries its own message and the table's remedy") {
   CHECK_FALSE(status.error().retriable());
 }
 
+TEST_CASE("a specific remedy outlives its error, and equal ones are stored once") {
+  Error error = fail(ErrorCode::kIo, "failed", "Replace the first disk.").error();
+  const std::string_view remedy = error.remedy();
+  CHECK(static_cast<const void*>(Error(error).remedy().data()) == remedy.data());
+  error.specific_remedy = "Replace the other disk.";
+  CHECK(remedy == "Replace the first disk.");
+  CHECK(error.remedy() == "Replace the other disk.");
+}
+
+TEST_CASE("a remedy beyond the memory limit is replaced by that of the code") {
+  const Error error = fail(ErrorCode::kIo, "failed", std::string(5 << 20, 'x')).error();
+  CHECK(error.remedy() == error_info(ErrorCode::kIo).remedy);
+  CHECK(error.borrowed_remedy().size() == error.specific_remedy.size());
+}
+
 }  // namespace
 }  // namespace andyx

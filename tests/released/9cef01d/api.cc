@@ -107,6 +107,35 @@ void inspect(Admin admin) {
   check(!error.remedy().empty() && !error.retriable());
 }
 
+void parse_type(SubscriptionType& type) { type = SubscriptionType::kUnique; }
+
+// The type and the mode of a consumer are plain enums in this release.
+void use_options_as_enums(Client& client) {
+  ConsumerOptions options{.topic = kTopic, .subscription = "workers"};
+  check(std::to_underlying(options.type) == 0 && std::to_underlying(options.mode) == 0);
+  must(client.admin().create_subscription(kTopic, "workers", {.type = SubscriptionType::kShared}));
+  parse_type(options.type);
+  const auto rejected = client.subscribe(options);
+  check(!rejected && rejected.error().code == ErrorCode::kSubscriptionConflict);
+
+  SubscriptionType other = decltype(options.type)::kShared;
+  std::swap(other, options.type);
+  check(other == SubscriptionType::kUnique && options.type == SubscriptionType::kShared);
+  SubscriptionMode& mode = options.mode;
+  mode = decltype(options.mode)::kResilient;
+  must(client.subscribe(options));
+}
+
+// A remedy outlives its error.
+void keep_remedy(const std::string& server) {
+  const auto failure = [&] {
+    return connect_as(server, {.user = "alice", .password = "wrong"}).error();
+  };
+  const auto remedy = failure().remedy();
+  const std::string kept(remedy);
+  check(kept == failure().remedy());
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -119,5 +148,7 @@ int main(int argc, char** argv) {
   produce(must(connect_as(argv[1], {.user = "alice", .password = "second"})));
   consume(must(connect_as(argv[1], {.token = token})));
   inspect(client.admin());
+  use_options_as_enums(client);
+  keep_remedy(argv[1]);
   std::puts("ok");
 }
