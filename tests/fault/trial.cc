@@ -104,6 +104,26 @@ bool Trial::commits_within(Millis deadline) {
   return wait_until([&] { return workload_->committed_since(now_ms); }, deadline);
 }
 
+bool Trial::has_failed_over(NodeId node) const {
+  const ClusterView now = view();
+  return now.complete(1) && std::ranges::count(now.partitions, node, &PartitionView::main) == 0;
+}
+
+std::string Trial::stranded_clients(Millis deadline) {
+  const auto before = workload_->progress();
+  std::string stranded;
+  wait_until(
+      [&] {
+        stranded.clear();
+        for (const auto& [client, value] : workload_->progress()) {
+          if (value == before.at(client)) stranded += client + ", ";
+        }
+        return stranded.empty();
+      },
+      deadline);
+  return stranded;
+}
+
 // Copies that are missing, or end before `ends`.
 std::string Trial::observers_lack(const std::vector<Offset>& ends) {
   auto copies = cluster_.copies(topic_.path());

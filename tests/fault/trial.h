@@ -36,6 +36,11 @@ class Trial {
   void recovered(Recovery recovery);
   // Returns whether every partition has another write acknowledged within `deadline`.
   bool commits_within(Millis deadline);
+  // Returns whether every partition has a main other than `node`.
+  bool has_failed_over(NodeId node) const;
+  // Returns the producers and subscriptions that do not advance on every partition within
+  // `deadline`, or an empty string if all of them do.
+  std::string stranded_clients(Millis deadline);
 
   // Ends the workload, when everything was read and delivered; CHECKs that it was.
   void wind_up();

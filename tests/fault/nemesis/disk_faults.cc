@@ -31,6 +31,11 @@ std::optional<ActiveFault> Faults::begin_disk_fault(FaultKind kind) {
       if (!place) return std::nullopt;
       return sync_fault(kind, *place);
     }
+    case kHungDisk: {
+      const std::optional<Place> place = main_place();
+      if (!place) return std::nullopt;
+      return hang_disk(*place);
+    }
     case kWipedDisk: {
       const std::optional<Place> place = any_place();
       if (!place || cluster_.node_at(*place) == view_.controller) return std::nullopt;
@@ -111,6 +116,17 @@ ActiveFault Faults::sync_fault(FaultKind kind, Place place) {
             cluster_.disk(place).set(DiskMode::kGood);
             cluster_.start(place);
           }};
+}
+
+// The node must return without help when its disk does.
+ActiveFault Faults::hang_disk(Place place) {
+  const NodeId node = cluster_.node_at(place);
+  cluster_.disk(place).set(DiskMode::kHang);
+  return {.text = "disk of node " + std::to_string(node) + " hangs",
+          .hold_ms = between(120'000, 130'000),
+          .places = {place},
+          .end = [this, place] { cluster_.disk(place).set(DiskMode::kGood); },
+          .abandoned = node};
 }
 
 // The node returns with its backup, empty, or empty and under a new id. In the last case, the old

@@ -17,6 +17,7 @@ enum class FaultKind : std::uint8_t {
   kKillAll,
   kPowerLoss,  // all at once, and what was not synced is gone
   kRestart,
+  kShutDownInTurn,  // all nodes, so that the in-sync sets fall below min-in-sync
   kStopMain,
   kStopReplica,
   kStopController,
@@ -37,6 +38,7 @@ enum class FaultKind : std::uint8_t {
   kFailedSync,
   kFailedWriteBack,  // and what it was of is gone
   kHungSync,
+  kHungDisk,  // for minutes, and the node is not killed
   kSlowSync,
   kWipedDisk,
   kFlippedBit,  // while the node is down

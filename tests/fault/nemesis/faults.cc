@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <numeric>
 #include <thread>
 #include <utility>
 
@@ -75,6 +76,8 @@ std::optional<ActiveFault> Faults::begin_process_fault(FaultKind kind) {
       return pause_replicas_and_kill_main();
     case kRollingRestart:
       return rolling_restart();
+    case kShutDownInTurn:
+      return shut_down_in_turn();
     case kKillAll:
     case kPowerLoss:
       return kill_all(kind == kPowerLoss);
@@ -166,6 +169,27 @@ ActiveFault Faults::rolling_restart() {
                             " does not come back");
             }
           }};
+}
+
+// The node that stops last also returns last. The others elect new mains without it, so whatever it
+// confirmed on its own is undone.
+ActiveFault Faults::shut_down_in_turn() {
+  std::vector<Place> places(cluster_.size());
+  std::iota(places.begin(), places.end(), 1);
+  std::ranges::shuffle(places, random_);
+  std::string text = "orderly stop of the nodes";
+  for (const Place place : places) {
+    std::this_thread::sleep_for(Millis(between(0, 1'500)));
+    cluster_.terminate(place);
+    text += " " + std::to_string(cluster_.node_at(place));
+  }
+  for (const Place place : places) {
+    if (place != places.back()) cluster_.start(place);
+  }
+  return {.text = text,
+          .hold_ms = between(4'000, 10'000),
+          .places = places,
+          .end = [this, last = places.back()] { cluster_.start(last); }};
 }
 
 ActiveFault Faults::kill_all(bool power) {

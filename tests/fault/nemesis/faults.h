@@ -24,6 +24,7 @@ struct ActiveFault {
   std::vector<Cluster::Place> places;
   std::function<void()> end;
   bool stays_writable = false;  // every synchronous partition must commit a write before the end
+  NodeId abandoned = 0;  // a node that keeps running, but must lose its mains and its clients
 };
 
 class Faults {
@@ -55,6 +56,7 @@ class Faults {
   std::optional<ActiveFault> pause_replicas_and_kill_main();
   ActiveFault restart(Place place);
   ActiveFault rolling_restart();
+  ActiveFault shut_down_in_turn();
   ActiveFault kill_all(bool power);
   ActiveFault cut(std::string text, std::vector<std::pair<NodeId, NodeId>> links, LinkState state,
                   std::vector<Place> places);
@@ -62,6 +64,7 @@ class Faults {
   ActiveFault full_at_start(Place place);
   std::optional<ActiveFault> flip_bit(Place place);
   ActiveFault sync_fault(FaultKind kind, Place place);
+  ActiveFault hang_disk(Place place);
   std::optional<ActiveFault> lose_disk(FaultKind kind, Place place);
   ActiveFault clone(Place place);
   ActiveFault change_addresses(const std::vector<Place>& places);

@@ -67,9 +67,7 @@ ActiveFault Faults::clone(Place place) {
 }
 
 ActiveFault Faults::change_addresses(const std::vector<Place>& places) {
-  // Stopping all nodes one by one takes the in-sync sets below min-in-sync. Confirmed
-  // acknowledgements may then be lost (docs/concepts/guarantees.md), which the checker rejects.
-  const bool orderly = places.size() < cluster_.size() && random_() % 2 == 0;
+  const bool orderly = random_() % 2 == 0;
   std::string text = orderly ? "orderly stop" : "kill -9";
   for (const Place place : places) {
     if (orderly) {

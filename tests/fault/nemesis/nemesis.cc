@@ -44,7 +44,7 @@ void Nemesis::note(const std::string& text) {
 }
 
 std::uint32_t Nemesis::run() {
-  const auto end = Clock::now() + options_.at_most;
+  auto end = Clock::now() + options_.at_most;
   std::uint32_t fruitless = 0;  // rounds in a row in which no fault made sense
   while (trouble_.empty() && begun_ < options_.faults && Clock::now() < end) {
     sleep_ms(random_() % kLongestCalmMs);
@@ -55,6 +55,8 @@ std::uint32_t Nemesis::run() {
       break;
     }
     if (faults.empty()) continue;
+    // The time limit is meant for faults that last seconds.
+    if (faults.front().kind == FaultKind::kHungDisk) end += Millis(faults.front().hold_ms);
     end_round(faults);
     if (!recover()) break;
   }
@@ -108,7 +110,9 @@ void Nemesis::end_round(std::vector<ActiveFault>& faults) {
   std::ranges::sort(faults, {}, &ActiveFault::hold_ms);
   std::uint32_t held_ms = 0;
   for (ActiveFault& fault : faults) {
+    await_clients(fault);
     hold(fault.hold_ms - held_ms);
+    await_clients(fault);  // Prefetched messages can hide a stranded consumer the first time.
     held_ms = fault.hold_ms;
     if (fault.stays_writable) await_commits(fault);
     faults_.end(fault);
@@ -124,6 +128,22 @@ void Nemesis::await_commits(const ActiveFault& fault) {
     trouble_ = "not every partition of " + trial.topic().name +
                " has committed a write during: " + fault.text + "; " +
                cluster_.view({trial.topic().path()}).text();
+  }
+}
+
+void Nemesis::await_clients(const ActiveFault& fault) {
+  if (fault.abandoned == 0) return;
+  for (Trial& trial : trials_) {
+    if (trial.topic().async) continue;
+    if (!wait_until([&] { return trial.has_failed_over(fault.abandoned); }, kRecoverWithin)) {
+      trouble_ = "no failover during: " + fault.text;
+      return;
+    }
+    const std::uint32_t started_ms = trial.history().now_ms();
+    const std::string stranded = trial.stranded_clients(kClientsFollowWithin);
+    if (!stranded.empty()) trouble_ = stranded + "made no progress during: " + fault.text;
+    std::cout << "  " << (stranded.empty() ? "all clients made" : stranded + "made no")
+              << " progress within " << trial.history().now_ms() - started_ms << " ms\n";
   }
 }
 

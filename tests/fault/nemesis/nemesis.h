@@ -18,6 +18,8 @@ namespace andyx::test::fault {
 
 // After healing everything has to be writable, with full in-sync sets, within this.
 inline constexpr Millis kRecoverWithin{30'000};
+// The time that clients have to leave a node after it has lost its mains.
+inline constexpr Millis kClientsFollowWithin{15'000};
 
 struct NemesisOptions {
   std::uint32_t faults = 60;
@@ -45,6 +47,7 @@ class Nemesis {
   FaultKind draw();
   std::string missing();
   void await_commits(const ActiveFault& fault);
+  void await_clients(const ActiveFault& fault);
   void hold(std::uint32_t ms);
   void note(const std::string& text);  // in all histories
 

@@ -185,6 +185,19 @@ bool Workload::committed_since(std::uint32_t time_ms) const {
   return true;
 }
 
+std::map<std::string, std::uint64_t> Workload::progress() const {
+  std::map<std::string, std::uint64_t> values;
+  for (std::uint32_t partition = 0; partition < options_.partitions; ++partition) {
+    const std::string suffix = " on partition " + std::to_string(partition);
+    values["native producers" + suffix] = stage_.last_commit_ms.at(partition);
+    if (!options_.kafka.empty())
+      values["Kafka producers" + suffix] = stage_.kafka_last_commit_ms.at(partition);
+    for (const Subscription& subscription : subscriptions_)
+      values[subscription.plan.subscription + suffix] = subscription.progress->distinct(partition);
+  }
+  return values;
+}
+
 std::vector<Offset> Workload::acknowledged_ends() const {
   return {stage_.acknowledged_ends.begin(), stage_.acknowledged_ends.end()};
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -41,6 +42,8 @@ class Workload {
   // Returns whether the Kafka producers, if there are any, have done the same.
   bool kafka_committed_since(std::uint32_t time_ms) const;
   std::uint64_t kafka_failures() const { return stage_.kafka_failures; }
+  // Returns, for each kind of client and each partition, a number that grows while they work.
+  std::map<std::string, std::uint64_t> progress() const;
   // By partition: behind the last offset that was acknowledged.
   std::vector<Offset> acknowledged_ends() const;
 
