@@ -28,12 +28,13 @@ namespace {
 
 constexpr int kSkipped = 77;  // the exit status that meson reports as a skip
 
-// Unpacks a program of 0.2.0 and returns its path. The programs are not in the repository; without
-// them the suite is skipped.
-std::string unpack_released(const std::string& name, const TempDir& directory) {
+// Unpacks a program of a release and returns its path. The programs are not in the repository;
+// without them the suite is skipped.
+std::string unpack_released(const std::string& commit, const std::string& name,
+                            const TempDir& directory) {
   const char* const folder = secure_getenv("ANDYX_RELEASED_PROGRAMS");
   REQUIRE(folder != nullptr);
-  const std::string archive = std::string(folder) + "/9cef01d/" + name + ".xz";
+  const std::string archive = std::string(folder) + "/" + commit + "/" + name + ".xz";
   if (!std::filesystem::exists(archive)) {
     static_cast<void>(std::fprintf(stderr, "skipped: %s does not exist\n", archive.c_str()));
     std::filesystem::remove_all(directory.path());
@@ -53,6 +54,12 @@ class MixedCluster {
 
   MixedCluster() {
     for (std::uint16_t& port : ports_) port = free_port();
+  }
+
+  void start_released(const std::string& commit) {
+    released_ = unpack_released(commit, "andyx-server", directory_);
+    for (const std::size_t id : {1U, 2U, 3U}) prepare(id, Version::kReleased).start();
+    wait_online();
   }
 
   // Replaces node `id`, on the same data directory and port, with one that is not started yet.
@@ -84,14 +91,13 @@ class MixedCluster {
 
  private:
   TempDir directory_;
-  std::string released_ = unpack_released("andyx-server", directory_);
+  std::string released_;
   std::array<std::uint16_t, 4> ports_{};
   std::array<std::unique_ptr<ServerProcess>, 4> nodes_;
 };
 
 TEST_CASE_FIXTURE(MixedCluster, "new features are used only after the last node is upgraded") {
-  for (const std::size_t id : {1U, 2U, 3U}) prepare(id, Version::kReleased).start();
-  wait_online();
+  start_released("9cef01d");
   std::string written;
   const auto write = [&](const std::string& line) {
     cli().ok({"produce", "t"}, line + "\n");
@@ -151,10 +157,10 @@ class UpgradeLoad {
  public:
   static constexpr std::uint32_t kPartitions = 6;
 
-  explicit UpgradeLoad(const std::string& servers)
+  UpgradeLoad(const std::string& commit, const std::string& servers)
       : client_(client::Client::connect({.servers = {servers}}).value()),
         timed_(client_.producer({.topic = "timed", .acks = client::Acks::kQuorum}).value()) {
-    const std::string cli = unpack_released("andyx-cli", directory_);
+    const std::string cli = unpack_released(commit, "andyx-cli", directory_);
     const std::string pipe = directory_.file("input");
     REQUIRE(mkfifo(pipe.c_str(), S_IRUSR | S_IWUSR) == 0);
     input_ = open(pipe.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC);
@@ -264,14 +270,16 @@ class UpgradeLoad {
 
 // Follows docs/operate/upgrade.md.
 TEST_CASE_FIXTURE(MixedCluster, "a rolling upgrade under load loses and duplicates nothing") {
-  for (const std::size_t id : {1U, 2U, 3U}) prepare(id, Version::kReleased).start();
-  wait_online();
+  std::string commit;
+  SUBCASE("from 0.2.0") { commit = "9cef01d"; }
+  SUBCASE("from 0.3.0") { commit = "5b45825"; }
+  start_released(commit);
   const Cli admin(addresses());
   for (const char* topic : {"orders", "timed"}) {
     admin.ok({"topic", "create", topic, "--partitions", std::to_string(UpgradeLoad::kPartitions),
               "--replication-factor", "3"});
   }
-  UpgradeLoad load(addresses());
+  UpgradeLoad load(commit, addresses());
   load.report("before the upgrade");
 
   for (const std::size_t id : {1U, 2U, 3U}) {

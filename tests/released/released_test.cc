@@ -31,6 +31,11 @@ constexpr int kSkipped = 77;  // the exit status that meson reports as a skip
   std::exit(kSkipped);
 }
 
+bool is_before_0_3_0() {
+  const std::string folder = from_environment("ANDYX_RELEASED");
+  return folder.ends_with("2251891") || folder.ends_with("9cef01d");
+}
+
 // Its folder, unpacked.
 struct Released {
   TempDir directory;
@@ -80,7 +85,8 @@ std::string without_header_lists(const std::string& text) {
 void check_messages(const Released& released, const ServerProcess& server) {
   const Cli cli(server);
   const auto read = [&](const std::string& topic) {
-    return Released::sorted(without_header_lists(cli.ok({"read", topic, "--print", "json"})));
+    const std::string printed = cli.ok({"read", topic, "--print", "json"});
+    return Released::sorted(is_before_0_3_0() ? without_header_lists(printed) : printed);
   };
   CHECK(read("shop/orders/web/placed") == released.expected("all"));
   for (const char* topic : {"plain", "jobs", "jobs.dead"})
@@ -242,7 +248,7 @@ TEST_CASE("a program against its C++ API works with this client and server" *
   CHECK(result.out == "ok\n");
 }
 
-// Released clients default to acks `main`, so their messages are acknowledged with one replica
+// Clients before 0.3.0 default to acks `main`, so their messages are acknowledged with one replica
 // unless the topic requires more.
 void check_client(const std::string& language) {
   const std::filesystem::path folder = from_environment("ANDYX_RELEASED");
@@ -267,7 +273,8 @@ void check_client(const std::string& language) {
     return std::stoi(result.out);
   };
   cli.ok({"topic", "create", "plain", "--replication-factor", "3"});
-  CHECK(replicas_at_acknowledgement("plain") == 1);
+  const int by_default = replicas_at_acknowledgement("plain");
+  CHECK_MESSAGE((is_before_0_3_0() ? by_default == 1 : by_default >= 2), by_default);
 
   cli.ok({"topic", "create", "strict", "--replication-factor", "3"});
   // The setting is accepted once the feature level of the new cluster has risen.

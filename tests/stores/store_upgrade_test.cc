@@ -73,9 +73,12 @@ class TwoNodes {
   std::size_t topics_ = 0;
 };
 
-TEST_CASE("a rolling upgrade from 0.2.0 shares the entries and snapshots of a metadata store") {
+TEST_CASE("a rolling upgrade shares the entries and snapshots of a metadata store") {
+  std::string commit;
+  SUBCASE("from 0.2.0") { commit = "9cef01d"; }
+  SUBCASE("from 0.3.0") { commit = "5b45825"; }
   const std::string archive =
-      required_variable("ANDYX_RELEASED_PROGRAMS") + "/9cef01d/andyx-server.xz";
+      required_variable("ANDYX_RELEASED_PROGRAMS") + "/" + commit + "/andyx-server.xz";
   skip_unless_exists(archive);
   const andyx::test::TempDir directory;
   const std::string released = directory.file("andyx-server");
