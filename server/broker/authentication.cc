@@ -1,6 +1,7 @@
 #include "server/broker/authentication.h"
 
 #include <algorithm>
+#include <set>
 
 #include "protocol/auth/crypto.h"
 #include "server/base/jwt_keys.h"
@@ -19,6 +20,22 @@ constexpr std::size_t kMostHosts = 10'000;
 
 const auth::Verifier& verifier_for(const IdentitySpec& spec, std::string_view named) {
   return named == mechanism::kScramSha512 ? spec.verifier_sha512 : spec.verifier;
+}
+
+std::set<std::string> tenants_of(const Identity& user) {
+  std::set<std::string> tenants;
+  for (const Grant& resource : owning_resources(user.spec))
+    tenants.insert(resource.place.substr(0, resource.place.find('/')));
+  return tenants;
+}
+
+// Returns whether `user` is newer than `other`, and the two belong to different tenants.
+bool is_newer_and_foreign(const Identity& user, const Identity& other) {
+  if (user.created_us <= other.created_us) return false;
+  const std::set<std::string> tenants = tenants_of(user);
+  return !tenants.contains("*") && std::ranges::none_of(tenants_of(other), [&](const auto& tenant) {
+    return tenant == "*" || tenants.contains(tenant);
+  });
 }
 
 std::unexpected<Error> wrong() {
@@ -196,15 +213,26 @@ void authenticate(Session& session, std::string_view mechanism, std::string_view
 void know_by_certificate(const Session& session, const std::vector<net::CertifiedName>& names,
                          Speaker& speaker) {
   if (speaker.identity || !check_metadata_age(session.loop().node())) return;
+  std::shared_ptr<const Identity> first;
+  TimeUs expires_us = 0;
   for (const net::CertifiedName& name : names) {
     const auto identity = session.image().identities.find(std::string_view(name.text));
     const bool has_password = identity && identity->spec.verifier.iterations != 0;
     if (!identity || has_password || has_expired(*identity)) continue;
-    speaker.identity = identity;
-    speaker.in_metadata = true;
-    speaker.expires_us = name.expires_us;
-    return;
+    if (!first) {
+      first = identity;
+      expires_us = name.expires_us;
+    } else if (is_newer_and_foreign(*first, *identity)) {
+      // Either tenant could have claimed its name in order to receive the client's messages.
+      return log::warn("ignoring a client certificate whose names are users of different tenants",
+                       {{"users", first->spec.name + ", " + identity->spec.name},
+                        {"remedy", "delete one of the two users"}});
+    }
   }
+  if (!first) return;
+  speaker.identity = std::move(first);
+  speaker.in_metadata = true;
+  speaker.expires_us = expires_us;
 }
 
 // ---- Failures ----

@@ -22,7 +22,7 @@ from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 
 from http_users_test import Http, topic_acl
 from support.nodes import ENVIRONMENT, Node, free_address
-from support.packages import SERVER, program
+from support.packages import CLI, SERVER, program
 from support.raw import Connection, record_batch
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
@@ -164,6 +164,32 @@ def test_a_client_certificate_identifies_its_user(secure: Node, files: Path) -> 
     assert deliver(secure, files, {"security.protocol": "SSL"} | certificate) is None
     with connect_tls(secure.kafka, files) as connection:
         assert not is_served(connection)
+
+
+def test_another_tenant_cannot_divert_a_certificate_by_one_of_its_other_names(
+    start_node: Callable[..., Node], files: Path
+) -> None:
+    certificate, key = files / "web.pem", files / "web.key"
+    request = ["openssl", "req", "-x509", "-newkey", "ed25519", "-noenc", "-subj", "/CN=web.shop", "-addext"]
+    subprocess.run([*request, "subjectAltName=DNS:web", "-out", certificate, "-keyout", key], check=True)
+    node = start_node(*tls_options(files), "--require-auth", "--tls-client-ca", certificate)
+
+    def topic_is_writable(topic: str) -> bool:
+        tls: list[str | Path] = ["--tls-ca", files / "ca.pem", "--tls-cert", certificate, "--tls-key", key]
+        command = [CLI, "--server", node.native, *tls, "produce", topic]
+        return subprocess.run(command, input=b"x\n", env=ENVIRONMENT, timeout=PATIENCE_S, check=False).returncode == 0
+
+    topics = ["shop/p/c/a", "shop/p/c/b", "lab/p/c/a"]
+    for topic in topics:
+        node.create_topic(topic)
+    node.cli("user", "create", "web.shop", "--certificate", "--produce", "shop/p/c/a")
+    assert list(filter(topic_is_writable, topics)) == ["shop/p/c/a"]
+    node.cli("user", "create", "web", "--certificate", "--produce", "lab")
+    assert list(filter(topic_is_writable, topics)) == []
+
+    node.cli("user", "delete", "web")
+    node.cli("user", "create", "web", "--certificate", "--produce", "shop/p/c/b")
+    assert list(filter(topic_is_writable, topics)) == ["shop/p/c/b"]
 
 
 def test_only_the_handshake_is_served_before_authentication(secure: Node) -> None:
