@@ -123,7 +123,9 @@ void keep_ownership(Session& session, const IdentitySpec& before, AlterIdentityC
     parent.resize(parent.rfind('/'));
     if (may_manage_users(session, {{parent, 0}})) resource = parent;
   }
-  change.grants.push_back({std::move(resource), 0});
+  const bool has_placeholders = session.image().feature_level >= FeatureLevel::kLongRunning;
+  change.grants.push_back(
+      {std::move(resource), has_placeholders ? role::kPlaceholder : std::uint8_t{0}});
 }
 
 // "admin:shop produce+consume:lab", and what else is another.

@@ -88,11 +88,11 @@ Grants joined_grants(const Image& image, const std::vector<std::string>& names) 
       const auto same = std::ranges::find(joined, grant.place, &Grant::place);
       if (same == joined.end())
         joined.push_back(grant);
-      else
-        same->roles |= grant.roles;
+      else if (grant.roles != role::kPlaceholder)
+        same->roles = same->permissions() | grant.roles;
     }
   }
-  return joined;
+  return changed_grants(std::move(joined), {});  // without needless placeholders
 }
 
 // Those of the last one that has any: the user's own name, if he is among them.

@@ -8,7 +8,8 @@ flatbuffers::Offset<protocol::IdentityInfo> make_info(flatbuffers::FlatBufferBui
   const IdentitySpec& spec = identity.spec;
   std::vector<flatbuffers::Offset<protocol::Grant>> grants;
   for (const Grant& grant : spec.grants)
-    grants.push_back(protocol::CreateGrantDirect(builder, grant.place.c_str(), grant.roles));
+    grants.push_back(
+        protocol::CreateGrantDirect(builder, grant.place.c_str(), grant.permissions()));
   std::vector<flatbuffers::Offset<protocol::Setting>> quotas;
   for (const QuotaKey& quota : kQuotaKeys) {
     const std::uint64_t most = spec.quotas.*quota.member;

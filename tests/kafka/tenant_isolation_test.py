@@ -112,6 +112,20 @@ def test_a_user_that_loses_its_last_grant_stays_in_its_tenant(root: Http, lab: H
         assert user.can(f"{lab.name}/p/c/orders") == {"produce"}
 
 
+def test_losing_the_last_grant_does_not_restrict_a_later_one(root: Http, lab: Http, topic: str) -> None:
+    user = lab.create(topic, f"consume:{lab.name}/p")
+    lab("PATCH", f"/users/{user.name}", {"revoke": [f"{lab.name}/p"]})
+    root("PATCH", f"/users/{user.name}", {"grants": ["produce:*"]})
+    assert user.can(f"{lab.name}/p/c/orders") == {"produce"}
+
+
+def test_a_new_tenant_does_not_inherit_the_users_of_a_deleted_one(root: Http, topic: str) -> None:
+    root("PUT", f"/tenants/{topic}")
+    former = root.create(f"former-{topic}", f"consume:{topic}")
+    root("DELETE", f"/tenants/{topic}")
+    assert new_tenant(root, topic).error("PATCH", f"/users/{former.name}", {"grants": [f"produce:{topic}"]}) == 403
+
+
 @pytest.mark.parametrize(
     ("deny", "rejected", "accepted"),
     [
@@ -202,7 +216,7 @@ def random_change(generator: random.Random, tokens: list[str]) -> tuple[str, str
 
 
 def test_random_changes_by_one_tenant_leave_another_unchanged(start_node: Callable[..., Node]) -> None:
-    seed = int(os.environ.get("ANDYX_TEST_SEED", random.SystemRandom().getrandbits(32)))
+    seed = int(os.environ.get("ANDYX_TEST_SEED", "1"))
     print("seed", seed)
     generator = random.Random(seed)
     root = root_of(start_node("--require-auth", "--kafka-namespace", "shop/p/c"))

@@ -81,6 +81,8 @@ Status check_grants(const Image& image, const Grants& grants) {
   for (const Grant& grant : grants) {
     if (auto good = check_place(grant.place); !good) return good;
     if (auto usable = check_granted_topic(image, grant.place); !usable) return usable;
+    if (grant.roles == role::kPlaceholder && image.feature_level >= FeatureLevel::kLongRunning)
+      continue;
     if ((grant.roles & ~(role::kAll | role::kMonitor | role::kRemoved)) != 0)
       return fail(ErrorCode::kBadArgument, "a grant contains an unknown role",
                   "Specify a sum of 1 (admin), 2 (produce), 4 (consume) and 8 (monitor).");
@@ -180,6 +182,8 @@ void forget_grants(Image& image, const LevelPath& gone) {
     const bool allows = grant.roles != 0;  // what forbids something stays
     return allows && (grant.place == gone.path || grant.place.starts_with(gone.path + '/'));
   };
+  const std::string owner =
+      gone.path.contains('/') ? gone.path.substr(0, gone.path.find('/')) : "*";
   std::vector<std::shared_ptr<const Identity>> touched;
   for (auto it = image.identities.begin(); it != image.identities.end(); ++it) {
     if (std::ranges::any_of(it->spec.grants, is_in)) touched.push_back(it.item());
@@ -193,7 +197,7 @@ void forget_grants(Image& image, const LevelPath& gone) {
     // users of no tenant.
     if (spec.grants.empty() && spec.kafka_namespace.empty() &&
         image.feature_level >= FeatureLevel::kLongRunning)
-      spec.grants.push_back({gone.path.substr(0, gone.path.find('/')), 0});
+      spec.grants.push_back({owner, role::kPlaceholder});
     if (spec.token && !allows)
       image.identities.erase(std::string_view(spec.name));
     else

@@ -107,7 +107,7 @@ std::uint8_t roles_at(const Grants& grants, std::string_view place) {
     const Area given(grant.place);
     if (!given.covers(asked) || given.nearness() < nearest) continue;
     nearest = given.nearness();
-    roles = grant.roles;
+    roles = grant.permissions();
   }
   return with_implied(roles);
 }
@@ -123,7 +123,7 @@ bool administers(const Grants& grants, std::string_view place) {
 bool sees(const Grants& grants, std::string_view place) {
   const Area asked(place);
   return roles_at(grants, place) != 0 || std::ranges::any_of(grants, [&](const Grant& grant) {
-           return grant.roles != 0 && (place.empty() || asked.covers(Area(grant.place)));
+           return grant.permissions() != 0 && (place.empty() || asked.covers(Area(grant.place)));
          });
 }
 
@@ -148,6 +148,8 @@ Grants changed_grants(Grants grants, const Grants& changes) {
     std::erase_if(grants, [&](const Grant& grant) { return grant.place == change.place; });
     if ((change.roles & role::kRemoved) == 0) grants.push_back(change);
   }
+  const auto is_placeholder = [](const Grant& grant) { return grant.roles == role::kPlaceholder; };
+  if (!std::ranges::all_of(grants, is_placeholder)) std::erase_if(grants, is_placeholder);
   return grants;
 }
 

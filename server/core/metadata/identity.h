@@ -21,6 +21,9 @@ inline constexpr std::uint8_t kProduce = 2;
 inline constexpr std::uint8_t kConsume = 4;
 inline constexpr std::uint8_t kMonitor = 8;  // metrics and status, without access to messages
 inline constexpr std::uint8_t kAll = kAdmin | kProduce | kConsume;
+// Neither allows nor restricts anything. It keeps a user that has lost its last grant with the
+// administrators of that resource, and disappears with the next grant. Requires feature level 2.
+inline constexpr std::uint8_t kPlaceholder = 64;
 // In a change: the place is not mentioned any more.
 inline constexpr std::uint8_t kRemoved = 128;
 }  // namespace role
@@ -30,6 +33,7 @@ inline constexpr std::uint8_t kRemoved = 128;
 struct Grant {
   std::string place;
   std::uint8_t roles = 0;  // 0: nothing is allowed there
+  std::uint8_t permissions() const { return roles == role::kPlaceholder ? 0 : roles; }
   bool operator==(const Grant&) const = default;
 };
 using Grants = std::vector<Grant>;
