@@ -148,6 +148,17 @@ def test_a_new_main_lets_a_producer_retry_batches_that_arrive_out_of_order(clust
     wait_for(gap_is_reported, pause_s=0.5)
 
 
+def test_a_new_main_does_not_let_a_producers_second_batch_overtake_its_first(cluster: Cluster, topic: str) -> None:
+    cluster.create_topic(topic)
+    producer = new_producer(cluster[1])
+    first, second = (record_batch([b"x"], sequence=number, **producer) for number in range(2))
+    successor = move_main(cluster, topic)
+    on_main(cluster, topic, lambda main: fetch(main, topic))
+    assert produce(successor, topic, second).error_code == NOT_LEADER
+    assert on_main(cluster, topic, lambda main: produce(main, topic, first)).base_offset == 0
+    assert on_main(cluster, topic, lambda main: produce(main, topic, second)).base_offset == 1
+
+
 def test_a_gap_after_a_retriable_error_is_retriable_until_it_persists(node: Node, topic: str) -> None:
     producer = new_producer(node)
     with node.connect() as connection:

@@ -59,7 +59,8 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
   if (auto may = may_take(header, acks); !may) return waiter.fail(may.error());
   if (header.is_kafka() && expects_reordered_retries()) {
     const auto verdict = core_.producers().check(header);
-    if (!verdict && verdict.error().code == ErrorCode::kOutOfSequence) {
+    if (verdict ? core_.producers().begins_midway(header)
+                : verdict.error().code == ErrorCode::kOutOfSequence) {
       return waiter.fail({ErrorCode::kNotMain,
                           partition_.describe() +
                               ": the new main is waiting for an earlier batch of this producer"});
