@@ -130,6 +130,18 @@ def test_share_and_http_acknowledgements_fail_below_min_in_sync(nodes: Cluster, 
         assert member.acknowledge((MESSAGES, MESSAGES, [ACCEPT])) == 0
 
 
+def test_a_share_acknowledgement_can_be_retried_until_it_is_confirmed(nodes: Cluster, topic: str, group: str) -> None:
+    main = nodes[1]
+    assert configure_group(main, group, auto_offset_reset="earliest") == 0
+    with Member(main.connect(), group, topic_metadata(main, topic).topic_id) as member:
+        member.poll_for(MESSAGES)
+        stop_follower(nodes, topic)
+        assert [member.acknowledge((1, 2, [ACCEPT])) for _ in range(2)] == [KAFKA_STORAGE_ERROR] * 2
+        nodes.start()
+        main.cli("produce", topic, stdin="job\n")
+        assert member.acknowledge((1, 2, [ACCEPT])) == 0
+
+
 def test_a_paused_consumer_resumes_without_extra_failures(
     nodes: Cluster, topic: str, caplog: pytest.LogCaptureFixture
 ) -> None:

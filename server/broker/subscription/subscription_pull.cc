@@ -42,8 +42,15 @@ void Subscription::acquire(StreamKey key, std::shared_ptr<Acquisition> acquisiti
 void Subscription::answer_acquired(StreamKey key, std::span<const RangeAnswer> answers,
                                    const AcquisitionTerms& terms, StatusDone done) {
   const StreamId id = find_stream(key);
+  const auto is_retry = [&](OffsetRange range) {
+    const std::vector<OffsetRange>& failed = streams_.at(id).retriable;
+    const auto found = std::ranges::lower_bound(failed, range.last, {}, &OffsetRange::last);
+    return found != failed.end() && found->first <= range.first;
+  };
+  std::vector<OffsetRange> ranges;
   for (const RangeAnswer& one : answers) {
-    if (id != 0 && core_.holds(id, one.range)) continue;
+    ranges.push_back(one.range);
+    if (id != 0 && (core_.holds(id, one.range) || is_retry(one.range))) continue;
     return done(fail(ErrorCode::kNotYours,
                      fmt::format("this consumer does not hold all of the offsets {} to {}; their "
                                  "lock may have expired, in which case they are redelivered",
@@ -54,7 +61,8 @@ void Subscription::answer_acquired(StreamKey key, std::span<const RangeAnswer> a
   const Now present = now();
   Status applied;
   for (const RangeAnswer& one : answers) {
-    if (applied) applied = core_.answer(id, one.kind, {&one.range, 1}, 0, present);
+    if (applied && core_.holds(id, one.range))
+      applied = core_.answer(id, one.kind, {&one.range, 1}, 0, present);
   }
   pump_later();
   const auto renews = [](const RangeAnswer& one) {
@@ -62,7 +70,13 @@ void Subscription::answer_acquired(StreamKey key, std::span<const RangeAnswer> a
   };
   if (!applied || std::ranges::all_of(answers, renews)) return done(applied);
   await_replicas_if_needed();
-  partition_.cursor_log().changed(core_.id(), std::move(done));
+  partition_.cursor_log().changed(
+      core_.id(), [this, id, alive = std::weak_ptr(alive_), ranges = std::move(ranges),
+                   done = std::move(done)](Status durable) mutable {
+        if (!alive.expired() && streams_.contains(id))
+          streams_.at(id).retriable = durable ? std::vector<OffsetRange>{} : std::move(ranges);
+        done(std::move(durable));
+      });
 }
 
 // Returns false if it has used up the budget of this turn.
