@@ -265,11 +265,12 @@ void CursorLog::record_log_start(Confirmed confirmed) {
 
 void CursorLog::prove_main(Confirmed confirmed) {
   // Callers time out and retry for as long as a member of the in-sync set is offline.
-  constexpr std::size_t kMaxWaitingForProof = 256;
-  if (waiting_.size() >= kMaxWaitingForProof)
+  constexpr long kMaxWaitingForProof = 256;
+  if (proofs_.use_count() > kMaxWaitingForProof)
     return confirmed(fail(ErrorCode::kNotMain, "this node cannot confirm that it is the main"));
   if (closed_) return confirmed(std::unexpected(*closed_));
-  waiting_.push_back(std::move(confirmed));
+  waiting_.emplace_back([counted = proofs_, confirmed = std::move(confirmed)](
+                            Status proved) mutable { confirmed(std::move(proved)); });
   record_due_ = true;
   schedule();
 }

@@ -182,6 +182,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   bool scheduled_ = false;
   bool watching_ = false;  // the loop has a deadline for watch_round()
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  std::shared_ptr<bool> proofs_ = std::make_shared<bool>();  // shared with each waiting proof
   std::optional<Error> closed_;
   ExpiredDeadLetters expired_dead_letters_;
   RecordedLogStart log_start_;
