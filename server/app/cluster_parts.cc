@@ -161,6 +161,11 @@ std::string ClusterParts::why_stalled() const {
 
 void ClusterParts::suspend_or_resume() {
   const std::string why = why_stalled();
+  // A controller never declares itself offline, so clients would still be directed to it.
+  if (!why.empty() && node_.controller->leading()) {
+    cluster_->resign();
+    node_.controller->stand_aside();
+  }
   if (node_.hold.suspended() == !why.empty()) return;
   if (why.empty()) {
     node_.hold.resume();
@@ -176,9 +181,6 @@ void ClusterParts::suspend_or_resume() {
   node_.hold.suspend(reason);
   reason.code = ErrorCode::kConnectionLost;  // writes in flight may have been stored
   on_suspended_(reason);
-  // A controller never declares itself offline, so clients would still be directed to it.
-  cluster_->resign();
-  if (node_.controller->leading()) node_.controller->stand_aside();
 }
 
 void ClusterParts::start(std::function<void(const Error&)> rejected,
