@@ -166,7 +166,8 @@ class Policy {
   std::optional<VoterChange> demotion() const {
     const std::vector<NodeId> good = good_voters();
     const auto rank = [&](raft::PeerId id) {
-      return std::tuple(badness(id), zones_.sharing(node_of(id), good), id != self_, id);
+      const bool offline = find(id) == nullptr || !find(id)->alive;
+      return std::tuple(badness(id), offline, zones_.sharing(node_of(id), good), id != self_, id);
     };
     const raft::PeerId worst = *std::ranges::max_element(voters_, {}, rank);
     if (!others_are_a_majority(worst)) return std::nullopt;
