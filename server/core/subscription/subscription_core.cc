@@ -650,7 +650,7 @@ Status SubscriptionCore::answer(StreamId stream, AnswerKind kind,
   if (kind == AnswerKind::dead_letter) reject(ranges, reason, now);
   if (kind == AnswerKind::give_back) return_unseen(from, ranges);
   if (kind == AnswerKind::give_back && from.prefetch)
-    from.prefetch->given_back(held_before - from.held);
+    change_stream(from, [&] { from.prefetch->given_back(held_before - from.held); });
   for (const OffsetRange& range : ranges) {
     if (settles(kind)) {
       const std::uint64_t settled = settle_unless_late(range, stream);
