@@ -116,7 +116,9 @@ raft::HostOptions host_options(const Config& config, const NodeSpec& node,
   options.store = store_options(config, node, membership);
   options.listen = config.peer_address();
   if (membership.founder) options.bootstrap_voters = {options.store.identity.peer};
-  options.election_ticks = config.failure_timeout.scale(options.election_ticks);
+  // The timeout of 300 ms must exceed the round trip between regions, or no leader keeps its role.
+  constexpr std::uint32_t kElectionTicks = 15;
+  options.election_ticks = config.failure_timeout.scale(kElectionTicks);
   options.disk_hang_ms = config.failure_timeout.scale(options.disk_hang_ms);
   options.log = log_raft;
   options.open_store = [opened = std::make_shared<std::unique_ptr<raft::RaftStore>>(
