@@ -121,8 +121,10 @@ TEST_CASE("jobs that a worker gives back do not count as its speed") {
   for (int round = 0; round < 20; ++round) f.take(f.deliver_count());
   const Ranges prefetched = ranges_of(f.deliver_all());
   f.pass_time(200'000);
+  f.take(600);
   REQUIRE(f.answer(Kind::give_back, prefetched) == ErrorCode::kOk);
-  f.take(1'000);
+  REQUIRE_FALSE(f.core.next_want());  // The stream has just lost its room.
+  f.take(400);
   CHECK(f.deliver_count() == 1);
 }
 
