@@ -85,6 +85,8 @@ void look_at_group(Partition& partition, const GroupOnTopic& group, Subscription
 void look_at(Partition& partition, SubscriptionDescription& to, std::uint32_t index,
              const std::shared_ptr<void>& keep) {
   if (to.group) return look_at_group(partition, *to.group, to.partitions[index], keep);
+  if (!partition.subscriptions().check_readable())
+    to.partitions[index].blocked = "waiting for enough in-sync replicas";
   auto* subscription = partition.subscriptions().find(to.record->id);
   if (subscription == nullptr) return;
   const SubscriptionCore& core = subscription->core();

@@ -69,7 +69,7 @@ def flush_error(consumer: andyx.blocking.Consumer) -> str:
 
 
 @contextlib.contextmanager
-def waiting_cli_consumer(node: Node, topic: str, directory: Path) -> Iterator[None]:
+def waiting_cli_consumer(node: Node, topic: str, directory: Path, reason: str = "min-in-sync") -> Iterator[None]:
     """Enters when `consume` has said why it waits. On exit, it must have received each message once."""
     errors = directory / "stderr"
     options = ["-s", "s", "-n", str(MESSAGES), "--prefetch", "1"]
@@ -79,7 +79,7 @@ def waiting_cli_consumer(node: Node, topic: str, directory: Path) -> Iterator[No
         subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=stderr, env=ENVIRONMENT) as process,
     ):
         try:
-            wait_for(lambda: "min-in-sync" in errors.read_text() or process.poll() is not None, "an explanation")
+            wait_for(lambda: reason in errors.read_text() or process.poll() is not None, "an explanation")
             assert process.poll() is None, errors.read_text()
             yield
             assert process.wait(PATIENCE_S) == 0, errors.read_text()
@@ -201,6 +201,15 @@ def test_an_unreadable_partition_says_so(nodes: Cluster, topic: str, tmp_path: P
     main = nodes.main_of(topic)
     wait_for(lambda: "min-in-sync" in main.try_cli("cluster", "status").stdout, "a note in the cluster status")
     with waiting_cli_consumer(main, topic, tmp_path):
+        assert state(main, topic)["blocked_code"] == "awaiting_replicas"
+        nodes.start()
+
+
+def test_a_partition_without_a_reachable_main_says_so(nodes: Cluster, topic: str, tmp_path: Path) -> None:
+    nodes[2].kill()
+    nodes[1].kill()
+    with waiting_cli_consumer(nodes[3], topic, tmp_path, "cannot be read"):
+        assert "cannot be read" in nodes[3].try_cli("cluster", "status").stdout
         nodes.start()
 
 

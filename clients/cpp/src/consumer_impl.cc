@@ -104,6 +104,9 @@ void ConsumerImpl::begin(std::move_only_function<void(Result<bool>)> done) {
   gather_timer_ = client_->loop().timer();
   unseen_timer_ = client_->loop().timer();
   deadline_timer_ = client_->loop().timer();
+  constexpr std::uint32_t kCheckReadableMs = 2'000;
+  unreadable_timer_ = client_->loop().timer();
+  unreadable_timer_->start(kCheckReadableMs, kCheckReadableMs, [this] { warn_if_unreadable(); });
   client_->remember(shared_from_this());
   attachment_.begin();
 }
@@ -159,6 +162,7 @@ void ConsumerImpl::stop(const Error& reason) {
   unseen_timer_.reset();
   gather_timer_.reset();
   deadline_timer_.reset();
+  unreadable_timer_.reset();
   buffer_.fail(reason);
   if (on_attached_) std::exchange(on_attached_, nullptr)(std::unexpected(reason));
   client_->forget(shared_from_this());
@@ -442,6 +446,30 @@ void ConsumerImpl::stream_lost(std::uint32_t partition, const Error& error) {
 }
 
 // ---- Where their mains are ----
+
+// Returns an empty string if all nodes that this consumer needs are connected.
+std::string ConsumerImpl::why_unreadable() const {
+  if (attachment_.coordinator() == nullptr)
+    return topic_ + " cannot be read, because the subscription's coordinator is unavailable";
+  for (const auto& [partition, epoch] : assignment_) {
+    if (partition >= routes_.size() || streams_.contains(partition)) continue;
+    if (const NodeLink* link = link_of(partition); link != nullptr && link->up()) continue;
+    return topic_ + " partition " + std::to_string(partition) +
+           " cannot be read, because it has no reachable main";
+  }
+  return {};
+}
+
+// Warns once about each outage that lasts longer than a failover.
+void ConsumerImpl::warn_if_unreadable() {
+  constexpr std::uint32_t kChecksBeforeWarning = 4;
+  const std::string why = why_unreadable();
+  unreadable_checks_ = why.empty() ? 0 : unreadable_checks_ + 1;
+  if (!why.empty() && last_error_.code == ErrorCode::kTimedOut) last_error_.message = why;
+  if (unreadable_checks_ != kChecksBeforeWarning) return;
+  const auto keep = shared_from_this();  // the callback may drop the consumer
+  client_->warn({.code = "unreachable", .topic = topic_, .message = why + "; still trying"});
+}
 
 void ConsumerImpl::refresh() {
   if (ended_ || std::exchange(refreshing_, true)) return;

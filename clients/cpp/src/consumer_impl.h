@@ -71,6 +71,8 @@ class ConsumerImpl final : public Part,
   // Everything from here on: the client's thread, but for what ReceiveBuffer calls.
   void begin(std::move_only_function<void(Result<bool>)> done);
   void check_complete();
+  std::string why_unreadable() const;
+  void warn_if_unreadable();
   void start_over(const Error& error, bool retriable);
   void end(const Error& reason) override;
 
@@ -134,6 +136,8 @@ class ConsumerImpl final : public Part,
   std::atomic<std::uint64_t> reconnects_{0};
   std::atomic<bool> close_called_{false};
   std::unique_ptr<net::Loop::Timer> reopen_timer_, unseen_timer_, gather_timer_, deadline_timer_;
+  std::unique_ptr<net::Loop::Timer> unreadable_timer_;
+  std::uint32_t unreadable_checks_ = 0;  // in a row
   std::thread handler_thread_;
 };
 

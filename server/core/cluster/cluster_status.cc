@@ -377,6 +377,8 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
     notes.push_back("the controller did not respond: " + facts.silence +
                     "; this status is the last one received. " +
                     advice_without_controller(image, facts));
+    notes.emplace_back(
+        "until there is a controller, a partition cannot be read if its main is offline, and confirms nothing if an in-sync replica is offline");
   }
   if (away > 0) notes.push_back(counted(away, "node", "is", "are") + " offline");
   if (counts.without_main > 0) {
