@@ -160,7 +160,12 @@ std::string ClusterParts::why_stalled() const {
 }
 
 void ClusterParts::suspend_or_resume() {
-  const std::string why = why_stalled();
+  // The delay lets a node respond to the request for its own removal.
+  constexpr std::uint64_t kLeaveAfterRemovalMs = 2'000;
+  if (!registered_ || node_.controller->image()->find_node(node_.config.node_id))
+    member_at_ms_ = loop_.now_ms();
+  const bool removed = loop_.now_ms() > member_at_ms_ + kLeaveAfterRemovalMs;
+  const std::string why = removed ? "it was removed from the cluster" : why_stalled();
   // A controller never declares itself offline, so clients would still be directed to it.
   if (!why.empty() && node_.controller->leading()) {
     cluster_->resign();
@@ -176,7 +181,9 @@ void ClusterParts::suspend_or_resume() {
       .message = "node " + std::to_string(node_.config.node_id) +
                  " does not serve clients, because " + why,
       .specific_remedy =
-          "Connect to another node. Check this node's disk and its connections to the metadata nodes; it resumes automatically."};
+          removed
+              ? "Connect to another node, and stop this one."
+              : "Connect to another node. Check this node's disk and its connections to the metadata nodes; it resumes automatically."};
   log::error(reason.message, {{"remedy", reason.specific_remedy}});
   node_.hold.suspend(reason);
   reason.code = ErrorCode::kConnectionLost;  // writes in flight may have been stored

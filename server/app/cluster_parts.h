@@ -88,6 +88,7 @@ class ClusterParts {
   bool keeping_ = false;
   std::string metadata_stopped_;  // why
   MetadataProgress progress_;
+  std::uint64_t member_at_ms_ = 0;  // when a heartbeat last found this node in the metadata
   std::function<void(const Error&)> on_suspended_;
   std::atomic<std::uint64_t> heard_ms_{0};
   std::atomic<bool> stopping_{false}, may_stop_{false}, registered_{false};

@@ -3,10 +3,12 @@
 import signal
 from pathlib import Path
 
+import andyx.blocking
 import pytest
 
 from support.metadata_stores import controller_of, metadata_store, start_with_store
 from support.servers import Servers
+from support.waiting import wait_for
 
 
 @pytest.mark.parametrize(("kind", "remove_controller"), [("raft", False), ("raft", True), ("redis", True)])
@@ -30,6 +32,15 @@ def test_a_cluster_shrinks_to_one_node(servers: Servers, tmp_path: Path, kind: s
         last.restart()
         last.create_topic("afterwards")
         assert last.cli("read", "orders") == "kept\n"
+
+
+def test_a_removed_node_that_keeps_running_sends_clients_to_the_others(servers: Servers) -> None:
+    cluster = servers.start_cluster()
+    cluster[2].cli("cluster", "remove", "1", "--yes")
+    wait_for(lambda: "does not serve clients" in cluster[1].log(), "node 1 to notice its removal")
+    cluster[2].create_topic("afterwards")
+    with andyx.blocking.connect([cluster[1].native, cluster[2].native]) as client:
+        assert len(client.admin.list_topics()) == 1
 
 
 def test_a_node_that_the_majority_needs_is_not_removed(servers: Servers) -> None:
