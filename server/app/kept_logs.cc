@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <cstring>
 #include <iterator>
+#include <ranges>
+#include <set>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -142,11 +144,28 @@ bool continues(const Image& image, const AppliedMark& mark) {
   return image.position > mark.position || image.chain_hash == mark.chain_hash;
 }
 
-void say(std::size_t logs, const Image& image, const std::string& data_dir, NodeId self) {
+// Names the first few topics, so that the operator knows what freeing the logs would delete.
+std::string topics_of(const KeptLogs& logs, const LogOwners& owners) {
+  constexpr std::size_t kMaxListed = 20;
+  std::set<std::string> topics;
+  for (const storage::LogId log : logs) {
+    const auto owner = owners.find(log / 2);
+    topics.insert(owner == owners.end() || owner->second.topic == 0 ? "(unknown)"
+                                                                    : owner->second.path);
+  }
+  std::string text;
+  for (const std::string& topic : topics | std::views::take(kMaxListed))
+    text += (text.empty() ? "" : ", ") + topic;
+  return topics.size() > kMaxListed ? text + " and more" : text;
+}
+
+void say(const KeptLogs& logs, const LogOwners& owners, const Image& image,
+         const std::string& data_dir, NodeId self) {
   const std::string of = " --data-dir " + data_dir;
   log::warn(
       "keeping logs that the metadata does not assign to this node",
-      {{"logs", logs},
+      {{"logs", logs.size()},
+       {"topics", topics_of(logs, owners)},
        {"why",
         "the metadata was restored or recovered, and differs from the metadata "
         "that this node last used"},
@@ -197,7 +216,7 @@ Result<KeptLogs> logs_to_keep(storage::StorageShard& shard, const Image& image, 
               {{"error", forgotten.error().message}});
     logs.insert(given_up->begin(), given_up->end());  // other nodes must still not read them
   }
-  if (!logs.empty()) say(logs.size(), image, data_dir, self);
+  if (!logs.empty()) say(logs, *owners, image, data_dir, self);
   return logs;
 }
 

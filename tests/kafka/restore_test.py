@@ -46,6 +46,7 @@ def test_a_repeated_restore_reuses_no_topic_or_subscription(servers: Servers, tm
     node.cli("metadata", "backup", tmp_path / "late")
 
     restore(node, tmp_path / "early")
+    assert f"topics={PAYMENTS}" in node.log()
     node.cli("produce", CLICKS, "click")
     assert read(node, CLICKS) == ["click"]
     assert consume_one(node, "old", "after") == "first"
