@@ -11,6 +11,7 @@ namespace {
 constexpr std::uint64_t kTwoAtOncePercent = 25;
 constexpr std::uint64_t kLongestCalmMs = 500, kLongestBetweenTwoMs = 800;
 constexpr Millis kLookAgain{50};
+constexpr Millis kRebalanceWithin{120'000};
 constexpr std::uint32_t kVoters = 3;
 constexpr std::uint32_t kLookEveryMs = 200;
 
@@ -87,6 +88,14 @@ std::optional<ActiveFault> Nemesis::begin_one(bool beside_another) {
     note(prepared);
     std::cout << prepared << std::endl;
     if (!recover()) return std::nullopt;
+  }
+  // A Kafka group can still be waiting for the sessions that an earlier fault left behind.
+  if (kind == FaultKind::kHungDisk) {
+    const std::string stranded = trials_.front().stranded_clients(kRebalanceWithin);
+    if (!stranded.empty()) {
+      trouble_ = stranded + "made no progress after fault " + std::to_string(begun_);
+      return std::nullopt;
+    }
   }
   // Before it: beginning some faults takes a while.
   std::vector<std::uint32_t> before_ms;
