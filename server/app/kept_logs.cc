@@ -186,15 +186,18 @@ Result<KeptLogs> logs_to_keep(storage::StorageShard& shard, const Image& image, 
   const auto given_up = read_kept(shard, kGivenUpKey);
   if (!given_up) return std::unexpected(given_up.error());
   auto owners = read_owners(shard);
-  if (!owners) return std::unexpected(owners.error());
+  // Corrupt rows must not stop the node. A partition whose own row is corrupt fails to open later.
+  const bool knows_owners = owners.has_value();
+  if (!owners && owners.error().code != ErrorCode::kCorrupt) return std::unexpected(owners.error());
+  if (!owners) owners = LogOwners{};
   // A damaged one proves nothing; nor does the lack of one where the metadata were recovered.
   const auto mark = read_applied_mark(shard);
   const bool current = mark && (*mark ? continues(image, **mark) : image.group == 0);
   std::vector<storage::StatePut> rows;
-  if (!current) adopt_from_applied(shard, *owners, rows);
+  if (!current && knows_owners) adopt_from_applied(shard, *owners, rows);
   const Assignments assignments = assignments_of(image, *owners, self);
   const LogOwner unknown = LogOwner::unknown_to(image, net::wall_time_us());
-  KeptLogs logs;
+  KeptLogs logs = knows_owners ? KeptLogs{} : *before;
   for (const storage::LogId log : shard.logs()) {
     const PartitionId id = log / 2;
     if (!was_written(shard, log) || is_assigned(assignments, id, Assignment::kThisNode)) continue;
@@ -202,7 +205,7 @@ Result<KeptLogs> logs_to_keep(storage::StorageShard& shard, const Image& image, 
         is_assigned(assignments, id, Assignment::kOtherTopic) && !given_up->contains(log);
     if (current && !before->contains(log) && !foreign) continue;
     logs.insert(log);
-    if (id >= image.next_partition_id && owners->emplace(id, unknown).second)
+    if (knows_owners && id >= image.next_partition_id && owners->emplace(id, unknown).second)
       rows.push_back(unknown.row(id));
   }
   if (logs != *before) rows.push_back(kept_row(kKeptKey, logs));

@@ -304,13 +304,14 @@ bool CoreLoop::open_partition(const std::shared_ptr<const Topic>& topic,
                        : std::unexpected(claimed.error());
   if (!partition) {
     const std::string& why = partition.error().message;
+    const bool is_foreign = !claimed && !claimed.error().specific_remedy.empty();
     log::error(
         "could not open a partition, so it is unavailable on this node; other "
         "partitions are not affected",
         {{"topic", topic->name.path()},
          {"partition", record.index},
          {"error", why},
-         {"remedy", !claimed || partition.error().code == ErrorCode::kStorageFailed
+         {"remedy", is_foreign || partition.error().code == ErrorCode::kStorageFailed
                         ? std::string(partition.error().remedy())
                         : "start the node once with --accept-data-loss; the missing messages are "
                           "then fetched from other replicas"}});

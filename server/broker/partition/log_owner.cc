@@ -58,7 +58,7 @@ std::string LogOwner::describe() const {
 Status claim_logs(const storage::StorageShard& shard, WriteQueue& writes, const Image& image,
                   const Topic& topic, const PartitionRecord& record) {
   const auto row = shard.get(storage::Table::kCursor, log_owner_key(record.partition_id));
-  if (!row) return std::unexpected(row.error());
+  if (!row) return fail(row.error().code, row.error().message);
   const LogOwner claimant = LogOwner::of(topic, record);
   if (*row) {
     const LogOwner owner = LogOwner::decode(**row);
