@@ -42,7 +42,6 @@ _LOOKS_PER_ACK_TIMEOUT = 4
 _SHARED_TYPES = SubscriptionType.SHARED, SubscriptionType.QUEUE
 _REOPEN_SECONDS = 0.02
 _TURN_SECONDS = 0.001  # of an application that never waits, until others have theirs
-_BLOCKED_SECONDS = 0.005  # an application that was away for so long may have blocked the loop
 _REFUSALS_BEFORE_ATTACHING = 3  # of one partition, in a row
 _DEFAULT_CREDIT_MESSAGES = 1_000_000
 _MAX_REASON_BYTES = 512
@@ -270,10 +269,8 @@ class Consumer:
     async def _next_batch(self, timeout_ms: float | None) -> MessageBatch:
         self._cluster.check_loop()
         if self._ready and time.monotonic() >= self._turn_until:
-            was_blocked = time.monotonic() >= self._turn_until + _BLOCKED_SECONDS
             await asyncio.sleep(0)  # answers are sent, and others have their turn
-            if was_blocked:  # the loop reads its sockets, and so a revocation, only after this task
-                await asyncio.sleep(0)
+            await asyncio.sleep(0)  # the loop reads a revocation only after this task
             self._turn_until = time.monotonic() + _TURN_SECONDS
         deadline = None if timeout_ms is None else self._loop.time() + timeout_ms / 1000
         while True:
