@@ -129,3 +129,23 @@ def test_groups_follow_a_cluster_that_grows_and_shrinks(servers: Servers) -> Non
     wait_for(lambda: cluster[2].try_cli("cluster", "remove", "1", "--yes").returncode == 0, "node 1 to be drained")
     cluster[1].kill()
     assert committed(coordinator_of(cluster, "g"), "g") == {("orders", 0): 5}
+
+
+def test_librdkafka_starts_a_partition_after_asking_a_former_coordinator_for_its_offset(
+    servers: Servers, topic: str, group: str
+) -> None:
+    cluster = servers.start_cluster()
+    cluster[1].cli("produce", topic, stdin="first\n")
+    former = coordinator_of(cluster, group)
+    wait_until_replicated(former)
+    consumer = Consumer({"bootstrap.servers": cluster.kafka, "group.id": group, "auto.offset.reset": "earliest"})
+    try:
+        consumer.committed([TopicPartition(topic, 0)], PATIENCE_S)
+        former.cli("cluster", "drain", str(former.id))
+        wait_for(lambda: commit(former, group, topic, {0: 0}) == [NOT_COORDINATOR], "the coordinator to move")
+        consumer.assign([TopicPartition(topic, 0)])
+        record = consumer.poll(PATIENCE_S)
+        assert record is not None
+        assert record.value() == b"first"
+    finally:
+        consumer.close()

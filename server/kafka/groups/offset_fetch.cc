@@ -50,8 +50,10 @@ void make_early_response(wire::OffsetFetchResponse& response, FetchedGroup& grou
       result.committed_offset = partition.committed_offset;
       result.committed_leader_epoch = partition.committed_leader_epoch;
       result.metadata = std::move(partition.metadata);
-      result.error_code =
-          group.error_code != wire::ErrorCode::kNone ? group.error_code : partition.error_code;
+      result.error_code = partition.error_code != wire::ErrorCode::kUnstableOffsetCommit &&
+                                  group.error_code != wire::ErrorCode::kNone
+                              ? group.error_code
+                              : partition.error_code;
     }
   }
 }
@@ -67,8 +69,8 @@ void show_offset(FetchedPartition& result, const CommittedOffset& offset) {
 // The fetch of one group, which fills in one item of the response. On the connection's loop.
 class GroupFetch {
  public:
-  GroupFetch(std::shared_ptr<FetchParts> parts, FetchedGroup& result)
-      : parts_(std::move(parts)), result_(&result) {}
+  GroupFetch(std::shared_ptr<FetchParts> parts, FetchedGroup& result, bool require_stable)
+      : parts_(std::move(parts)), result_(&result), require_stable_(require_stable) {}
 
   // Adds the wanted partitions to the result, without offsets, and returns those to look up.
   std::optional<std::vector<TopicPartition>> prepare(const WantedGroup& wanted,
@@ -110,7 +112,11 @@ class GroupFetch {
     if (session == nullptr) return;
     if (!offsets) {
       result_->error_code = group_error_code(offsets.error());
-      if (exchange.version() >= kFirstFetchWithGroupError) result_->topics.clear();
+      if (require_stable_ && (result_->error_code == wire::ErrorCode::kNotCoordinator ||
+                              result_->error_code == wire::ErrorCode::kCoordinatorNotAvailable))
+        mark_unstable();
+      else if (exchange.version() >= kFirstFetchWithGroupError)
+        result_->topics.clear();
     } else if (wants_all_) {
       show_all(*session, *offsets);
     } else {
@@ -121,6 +127,15 @@ class GroupFetch {
   }
 
  private:
+  // After a coordinator error, librdkafka repeats the request only if a partition is unstable.
+  // Otherwise, it never starts to consume the partitions that it has just been assigned.
+  void mark_unstable() {
+    for (auto& topic : result_->topics) {
+      for (FetchedPartition& partition : topic.partitions)
+        partition.error_code = wire::ErrorCode::kUnstableOffsetCommit;
+    }
+  }
+
   void show_wanted(const std::vector<CommittedOffset>& offsets) {
     for (std::size_t i = 0; i < topic_ids_.size(); ++i) {
       for (FetchedPartition& result : result_->topics[i].partitions) {
@@ -149,6 +164,7 @@ class GroupFetch {
 
   std::shared_ptr<FetchParts> parts_;
   FetchedGroup* result_;
+  bool require_stable_;
   bool wants_all_ = false;
   std::vector<TopicId> topic_ids_;  // of the result's topics; 0: not looked up
 };
@@ -169,7 +185,7 @@ void offset_fetch(ExchangePtr exchange, wire::OffsetFetchRequest request) {
     parts->add_part();
     auto admitted =
         admit_group<Action::kGroupDescribe>(*parts->exchange, wanted.group_id, seen.size() == 1);
-    GroupFetch fetch(parts, result);
+    GroupFetch fetch(parts, result, request.require_stable);
     auto partitions = fetch.prepare(wanted, admitted ? &*admitted : nullptr);
     if (!admitted) {
       fetch.finish(std::unexpected(admitted.error()));
