@@ -53,7 +53,7 @@ class AdaptivePrefetch {
   // Returns how many more messages may be sent.
   std::uint64_t room() const {
     const auto round_trip_ms = static_cast<std::uint64_t>(round_trip_us_.value_or(0) / 1'000);
-    const std::uint64_t max = kMaxPerMs * std::max<std::uint64_t>(round_trip_ms, 1);
+    const std::uint64_t max = std::max(kMaxNearby, kMaxPerMs * round_trip_ms);
     const std::uint64_t limit = std::clamp<std::uint64_t>(taken_, 1, max);
     return limit - std::min(limit, prefetched_);
   }
@@ -100,7 +100,8 @@ class AdaptivePrefetch {
   static constexpr TimeUs kBufferedUs = 50'000;
   static constexpr TimeUs kMaxRoundTripUs = 1'000'000, kRoundTripLifetimeUs = 10'000'000;
   static constexpr TimeUs kSlots = 16;
-  static constexpr std::uint64_t kMaxPerMs = 1'000;  // messages per millisecond of the round trip
+  static constexpr std::uint64_t kMaxNearby = 1'000;  // messages, below a round trip of 1 ms
+  static constexpr std::uint64_t kMaxPerMs = 4'000;   // messages per millisecond of the round trip
 
   TimeUs period_us() const { return round_trip_us_.value_or(0) + kBufferedUs; }
   // A longer time usually includes a wait in the worker's buffer. It replaces an old estimate only

@@ -110,7 +110,7 @@ TEST_CASE("the prefetch of an adaptive stream follows the worker's speed") {
     f.pass_time(1'000);
     f.take(prefetched);
   }
-  CHECK(prefetched == 1'000);
+  CHECK(prefetched == 4'000);
   f.pass_time(kSecond);
   CHECK(f.deliver_count() == 1);
 }
