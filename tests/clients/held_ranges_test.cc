@@ -5,6 +5,8 @@
 #include <random>
 #include <set>
 
+#include "tests/seed.h"
+
 namespace andyx::client {
 
 TEST_CASE("what was handed out is held until it is answered, in any order and twice") {
@@ -21,8 +23,7 @@ TEST_CASE("what was handed out is held until it is answered, in any order and tw
 }
 
 TEST_CASE("held ranges agree with a plain set") {
-  const auto seed = std::random_device{}();
-  MESSAGE("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   HeldRanges held;
   std::set<Offset> model;

@@ -9,6 +9,7 @@
 
 #include "protocol/batch/batch_builder.h"
 #include "protocol/batch/lost_batch.h"
+#include "tests/seed.h"
 
 namespace andyx::client {
 namespace {
@@ -57,8 +58,7 @@ TEST_CASE("only the messages of the ranges are handed out, over the ends of batc
 }
 
 TEST_CASE("plain messages among others are built and handed out as any of them") {
-  const auto seed = std::random_device()();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   const std::string text(300, 'x');
   const Header header{"name", "value"};

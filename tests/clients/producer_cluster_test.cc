@@ -5,6 +5,7 @@
 #include <set>
 
 #include "tests/clients/cluster_setup.h"
+#include "tests/seed.h"
 
 namespace andyx::client {
 namespace {
@@ -44,8 +45,7 @@ void count_produces(FakeServer& node, std::atomic<int>& count) {
 }  // namespace
 
 TEST_CASE("mains that move, die and hang: each message is stored once, in order") {
-  const auto seed = std::random_device{}();
-  MESSAGE("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   constexpr int kRounds = 30;
   constexpr int kEach = 60;

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "clients/cpp/src/producer_core.h"
+#include "tests/seed.h"
 
 namespace andyx::client {
 namespace {
@@ -195,7 +196,7 @@ struct World {
 }  // namespace
 
 TEST_CASE("no batch is stored twice, none out of order, and what is told is true") {
-  const std::uint64_t first_seed = std::random_device{}();
+  const std::uint64_t first_seed = andyx::test::printed_seed();
   for (std::uint64_t seed = first_seed; seed < first_seed + 300; ++seed) {
     CAPTURE(seed);
     World world(seed);

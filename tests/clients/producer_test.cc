@@ -6,6 +6,7 @@
 
 #include "protocol/batch/key_hash.h"
 #include "tests/clients/client_setup.h"
+#include "tests/seed.h"
 
 namespace andyx::client {
 namespace {
@@ -98,8 +99,7 @@ TEST_CASE("a null is rejected if the server does not announce that it can store 
 }
 
 TEST_CASE("a lost connection loses and doubles nothing, and keeps the order") {
-  const auto seed = std::random_device{}();
-  MESSAGE("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   constexpr int kMessages = 3'000;
   FakeServer server(2);

@@ -17,7 +17,7 @@
 #include "tests/fault/settings.h"
 #include "tests/fault/trial.h"
 #include "tests/integration/support/failure_watch.h"
-#include "tests/integration/support/seed.h"
+#include "tests/seed.h"
 
 namespace andyx::test::fault {
 namespace {

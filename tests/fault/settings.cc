@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "tests/integration/support/seed.h"
+#include "tests/integration/support/environment.h"
 
 namespace andyx::test::fault {
 namespace {

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "tests/integration/support/cli.h"
-#include "tests/integration/support/seed.h"
 #include "tests/integration/support/wait_until.h"
+#include "tests/seed.h"
 #include "tests/storage/files/support/damage.h"
 
 namespace andyx::test::file_damage_test {

@@ -12,11 +12,12 @@
 #include <thread>
 #include <vector>
 
+#include "tests/integration/support/environment.h"
 #include "tests/integration/support/load.h"
 #include "tests/integration/support/raw_connection.h"
-#include "tests/integration/support/seed.h"
 #include "tests/integration/support/server_process.h"
 #include "tests/integration/support/topic_reader.h"
+#include "tests/seed.h"
 
 namespace andyx::test::kill_test {
 namespace {

@@ -18,7 +18,8 @@
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/crash_plan.h"
-#include "tests/integration/support/seed.h"
+#include "tests/integration/support/environment.h"
+#include "tests/seed.h"
 
 namespace andyx::test::metadata_crash_test {
 namespace {

@@ -18,11 +18,12 @@
 #include "protocol/batch/batch_builder.h"
 #include "server/base/log.h"
 #include "tests/integration/support/delivery_ledger.h"
+#include "tests/integration/support/environment.h"
 #include "tests/integration/support/local_server.h"
 #include "tests/integration/support/raw_consumer.h"
-#include "tests/integration/support/seed.h"
 #include "tests/integration/support/temp_dir.h"
 #include "tests/integration/support/topic_reader.h"
+#include "tests/seed.h"
 #include "tests/storage/support/fault_fs.h"
 
 namespace andyx::test::power_test {

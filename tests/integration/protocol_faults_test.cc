@@ -7,8 +7,8 @@
 
 #include "protocol/base/limits.h"
 #include "tests/integration/support/raw_connection.h"
-#include "tests/integration/support/seed.h"
 #include "tests/integration/support/server_process.h"
+#include "tests/seed.h"
 
 namespace andyx::test::protocol_faults_test {
 namespace {

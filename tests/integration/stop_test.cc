@@ -10,11 +10,12 @@
 
 #include "protocol/base/limits.h"
 #include "tests/integration/support/batch_forge.h"
+#include "tests/integration/support/environment.h"
 #include "tests/integration/support/load.h"
 #include "tests/integration/support/raw_connection.h"
-#include "tests/integration/support/seed.h"
 #include "tests/integration/support/server_process.h"
 #include "tests/integration/support/topic_reader.h"
+#include "tests/seed.h"
 
 namespace andyx::test::stop_test {
 namespace {

@@ -1,4 +1,5 @@
 #include "tests/link/link_fixture.h"
+#include "tests/seed.h"
 
 namespace andyx::link {
 namespace {
@@ -26,8 +27,7 @@ std::size_t random_size(std::mt19937_64& random, int i) {
 }  // namespace
 
 TEST_CASE("many frames of all sizes pass in both directions at once, whole and in order") {
-  const auto seed = std::random_device{}();
-  MESSAGE("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   constexpr int kFrames = 1'000;
   Pair pair;
   std::uint64_t at_server = 0, at_client = 0;

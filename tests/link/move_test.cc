@@ -2,6 +2,7 @@
 #include <array>
 
 #include "tests/link/link_fixture.h"
+#include "tests/seed.h"
 
 namespace andyx::link {
 namespace {
@@ -60,8 +61,7 @@ struct Wanderer {
 }  // namespace
 
 TEST_CASE("a connection goes from loop to loop, and no frame is lost, doubled or out of order") {
-  const auto seed = std::random_device{}();
-  MESSAGE("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   constexpr std::uint64_t kFrames = 3'000;
   Wanderer server;
   LoopThread client_loop;

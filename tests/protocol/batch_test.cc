@@ -7,6 +7,7 @@
 #include "protocol/batch/key_hash.h"
 #include "tests/protocol/batch_check.h"
 #include "tests/protocol/sample_messages.h"
+#include "tests/seed.h"
 
 namespace andyx {
 namespace {
@@ -37,8 +38,7 @@ std::vector<test::SampleMessage> random_messages(std::mt19937_64& random) {
 }
 
 TEST_CASE("what goes into a batch comes out of it, whatever it is") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   for (int round = 0; round < 300; ++round) {
     const auto messages = random_messages(random);

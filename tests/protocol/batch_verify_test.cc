@@ -9,6 +9,7 @@
 #include "protocol/batch/checksum.h"
 #include "tests/protocol/batch_check.h"
 #include "tests/protocol/sample_messages.h"
+#include "tests/seed.h"
 
 namespace andyx {
 namespace {
@@ -244,8 +245,7 @@ TEST_CASE("a compressed body with the other algorithm's name is refused") {
 // The reader takes untrusted bytes too: whatever is accepted must be readable, the rest must not
 // crash.
 TEST_CASE("random damage under a right checksum: accepted means readable") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   int accepted = 0;
   for (int round = 0; round < 30'000; ++round) {

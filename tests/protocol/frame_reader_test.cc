@@ -8,6 +8,8 @@
 #include <random>
 #include <vector>
 
+#include "tests/seed.h"
+
 namespace andyx {
 namespace {
 
@@ -50,8 +52,7 @@ void check_equal(const SharedBytes& frame, const Bytes& expected) {
 }
 
 TEST_CASE("any frames cut anywhere come out whole, in order, aligned, and stay unchanged") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   for (int round = 0; round < 60; ++round) {
     const std::size_t slab_bytes = round % 3 == 0 ? 128 : 4 * kKiB << (random() % 5);

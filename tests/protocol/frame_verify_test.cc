@@ -8,6 +8,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/frame/frame_writer.h"
 #include "tests/protocol/sample_messages.h"
+#include "tests/seed.h"
 
 namespace andyx {
 namespace {
@@ -116,8 +117,7 @@ TEST_CASE("more tables than the limit are refused: a small frame must not cost m
 }
 
 TEST_CASE("random bytes and random damage never crash the check") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   const auto good = create_frame();
   for (int round = 0; round < 20'000; ++round) {

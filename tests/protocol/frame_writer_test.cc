@@ -7,6 +7,7 @@
 
 #include "frame_generated.h"
 #include "protocol/frame/frame_verify.h"
+#include "tests/seed.h"
 
 namespace andyx {
 namespace {
@@ -94,8 +95,7 @@ void compare(frame::FrameWriter& writer, const Bytes& payload, std::size_t piece
 }
 
 TEST_CASE("a frame around a payload is byte for byte the stock builder's") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   frame::FrameWriter writer;
   const auto payload_of = [&](std::size_t size) {

@@ -10,6 +10,8 @@
 #include <span>
 #include <vector>
 
+#include "tests/seed.h"
+
 namespace andyx {
 namespace {
 
@@ -52,8 +54,7 @@ TEST_CASE("an arena whose addresses are refused has no room") {
 }
 
 TEST_CASE("slabs of an arena keep their bytes while others come and go, and leave one hole") {
-  const auto seed = std::random_device()();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   SlabArena arena(4 * kArenaPage, 0, SlabArena::Pages::kAny);
   std::vector<std::span<char>> slabs(12);

@@ -6,6 +6,7 @@
 #include <map>
 #include <thread>
 
+#include "tests/seed.h"
 #include "tests/storage/files/support/damage.h"
 #include "tests/storage/support/open.h"
 #include "tests/storage/support/outcome.h"
@@ -168,8 +169,7 @@ TEST_CASE(
 }
 
 TEST_CASE("a flipped bit in any file is found, or does no harm") {
-  const std::uint64_t seed = test_seed();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   const Killed shard;
   const int tries = long_tests() ? 40 : 4;

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "storage/wal_file.h"
+#include "tests/seed.h"
 #include "tests/storage/support/fault_fs.h"
 #include "tests/storage/support/open.h"
 
@@ -19,8 +20,7 @@ std::string through_cache(const std::string& path) {
 }
 
 TEST_CASE("direct and cached records make one file, also beside one who reads it all the time") {
-  const std::uint64_t seed = test_seed();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   const TempDir directory;
   const auto disk = suits_direct_io(directory.path())

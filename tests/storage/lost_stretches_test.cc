@@ -5,12 +5,13 @@
 #include <random>
 #include <set>
 
+#include "tests/seed.h"
+
 using namespace andyx;
 using namespace andyx::storage;
 
 TEST_CASE("lost stretches are those of a plain set of offsets, joined") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   constexpr Offset kEnd = 40;
   for (int trial = 0; trial < 200; ++trial) {

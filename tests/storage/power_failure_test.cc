@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/seed.h"
 #include "tests/storage/support/fault_fs.h"
 #include "tests/storage/support/open.h"
 
@@ -115,7 +116,8 @@ Outcome run_and_lose_power(std::uint64_t at, std::uint64_t seed) {
 
 TEST_CASE("what a failed sync left behind and a start has taken up outlives a power failure") {
   const TempDir directory(TempDir::kMemory);
-  const auto disk = std::make_shared<FaultFileSystem>(directory.path() + "/grave", test_seed());
+  const auto disk =
+      std::make_shared<FaultFileSystem>(directory.path() + "/grave", andyx::test::printed_seed());
   const ShardOptions options{.directory = directory.path() + "/data",
                              .generation_bytes = kPowerGeneration};
   {
@@ -140,8 +142,7 @@ TEST_CASE("what a failed sync left behind and a start has taken up outlives a po
 }
 
 TEST_CASE("power failure at any write loses nothing that was acknowledged") {
-  const std::uint64_t seed = test_seed();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   const std::uint64_t operations = run_and_lose_power(~std::uint64_t{0}, seed).operations;
   REQUIRE(operations > 200);
   const std::uint64_t step = long_tests() ? 1 : std::max<std::uint64_t>(1, operations / 20);
@@ -155,8 +156,7 @@ TEST_CASE("power failure at any write loses nothing that was acknowledged") {
 TEST_CASE("power failure while a large round is synced and the next one is written") {
   constexpr std::size_t kLargePayload = 300'000;
   constexpr std::uint64_t kGroups = 40, kUnderWay = 5;
-  const std::uint64_t seed = test_seed();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   const auto payload_of = [](LogId log) { return log == 3 ? kPowerPayload : kLargePayload; };
   const auto log_of = [](std::uint64_t group) -> LogId {

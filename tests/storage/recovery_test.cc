@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "storage/files/twin_place.h"
+#include "tests/seed.h"
 #include "tests/storage/support/child_writer.h"
 #include "tests/storage/support/open.h"
 
@@ -162,8 +163,7 @@ TEST_CASE("a log that was cut and began anew in one generation has no rows of it
 }
 
 TEST_CASE("all that was acknowledged is there after kill -9 at random moments") {
-  const std::uint64_t seed = test_seed();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   const TempDir directory;
   const int kills = long_tests() ? 60 : 6;

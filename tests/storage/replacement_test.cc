@@ -8,6 +8,7 @@
 
 #include "protocol/base/limits.h"
 #include "tests/integration/support/wait_until.h"
+#include "tests/seed.h"
 #include "tests/storage/files/support/damage.h"
 #include "tests/storage/support/fault_fs.h"
 #include "tests/storage/support/open.h"
@@ -150,8 +151,7 @@ TEST_CASE("a replacement must cover whole batches of the log") {
 TEST_CASE("readers see old or new batches while they are replaced, and nothing counts as lost") {
   const TempDir directory(TempDir::kMemory);
   const auto shard = shard_of_subcase(directory);
-  const std::uint64_t seed = test_seed();
-  INFO("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::atomic<bool> done{false};
   std::atomic<int> failed_reads{0};
   std::thread reader([&] {
@@ -211,8 +211,7 @@ TEST_CASE("a generation with replaced batches is rolled over once earlier flushe
 }
 
 TEST_CASE("a power failure at any write of a compaction leaves the old batches or the new ones") {
-  const std::uint64_t seed = test_seed();
-  INFO("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   const auto run_until = [seed](std::uint64_t failing_operation) {
     const TempDir directory(TempDir::kMemory);
     const auto disk =
@@ -241,8 +240,7 @@ TEST_CASE("a power failure at any write of a compaction leaves the old batches o
 
 TEST_CASE("replaced batches do not come back if the index is rebuilt from the batches") {
   const TempDir directory(TempDir::kMemory);
-  const std::uint64_t seed = test_seed();
-  INFO("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   ShardOptions options{
       .directory = directory.path(), .generation_bytes = 30'000, .reclaims_space = false};
   Workload workload;

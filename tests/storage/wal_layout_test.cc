@@ -11,6 +11,7 @@
 #include <string>
 
 #include "protocol/base/open_database.h"
+#include "tests/seed.h"
 #include "tests/storage/support/open.h"
 
 using namespace andyx;
@@ -32,8 +33,7 @@ TEST_CASE("a record begins in the next block where its head does not fit") {
 
 TEST_CASE("records of any size lie in a WAL of RocksDB where the layout says") {
   const TempDir directory;
-  const std::uint64_t seed = test_seed();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   rocksdb::Options options;
   options.create_if_missing = true;

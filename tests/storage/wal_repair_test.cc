@@ -8,6 +8,7 @@
 
 #include "storage/files/record_file.h"
 #include "storage/wal_record.h"
+#include "tests/seed.h"
 #include "tests/storage/support/open.h"
 
 using namespace andyx;
@@ -58,8 +59,7 @@ TEST_CASE("a flipped bit anywhere in a WAL leaves all records, or all but one") 
   const std::string wal = small_wal();
   const auto rounds = rounds_of(wal);
   REQUIRE(rounds.size() >= 7);
-  const std::uint64_t seed = test_seed();
-  INFO("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   std::size_t all = 0, tried = 0;
   for (std::size_t at = random() % 7; at < wal.size(); at += at < 4'000 ? 7 : 997) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/seed.h"
 #include "tools/bench/disk_ways.h"
 #include "tools/bench/histogram.h"
 #include "tools/bench/limit.h"
@@ -43,8 +44,7 @@ auto parse(std::vector<const char*> words) {
 }  // namespace
 
 TEST_CASE("quantiles are right within the width of a step, over nine decades") {
-  const unsigned seed = std::random_device{}();
-  INFO("seed " << seed);
+  const unsigned seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   bench::Histogram histogram;
   bench::Histogram half;

@@ -6,6 +6,8 @@
 #include <random>
 #include <string>
 
+#include "tests/seed.h"
+
 using namespace andyx::tools;
 
 namespace {
@@ -70,8 +72,7 @@ TEST_CASE("bytes become text or base64, under a name that says which") {
 }
 
 TEST_CASE("a JSON reader gets back every string of random code points") {
-  const unsigned seed = std::random_device{}();
-  INFO("seed " << seed);
+  const unsigned seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   for (int round = 0; round < 2000; ++round) {
     nlohmann::json text = nlohmann::json::array();

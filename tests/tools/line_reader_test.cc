@@ -10,6 +10,8 @@
 #include <thread>
 #include <vector>
 
+#include "tests/seed.h"
+
 using andyx::cli::LineReader;
 
 namespace {
@@ -64,8 +66,7 @@ TEST_CASE("a last line without LF counts, the end after LF is no line") {
 }
 
 TEST_CASE("lines that cross blocks come out whole, whatever the block size") {
-  const unsigned seed = std::random_device{}();
-  INFO("seed " << seed);
+  const unsigned seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   for (int round = 0; round < 200; ++round) {
     Lines expected;

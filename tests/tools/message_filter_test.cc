@@ -12,6 +12,7 @@
 #include "clients/text/decimal_text.h"
 #include "clients/text/json_path.h"
 #include "clients/text/text_search.h"
+#include "tests/seed.h"
 
 namespace andyx::tools::message_filter_test {
 namespace {
@@ -123,8 +124,7 @@ TEST_CASE("a field is found wherever else its name occurs") {
 }
 
 TEST_CASE("text is found and folded at every length and position") {
-  const std::uint64_t seed = std::random_device()();
-  INFO("seed ", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   // Each piece is followed by its lower-case form, which is longer for the last one.
   constexpr auto kPieces = std::to_array<std::pair<const char*, const char*>>(
@@ -250,8 +250,7 @@ void check_values(std::string_view position, const Json& expected, bool intact) 
 }
 
 TEST_CASE("the JSON locator agrees with nlohmann-json, and survives corrupt text") {
-  const std::uint64_t seed = std::random_device()();
-  INFO("seed ", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   for (int round = 0; round < 2'000; ++round) {
     const Json document = random_json(random, 0);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "clients/text/message_text.h"
+#include "tests/seed.h"
 
 using namespace andyx;
 
@@ -40,8 +41,7 @@ std::string why(const Result<cli::ParsedMessage>& parsed) {
 }  // namespace
 
 TEST_CASE("what tsv and json print comes back, whatever the bytes, with a key or without") {
-  const unsigned seed = std::random_device{}();
-  INFO("seed " << seed);
+  const unsigned seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   for (int round = 0; round < 5'000; ++round) {
     const std::string key = random_bytes(random), payload = random_bytes(random);

@@ -4,6 +4,7 @@
 #include <random>
 
 #include "tests/raft/core/group.h"
+#include "tests/seed.h"
 
 namespace andyx::raft {
 
@@ -91,8 +92,7 @@ TEST_CASE("strangers and local messages from the network are refused") {
 }
 
 TEST_CASE("random messages end in an error or nothing") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   Group group(3);
   group.elect(1);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "raft/core/types.h"
+#include "tests/seed.h"
 
 namespace andyx::raft {
 
@@ -36,8 +37,7 @@ TEST_CASE("the bytes are those of protobuf") {
 }
 
 TEST_CASE("changes come back as they were") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   for (int round = 0; round < 500; round++) {
     ConfChange change{.transition = static_cast<ConfTransition>(random() % 3),

@@ -4,6 +4,7 @@
 #include <random>
 
 #include "tests/raft/core/group.h"
+#include "tests/seed.h"
 
 namespace andyx::raft {
 
@@ -72,8 +73,7 @@ void disturb(Group& group, std::mt19937_64& random) {
 }  // namespace
 
 TEST_CASE("no vote, acknowledgement or campaign leaves before it is persisted") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   Group group(3, [&](Config& config) { config.pre_vote = seed % 2 == 0; });
   group.checked = check_covered;
@@ -84,8 +84,7 @@ TEST_CASE("no vote, acknowledgement or campaign leaves before it is persisted") 
 }
 
 TEST_CASE("with asynchronous writes all of that waits in the storage message") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   Group group(3, [](Config& config) { config.async_storage_writes = true; });
   std::vector<Message> pool;

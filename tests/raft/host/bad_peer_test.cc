@@ -6,6 +6,7 @@
 
 #include "tests/raft/host/group.h"
 #include "tests/raft/host/raw_peer.h"
+#include "tests/seed.h"
 
 namespace andyx::raft {
 namespace {
@@ -141,8 +142,7 @@ TEST_CASE("random bytes are refused") {
   constexpr std::size_t kNoiseBytes = 2'000;
   constexpr std::size_t kPrefixBytes = sizeof(std::uint32_t);
   TwoOfThree test;
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   std::uniform_int_distribution<std::uint32_t> whole(0, kNoiseBytes - kPrefixBytes);
   std::uniform_int_distribution<std::uint32_t> too_large(limits::kMaxFrameBytes + 1, UINT32_MAX);
@@ -162,8 +162,7 @@ TEST_CASE("random bytes are refused") {
 
 TEST_CASE("a frame that is announced and never comes whole ends the connection, with the reason") {
   TwoOfThree test;
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   RawPeer greeted(test.group[test.leader].port);
   greeted.greet(1, test.leader, "disk-1");
@@ -251,8 +250,7 @@ TEST_CASE("messages that cannot be are refused, and the core never sees them") {
 
 TEST_CASE("frames with changed bytes stop nobody") {
   TwoOfThree test;
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   frame::FrameWriter writer;
   // Far behind the end of the log: with whatever term it gets through, nothing is overwritten.

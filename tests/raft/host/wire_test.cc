@@ -8,6 +8,7 @@
 #include "protocol/frame/frame_verify.h"
 #include "raft/host/peer_wire.h"
 #include "raft/host/snapshot_transfer.h"
+#include "tests/seed.h"
 
 namespace andyx::raft {
 namespace {
@@ -103,8 +104,7 @@ Message random_message(std::mt19937_64& random) {
 }
 
 TEST_CASE("messages come out of frames as they went in, in their order") {
-  const auto seed = std::random_device{}();
-  INFO("seed ", seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   for (int round = 0; round < 50; ++round) {
     std::vector<Message> messages;

@@ -2,6 +2,7 @@
 // and whole, or the store is refused with what to do. twin_test.cc has the rest.
 #include "storage/files/twin_place.h"
 #include "tests/raft/store/support/store_fixture.h"
+#include "tests/seed.h"
 
 using namespace andyx;
 using namespace andyx::raft;
@@ -195,8 +196,7 @@ TEST_CASE("a lost database is data loss, not a new one") {
 }
 
 TEST_CASE("a flipped bit in any file is found, or does no harm") {
-  const std::uint64_t seed = test_seed();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   const Killed killed;
   int refused = 0;

@@ -2,6 +2,7 @@
 #include <atomic>
 
 #include "tests/raft/store/support/fault_store.h"
+#include "tests/seed.h"
 
 using namespace andyx;
 using namespace andyx::raft;
@@ -105,8 +106,7 @@ std::uint64_t run_and_lose_power(std::uint64_t at, std::uint64_t seed) {
 }  // namespace
 
 TEST_CASE("power failure at any write loses nothing that was done, and tears nothing") {
-  const std::uint64_t seed = test_seed();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   const std::uint64_t operations = run_and_lose_power(~std::uint64_t{0}, seed);
   REQUIRE(operations > 150);
   const std::uint64_t step = long_tests() ? 1 : std::max<std::uint64_t>(1, operations / 30);

@@ -1,6 +1,7 @@
 // Random writes, overwrites, snapshots, compactions and reopens, against the twin in memory.
 #include "tests/raft/store/support/model_log.h"
 #include "tests/raft/store/support/store_fixture.h"
+#include "tests/seed.h"
 
 using namespace andyx;
 using namespace andyx::raft;
@@ -133,8 +134,7 @@ class RandomWorkload {
 }  // namespace
 
 TEST_CASE("random work leaves the store as its twin in memory") {
-  const std::uint64_t seed = test_seed();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   const int steps = long_tests() ? 20'000 : 500;
   for (const std::uint64_t cache_bytes : {0ull, 2'000ull, 32ull << 20}) {
     CAPTURE(cache_bytes);

@@ -7,7 +7,7 @@
 
 #include "protocol/base/limits.h"
 #include "server/broker/allowance.h"
-#include "tests/integration/support/seed.h"
+#include "tests/seed.h"
 
 namespace andyx::server {
 namespace {

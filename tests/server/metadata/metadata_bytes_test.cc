@@ -7,6 +7,7 @@
 #include <random>
 
 #include "server/metadata/wish.h"
+#include "tests/seed.h"
 #include "tests/server/metadata/every_command.h"
 
 namespace andyx::server::test {
@@ -65,8 +66,7 @@ TEST_CASE("every proposal is passed on in the bytes that it had, and read from t
 }
 
 TEST_CASE("damaged proposals are refused, or read as others, but never past their end") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   CHECK_FALSE(decode_wish({}));
   const auto wishes = every_wish();

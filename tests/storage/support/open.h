@@ -51,10 +51,4 @@ inline void copy_as_killed(const std::string& from, const std::string& to) {
 // Long forms of slow tests run with ANDYX_TEST_LONG set.
 inline bool long_tests() { return std::getenv("ANDYX_TEST_LONG") != nullptr; }
 
-// ANDYX_TEST_SEED, or a new one; print it with INFO or MESSAGE.
-inline std::uint64_t test_seed() {
-  const char* given = std::getenv("ANDYX_TEST_SEED");
-  return given != nullptr ? std::strtoull(given, nullptr, 10) : std::random_device()();
-}
-
 }  // namespace andyx::storage::test

@@ -17,6 +17,7 @@
 
 #include "server/core/batch/kafka_batch.h"
 #include "storage/files/crc32c.h"
+#include "tests/seed.h"
 
 namespace andyx::test {
 
@@ -174,14 +175,7 @@ inline SharedBytes stored_kafka_batch(const KafkaMessages& messages, const Kafka
   return std::move(wrapped->bytes);
 }
 
-// Seeds a generator from ANDYX_TEST_SEED, or randomly, and prints the seed.
-inline std::mt19937_64 seeded_generator() {
-  const char* given = std::getenv("ANDYX_TEST_SEED");
-  const std::uint64_t seed =
-      given != nullptr ? std::strtoull(given, nullptr, 10) : std::random_device()();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
-  return std::mt19937_64(seed);
-}
+inline std::mt19937_64 seeded_generator() { return std::mt19937_64(andyx::test::printed_seed()); }
 
 inline KafkaMessages random_kafka_messages(std::mt19937_64& random) {
   const auto bytes = [&]() -> Nullable {

@@ -5,6 +5,7 @@
 
 #include <random>
 
+#include "tests/seed.h"
 #include "tests/server/core/cluster/measured_cluster.h"
 
 namespace andyx::server::test {
@@ -214,7 +215,7 @@ void check_even(const MeasuredCluster& running, NodeId nodes) {
 }
 
 TEST_CASE("random clusters come to rest, with nothing left that is worth moving") {
-  const std::uint64_t first = std::random_device()() % 1'000'000;
+  const std::uint64_t first = andyx::test::printed_seed();
   for (std::uint64_t seed = first; seed < first + 12; ++seed) {
     INFO("seed ", seed);
     std::mt19937_64 random(seed);

@@ -7,7 +7,7 @@
 
 #include "server/core/cluster/voters.h"
 #include "server/core/cluster/zones.h"
-#include "tests/integration/support/seed.h"
+#include "tests/seed.h"
 
 namespace andyx::server::test::zone_voters_test {
 namespace {

@@ -8,7 +8,8 @@
 
 #include "protocol/base/limits.h"
 #include "server/core/cluster/convergence.h"
-#include "tests/integration/support/seed.h"
+#include "tests/integration/support/environment.h"
+#include "tests/seed.h"
 #include "tests/server/core/cluster/running_core.h"
 
 namespace andyx::server::test::zones_test {

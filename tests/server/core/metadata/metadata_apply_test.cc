@@ -4,6 +4,7 @@
 
 #include "protocol/base/limits.h"
 #include "server/metadata/snapshot.h"
+#include "tests/seed.h"
 #include "tests/server/core/metadata/metadata_commands.h"
 
 namespace andyx::server::test {
@@ -19,8 +20,7 @@ void check_only_position_moved(const Image& before, const Image& after) {
 }
 
 TEST_CASE("the same random entries give the same image, also across a snapshot") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   RandomCommands commands(seed);
   History history = History::with_node();
   std::vector<std::uint64_t> hashes;
@@ -253,8 +253,7 @@ TEST_CASE("an entry that does not belong here stops the following of the log") {
 }
 
 TEST_CASE("damaged entry bytes are refused, or do not continue the chain, and never crash") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   History history = History::with_node();
   const EntryBytes good =

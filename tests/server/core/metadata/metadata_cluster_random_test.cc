@@ -6,7 +6,7 @@
 #include <set>
 
 #include "server/metadata/snapshot.h"
-#include "tests/integration/support/seed.h"
+#include "tests/seed.h"
 #include "tests/server/core/metadata/cluster_history.h"
 
 namespace andyx::server::test {
@@ -140,7 +140,7 @@ class RandomCluster {
 };
 
 TEST_CASE("random commands of a cluster leave every record whole") {
-  const auto seed = static_cast<std::uint32_t>(andyx::test::printed_seed());
+  const auto seed = andyx::test::printed_seed();
   CAPTURE(seed);
   RandomCluster random(seed);
   std::size_t accepted = 0, refused = 0;

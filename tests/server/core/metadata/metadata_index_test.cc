@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "server/core/metadata/shared_index.h"
+#include "tests/seed.h"
 
 namespace andyx::server {
 namespace {
@@ -38,8 +39,7 @@ void check_same(const Index& index, const std::map<int, std::uint64_t>& model) {
 }
 
 TEST_CASE("the difference of two indexes names exactly the keys that changed, in order") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   Index index;
   for (int round = 0; round < 200; ++round) {
@@ -67,8 +67,7 @@ TEST_CASE("the difference of two indexes names exactly the keys that changed, in
 
 TEST_CASE(
     "an index behaves as a map through random puts and erases, and its copies do not change") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   std::mt19937 random(seed);
   Index index;
   std::map<int, std::uint64_t> model;

@@ -6,6 +6,8 @@
 #include <random>
 #include <vector>
 
+#include "tests/seed.h"
+
 namespace andyx::server {
 namespace {
 
@@ -127,8 +129,7 @@ TEST_CASE("the start of the log only moves forward") {
 // Storage that refuses at random, in order; producers that retry. What is durable in the end has
 // every sequence of every producer once, in order, without a gap in offsets.
 TEST_CASE("random refusals lose and double nothing") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   MESSAGE("seed ", seed);
   std::mt19937 random(seed);
   PartitionCore core = fresh();

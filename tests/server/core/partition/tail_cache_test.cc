@@ -5,6 +5,8 @@
 #include <memory>
 #include <random>
 
+#include "tests/seed.h"
+
 namespace andyx::server {
 namespace {
 
@@ -129,8 +131,7 @@ TEST_CASE("a cache that goes gives its bytes back") {
 }
 
 TEST_CASE("random appends and truncations keep budget and contents") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   MESSAGE("seed ", seed);
   std::mt19937 random(seed);
   TailCacheBudget budget(20 * kCharge);

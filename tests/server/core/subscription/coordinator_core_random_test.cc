@@ -9,6 +9,7 @@
 
 #include "common_generated.h"
 #include "server/core/subscription/coordinator_core.h"
+#include "tests/seed.h"
 
 namespace andyx::server {
 namespace {
@@ -176,7 +177,7 @@ struct World {
 }  // namespace
 
 TEST_CASE("coordinator: random events keep every promise about who has what") {
-  const std::uint64_t base = std::random_device{}();
+  const std::uint64_t base = andyx::test::printed_seed();
   MESSAGE("seed base ", base);
   for (std::uint64_t seed = base; seed < base + kSeeds; ++seed) {
     for (const auto type :
@@ -204,8 +205,7 @@ TEST_CASE("coordinator: random events keep every promise about who has what") {
 }
 
 TEST_CASE("coordinator: joining and leaving moves no more partitions than even shares ask for") {
-  const std::uint64_t seed = std::random_device{}();
-  MESSAGE("seed ", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
   CoordinatorCore core("s", SubscriptionType::failover, 60, 1);
   std::uint64_t session = 1;

@@ -6,6 +6,8 @@
 #include <random>
 #include <set>
 
+#include "tests/seed.h"
+
 namespace andyx::server {
 namespace {
 
@@ -84,8 +86,7 @@ TEST_CASE("the next missing offset lies behind the range that holds one") {
 }
 
 TEST_CASE("a random set equals a plain one") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   MESSAGE("seed ", seed);
   std::mt19937_64 random(seed);
   for (int round = 0; round < 20; ++round) {
@@ -126,8 +127,7 @@ TEST_CASE("a random set equals a plain one") {
 
 // Many chunks, values that split and merge: against a map of single offsets.
 TEST_CASE("a random range map equals a plain map") {
-  const auto seed = std::random_device{}();
-  CAPTURE(seed);
+  const auto seed = andyx::test::printed_seed();
   MESSAGE("seed ", seed);
   std::mt19937_64 random(seed);
   RangeMap<int> map;

@@ -1,9 +1,9 @@
 // A consumer that follows the protocol's rules for pipelined streams, against the core, with frames
-// in transit, slow reads, consumer crashes and server crashes. ANDYX_TEST_SEED repeats a run.
-#include <cstdlib>
+// in transit, slow reads, consumer crashes and server crashes. ANDYX_SEED repeats a run.
 #include <deque>
 #include <random>
 
+#include "tests/seed.h"
 #include "tests/server/core/subscription/subscription_core_fixture.h"
 
 namespace andyx::server {
@@ -212,10 +212,7 @@ class PipelineSimulation {
 };
 
 TEST_CASE("a pipelined consumer gets every message in order, and unseen messages never fail") {
-  const char* given = std::getenv("ANDYX_TEST_SEED");
-  const std::uint64_t seed =
-      given != nullptr ? std::strtoull(given, nullptr, 10) : std::random_device{}();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   for (std::uint64_t i = 0; i < 10; ++i) {
     CAPTURE(i);
     PipelineSimulation simulation(seed + i);

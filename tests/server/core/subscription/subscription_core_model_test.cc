@@ -1,7 +1,7 @@
 // Random events against the model of subscription_core_machine.h, over all types, modes and
-// orders. ANDYX_TEST_SEED repeats a run.
-#include <cstdlib>
+// orders. ANDYX_SEED repeats a run.
 
+#include "tests/seed.h"
 #include "tests/server/core/subscription/subscription_core_machine.h"
 
 namespace andyx::server {
@@ -35,15 +35,8 @@ struct Seen {
   }
 };
 
-std::uint64_t seed_of_this_run() {
-  if (const char* given = std::getenv("ANDYX_TEST_SEED")) return std::strtoull(given, nullptr, 10);
-  return std::random_device{}();
-}
-
 void run(MachineOptions options) {
-  const std::uint64_t seed = seed_of_this_run();
-  CAPTURE(seed);
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   Seen seen;
   for (int i = 0; i < kMachines || (!seen.enough(options) && i < kMostMachines); ++i) {
     CAPTURE(i);

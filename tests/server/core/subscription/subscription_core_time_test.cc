@@ -1,13 +1,13 @@
 // Ack timeouts, delays, what the due index brings, and dead letters.
 #include <doctest/doctest.h>
 
-#include <cstdlib>
 #include <cstring>
 #include <random>
 #include <set>
 
 #include "protocol/batch/batch_format.h"
 #include "server/core/subscription/delayed_counter.h"
+#include "tests/seed.h"
 #include "tests/server/core/subscription/subscription_core_fixture.h"
 
 namespace andyx::server {
@@ -329,10 +329,7 @@ class CountedPartition {
 };
 
 TEST_CASE("delayed, lag and expired are exact under random appends, deletions and restarts") {
-  const char* given = std::getenv("ANDYX_TEST_SEED");
-  const std::uint64_t seed =
-      given != nullptr ? std::strtoull(given, nullptr, 10) : std::random_device{}();
-  MESSAGE("ANDYX_TEST_SEED=", seed);
+  const std::uint64_t seed = andyx::test::printed_seed();
   for (std::uint64_t run = 0; run < 20; ++run) {
     CAPTURE(run);
     CountedPartition partition(seed + run);
