@@ -73,7 +73,8 @@ class Run {
   void form() {
     for (Cluster::Place place = 1; place <= cluster_.size(); ++place) cluster_.start(place);
     for (Cluster::Place place = 1; place <= cluster_.size(); ++place) {
-      wait_until([&] { return cluster_.ready(place) || !cluster_.running(place); }, kReadyWithin);
+      CHECK(wait_until([&] { return cluster_.ready(place) || !cluster_.running(place); },
+                       kReadyWithin));
       REQUIRE_MESSAGE(cluster_.ready(place), "node ", place, " is not ready; its log ends with\n",
                       cluster_.log_end(place));
     }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <tuple>
 #include <utility>
 
 #include "tests/fault/cluster/ask.h"
@@ -112,7 +113,7 @@ bool Trial::has_failed_over(NodeId node) const {
 std::string Trial::stranded_clients(Millis deadline) {
   const auto before = workload_->progress();
   std::string stranded;
-  wait_until(
+  std::ignore = wait_until(
       [&] {
         stranded.clear();
         for (const auto& [client, value] : workload_->progress()) {
@@ -210,7 +211,7 @@ std::uint32_t Trial::make_main_of_all(Place place) {
     if (topic_.async) history_.add(Forced{.partition = partition.index, .node = node});
     elect(partition.index, node, topic_.async);
   }
-  wait_until([&] { return mains_of(node) == held; }, kElectWithin);
+  std::ignore = wait_until([&] { return mains_of(node) == held; }, kElectWithin);
   return mains_of(node);
 }
 

@@ -111,7 +111,7 @@ bool has_spread(const ClusterTool& nodes) {
 
 TEST_CASE("hot mains on one node are spread by their traffic, unless balancing is paused") {
   ClusterTool nodes(3);
-  nodes.start_somewhere();
+  nodes.must_start();
   const Cli cli(nodes.address());
   cli.ok({"cluster", "balance", "--pause"});
   std::string topic;

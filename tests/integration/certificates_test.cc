@@ -192,7 +192,8 @@ TEST_CASE("a node with a cluster secret still presents a certificate that other 
   pki.copy({"issuing.pem", "root.pem"}, "bundle.pem");
   const Words tls = with(with(pki.present("node"), pki.trust("bundle")), pki.trust_clients("root"));
   ThreeNodes nodes;
-  for (int id = 1; id <= 2; ++id) nodes.start(id, with(with(tls, pki.secret()), {"--require-tls"}));
+  for (int id = 1; id <= 2; ++id)
+    nodes.start(id, with(with(tls, pki.secret()), {"--require-tls", kLongFailureTimeout}));
   admin_of(nodes.node(2)).ok({"topic", "create", "orders", "--replication-factor", "2"});
 }
 

@@ -165,7 +165,7 @@ TEST_CASE("move and elect say what is wrong with their arguments") {
 }
 
 TEST_CASE("tools/cluster starts a cluster that outlives it, and stops it with its data kept") {
-  const ClusterTool cluster;
+  ClusterTool cluster;
   const auto exit_of = [&](std::vector<std::string> words) {
     return Cli(cluster.address()).run(std::move(words)).exit_code;
   };
@@ -184,7 +184,7 @@ TEST_CASE("tools/cluster starts a cluster that outlives it, and stops it with it
 
 TEST_CASE("messages that fail too often become dead letters on another node") {
   ClusterTool nodes(2);
-  nodes.start_somewhere();
+  nodes.must_start();
   const Cli cli(nodes.address());
   const auto main_of = [&](const char* topic) {
     return cli.json({"topic", "describe", topic}).at("partitions")[0].at("main").get<NodeId>();
@@ -217,7 +217,7 @@ TEST_CASE("messages that fail too often become dead letters on another node") {
 
 TEST_CASE("any node passes questions on to the controller, and says so when that is silent") {
   ClusterTool nodes(2);  // the first one is the only voter
-  nodes.start_somewhere();
+  nodes.must_start();
   const Cli first(nodes.address(1)), second(nodes.address(2));
   first.ok({"topic", "create", "spread", "--partitions", "4", "--replication-factor", "1"});
 

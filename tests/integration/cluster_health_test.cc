@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "tests/integration/support/curl.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/three_nodes.h"
 
 namespace andyx::test::cluster_health_test {
@@ -18,6 +19,7 @@ struct HealthyCluster {
   HealthyCluster() {
     nodes.start(1, {"--zone", "z1", "--http-listen", "127.0.0.1:" + std::to_string(http_port)});
     for (const int id : {2, 3}) nodes.start(id, {"--zone", "z" + std::to_string(id)});
+    settle(cli());
     await_health();
   }
 

@@ -10,6 +10,7 @@
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/node_group.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/wait_until.h"
 
 namespace andyx::test::cluster_roles_test {
@@ -133,11 +134,11 @@ TEST_CASE("a node that starts without a controller serves what only it has") {
 
 TEST_CASE("a main that moves leaves nothing behind that was acknowledged") {
   NodeGroup cluster;
-  cluster.add("metadata");
-  for (int i = 0; i < 3; ++i) cluster.add("broker");
+  cluster.add("metadata", {kLongFailureTimeout});
+  for (int i = 0; i < 3; ++i) cluster.add("broker", {kLongFailureTimeout});
   const Cli cli(cluster.node(2));
   cli.ok({"topic", "create", "moved", "--partitions", "1", "--replication-factor", "3"});
-  REQUIRE(wait_until([&] { return has_copies(cli, "moved", 3); }));
+  settle(cli, {.nodes = 4, .voters = 1});
   std::atomic<bool> goes_on = true;
   std::string acknowledged = "first\n";
   cli.ok({"produce", "moved", "--acks", "quorum"}, acknowledged);
@@ -164,8 +165,7 @@ TEST_CASE("copies of topics: as many as asked for, and what an acknowledgement i
   NodeGroup cluster;
   for (int i = 0; i < 3; ++i) cluster.add("broker,metadata,balancer");
   const Cli cli(cluster.node(1));
-  REQUIRE(
-      wait_until([&] { return cli.json({"cluster", "status"}).at("voters") == Json({1, 2, 3}); }));
+  settle(cli);
   const auto produce = [&](const std::string& topic) {
     return cli.run({"--output", "json", "produce", topic, "--acks", "quorum"}, "x\n");
   };

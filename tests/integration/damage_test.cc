@@ -11,6 +11,7 @@
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/curl.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/storage/files/support/damage.h"
 
@@ -65,19 +66,14 @@ struct ThreeNodes {
     wait_online();
     const Cli cli(*nodes.front());
     cli.ok({"topic", "create", "ledger", "--partitions", "1", "--replication-factor", "3"});
-    REQUIRE(wait_until([&] { return partition(cli).at("in_sync").size() == 3; }));
+    settle(cli);
     produce_batches(cli, "ledger");
   }
 
   static Json partition(const Cli& cli) {
     return cli.json({"topic", "describe", "ledger"}).at("partitions").at(0);
   }
-  void wait_online() {
-    REQUIRE(wait_until([&] {
-      const Json status = Cli(*nodes.back()).json({"cluster", "status"});
-      return status.at("status") == "online" && status.at("nodes").size() == 3;
-    }));
-  }
+  void wait_online() { settle(Cli(*nodes.back())); }
   void damage_node(std::size_t node, int message) {
     REQUIRE(nodes[node]->terminate() == 0);
     damage(*nodes[node], message);

@@ -8,6 +8,7 @@
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/curl.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/three_nodes.h"
 #include "tests/integration/support/wait_until.h"
 
@@ -145,7 +146,7 @@ TEST_CASE("size retention reports deleted dead letters, and the count survives a
   ThreeNodes nodes;
   for (int id = 1; id <= 3; ++id) nodes.start(id, {});
   const Cli first(nodes.node(1));
-  REQUIRE(wait_until([&] { return first.json({"cluster", "status"}).at("voters").size() == 3; }));
+  settle(first);
   make_dead_letters(first, pay, "a\nb\nc\n");
   const int main = first_partition(first, pay_dead).at("main");
   const Cli cli(nodes.node(main % 3 + 1));

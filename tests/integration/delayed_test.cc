@@ -10,6 +10,7 @@
 #include "andyx/client.h"
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/curl.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/three_nodes.h"
 #include "tests/integration/support/wait_until.h"
 
@@ -134,15 +135,12 @@ TEST_CASE("the counts of delayed messages survive a failover") {
   ThreeNodes nodes;
   for (int id = 1; id <= 3; ++id) nodes.start(id, {});
   const Cli cli(nodes.node(1));
-  REQUIRE(wait_until([&] {
-    const Json status = cli.json({"cluster", "status"});
-    return status.at("status") == "online" && status.at("voters").size() == 3;
-  }));
+  settle(cli);
   create(cli, {"--replication-factor", "3"});
   const auto partition = [&] {
     return cli.json({"topic", "describe", "t"}).at("partitions").at(0);
   };
-  REQUIRE(wait_until([&] { return partition().at("in_sync").size() == 3; }));
+  settle(cli);
   produce_delayed(cli, "+1h", 3);
   pass_delayed(cli);
   produce_delayed(cli, "+1h", 2);

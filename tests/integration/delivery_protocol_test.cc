@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/integration/support/raw_connection.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/three_nodes.h"
 
 namespace andyx::test::delivery_protocol_test {
@@ -222,8 +223,9 @@ TEST_CASE(
 
 TEST_CASE("any node of a cluster redrives each dead letter to its key's partition") {
   ThreeNodes nodes;
-  for (int id = 1; id <= 3; ++id) nodes.start(id, {});
+  for (int id = 1; id <= 3; ++id) nodes.start(id, {kLongFailureTimeout});
   const Cli cli(nodes.node(1));
+  settle(cli);
   REQUIRE(
       wait_until([&] { return cli.json({"cluster", "status"}).value("feature_level", 0) > 0; }));
   cli.ok({"topic", "create", "jobs", "--partitions", "3"});

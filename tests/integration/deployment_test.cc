@@ -24,7 +24,7 @@ namespace {
 namespace fs = std::filesystem;
 using Strings = std::vector<std::string>;
 
-std::string free_address() { return "127.0.0.1:" + std::to_string(free_port()); }
+std::string free_address() { return "127.0.0.1:" + std::to_string(free_server_ports()); }
 
 // The socket on which systemd receives notifications.
 class NotifySocket {

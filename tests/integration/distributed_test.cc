@@ -5,6 +5,7 @@
 #include <string>
 
 #include "tests/integration/support/raw_connection.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/three_nodes.h"
 #include "tests/integration/support/wait_until.h"
 
@@ -22,16 +23,14 @@ std::set<std::string> lines_of(const std::string& text) {
 }
 
 TEST_CASE("two distributed nodes get two each of four messages without a key") {
-  ServerProcess first;
+  ServerProcess first({.flags = {kLongFailureTimeout}, .environment = {}, .data_dir = {}});
   first.start();
-  ServerProcess second(
-      {.flags = {"--node-id", "2", "--join", first.address()}, .environment = {}, .data_dir = {}});
+  ServerProcess second({.flags = {"--node-id", "2", "--join", first.address(), kLongFailureTimeout},
+                        .environment = {},
+                        .data_dir = {}});
   second.start();
   const Cli cli(first);
-  REQUIRE(wait_until([&] {
-    const Json status = cli.json({"cluster", "status"});
-    return status.at("status") == "online" && status.at("nodes").size() == 2;
-  }));
+  settle(cli, {.nodes = 2, .voters = 1});
   cli.ok({"topic", "create", "example", "--partitions", "2", "--replication-factor", "1"});
   cli.ok({"produce", "example"}, "one\ntwo\nthree\nfour\n");
 
@@ -58,12 +57,9 @@ TEST_CASE("two distributed nodes get two each of four messages without a key") {
 
 TEST_CASE("what one node has created, every node knows") {
   ThreeNodes nodes;
-  for (int id = 1; id <= 3; ++id) nodes.start(id, {});
+  for (int id = 1; id <= 3; ++id) nodes.start(id, {kLongFailureTimeout});
   const Cli cli(nodes.node(1));
-  REQUIRE(wait_until([&] {
-    const Json status = cli.json({"cluster", "status"});
-    return status.at("status") == "online" && status.at("nodes").size() == 3;
-  }));
+  settle(cli);
   RawConnection first(nodes.node(1).port()), second(nodes.node(2).port()),
       third(nodes.node(3).port());
   for (RawConnection* one : {&first, &second, &third}) one->hello();

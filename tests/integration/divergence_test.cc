@@ -8,6 +8,7 @@
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/divert_image.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/wait_until.h"
 
 namespace andyx::test::divergence_test {
@@ -39,11 +40,8 @@ struct Fixture {
   Fixture() {
     cli.ok({"topic", "create", "t", "--partitions", "6", "--replication-factor", "3"});
     cli.ok({"produce", "t"}, "one\ntwo\n");
-    REQUIRE(wait_until([&] {
-      return std::ranges::all_of(partitions(),
-                                 [](const Json& p) { return p.at("in_sync").size() == 3; }) &&
-             status().at("voters") == Json{1, 2, 3} && mains_of(3) > 0;
-    }));
+    settle(cli);
+    REQUIRE(wait_until([&] { return mains_of(3) > 0; }));
   }
   Json status() const { return cli.json({"cluster", "status"}); }
   Json partitions() const { return cli.json({"topic", "describe", "t"}).at("partitions"); }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/small_disk.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/skip.h"
@@ -93,7 +94,7 @@ TEST_CASE("of three nodes one cannot sync: others lead, and it is back by itself
     const Json status = cli.json({"cluster", "status"});
     return status.at("status") == "online" && status.at("nodes").size() == 3;
   };
-  REQUIRE(wait_until(online));
+  settle(cli);
   cli.ok({"topic", "create", "t", "--partitions", "6", "--replication-factor", "3"});
   const auto led_by_it = [&] {
     int led = 0;

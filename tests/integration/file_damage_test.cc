@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/seed.h"
 #include "tests/storage/files/support/damage.h"
@@ -163,15 +164,10 @@ TEST_CASE("three nodes: whatever happens to one file of a node, nothing is missi
     nodes.back()->start();
   }
   const Cli cli(*nodes.front());
-  const auto online = [&] {
-    const Json status = cli.json({"cluster", "status"});
-    return status.at("status") == "online" && status.at("nodes").size() == 3 &&
-           status.at("voters").size() == 3;
-  };
-  REQUIRE(wait_until(online));
+  settle(cli);
   for (const std::string& topic : kTopics)
     cli.ok({"topic", "create", topic, "--partitions", "1", "--replication-factor", "3"});
-  REQUIRE(wait_until(online));
+  settle(cli);
   produce_all(cli);
   ServerProcess& victim = *nodes.back();
   const auto led_by_it = [&](const std::string& topic) {
@@ -198,7 +194,7 @@ TEST_CASE("three nodes: whatever happens to one file of a node, nothing is missi
       if (found == now.end()) continue;
       files::test::do_damage(victim.data_dir() + '/' + *found, damage);
       start_as_advised(victim);
-      REQUIRE(wait_until(online));
+      settle(cli);
       for (const std::string& topic : kTopics) {
         REQUIRE(wait_until([&] { return led_by_it(topic); }));
         CHECK(readable(cli, topic) == kMessages);

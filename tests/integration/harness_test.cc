@@ -7,6 +7,8 @@
 
 #include "tests/integration/support/delivery_ledger.h"
 #include "tests/integration/support/process.h"
+#include "tests/integration/support/server_process.h"
+#include "tests/integration/support/settle.h"
 
 namespace andyx::test::harness_test {
 namespace {
@@ -114,6 +116,47 @@ TEST_CASE("a process has stopped when sending SIGSTOP returns") {
     REQUIRE(read_file("/proc/" + std::to_string(process.pid()) + "/stat").contains(") T "));
     process.send_signal(SIGCONT);
   }
+}
+
+TEST_CASE("a server that ends without being told to is reported, unless it rejected its start") {
+  const auto end_of = [](const std::string& script) {
+    Process server({.argv = {"sh", "-c", script}});
+    REQUIRE(server.wait().has_value());
+    server.kill_now();  // must not hide the earlier end
+    return unexpected_end(server);
+  };
+  CHECK(end_of("exit 1").empty());
+  CHECK_FALSE(end_of("exit 0").empty());
+  CHECK_FALSE(end_of("kill -KILL $$").empty());
+  CHECK_FALSE(end_of("echo andyx-server ready on here; exit 1").empty());
+}
+
+TEST_CASE("a server that is told to stop is reported only if it dies of another signal") {
+  const auto end_of = [](const std::string& handler) {
+    Process server(
+        {.argv = {"sh", "-c",
+                  "trap '" + handler + "' TERM; echo up; while sleep 0.05; do :; done"}});
+    REQUIRE(wait_until([&] { return !server.out().empty(); }));
+    CHECK(unexpected_end(server).empty());
+    server.send_signal(SIGTERM);
+    REQUIRE(server.wait().has_value());
+    return unexpected_end(server);
+  };
+  CHECK(end_of("exit 0").empty());
+  CHECK(end_of("-").empty());  // the default action
+  CHECK_FALSE(end_of("kill -USR1 $$").empty());
+}
+
+TEST_CASE("a cluster is not settled while a node, a voter or a replica is behind") {
+  Json status = Json::parse(R"({"status": "online", "version": 7, "voters": [1], "without_main": 0,
+      "under_replicated": 0, "nodes": [{"version": 7}, {"version": 7}]})");
+  ClusterSize size{.nodes = 2, .voters = 1};
+  REQUIRE(is_settled(status, size));
+  SUBCASE("old metadata") { status["nodes"][1]["version"] = 6; }
+  SUBCASE("a missing node") { ++size.nodes; }
+  SUBCASE("a missing voter") { ++size.voters; }
+  SUBCASE("a replica that is not in sync") { status["under_replicated"] = 1; }
+  CHECK_FALSE(is_settled(status, size));
 }
 
 TEST_CASE("settings of the machine do not reach what is tested") {

@@ -169,7 +169,7 @@ TEST_CASE("a restarted node is not in sync while its main is offline, and the me
 TEST_CASE("counters stay on the node that counted them when a main moves away and back") {
   ThreeNodes nodes;
   const Http http[2];
-  for (int id = 1; id <= 2; ++id) nodes.start(id, http[id - 1].flags());
+  for (int id = 1; id <= 2; ++id) nodes.start(id, http[id - 1].flags({kLongFailureTimeout}));
   const Cli cli(nodes.node(1));
   cli.ok({"cluster", "balance", "--pause"});
   cli.ok({"topic", "create", "orders", "--partitions", "1", "--replication-factor", "2"});

@@ -14,6 +14,7 @@
 #include "protocol/net/loop.h"
 #include "server/api/fair_queue.h"
 #include "tests/integration/support/curl.h"
+#include "tests/integration/support/environment.h"
 #include "tests/integration/support/raw_connection.h"
 #include "tests/integration/support/three_nodes.h"
 #include "tests/integration/support/wait_until.h"
@@ -208,8 +209,10 @@ TEST_CASE("passwords are hashed outside the event loop, and responses stay in or
   send_request(connection, basic("slow:wrong again"), false);
   send_request(connection, basic("slow:correct"));
   CHECK(statuses(connection.receive_text()) == std::vector{401, 401, 200, 401, 200});
-  CHECK(4 * (cpu_ticks(served.server(), "andyx-http") - loop_before) <
-        cpu_ticks(served.server(), "") - all_before);
+  if (can_check_resource_use()) {
+    CHECK(4 * (cpu_ticks(served.server(), "andyx-http") - loop_before) <
+          cpu_ticks(served.server(), "") - all_before);
+  }
 }
 
 TEST_CASE("wrong passwords do not keep other requests waiting, or the server from stopping") {

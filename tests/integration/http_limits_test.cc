@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "tests/integration/support/curl.h"
+#include "tests/integration/support/environment.h"
 #include "tests/integration/support/raw_connection.h"
 #include "tests/integration/support/three_nodes.h"
 #include "tests/integration/support/wait_until.h"
@@ -17,12 +18,6 @@ namespace {
 
 constexpr std::size_t kMegabyte = 1'000'000;
 const std::string messages_path = "/api/v3/topics/t/messages";
-
-#ifdef __SANITIZE_ADDRESS__
-constexpr bool kMeasuresMemory = false;
-#else
-constexpr bool kMeasuresMemory = true;
-#endif
 
 std::string repeated(const std::string& text, std::size_t bytes) {
   std::string all;
@@ -71,7 +66,7 @@ class PeakMemory {
     const std::size_t peak = bytes_in(status, "VmHWM:");
     const std::size_t growth = peak - std::min(peak, base);
     INFO("before:\n", before_, "after:\n", status);
-    if (kMeasuresMemory) CHECK(growth < bytes);
+    if (can_check_resource_use()) CHECK(growth < bytes);
   }
 
  private:

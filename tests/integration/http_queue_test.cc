@@ -136,8 +136,8 @@ TEST_CASE("single messages are dead-lettered with a reason, and then redriven or
 TEST_CASE("a node without the broker role serves administration and queues") {
   ThreeNodes nodes;
   const std::string http = "127.0.0.1:" + std::to_string(free_port());
-  nodes.start(1, {});
-  nodes.start(2, {"--roles", "balancer", "--http-listen", http});
+  nodes.start(1, {kLongFailureTimeout});
+  nodes.start(2, {"--roles", "balancer", "--http-listen", http, kLongFailureTimeout});
   const auto ask = [&](const std::string& method, const std::string& path,
                        const std::string& body = "") {
     const Answer answer =

@@ -24,6 +24,9 @@ class Launched {
       : process_({.argv = command(std::move(launcher)), .stderr_path = log_path}) {
     REQUIRE(wait_until([this] { return process_.out().contains("ready on"); }));
   }
+  ~Launched() { tear_down_server(process_); }
+  Launched(const Launched&) = delete;
+  Launched& operator=(const Launched&) = delete;
 
   Process& process() { return process_; }
   std::uint16_t port() const { return port_; }
@@ -76,6 +79,7 @@ TEST_CASE("a log reader that has stopped costs log lines, which are counted, and
   const int reader = ::open(fifo.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
   REQUIRE(reader >= 0);
   Launched server({}, fifo);
+  REQUIRE(::unlink(fifo.c_str()) == 0);  // a crash report would block on reading this log
   CHECK(server.metrics().contains("\nandyx_log_lines_dropped_total 0\n"));
 
   // The server logs each connection that does not begin with a hello.

@@ -64,7 +64,7 @@ struct Node {
   // Returns the status of producing, after waiting for the server to fetch the keys.
   int status(const std::string& token) const {
     int last = 0;
-    wait_until([&] { return (last = produce(token).status) != 503; });
+    CHECK(wait_until([&] { return (last = produce(token).status) != 503; }));
     return last;
   }
   bool logged(const std::string& text) { return served.server().log().contains(text); }
@@ -261,13 +261,14 @@ TEST_CASE("names from providers and certificates keep their permissions through 
                                 files.path("users.pem"), "-keyout", files.path("users.key")}})
               .exit_code == 0);
   ThreeNodes nodes;
-  nodes.start(1, flags);
+  nodes.start(1, with(flags, {kLongFailureTimeout}));
   const Cli admin(nodes.node(1).data_dir() + "/admin.sock");
   admin.ok({"topic", "create", "t", "--replication-factor", "1"});
   admin.ok({"user", "create", uri, "--certificate", "--produce", "default"});
   admin.ok({"user", "create", "CN=team,O=a|b", "--certificate", "--produce", "default"});
   admin.ok({"user", "create", "admin", "--admin", "*"}, "a long enough password\n");
-  nodes.start(2, flags);  // has no replica, so it passes requests on to node 1
+  // Node 2 has no replica, so it passes requests on to node 1.
+  nodes.start(2, with(flags, {kLongFailureTimeout}));
 
   const Words by_certificate{"--tls-ca",   files.authority(),
                              "--tls-cert", files.path("users.pem"),

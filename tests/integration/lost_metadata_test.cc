@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/settle.h"
 
 namespace andyx::test::lost_metadata_test {
 namespace {
@@ -214,15 +215,11 @@ struct Cluster {
   }
   ServerProcess& node(std::size_t id) { return *nodes.at(id - 1); }
   Json status(std::size_t asked) { return Cli(node(asked)).json({"cluster", "status"}); }
-  bool is_whole(std::size_t asked) {
-    const Json now = status(asked);
-    return now.at("voters") == Json{1, 2, 3} && now.at("status") == "online";
-  }
 };
 
 TEST_CASE("acknowledged metadata outlive that each voter, one after the other, loses its store") {
   Cluster cluster(3);
-  REQUIRE(wait_until([&] { return cluster.is_whole(1); }));
+  settle(Cli(cluster.node(1)));
   Cli(cluster.node(1)).ok({"topic", "create", "t", "--replication-factor", "3"});
   Cli(cluster.node(1)).ok({"produce", "t", "--acks", "quorum"}, "one\n");
   std::size_t topics = 1;
@@ -241,7 +238,7 @@ TEST_CASE("acknowledged metadata outlive that each voter, one after the other, l
     Cli(cluster.node(other)).ok({"topic", "create", "without-" + std::to_string(topics++)});
     node.start();
     CHECK(node.log().find("rejoining the metadata voters") != std::string::npos);
-    REQUIRE(wait_until([&] { return cluster.is_whole(other); }));
+    settle(Cli(cluster.node(other)));
     for (std::size_t asked = 1; asked <= 3; ++asked) {
       CAPTURE(asked);
       CHECK(wait_until([&] {
@@ -289,7 +286,7 @@ void lose_watermark(const std::string& data_dir) {
 TEST_CASE("a copy whose end cannot be proved leads nothing, unless it is the only one by wish") {
   Cluster cluster(3);
   const Cli cli(cluster.node(2));
-  REQUIRE(wait_until([&] { return cluster.is_whole(2); }));
+  settle(Cli(cluster.node(2)));
   cli.ok({"cluster", "balance", "--pause"});
   cli.ok({"topic", "create", "alone", "--partitions", "3", "--replication-factor", "1"});
   cli.ok({"topic", "create", "both", "--partitions", "6", "--replication-factor", "2"});

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/three_nodes.h"
 
 namespace andyx::test {
@@ -73,15 +74,7 @@ class Site {
     const CommandResult result = cli(id).run({"--output", "json", "cluster", "status"});
     return result.exit_code == kDone ? Json::parse(result.out) : Json::object();
   }
-  void await_healthy() const {
-    Json last;
-    const bool healthy = wait_until([&] {
-      last = status();
-      return last.value("status", "") == "online" && last["nodes"].size() == 3 &&
-             last["voters"].size() == 3;
-    });
-    REQUIRE_MESSAGE(healthy, last.dump());
-  }
+  void await_healthy() const { settle(cli()); }
   void produce(int first, int last, int id = 1) const {
     cli(id).ok({"produce", "orders"}, numbered_lines(first, last));
   }

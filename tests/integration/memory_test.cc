@@ -8,6 +8,7 @@
 
 #include "protocol/base/limits.h"
 #include "tests/integration/support/curl.h"
+#include "tests/integration/support/environment.h"
 #include "tests/integration/support/raw_connection.h"
 #include "tests/integration/support/raw_consumer.h"
 
@@ -18,15 +19,6 @@ using limits::kMiB;
 
 constexpr std::size_t kLimitBytes = 200 * kMiB;
 const std::string kTopic = "default/default/default/t";
-
-// Sanitizers multiply the resident memory.
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-constexpr bool kSanitized = true;
-#elif defined(__has_feature)
-constexpr bool kSanitized = __has_feature(address_sanitizer) || __has_feature(thread_sanitizer);
-#else
-constexpr bool kSanitized = false;
-#endif
 
 Bytes incompressible_batch(std::size_t bytes) {
   std::mt19937_64 random(1);
@@ -88,7 +80,7 @@ struct SmallNode {
         read_file("/proc/" + std::to_string(server.process().pid()) + "/status");
     const std::size_t peak_bytes = std::stoul(status.substr(status.find("VmHWM:") + 6)) * 1'024;
     MESSAGE("peak resident memory: ", peak_bytes / kMiB, " MiB");
-    if (!kSanitized) CHECK(peak_bytes < kLimitBytes / 4 * 5);
+    if (can_check_resource_use()) CHECK(peak_bytes < kLimitBytes / 4 * 5);
   }
 
   // Call it after the clients have disconnected.

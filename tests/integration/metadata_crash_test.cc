@@ -19,6 +19,7 @@
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/crash_plan.h"
 #include "tests/integration/support/environment.h"
+#include "tests/integration/support/settle.h"
 #include "tests/seed.h"
 
 namespace andyx::test::metadata_crash_test {
@@ -220,12 +221,7 @@ TEST_CASE("a forced recovery that is killed anywhere can be given again") {
   cli.ok({"topic", "create", "t", "--partitions", "2", "--replication-factor", "3"});
   cli.ok({"subscription", "create", "t", "s", "--from", "earliest"});
   cli.ok({"produce", "t"}, "one\ntwo\n");
-  REQUIRE(wait_until([&] {
-    const Json partitions = cli.json({"topic", "describe", "t"}).at("partitions");
-    return std::ranges::all_of(partitions,
-                               [](const Json& p) { return p.at("in_sync").size() == 3; }) &&
-           cli.json({"cluster", "status"}).at("voters") == Json{1, 2, 3};
-  }));
+  settle(cli);
   for (const auto& node : nodes) node->kill_now();
   const Command recover = [](const std::string& dir) {
     return metadata_command({"force-recover", "--accept-data-loss"}, dir);

@@ -11,6 +11,7 @@
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/databases.h"
 #include "tests/integration/support/node_group.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/three_nodes.h"
 #include "tests/integration/support/wait_until.h"
 
@@ -119,13 +120,8 @@ TEST_CASE("metadata move from Raft to a database, and back, with all that they h
     CHECK(copied.exit_code == 0);
     return copied.out;
   };
-  const auto voters_are_three = [&] {
-    const Cli cli(nodes.node(1));
-    return wait_until(
-        [&] { return cli.json({"cluster", "status"}).at("voters") == Json({1, 2, 3}); });
-  };
   start_all({});
-  REQUIRE(voters_are_three());
+  settle(Cli(nodes.node(1)));
   {
     const Cli cli(nodes.node(1));
     cli.ok({"topic", "create", "orders", "--replication-factor", "3"});
@@ -160,7 +156,7 @@ TEST_CASE("metadata move from Raft to a database, and back, with all that they h
   CHECK(nodes.node(2).process().wait() == 1);
   CHECK(nodes.node(2).log().contains("has been moved"));
   for (const int id : {1, 2, 3}) nodes.start(id, {});  // the others take them from the first
-  CHECK(voters_are_three());
+  settle(Cli(nodes.node(1)));
   const Cli cli(nodes.node(3));
   CHECK(cli.ok({"topic", "list", "--names"}).contains("made-there"));
   CHECK(cli.ok({"read", "orders"}) == "one\ntwo\n");

@@ -8,6 +8,7 @@
 
 #include "andyx/client.h"
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/settle.h"
 
 namespace andyx::test::metadata_test {
 namespace {
@@ -70,10 +71,7 @@ TEST_CASE("the survivor of a lost majority goes on alone, and the others join it
   cli.ok({"topic", "create", "t", "--partitions", "3", "--replication-factor", "3"});
   cli.ok({"subscription", "create", "t", "s", "--from", "earliest"});
   cli.ok({"produce", "t"}, "one\ntwo\nthree\nfour\n");
-  wait_until([&] {
-    return is_in_sync_on(cli, "t", 3) &&
-           cli.json({"cluster", "status"}).at("voters") == Json{1, 2, 3};
-  });
+  settle(cli);
   cli.refused(ErrorCode::kDataDirLocked, recover(first.server.data_dir(), true));
 
   second.server.kill_now();
@@ -94,10 +92,10 @@ TEST_CASE("the survivor of a lost majority goes on alone, and the others join it
   first.server.start();
   CHECK(cli.json({"cluster", "status"}).at("voters") == Json{1});
   CHECK(cli.ok({"read", "here"}) == "first\nstill\n");
-  wait_until([&] {
+  REQUIRE(wait_until([&] {
     const CommandResult read = cli.run({"read", "t"});
     return read.exit_code == kDone && sorted_lines(read.out).size() == 4;
-  });
+  }));
   CHECK(sorted_lines(cli.ok({"read", "t"})) ==
         std::vector<std::string>{"four", "one", "three", "two"});
   CHECK(cli.json({"subscription", "list", "t"}).at("subscriptions").size() == 1);
@@ -106,10 +104,10 @@ TEST_CASE("the survivor of a lost majority goes on alone, and the others join it
   // With its disk: of a group that is over. Without: it replaces its lost disk.
   second.server.start();
   CHECK(second.server.log().find("rejoining the cluster") != std::string::npos);
-  wait_until([&] {
+  REQUIRE(wait_until([&] {
     const Json status = Cli(second.server).json({"cluster", "status"});
     return status.at("controller") == 1 && status.at("nodes")[1].at("status") == "online";
-  });
+  }));
   CHECK(sorted_lines(Cli(second.server).ok({"read", "t"})).size() == 4);
   std::filesystem::remove_all(third.server.data_dir());
   third.server.start();

@@ -121,7 +121,7 @@ TEST_CASE("programs that are started without standard streams write into no file
     return argv;
   };
   const TempDir directory;
-  const std::string address = "127.0.0.1:" + std::to_string(free_port());
+  const std::string address = "127.0.0.1:" + std::to_string(free_server_ports());
   Process server({.argv = without_streams({server_binary(), "--listen", address, "--data-dir",
                                            directory.file("data")})});
   const std::vector<std::string> list = {cli_binary(), "--server", address, "topic", "list"};

@@ -231,7 +231,7 @@ TEST_CASE("a second server on the port is refused, and the first goes on") {
 }
 
 TEST_CASE("of two servers that start on one port at the same instant exactly one serves") {
-  const std::string address = "127.0.0.1:" + std::to_string(free_port());
+  const std::string address = "127.0.0.1:" + std::to_string(free_server_ports());
   for (int round = 0; round < 20; ++round) {
     INFO("round ", round);
     const TempDir directory;

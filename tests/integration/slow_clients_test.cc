@@ -8,6 +8,7 @@
 
 #include "protocol/base/limits.h"
 #include "protocol/batch/batch_builder.h"
+#include "tests/integration/support/environment.h"
 #include "tests/integration/support/raw_connection.h"
 #include "tests/integration/support/server_process.h"
 
@@ -73,8 +74,10 @@ TEST_CASE("200 connections that claim 8 MiB and send nothing take little memory"
   }
   backlog.require_served();
   const std::size_t after = backlog.server.rss_bytes();
-  CHECK_MESSAGE(after < before + kAllowedGrowth, "from ", before / kMiB, " to ", after / kMiB,
-                " MiB");
+  if (can_check_resource_use()) {
+    CHECK_MESSAGE(after < before + kAllowedGrowth, "from ", before / kMiB, " to ", after / kMiB,
+                  " MiB");
+  }
 }
 
 TEST_CASE("a client that asks for much and stops reading is bounded, and served when it reads") {
@@ -93,8 +96,10 @@ TEST_CASE("a client that asks for much and stops reading is bounded, and served 
     backlog.require_served();
     highest = std::max(highest, backlog.server.rss_bytes());
   }
-  CHECK_MESSAGE(highest < before + kAllowedGrowth, "from ", before / kMiB, " to ", highest / kMiB,
-                " MiB");
+  if (can_check_resource_use()) {
+    CHECK_MESSAGE(highest < before + kAllowedGrowth, "from ", before / kMiB, " to ", highest / kMiB,
+                  " MiB");
+  }
   // What was asked for comes when it is read, in whatever order; or the server had ended it.
   int answers = 0;
   while (answers < kRequests && greedy.receive()) ++answers;
@@ -129,8 +134,10 @@ TEST_CASE("a consumer with all the credit that stops reading is bounded, and los
     backlog.require_served();
     highest = std::max(highest, backlog.server.rss_bytes());
   }
-  CHECK_MESSAGE(highest < before + kAllowedGrowth, "from ", before / kMiB, " to ", highest / kMiB,
-                " MiB");
+  if (can_check_resource_use()) {
+    CHECK_MESSAGE(highest < before + kAllowedGrowth, "from ", before / kMiB, " to ", highest / kMiB,
+                  " MiB");
+  }
   // The server does not read from it now; still it cannot keep others away for ever.
   RawConnection next(backlog.server.port());
   next.hello();

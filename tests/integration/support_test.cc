@@ -7,6 +7,7 @@
 #include <string>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/three_nodes.h"
 
 namespace andyx::test::support_test {
@@ -113,7 +114,7 @@ TEST_CASE("a support bundle has the configuration and metrics of every node that
   ThreeNodes nodes;
   for (const int id : {1, 2, 3}) nodes.start(id, {});
   const Cli cli(nodes.node(1));
-  REQUIRE(wait_until([&] { return cli.json({"cluster", "status"}).at("voters").size() == 3; }));
+  settle(cli);
   const TempDir directory;
   cli.ok({"produce", "orders"}, "confidential\n");
   nodes.node(3).kill_now();

@@ -22,6 +22,7 @@
 
 #include "andyx/client.h"
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/settle.h"
 
 namespace andyx::test::upgrade_test {
 namespace {
@@ -36,7 +37,9 @@ std::string unpack_released(const std::string& commit, const std::string& name,
   REQUIRE(folder != nullptr);
   const std::string archive = std::string(folder) + "/" + commit + "/" + name + ".xz";
   if (!std::filesystem::exists(archive)) {
-    static_cast<void>(std::fprintf(stderr, "skipped: %s does not exist\n", archive.c_str()));
+    static_cast<void>(std::fputs(
+        "skipped: the released programs are missing; run tools/support/released-programs\n",
+        stderr));
     std::filesystem::remove_all(directory.path());
     _exit(kSkipped);
   }
@@ -82,12 +85,7 @@ class MixedCluster {
   }
   Cli cli() { return Cli(node(1)); }
   Json status() { return cli().json({"cluster", "status"}); }
-  void wait_online() {
-    REQUIRE(wait_until([&] {
-      const Json now = status();
-      return now.at("status") == "online" && now.at("voters").size() == 3;
-    }));
-  }
+  void wait_online() { settle(cli()); }
 
  private:
   TempDir directory_;

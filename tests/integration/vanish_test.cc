@@ -9,6 +9,7 @@
 #include "andyx/client.h"
 #include "protocol/base/limits.h"
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/environment.h"
 
 namespace andyx::test::vanish_test {
 namespace {
@@ -58,7 +59,7 @@ void produce(client::Client& client, const std::string& topic, std::uint64_t mes
 client::Consumer take_place(client::Client& client, const std::string& topic,
                             client::SubscriptionType type) {
   std::optional<client::Consumer> consumer;
-  wait_until([&] {
+  const bool subscribed = wait_until([&] {
     auto attached = client.subscribe({.topic = topic,
                                       .subscription = "s",
                                       .name = "heir",
@@ -69,7 +70,7 @@ client::Consumer take_place(client::Client& client, const std::string& topic,
     if (attached) consumer = std::move(*attached);
     return consumer.has_value();
   });
-  REQUIRE_MESSAGE(consumer.has_value(), "the subscription stays busy");
+  REQUIRE_MESSAGE(subscribed, "the subscription stays busy");
   return std::move(*consumer);
 }
 
@@ -171,7 +172,7 @@ void vanish(const std::string& type_name, End how) {
   const std::size_t peak = std::max({rss_held, heir.peak_rss_bytes(), server.rss_bytes()});
   MESSAGE(type_name, ": RSS ", rss_before / limits::kMiB, " MiB before, ", rss_held / limits::kMiB,
           " with all in flight, at most ", peak / limits::kMiB);
-  CHECK(peak < rss_before + kMaxGrowthBytes);
+  if (can_check_resource_use()) CHECK(peak < rss_before + kMaxGrowthBytes);
   // It goes on.
   cli.ok({"produce", "t"}, "one more\n");
   CHECK(wait_until([&] { return state_of(*client, "t").in_flight == 1; }));

@@ -8,6 +8,7 @@
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/node_group.h"
+#include "tests/integration/support/settle.h"
 #include "tests/integration/support/wait_until.h"
 
 namespace andyx::test::zones_test {
@@ -118,7 +119,7 @@ TEST_CASE("topics of a single node grow to three replicas and then survive the l
     }));
   }
 
-  REQUIRE(wait_until([&] { return first.json({"cluster", "status"}).at("voters").size() == 3; }));
+  settle(first);
   nodes.node(1).kill_now();
   const Cli second(nodes.node(2));
   CHECK(wait_until(

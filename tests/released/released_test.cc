@@ -63,12 +63,11 @@ struct Released {
 };
 
 std::string find_cli_archive() {
-  std::string path;
   for (const char* folder : {"ANDYX_RELEASED", "ANDYX_RELEASED_BINARIES"}) {
-    path = from_environment(folder) + "/andyx-cli.xz";
+    std::string path = from_environment(folder) + "/andyx-cli.xz";
     if (std::filesystem::exists(path)) return path;
   }
-  skip(path + " is missing");
+  skip("the released programs are missing; run tools/support/released-programs");
 }
 
 // Removes the member that 0.3.0 added for repeated headers. Everything else must be as released.

@@ -61,10 +61,10 @@ std::string required_variable(const char* name) {
   return value;
 }
 
-void skip_unless_exists(const std::string& path) {
+void skip_unless_exists(const std::string& path, const char* reason) {
   constexpr int kSkipped = 77;
   if (std::filesystem::exists(path)) return;
-  static_cast<void>(std::fprintf(stderr, "skipped: %s does not exist\n", path.c_str()));
+  static_cast<void>(std::fprintf(stderr, "skipped: %s\n", reason));
   _exit(kSkipped);
 }
 

@@ -26,7 +26,7 @@ void check_rejects_writes(MetadataStore& store, const std::string& text);
 
 std::string required_variable(const char* name);
 // Ends the program with the status that meson reports as a skip, unless `path` exists.
-void skip_unless_exists(const std::string& path);
+void skip_unless_exists(const std::string& path, const char* reason);
 
 // Creates NAME.pem and NAME.key: a self-signed certificate for 127.0.0.1.
 void create_certificate(const std::string& name);

@@ -79,7 +79,8 @@ TEST_CASE("a rolling upgrade shares the entries and snapshots of a metadata stor
   SUBCASE("from 0.3.0") { commit = "5b45825"; }
   const std::string archive =
       required_variable("ANDYX_RELEASED_PROGRAMS") + "/" + commit + "/andyx-server.xz";
-  skip_unless_exists(archive);
+  skip_unless_exists(archive,
+                     "the released programs are missing; run tools/support/released-programs");
   const andyx::test::TempDir directory;
   const std::string released = directory.file("andyx-server");
   REQUIRE(

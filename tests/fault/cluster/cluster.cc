@@ -94,16 +94,14 @@ void Cluster::start_proxy() {
 
 Cluster::~Cluster() {
   for (Seat& seat : seats_) {
-    if (seat.process) seat.process->kill_now();
+    if (seat.process) tear_down_server(*seat.process);
   }
 }
 
 void Cluster::make_seats() {
-  port_ = free_port();
+  port_ = free_server_ports();
   peer_port_ = free_port();
-  while (peer_port_ == port_) peer_port_ = free_port();
   kafka_port_ = free_port();
-  while (kafka_port_ == port_ || kafka_port_ == peer_port_) kafka_port_ = free_port();
   for (Place place = 1; place <= options_.nodes; ++place) {
     Seat& seat = seats_.emplace_back();
     seat.node = next_node_++;
@@ -235,6 +233,7 @@ std::vector<std::string> Cluster::arguments(Place place, std::uint32_t subnet,
 
 void Cluster::start(Place place) {
   Seat& at = seat(place);
+  if (at.process) check_not_crashed(*at.process);
   at.process = std::make_unique<Process>(Launch{.argv = arguments(place, at.subnet, at.data_dir),
                                                 .environment = at.disk->environment(),
                                                 .input = {},

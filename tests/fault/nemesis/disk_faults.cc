@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <tuple>
 
 #include "protocol/base/limits.h"
 #include "tests/fault/nemesis/faults.h"
@@ -163,8 +164,11 @@ std::optional<ActiveFault> Faults::lose_disk(FaultKind kind, Place place) {
       .places = {place},
       .end = [this, place, before] {
         cluster_.start(place);
-        wait_until([&] { return run_cli({"cluster", "drain", std::to_string(before)}); });
-        wait_until([&] { return run_cli({"cluster", "remove", std::to_string(before)}); });
+        // An overlapping fault can prevent this.
+        std::ignore =
+            wait_until([&] { return run_cli({"cluster", "drain", std::to_string(before)}); });
+        std::ignore =
+            wait_until([&] { return run_cli({"cluster", "remove", std::to_string(before)}); });
       }};
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <numeric>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 namespace andyx::test::fault {
@@ -305,12 +306,14 @@ std::optional<ActiveFault> Faults::begin_change(FaultKind kind) {
     if (!place) return std::nullopt;
     const std::string node = std::to_string(cluster_.node_at(*place));
     const bool begun = run_cli({"cluster", "drain", node});
-    return ActiveFault{.text = "node " + node + " drained" + (begun ? "" : " (refused)"),
-                       .hold_ms = between(1'000, 4'000),
-                       .places = {},
-                       .end = [this, node] {
-                         wait_until([&] { return run_cli({"cluster", "drain", node, "--off"}); });
-                       }};
+    return ActiveFault{
+        .text = "node " + node + " drained" + (begun ? "" : " (refused)"),
+        .hold_ms = between(1'000, 4'000),
+        .places = {},
+        .end = [this, node] {
+          // An overlapping fault can prevent this.
+          std::ignore = wait_until([&] { return run_cli({"cluster", "drain", node, "--off"}); });
+        }};
   }
   return std::nullopt;
 }

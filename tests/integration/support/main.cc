@@ -60,7 +60,7 @@ int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
   doctest::Context context(argc, argv);
   const int result = context.run();
-  if (context.shouldExit() || chosen > 0) return result;
+  if (context.shouldExit() || result != 0 || chosen > 0) return result;
   constexpr int kAllSkipped = 77;  // the exit status that meson reports as a skip
   if (andyx::test::any_case_skipped()) return kAllSkipped;
   std::fputs("no test case was chosen: look at the filters\n", stderr);

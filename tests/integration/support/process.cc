@@ -99,6 +99,7 @@ bool Process::running() {
 
 void Process::send_signal(int signal) {
   if (!running()) return;
+  sent_signals_.insert(signal);
   kill(pid_, signal);
   if (signal != SIGSTOP) return;
   // The other threads can still respond to requests until the kernel has stopped them all.
@@ -109,12 +110,12 @@ void Process::send_signal(int signal) {
 }
 
 std::optional<int> Process::wait(Millis deadline) {
-  wait_until([&] { return !running(); }, deadline);
+  if (!wait_until([&] { return !running(); }, deadline)) return std::nullopt;
   return status_;
 }
 
 int Process::kill_now() {
-  if (!status_) kill(pid_, SIGKILL);
+  send_signal(SIGKILL);
   reap(0);
   return status_.value_or(-1);
 }

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,8 @@ class Process {
   // Exit status 0..255, 128 + signal for one that a signal ended, nothing while it runs on.
   std::optional<int> wait(Millis deadline = kGenerous);
   int kill_now();  // SIGKILL, reaped; the status as above
+  // Returns whether this object sent `signal` while the process was running.
+  bool was_sent(int signal) const { return sent_signals_.contains(signal); }
 
   std::string out() const { return read_file(stdout_path_); }
   std::string err() const { return read_file(stderr_path_); }
@@ -48,6 +51,7 @@ class Process {
   std::string stdout_path_, stderr_path_;
   pid_t pid_ = -1;
   std::optional<int> status_;
+  std::set<int> sent_signals_;
 };
 
 struct CommandResult {

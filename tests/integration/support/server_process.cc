@@ -12,9 +12,11 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <iostream>
 #include <random>
 #include <utility>
 
+#include "tests/integration/support/environment.h"
 #include "tests/integration/support/failure_watch.h"
 
 namespace andyx::test {
@@ -51,7 +53,7 @@ constexpr std::size_t kLogTailBytes = 4'000;
 
 // Where servers listen, and how much higher their metadata peers do.
 struct PortRange {
-  std::uint32_t first = 10'000, count = 21'000, to_peer = 1'000;
+  std::uint32_t first = 10'000, count = 20'000, to_peer = 1'000;
   bool given = false;
 };
 // ANDYX_TEST_PORTS=FIRST-LAST keeps both in a range, on machines that several people share.
@@ -63,20 +65,75 @@ PortRange port_range() {
   return {first, half, half, true};
 }
 
+// Returns a port in `range`, after reserving the ports at each of `offsets` from it.
+std::uint16_t reserve_ports(const PortRange& range, const std::vector<std::uint32_t>& offsets) {
+  std::random_device random;
+  for (int attempt = 0; attempt < 1'000; ++attempt) {
+    const auto port = static_cast<std::uint16_t>(range.first + (random() % range.count));
+    // The reservation comes first, because the probe binds the port, which its owner may need.
+    const auto acquire = [port](std::uint32_t offset) {
+      return reserve(port + offset) && port_is_free(static_cast<std::uint16_t>(port + offset));
+    };
+    if (std::ranges::all_of(offsets, acquire)) return port;
+  }
+  FAIL("no free port from ", range.first, " on");
+  return 0;
+}
+
+void report_server_failure(const Process& server, const std::string& problem) {
+  const std::string log = server.err();
+  const std::string report = "the server " + problem + "; its log ends with\n" +
+                             log.substr(log.size() - std::min(log.size(), kLogTailBytes));
+  if (doctest::is_running_in_test) {
+    FAIL_CHECK(report);
+    return;
+  }
+  // shared_server() is destroyed after main() has returned.
+  std::cout << report << '\n' << std::flush;
+  std::_Exit(EXIT_FAILURE);
+}
+
 }  // namespace
 
 std::uint16_t free_port() {
   const PortRange range = port_range();
-  std::random_device random;
-  for (int attempt = 0; attempt < 1'000; ++attempt) {
-    const auto port = static_cast<std::uint16_t>(range.first + random() % range.count);
-    const std::uint32_t peer = port + range.to_peer;
-    if (port_is_free(port) && port_is_free(static_cast<std::uint16_t>(peer)) && reserve(port) &&
-        reserve(peer))
-      return port;
+  return reserve_ports(range, {0, range.to_peer});
+}
+
+std::uint16_t free_server_ports(std::uint32_t count) {
+  constexpr std::uint32_t kPeerOffset = 1'000, kHttpOffset = 2'000;
+  std::vector<std::uint32_t> offsets;
+  for (std::uint32_t node = 0; node < count; ++node) {
+    for (const std::uint32_t offset : {0U, kPeerOffset, kHttpOffset})
+      offsets.push_back(node + offset);
   }
-  FAIL("no free port from ", range.first, " on");
-  return 0;
+  return reserve_ports(port_range(), offsets);
+}
+
+std::string unexpected_end(Process& server) {
+  const std::optional<int> status = server.wait(Millis(0));
+  if (!status) return {};
+  if (const int number = *status - 128; number > 0)
+    return server.was_sent(number) ? "" : "died of signal " + std::to_string(number);
+  const bool told_to_stop = server.was_sent(SIGTERM) || server.was_sent(SIGINT);
+  const bool rejected_start = *status == 1 && !server.out().contains("andyx-server ready on ");
+  if (told_to_stop || rejected_start) return {};
+  return "exited unexpectedly with status " + std::to_string(*status);
+}
+
+void check_not_crashed(Process& server) {
+  const std::string problem = unexpected_end(server);
+  if (!problem.empty()) report_server_failure(server, problem);
+}
+
+void tear_down_server(Process& server) {
+  if (server_is_sanitized() && !any_failure()) {
+    server.send_signal(SIGTERM);
+    server.send_signal(SIGCONT);  // the test may have paused it
+    if (!server.wait(2 * kGenerous)) report_server_failure(server, "did not stop after SIGTERM");
+  }
+  server.kill_now();
+  check_not_crashed(server);
 }
 
 ServerProcess::ServerProcess(ServerOptions options)
@@ -86,7 +143,7 @@ ServerProcess::ServerProcess(ServerOptions options)
       port_(options_.port == 0 ? free_port() : options_.port) {}
 
 ServerProcess::~ServerProcess() {
-  if (process_) process_->kill_now();
+  if (process_) tear_down_server(*process_);
   if (!any_failure()) return;
   const std::string text = log();
   const std::size_t from = text.size() > kLogTailBytes ? text.size() - kLogTailBytes : 0;
@@ -95,6 +152,7 @@ ServerProcess::~ServerProcess() {
 }
 
 void ServerProcess::launch() {
+  if (process_) check_not_crashed(*process_);
   // Its default port may be that of another server which is down just now.
   std::vector<std::string> environment = options_.environment;
   environment.emplace_back("ANDYX_HTTP_LISTEN=off");
@@ -119,7 +177,7 @@ bool ServerProcess::ready() {
 }
 
 void ServerProcess::wait_ready() {
-  wait_until([&] { return ready() || !process_->running(); });
+  CHECK(wait_until([&] { return ready() || !process_->running(); }));
   REQUIRE_MESSAGE(ready(), "the server is not ready; stdout: ", process_->out(), " log: ", log());
 }
 

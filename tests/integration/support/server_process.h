@@ -13,6 +13,10 @@
 
 namespace andyx::test {
 
+// The flag for clusters in which no node fails, so that a busy machine causes no failover. A new
+// controller waits this long before it moves or adds replicas, so tests of that do not use it.
+inline constexpr const char* kLongFailureTimeout = "--failure-timeout-ms=10000";
+
 struct ServerOptions {
   std::vector<std::string> flags;        // after --data-dir and --listen
   std::vector<std::string> environment;  // "NAME=value"
@@ -24,7 +28,7 @@ struct ServerOptions {
 class ServerProcess {
  public:
   explicit ServerProcess(ServerOptions options = {});  // not started yet
-  ~ServerProcess();  // SIGKILL; the end of its log goes to stderr when a check failed
+  ~ServerProcess();  // tear_down_server(); the end of its log goes to stderr when a check failed
 
   // Starts and waits for "andyx-server ready on HOST:PORT"; REQUIREs it.
   void start();
@@ -55,5 +59,17 @@ class ServerProcess {
 
 // A port on loopback that nobody listens on, below the ephemeral range.
 std::uint16_t free_port();
+// Reserves `count` consecutive client ports and returns the first. Also reserves the peer and HTTP
+// ports that a server derives from them if it is started without ServerProcess.
+std::uint16_t free_server_ports(std::uint32_t count = 1);
+
+// Describes how `server` crashed or exited without being told to. Returns an empty string if it is
+// running, was stopped by the test, or rejected its start with status 1.
+std::string unexpected_end(Process& server);
+// Fails the test if there is an unexpected_end().
+void check_not_crashed(Process& server);
+// Ends `server`, and fails the test if it crashed before or during that. A sanitized server gets
+// SIGTERM instead of SIGKILL, so that its shutdown and its leaks are checked.
+void tear_down_server(Process& server);
 
 }  // namespace andyx::test
