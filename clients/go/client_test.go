@@ -15,6 +15,7 @@ import (
 
 	andyx "github.com/andyx/andyx/clients/go"
 	"github.com/andyx/andyx/clients/go/internal/protocol"
+	"github.com/andyx/andyx/clients/go/internal/testseed"
 )
 
 const patience = 30 * time.Second
@@ -175,7 +176,7 @@ func TestCutConnectionsLoseAndDoubleNothing(t *testing.T) {
 	const messages, keys = 30_000, 50
 	client := connect(t, andyx.ClientOptions{})
 	topic := newTopic(t, client, 4)
-	random := rand.New(rand.NewSource(1))
+	random := rand.New(rand.NewSource(testseed.Get(t)))
 	cuts := newCutter(t, shared.address, func() int64 { return 200 + int64(random.Intn(4000)) })
 	unsteady := connect(t, andyx.ClientOptions{Servers: []string{cuts.address()}, FrontDoor: true, BackoffMax: 50 * time.Millisecond})
 	producer := openProducer(t, unsteady, andyx.ProducerOptions{Topic: topic, BatchBytes: 4000})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/andyx/andyx/clients/go/internal/testseed"
 	"github.com/andyx/andyx/clients/go/internal/wire"
 )
 
@@ -33,7 +34,8 @@ func (m *simulatedMain) produce(identity, sequence uint64, content string) (*wir
 // Connections break at any time, requests and answers get lost, the server is overloaded: whatever happens,
 // everything is stored once and in order.
 func TestBatchesAreStoredOnceAndInOrder(t *testing.T) {
-	for seed := int64(1); seed <= 300; seed++ {
+	first := testseed.Get(t)
+	for seed := first; seed < first+300; seed++ {
 		simulate(t, seed)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -38,20 +39,26 @@ type server struct {
 	directory string
 	flags     []string
 	process   *exec.Cmd
+	peer      string
+	ended     chan struct{} // closed when the process has ended; nil once that has been checked
+}
+
+func newServer(t testing.TB, directory string, flags ...string) *server {
+	return &server{t: t, address: freeAddress(t), peer: freeAddress(t), directory: directory, flags: flags}
 }
 
 // A server of the test's own, which ends with it.
 func startServer(t testing.TB, flags ...string) *server {
 	t.Helper()
-	s := &server{t: t, address: "127.0.0.1:0", directory: t.TempDir(), flags: flags}
+	s := newServer(t, t.TempDir(), flags...)
 	s.start()
-	t.Cleanup(s.stop)
+	t.Cleanup(s.close)
 	return s
 }
 
 func (s *server) start() {
 	s.t.Helper()
-	flags := append([]string{"--listen", s.address, "--data-dir", s.directory + "/data", "--http-listen", "off", "--log-level", "error"}, s.flags...)
+	flags := append([]string{"--listen", s.address, "--peer-listen", s.peer, "--data-dir", s.directory + "/data", "--http-listen", "off", "--log-level", "error"}, s.flags...)
 	s.process = exec.Command(serverProgram(s.t), flags...)
 	s.process.Stderr = os.Stderr
 	out, err := s.process.StdoutPipe()
@@ -65,12 +72,45 @@ func (s *server) start() {
 	if err != nil {
 		s.t.Fatalf("the server did not start: %q %v", ready, err)
 	}
-	s.address = strings.Fields(ready[strings.LastIndex(ready, " on ")+4:])[0]
+	s.ended = make(chan struct{})
+	go func(process *exec.Cmd, ended chan struct{}) {
+		_ = process.Wait()
+		close(ended)
+	}(s.process, s.ended)
 }
 
-func (s *server) stop() {
-	_ = s.process.Process.Kill()
-	_ = s.process.Wait()
+func (s *server) stop() { s.end(syscall.SIGKILL) }
+
+// close ends the server after a test. A sanitized server shuts down, which also checks it for leaks.
+func (s *server) close() {
+	if os.Getenv("ANDYX_SANITIZED") != "" {
+		s.end(syscall.SIGTERM)
+	} else {
+		s.stop()
+	}
+}
+
+// end sends SIGKILL or SIGTERM, and fails the test unless that is what ends the server.
+func (s *server) end(signal syscall.Signal) {
+	if s.ended == nil {
+		return
+	}
+	process := s.process.Process
+	if signal == syscall.SIGTERM {
+		_ = process.Signal(syscall.SIGCONT) // A paused process does not handle SIGTERM.
+	}
+	wasRunning := process.Signal(signal) == nil
+	defer time.AfterFunc(time.Minute, func() { _ = process.Kill() }).Stop()
+	<-s.ended
+	s.ended = nil
+	state := s.process.ProcessState
+	obeyed := state.Success()
+	if signal == syscall.SIGKILL {
+		obeyed = state.Sys().(syscall.WaitStatus).Signal() == signal
+	}
+	if !wasRunning || !obeyed {
+		s.t.Errorf("the server on %s ended unexpectedly: %v", s.address, state)
+	}
 }
 
 // One server for all tests that change nothing about it.
@@ -83,6 +123,7 @@ type noTest struct{ testing.TB }
 
 func (noTest) Helper()                   {}
 func (noTest) Fatal(all ...any)          { panic(fmt.Sprint(all...)) }
+func (noTest) Errorf(f string, a ...any) { panic(fmt.Sprintf(f, a...)) }
 func (noTest) Fatalf(f string, a ...any) { panic(fmt.Sprintf(f, a...)) }
 
 func connect(t testing.TB, options andyx.ClientOptions) *andyx.Client {
@@ -94,7 +135,7 @@ func connect(t testing.TB, options andyx.ClientOptions) *andyx.Client {
 			if err != nil {
 				panic(err)
 			}
-			shared.server = &server{t: noTest{}, address: "127.0.0.1:0", directory: directory}
+			shared.server = newServer(noTest{}, directory)
 			shared.start()
 		})
 		options.Servers = []string{shared.address}
@@ -110,7 +151,7 @@ func connect(t testing.TB, options andyx.ClientOptions) *andyx.Client {
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if shared.server != nil {
-		shared.stop()
+		shared.close()
 		_ = os.RemoveAll(shared.directory)
 	}
 	// Every client was closed: none of its goroutines may be left.

@@ -3,17 +3,18 @@
 import json
 import os
 import pathlib
-import re
 import shutil
 import subprocess
+import sys
 import urllib.error
 import urllib.request
 
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
-BUILD = pathlib.Path(os.environ.get("ANDYX_BUILD_DIR", REPOSITORY / "build")).resolve()
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "python"))
+from harness.node import Node
+from harness.process import CLI, REPOSITORY
 
 expect.set_options(timeout=20_000)
 
@@ -47,43 +48,12 @@ def sign_in(page, user, password=PASSWORD):
     page.locator("form").get_by_role("button", name="Sign in").click()
 
 
-class Server:
+class Server(Node):
     """One node. Its ports are the same when it starts again."""
 
     def __init__(self, directory, *flags):
-        self.directory = directory
-        self.flags = flags
-        self.port = self.http_port = 0
+        super().__init__(directory, *flags)
         self.start()
-
-    @property
-    def url(self):
-        return f"http://127.0.0.1:{self.http_port}"
-
-    def start(self):
-        self.log = (self.directory / "log").open("a+")
-        self.process = subprocess.Popen(
-            [
-                BUILD / "server/andyx-server",
-                *("--listen", f"127.0.0.1:{self.port}", "--peer-listen", "127.0.0.1:0"),
-                *("--http-listen", f"127.0.0.1:{self.http_port}"),
-                *("--data-dir", self.directory / "data", *self.flags),
-            ],
-            stdout=subprocess.PIPE,
-            stderr=self.log,
-            text=True,
-        )
-        ready = re.search(r"ready on .*:(\d+)", self.process.stdout.readline())
-        log = (self.directory / "log").read_text()
-        assert ready, log
-        self.port = int(ready[1])
-        self.http_port = int(re.findall(r"serving HTTP.*listen=\S+?:(\d+)", log)[-1])
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-        self.process.stdout.close()
-        self.log.close()
 
     def ask(self, method, path, body=None, **headers):
         """What the server answers: JSON, or nothing."""
@@ -96,33 +66,11 @@ class Server:
 
     def cli(self, *words, text=""):
         """The owner of the node's files, who may do everything."""
-        program = [BUILD / "tools/andyx-cli", "--server", self.directory / "data/admin.sock", *words]
+        program = [CLI, "--server", self.directory / "data/admin.sock", *words]
         return subprocess.run(program, input=text, capture_output=True, text=True, check=True).stdout
 
     def create_user(self, name, *options):
         self.cli("user", "create", name, *options, text=f"{PASSWORD}\n")
-
-
-class Cluster:
-    """Three nodes."""
-
-    def __init__(self, directory, port):
-        self.directory = directory
-        self.port = port
-        self.url = f"http://127.0.0.1:{port + 2_000}"
-        self.start()
-
-    def start(self):
-        subprocess.run(self.command("3", "--dir", self.directory, "--port", str(self.port), "--detach"), check=True)
-
-    def command(self, *words):
-        return [REPOSITORY / "tools/cluster", *words]
-
-    def kill(self, node):
-        os.kill(int((self.directory / f"node-{node}.pid").read_text()), 9)
-
-    def close(self):
-        subprocess.run(self.command("--stop", self.directory), check=False)
 
 
 @pytest.fixture(scope="session")
@@ -130,7 +78,7 @@ def server(tmp_path_factory):
     """One for all tests that do nothing to it but in topics of their own."""
     made = Server(tmp_path_factory.mktemp("server"))
     yield made
-    made.kill()
+    made.close()
 
 
 @pytest.fixture(scope="session")
@@ -139,7 +87,7 @@ def secured(tmp_path_factory):
     made = Server(tmp_path_factory.mktemp("secured"), "--require-auth")
     made.create_user("root", "--admin=*")
     yield made
-    made.kill()
+    made.close()
 
 
 @pytest.fixture
@@ -160,7 +108,7 @@ def own_server(tmp_path):
 
     yield make
     for made in servers:
-        made.kill()
+        made.close()
 
 
 @pytest.fixture(scope="session")

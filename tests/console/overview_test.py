@@ -1,9 +1,9 @@
 """The overview and the cluster page."""
 
 import itertools
-import socket
 
-from conftest import MARKUP, TOPIC, Cluster, dialog, press, submit
+from conftest import MARKUP, TOPIC, dialog, press, submit
+from harness.cluster import Cluster
 from playwright.sync_api import expect
 
 
@@ -12,14 +12,12 @@ def banners(page):
 
 
 def test_an_offline_node_is_one_problem(tmp_path, look):
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = 10_000 + probe.getsockname()[1] % 15_000
-    cluster = Cluster(tmp_path, port)
+    cluster = Cluster(tmp_path, failover=True)
+    url = cluster.nodes[0].url
     try:
-        page = look(cluster.url)
+        page = look(url)
         assert page.request.put(
-            f"{cluster.url}/api/v3{TOPIC}/orders", data={"partitions": 3}
+            f"{url}/api/v3{TOPIC}/orders", data={"partitions": 3}
         ).ok
         expect(page.get_by_text("3 of 3")).to_be_visible()
         cluster.kill(3)
@@ -36,7 +34,7 @@ def test_an_offline_node_is_one_problem(tmp_path, look):
         press(page.get_by_role("row", name="Node 2"), "Safe to stop?")
         expect(dialog(page)).to_contain_text("No: ")
         submit(page, "Close")
-        cluster.start()
+        cluster.start(3)
         expect(page.get_by_text("offline")).to_have_count(0)
         page.get_by_role("link", name="Overview").click()
         expect(page.get_by_text("No problems found.")).to_be_visible()

@@ -5,6 +5,7 @@ import socket
 import struct
 
 from conftest import AT, MARKUP, TOPIC, dialog, field, press, submit
+from harness.ports import free_port
 from playwright.sync_api import expect
 
 
@@ -108,12 +109,8 @@ def test_a_subscription_in_normal_operation_shows_its_consumer_and_is_not_blocke
 
 
 def test_a_kafka_group_is_shown_with_its_type_and_lag(own_server, look):
-    server = own_server("--kafka-listen", "127.0.0.1:0")
-    port = int(
-        re.findall(r"Kafka.*listen=\S+?:(\d+)", (server.directory / "log").read_text())[
-            -1
-        ]
-    )
+    port = free_port()
+    server = own_server("--kafka-listen", f"127.0.0.1:{port}")
     server.ask("POST", f"{TOPIC}/orders/messages?format=json", [{"payload": "m"}] * 10)
     # The coordinator rejects commits until it has loaded its state.
     assert any(

@@ -1,1 +1,6 @@
 """What runs scenarios: see ../README.md."""
+
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "tests/python"))

@@ -63,7 +63,7 @@ class Run:
         """Steps are for the first one, or for the one whose number `by` is."""
         servers: Cluster | OneServer
         if self._content.get("servers", 1) == 3:
-            servers = Cluster()
+            servers = Cluster(failover=any(step["do"] in ("kill", "freeze") for step in self._content["step"]))
         else:
             servers = OneServer(
                 self._content.get("flags", []),

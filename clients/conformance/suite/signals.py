@@ -19,7 +19,6 @@ def send_signal(pid: int, number: signal.Signals) -> None:
 
 
 def _runs(thread: Path) -> bool:
-    # The nodes of a cluster are not children of this process, so waitpid cannot report their state.
     try:
         state = (thread / "stat").read_text().rpartition(")")[2].split()[0]
     except (FileNotFoundError, ProcessLookupError):

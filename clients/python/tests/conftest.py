@@ -6,53 +6,29 @@ import gc
 import os
 import pathlib
 import re
-import subprocess
 import sys
 
 import pytest
 
 import andyx
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "tests/python"))
+from harness.node import Node
+
 HERE = pathlib.Path(__file__).resolve().parents[1]
 REPOSITORY = HERE.parents[1]
-SERVER = os.environ.get("ANDYX_SERVER_BIN", REPOSITORY / "build/server/andyx-server")
 
 
 # Of programs that tests start: they find what the tests find.
 ENVIRONMENT = {**os.environ, "PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
 
 
-class Server:
+class Server(Node):
     """One node. Its port is the same when it starts again."""
 
     def __init__(self, directory, *flags):
-        self.directory = directory
-        self.flags = flags
-        self.port = 0
+        super().__init__(directory, *flags)
         self.start()
-
-    @property
-    def address(self):
-        return f"127.0.0.1:{self.port}"
-
-    def start(self):
-        self.process = subprocess.Popen(
-            [
-                SERVER,
-                *("--listen", self.address, "--peer-listen", "127.0.0.1:0"),
-                *("--http-listen", "off"),
-                *("--data-dir", self.directory / "data", *self.flags),
-            ],
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
-        for line in self.process.stdout:
-            ready = re.search(r"ready on .*:(\d+)", line)
-            if ready:
-                self.port = int(ready[1])
-                return
-        raise AssertionError("the server does not start")
 
     def replace(self, directory):
         """Another node on the same address: of another cluster, if the directory is empty."""
@@ -60,18 +36,13 @@ class Server:
         self.directory = directory
         self.start()
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-        self.process.stdout.close()
-
 
 @pytest.fixture(scope="session")
 def server(tmp_path_factory):
     """One for all tests that do nothing to it."""
     made = Server(tmp_path_factory.mktemp("server"))
     yield made
-    made.kill()
+    made.close()
 
 
 @pytest.fixture
@@ -79,7 +50,7 @@ def own_server(tmp_path):
     """For a test alone."""
     made = Server(tmp_path)
     yield made
-    made.kill()
+    made.close()
 
 
 @pytest.fixture

@@ -1,6 +1,7 @@
 """The blocking face: plain calls, from any thread."""
 
 import queue
+import signal
 import subprocess
 import sys
 import threading
@@ -158,6 +159,7 @@ def test_a_program_that_closes_nothing_loses_nothing(server, topic):
 def test_at_the_end_of_a_program_it_is_told_what_is_lost(own_server, topic):
     then = "import os; os.kill(int(sys.argv[3]), 9); sys.modules['andyx.process'].EXIT_SECONDS = 1"
     told = run_forgetful(own_server, topic, then)
+    own_server.process.expect_end(signal.SIGKILL)
     assert "500 messages may not be stored" in told
     assert "Traceback" not in told and "never retrieved" not in told
 

@@ -53,7 +53,7 @@ def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Start]:
 
     yield start_server
     for server in servers:
-        server.kill()
+        server.close()
 
 
 async def restart(server: Server, client: andyx.Client, ca: str) -> None:

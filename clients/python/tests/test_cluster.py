@@ -65,7 +65,7 @@ async def test_other_addresses_are_tried_where_another_cluster_has_the_first(
             await asyncio.to_thread(moved.start)
             assert (await producer.send(b"1")).offset == 1
             await condition(lambda: producer.stats.messages_acked == 2)
-    moved.kill()
+    moved.close()
 
 
 async def cluster_id_of(server) -> str:

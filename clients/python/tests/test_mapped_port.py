@@ -17,4 +17,4 @@ async def test_a_wildcard_address_is_replaced_with_the_one_that_works(
             async with connect(server) as client, client.producer("orders") as producer:
                 assert (await producer.send(b"one")).offset == 0
         finally:
-            server.kill()
+            server.close()

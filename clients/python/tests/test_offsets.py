@@ -2,6 +2,8 @@
 
 import random
 
+from harness.seeds import seed
+
 from andyx.offsets import OffsetSet, count_of, join, ranges_of
 
 
@@ -10,7 +12,7 @@ def numbers(ranges):
 
 
 def test_offset_sets_behave_like_sets():
-    chance = random.Random(7)
+    chance = random.Random(seed())
     for _ in range(300):
         held, model = OffsetSet(), set()
         for _ in range(40):

@@ -31,4 +31,4 @@ def test_the_first_program_of_each_page_runs(tmp_path, page):
         done.wait()
         done.stdout.close()
     finally:
-        server.kill()
+        server.close()

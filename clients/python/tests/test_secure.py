@@ -6,7 +6,8 @@ import subprocess
 import time
 
 import pytest
-from conftest import SERVER, Server, condition, coroutine
+from conftest import Server, condition, coroutine
+from harness.process import SERVER
 
 import andyx
 
@@ -25,7 +26,7 @@ def secure(tmp_path_factory, certificates):
     flags += ["--tls-cert", certificates / "node.pem", "--tls-key", certificates / "node.key"]
     made = Server(tmp_path_factory.mktemp("secure"), *flags)
     yield made
-    made.kill()
+    made.close()
 
 
 def connect(server, certificates, **options):
@@ -122,7 +123,7 @@ async def test_tokens_of_an_identity_provider_are_sent_and_renewed_from_their_fi
                 await producer.send(b"1")
                 assert client._cluster._control is connection and connection.up
     finally:
-        server.kill()
+        server.close()
 
 
 @coroutine

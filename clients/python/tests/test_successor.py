@@ -4,45 +4,26 @@ import asyncio
 import concurrent.futures
 import contextlib
 import signal
-import socket
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from conftest import Server, connect, coroutine
+from harness.cluster import Cluster
+from harness.node import Node
 from test_consumer import fill
 
 import andyx
 from andyx import blocking
 
 
-class Node(Server):
-    """A node of a cluster, on a port that the other nodes know in advance."""
-
-    def __init__(self, directory: Path, port: int, *flags: str) -> None:
-        self.directory, self.port, self.flags = directory, port, flags
-        self.start()
-
-
 @pytest.fixture
 def nodes(tmp_path: Path) -> Iterator[list[Node]]:
-    with contextlib.ExitStack() as stack:
-        held = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(3)]
-        ports = [one.getsockname()[1] for one in held]
-    join = ",".join(f"127.0.0.1:{port}" for port in ports)
-
-    def start(node_id: int) -> Node:
-        flags = "--node-id", str(node_id), "--join", join, "--cores", "1"
-        return Node(tmp_path / str(node_id), ports[node_id - 1], *flags)
-
-    with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        started = list(pool.map(start, (1, 2, 3)))
-    yield started
-    for node in started:
-        node.kill()
+    with contextlib.closing(Cluster(tmp_path, "--cores", "1", failover=True)) as cluster:
+        yield cluster.nodes
 
 
-def take_over(server: Server, topic: str) -> None:
+def take_over(server: Node, topic: str) -> None:
     with blocking.connect(server.address) as client:
         with client.subscribe(topic, "s", take_over=True) as successor:
             assert successor.receive().offset == 0

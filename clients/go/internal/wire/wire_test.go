@@ -10,6 +10,7 @@ import (
 	flatbuffers "github.com/google/flatbuffers/go"
 
 	"github.com/andyx/andyx/clients/go/internal/protocol"
+	"github.com/andyx/andyx/clients/go/internal/testseed"
 )
 
 func TestProduceFramesAreWhatABuilderMakesWithACopy(t *testing.T) {
@@ -58,7 +59,7 @@ func TestRequestsHaveTheirFieldsWhereTheSchemaHasThem(t *testing.T) {
 
 func TestSetsOfRangesAreSets(t *testing.T) {
 	const size = 40
-	random := rand.New(rand.NewSource(1))
+	random := rand.New(rand.NewSource(testseed.Get(t)))
 	var set Set
 	model := [size]bool{}
 	for round := 0; round < 20_000; round++ {
@@ -111,7 +112,7 @@ func TestDamagedFramesAreRefused(t *testing.T) {
 	if frame, err := Decode(good); err != nil || frame.Body.(*ErrorReply).Code != 21 || frame.Name() != "ErrorReply" {
 		t.Fatalf("%+v %v", frame, err)
 	}
-	random := rand.New(rand.NewSource(2))
+	random := rand.New(rand.NewSource(testseed.Get(t) + 1))
 	refused := 0
 	for i := 0; i < 20_000; i++ {
 		bad := bytes.Clone(good)
