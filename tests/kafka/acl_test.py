@@ -182,6 +182,7 @@ def test_acls_are_read_back_unchanged_and_filtered(tenant: Tenant) -> None:
     assert owner.acls() == {unrelated}
 
 
+@pytest.mark.basic
 def test_grants_decide_about_topics_and_groups(tenant: Tenant) -> None:
     path = f"{tenant.namespace}/orders"
     writer, reader = tenant.user("writer", "--produce", path), tenant.user("reader", "--consume", path)
@@ -219,6 +220,7 @@ def test_an_allow_gives_exactly_its_operation(tenant: Tenant) -> None:
     assert set(described.result(PATIENCE_S).authorized_operations) == {AclOperation.READ, AclOperation.DESCRIBE}
 
 
+@pytest.mark.basic
 def test_a_deny_overrides_a_grant_on_open_connections_of_every_protocol(tenant: Tenant) -> None:
     path = f"{tenant.namespace}/secret"
     user = tenant.user("user", "--admin", tenant.name)

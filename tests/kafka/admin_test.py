@@ -22,7 +22,6 @@ from kafka.protocol.producer import ProduceRequest
 
 from support.nodes import Cluster, Node
 from support.raw import record_batch
-from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
 
 UNKNOWN_TOPIC_ID = 100
@@ -68,8 +67,8 @@ class Admin:
 
 
 @pytest.fixture(scope="module")
-def admin(shared_node: Node) -> Admin:
-    return Admin(shared_node.kafka)
+def admin(node: Node) -> Admin:
+    return Admin(node.kafka)
 
 
 def metadata(node: Node, *topics: str | uuid.UUID, create: bool = False, version: int = 12) -> Any:
@@ -113,6 +112,7 @@ def test_every_metadata_version_describes_the_node_and_a_topic(
     ]
 
 
+@pytest.mark.basic
 def test_a_topic_id_survives_a_restart_but_not_a_deletion(start_node: Callable[..., Node]) -> None:
     node = start_node()
     assert Admin(node.kafka).create("t", config={"segment.ms": "5", "retention.ms": "-1"}) == 0
@@ -204,6 +204,7 @@ def test_every_kafka_name_works_with_every_protocol(name: str, admin: Admin, nod
     assert outcome(admin.client.delete_topics([name])) == KafkaError.UNKNOWN_TOPIC_OR_PART
 
 
+@pytest.mark.basic
 def test_partitions_can_only_be_added(admin: Admin, node: Node, topic: str) -> None:
     def grow(count: int, **options: bool) -> int:
         return outcome(admin.client.create_partitions([NewPartitions(topic, count)], **options))
@@ -217,6 +218,7 @@ def test_partitions_can_only_be_added(admin: Admin, node: Node, topic: str) -> N
     assert produce_once(node, topic, 2) == 0
 
 
+@pytest.mark.basic
 def test_configurations_are_the_native_settings(admin: Admin, node: Node, topic: str) -> None:
     config = {
         "retention.ms": "60000",
@@ -285,8 +287,9 @@ def test_a_broker_reports_read_only_defaults(admin: Admin, node: Node) -> None:
     assert all(entry.is_read_only for entry in entries.values())
 
 
-def test_a_cluster_reports_racks_assignments_and_a_failover(servers: Servers) -> None:
-    cluster: Cluster = servers.new_cluster()
+@pytest.mark.failover
+def test_a_cluster_reports_racks_assignments_and_a_failover(new_cluster: Callable[..., Cluster]) -> None:
+    cluster: Cluster = new_cluster()
     for node in cluster:
         node.options += ["--zone", f"zone-{node.id}"]
     cluster.start()

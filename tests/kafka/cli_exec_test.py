@@ -82,6 +82,7 @@ def test_a_failed_message_is_retried_after_a_pause_and_in_order(
     assert float(times[1]) - float(times[0]) > 0.9
 
 
+@pytest.mark.basic
 def test_a_message_that_keeps_failing_becomes_a_dead_letter(node: Node, topic: str, start_worker: StartWorker) -> None:
     node.cli("produce", topic, "poison")
     assert finish(start_worker("kill -9 $$", "--count", "2", "--max-deliveries", "2", "--delay", "10ms")) == (5, "")

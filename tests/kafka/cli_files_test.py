@@ -17,6 +17,7 @@ def stored(node: Node, topic: str) -> list[str]:
     return node.cli("read", topic, "--format", r"%k|%s\n").splitlines()
 
 
+@pytest.mark.basic
 def test_text_is_one_message_in_the_chosen_partition(node: Node, topic: str) -> None:
     node.create_topic(topic, 3)
     for partition in ("0", "2"):

@@ -2,7 +2,6 @@
 
 import json
 import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +9,7 @@ import pytest
 
 from support.nodes import ENVIRONMENT, Node
 from support.packages import CLI
+from support.servers import Servers
 from support.waiting import PATIENCE_S
 
 
@@ -49,13 +49,8 @@ def shell(node: Node, tmp_path: Path) -> Shell:
 
 
 @pytest.fixture(scope="module")
-def secured(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    started = Node(tmp_path_factory.mktemp("secured"), ["--require-auth"])
-    try:
-        started.start()
-        yield started
-    finally:
-        started.kill()
+def secured(module_servers: Servers) -> Node:
+    return module_servers.start_node("--require-auth")
 
 
 def test_the_current_profile_applies_only_if_no_server_is_specified(shell: Shell, node: Node, secured: Node) -> None:
@@ -165,6 +160,7 @@ def test_the_first_administrator_is_pointed_to_the_admin_socket(shell: Shell, se
     assert "admin.sock user create" in rejected.stderr
 
 
+@pytest.mark.basic
 def test_a_topic_is_created_with_its_settings_and_retention(shell: Shell, topic: str) -> None:
     create = f"topic create {topic} --set dedup-window-ms=1m30s --set max-message-bytes=1KiB --retention 7d"
     assert "inherits no other retention limit" in shell.run(f"{create} --retention-soft 1h --retention-size 1GB").stderr

@@ -24,8 +24,8 @@ LONG_MAX = str(2**63 - 1)
 
 
 @pytest.fixture(scope="module")
-def admin(shared_node: Node) -> Admin:
-    return Admin(shared_node.kafka)
+def admin(node: Node) -> Admin:
+    return Admin(node.kafka)
 
 
 def http_path(topic: str) -> str:
@@ -347,6 +347,7 @@ def test_metrics_show_the_backlog_until_a_pass_has_run(node: Node, topic: str) -
     assert [metric(node, f"andyx_topic_compaction_{name}", topic) for name in gauges] == [0, 0, 0]
 
 
+@pytest.mark.failover
 def test_topic_compact_reaches_every_replica_and_reports_an_offline_one(cluster: Cluster, topic: str) -> None:
     cluster.create_topic(topic, 2, "--compacted")
     write(cluster[1], topic, *(f"{i % 20}={i}" for i in range(200)))

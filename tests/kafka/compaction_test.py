@@ -3,10 +3,11 @@
 import json
 import random
 import uuid
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 import confluent_kafka
 import pytest
+from harness.seeds import seed
 
 from native_readers_test import Writer
 from support.nodes import Cluster, Node
@@ -82,7 +83,11 @@ def quiet_topic(module_servers: Servers) -> tuple[Node, str]:
     return node, topic
 
 
-def test_aborted_records_are_removed_and_an_open_transaction_supersedes_nothing(node: Node, topic: str) -> None:
+@pytest.mark.basic
+def test_aborted_records_are_removed_and_an_open_transaction_supersedes_nothing(
+    start_node: Callable[..., Node], topic: str
+) -> None:
+    node = start_node()
     create_compacted(node, topic, "tombstone-retention-ms=0")
     writer = Writer(node, topic)
     writer.begin("a=1", "b=1").end(commit=True)
@@ -98,6 +103,7 @@ def test_aborted_records_are_removed_and_an_open_transaction_supersedes_nothing(
     assert uncommitted(node, topic) == [b"a=1", b"b=3"]
 
 
+@pytest.mark.failover
 def test_a_deleted_key_does_not_come_back_with_a_replica_that_was_killed(cluster: Cluster, topic: str) -> None:
     create_compacted(cluster, topic, "tombstone-retention-ms=0", OFTEN)
     main, absent = elect(cluster, cluster[1], topic), cluster[3]
@@ -117,11 +123,11 @@ def test_a_deleted_key_does_not_come_back_with_a_replica_that_was_killed(cluster
 
     mark = len(absent.log())
     cluster.start()
-    cluster.wait_until_in_sync(topic)
     wait_until_each_holds(cluster, topic, [("kept", "new"), ("busy", "last")])
     assert not [line for line in absent.log()[mark:].splitlines() if "reset a log" in line and topic in line]
 
 
+@pytest.mark.failover
 def test_a_repair_from_a_less_compacted_replica_does_not_bring_a_key_back(cluster: Cluster, topic: str) -> None:
     create_compacted(cluster, topic, "tombstone-retention-ms=0", "min-dirty-ratio=1")
     victim, other, donor = elect(cluster, cluster[1], topic), cluster[2], cluster[3]
@@ -153,16 +159,14 @@ def test_a_repair_from_a_less_compacted_replica_does_not_bring_a_key_back(cluste
     wait_for(is_repaired, "the repair")
     cluster.start()
     victim.cli("topic", "settings", topic, "--set", OFTEN)
-    cluster.wait_until_in_sync(topic)
+    cluster.settle()
     wait_until_each_holds(cluster, topic, [("first", "1"), ("kept", kept), ("last", "1")])
 
 
-@pytest.mark.nightly
-def test_replicas_agree_after_being_killed_during_passes(servers: Servers, topic: str) -> None:
-    seed = random.SystemRandom().getrandbits(32)
-    print("seed", seed)
-    generator = random.Random(seed)
-    cluster = servers.start_cluster("--generation-bytes", "4000000")
+@pytest.mark.failover
+def test_replicas_agree_after_being_killed_during_passes(start_cluster: Callable[..., Cluster], topic: str) -> None:
+    generator = random.Random(seed())
+    cluster = start_cluster("--generation-bytes", "4000000")
     create_compacted(cluster, topic, "tombstone-retention-ms=0")
     live: dict[str, str] = {}
     for turn in range(6):
@@ -179,7 +183,6 @@ def test_replicas_agree_after_being_killed_during_passes(servers: Servers, topic
         cluster.running().cli("topic", "compact", topic, "--no-wait")
         generator.choice(cluster.nodes).kill()
         cluster.start()
-        cluster.wait_until_in_sync(topic)
     compact(cluster[1], topic)
     wait_until_each_holds(cluster, topic, list(live.items()))
 

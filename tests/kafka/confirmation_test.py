@@ -15,34 +15,28 @@ from kafka.protocol.admin import DeleteRecordsRequest
 from support.nodes import ENVIRONMENT, Cluster, Node
 from support.packages import CLI
 from support.records import topic_metadata
-from support.servers import Servers
 from support.share import ACCEPT, Member, configure_group
 from support.waiting import PATIENCE_S, wait_for
+
+pytestmark = pytest.mark.failover
 
 NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR = 19, 56
 MESSAGES = 4
 TOPICS = "/api/v3/tenants/default/products/default/components/default/topics"
 
 
-@pytest.fixture(scope="module")
-def own_cluster(module_servers: Servers) -> Cluster:
-    started = module_servers.start_cluster()
-    started[1].cli("cluster", "balance", "--pause")
-    return started
-
-
 @pytest.fixture
-def nodes(own_cluster: Cluster, topic: str) -> Cluster:
+def nodes(cluster: Cluster, topic: str) -> Cluster:
     """Returns three nodes. The topic needs all of them in sync, node 1 is its main, and `s` is its subscription."""
-    own_cluster.start()
-    own_cluster.create_topic(topic)
-    main = own_cluster[1]
+    cluster[1].cli("cluster", "balance", "--pause")
+    cluster.create_topic(topic)
+    main = cluster[1]
     main.cli("topic", "settings", topic, "--set", "min-in-sync=3")
-    if own_cluster.main_of(topic) is not main:
+    if cluster.main_of(topic) is not main:
         main.cli("cluster", "elect", topic, "0", "--to", "1")
     main.cli("produce", topic, stdin="job\n" * MESSAGES)
     main.cli("subscription", "create", topic, "s", "--type", "shared", "--mode", "nonresilient", "--from", "earliest")
-    return own_cluster
+    return cluster
 
 
 def stop_follower(nodes: Cluster, topic: str) -> None:

@@ -1,44 +1,47 @@
 """Fixtures for the tests of the Kafka listener. tests/kafka/run runs the tests.
 
-    node            a node with default settings, shared by all tests: use only your own topics and groups
-    cluster         three such nodes, also shared: a test may kill them, and the next test finds them running.
-                    Tests wait until a node is safe to stop, so no topic here may have only one replica.
+    node            a node with default settings, shared within a file: use only your own topics and groups
+    cluster         three nodes for this test
     start_node      start_node(*options) starts a node for this test
     start_cluster   start_cluster(*options, size=3) starts a cluster for this test
-    servers         the Servers object behind these two, which can also return nodes that are not started yet
-    module_servers  the same for fixtures that a test file shares
+    new_cluster     is like start_cluster, but does not start the nodes
+    servers         the Servers object behind these, which can also return a node that is not started yet
+    module_servers  the same for single nodes that a test file shares
     clients         starts programs that use the real client libraries
     topic, group    names that no other test uses; nothing is created
     queue           a Queue with these names on `node`, for tests of share groups
 
 If a test fails, the report shows what the nodes logged during it. A node that crashes fails the test.
-Mark slow tests with `@pytest.mark.nightly`. They run only if ANDYX_NIGHTLY is 1, and otherwise report a skip.
+So does an attempt to end or pause a shared node. pytest.ini describes the markers.
 """
 
-import os
 import re
 import uuid
 from collections.abc import Callable, Generator, Iterator
+from pathlib import Path
 
 import pytest
+from harness.seeds import seed
 
+from support import compiled
 from support.clients import Clients
 from support.nodes import Cluster, Node
 from support.servers import Servers, log_marks
 from support.share_queue import Queue
 
 LOG_LINES_SHOWN = 40
+CLUSTER_FIXTURES = {"start_cluster", "new_cluster"}
+MARKERS_ON_REQUEST = {"engines", "connect"}
 
 
-def _servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
-    started = Servers(tmp_path_factory)
+def _servers(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> Iterator[Servers]:
+    started = Servers(tmp_path_factory, request)
     yield started
     started.close()
 
 
 servers = pytest.fixture(_servers, name="servers")
 module_servers = pytest.fixture(_servers, name="module_servers", scope="module")
-session_servers = pytest.fixture(_servers, name="session_servers", scope="session")
 
 
 @pytest.fixture
@@ -51,32 +54,24 @@ def start_cluster(servers: Servers) -> Callable[..., Cluster]:
     return servers.start_cluster
 
 
-@pytest.fixture(scope="session")
-def shared_node(session_servers: Servers) -> Node:
-    return session_servers.start_node()
+@pytest.fixture
+def new_cluster(servers: Servers) -> Callable[..., Cluster]:
+    return servers.new_cluster
 
 
-@pytest.fixture(scope="session")
-def shared_cluster(session_servers: Servers) -> Cluster:
-    return session_servers.start_cluster()
+@pytest.fixture(scope="module")
+def node(module_servers: Servers) -> Node:
+    return module_servers.start_node()
 
 
 @pytest.fixture
-def node(shared_node: Node) -> Node:
-    if not shared_node.is_running():
-        shared_node.start()
-    return shared_node
-
-
-@pytest.fixture
-def cluster(shared_cluster: Cluster) -> Cluster:
-    shared_cluster.start()
-    return shared_cluster
+def cluster(start_cluster: Callable[..., Cluster]) -> Cluster:
+    return start_cluster()
 
 
 @pytest.fixture(scope="session")
-def clients(tmp_path_factory: pytest.TempPathFactory) -> Clients:
-    return Clients(tmp_path_factory.mktemp("programs"))
+def clients() -> Clients:
+    return Clients()
 
 
 @pytest.fixture
@@ -97,11 +92,29 @@ def queue(node: Node, topic: str, group: str) -> Iterator[Queue]:
         yield created
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    if os.environ.get("ANDYX_NIGHTLY") != "1":
-        for item in items:
-            if item.get_closest_marker("nightly"):
-                item.add_marker(pytest.mark.skip(reason="a nightly test; set ANDYX_NIGHTLY=1 to run it"))
+def pytest_sessionstart() -> None:
+    seed()  # before the workers start, so that all of them get the same one
+
+
+def pytest_itemcollected(item: pytest.Function) -> None:
+    if CLUSTER_FIXTURES.intersection(item.fixturenames):
+        item.add_marker("cluster")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Deselects the tests that run on request, unless the command line names their marker or their file."""
+    unnamed = MARKERS_ON_REQUEST - set(re.findall(r"\w+", config.option.markexpr))
+    files = {Path(argument.partition("::")[0]).name for argument in config.args}
+    deselected = [item for item in items if item.path.name not in files and any(map(item.get_closest_marker, unnamed))]
+    config.hook.pytest_deselected(items=deselected)
+    items[:] = [item for item in items if item not in deselected]
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_finish(session: pytest.Session) -> None:
+    """Compiles before this worker reports its tests. No test starts until every worker has done so."""
+    if not session.config.option.collectonly and not all(item.get_closest_marker("basic") for item in session.items):
+        compiled.compile_all(engines=any(item.get_closest_marker("engines") for item in session.items))
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -115,10 +128,9 @@ def pytest_runtest_call() -> Generator[None, None, None]:
     try:
         yield
     finally:
-        crashed = {each: each.process.returncode for each in log_marks if each.process and each.has_crashed()}
-        for each in crashed:
-            each.kill()
-        assert not crashed, f"nodes crashed, with these exit statuses: { {n.id: s for n, s in crashed.items()} }"
+        for each in log_marks:
+            if not each.is_running():
+                each.kill()  # reports a crash in the test that caused it
 
 
 @pytest.hookimpl(wrapper=True)

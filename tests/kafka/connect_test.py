@@ -15,7 +15,7 @@ from support.engines import TEST_TIMEOUT_S, Engine, Feeder, compact_all, kill_ea
 from support.nodes import HOST, Cluster, free_address
 from support.tail import Tail
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(TEST_TIMEOUT_S)]
+pytestmark = [pytest.mark.connect, pytest.mark.failover, pytest.mark.timeout(TEST_TIMEOUT_S)]
 
 
 def kill_worker_and_nodes(

@@ -258,6 +258,7 @@ def test_joins_and_leaves_do_not_pause_the_partitions_that_stay(node: Node, cons
     assert len(consumers.revoked) == 3 + 2 + 2
 
 
+@pytest.mark.basic
 def test_each_topic_is_spread_over_members_that_join_later(node: Node, consumers: Group, topic: str) -> None:
     topics = [f"{topic}-busy", f"{topic}-quiet"]
     for name in topics:
@@ -343,7 +344,7 @@ def test_a_pattern_follows_topics_that_appear_grow_and_vanish(node: Node, consum
     wait_for(lambda: sum(len(m.target_assignment.topic_partitions) for m in consumers.describe().members) == 2)
 
 
-@pytest.mark.parametrize("assignor", ["cooperative-sticky", pytest.param("range", marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("assignor", ["cooperative-sticky", "range"])
 def test_a_running_classic_group_changes_its_protocol(node: Node, consumers: Group, topic: str, assignor: str) -> None:
     node.create_topic(topic, 4)
     classic = {"group.protocol": "classic", "partition.assignment.strategy": assignor, "heartbeat.interval.ms": 100}
@@ -448,6 +449,7 @@ def consume_until(ledger: Ledger, producer: Process, readers: list[Process], par
     wait_for(have_their_shares, "new records of every partition, divided evenly")
 
 
+@pytest.mark.failover
 def test_three_clients_share_a_group_while_its_coordinator_is_killed(
     clients: Clients, cluster: Cluster, topic: str, group: str
 ) -> None:
@@ -469,7 +471,7 @@ def test_three_clients_share_a_group_while_its_coordinator_is_killed(
         producer = stack.enter_context(clients.start("franz-go", "produce", cluster.kafka, topic))
         consume_until(ledger, producer, readers, 6)
         victim = coordinator_of(cluster, group)
-        wait_for(lambda: victim.try_cli("cluster", "safe-to-stop", str(victim.id)).returncode == 0, "replication")
+        cluster.settle()
         victim.kill()
         consume_until(ledger, producer, readers, 6)
         assert stable_members() == before
@@ -487,7 +489,6 @@ def test_three_clients_share_a_group_while_its_coordinator_is_killed(
     assert committed(coordinator_of(cluster, group), group) == {(topic, index): end for index, end in ends.items()}
 
 
-@pytest.mark.nightly
 @pytest.mark.parametrize("client", ["kafka-clients", "franz-go"])
 def test_a_rolling_move_delivers_every_record_once(
     clients: Clients, node: Node, topic: str, group: str, client: str

@@ -4,6 +4,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kafka.protocol.metadata import FindCoordinatorRequest, MetadataRequest
@@ -61,6 +62,7 @@ def wait_until_safe_to_stop(node: Node) -> None:
     wait_for(lambda: node.try_cli("cluster", "safe-to-stop", str(node.id)).returncode == 0, "safe-to-stop")
 
 
+@pytest.mark.failover
 def test_a_busy_application_survives_a_rolling_restart(
     start_cluster: Callable[..., Cluster], topic: str, group: str
 ) -> None:
@@ -92,6 +94,7 @@ def test_a_busy_application_survives_a_rolling_restart(
     application.check_results(cluster.running())
 
 
+@pytest.mark.failover
 def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_returns(
     start_cluster: Callable[..., Cluster], clients: Clients, topic: str, group: str
 ) -> None:
@@ -107,7 +110,7 @@ def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_
     )
     application = Application(cluster.kafka, topic, group, transactional_id)
     application.transact()
-    wait_until_safe_to_stop(lost)
+    cluster.settle()
     lost.kill()
 
     survivor = cluster.running()

@@ -10,6 +10,8 @@ from support.ledger import Ledger
 from support.nodes import Cluster
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.failover
+
 PARTITIONS = 3
 # A slow client must not fall far behind. kcat holds back about 100 lines of its input.
 MAX_IN_FLIGHT = 150
@@ -28,7 +30,9 @@ def send_until_every_partition_delivers(ledger: Ledger, producer: Process, consu
     wait_for(have_delivered, "new records from every partition")
 
 
-@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize(
+    "client", [pytest.param(each, marks=pytest.mark.basic) if each == "confluent-kafka" else each for each in CLIENTS]
+)
 def test_nothing_is_lost_or_duplicated_if_the_main_and_coordinator_is_killed(
     client: str, clients: Clients, cluster: Cluster, topic: str, group: str
 ) -> None:
@@ -39,6 +43,7 @@ def test_nothing_is_lost_or_duplicated_if_the_main_and_coordinator_is_killed(
         clients.start(client, "consume", cluster.kafka, topic, group) as consumer,
     ):
         send_until_every_partition_delivers(ledger, producer, consumer)
+        cluster.settle()
         victim = cluster[find_coordinator(cluster[1], group).node_id]
         if victim.id not in {each["main"] for each in victim.partitions(topic)}:
             elect = ("cluster", "elect", topic, "0", "--to", str(victim.id))

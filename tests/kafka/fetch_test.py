@@ -90,6 +90,7 @@ def end_of_epoch(node: Node, topic: str, epoch: int, current: int = -1) -> tuple
     return result.error_code, result.leader_epoch, result.end_offset
 
 
+@pytest.mark.basic
 def test_every_version_returns_the_batch_that_holds_the_offset(any_node: Node, topic: str) -> None:
     any_node.create_topic(topic)
     for values in [b"a"], [b"b", b"c"], [b"d"]:
@@ -245,6 +246,7 @@ def test_a_fetch_skips_lost_batches(start_node: Callable[..., Node], topic: str)
     assert (final.next_offset, list(final)) == (4, [])
 
 
+@pytest.mark.basic
 def test_offsets_are_listed_by_position_and_timestamp(node: Node, topic: str) -> None:
     node.create_topic(topic)
 
@@ -299,6 +301,7 @@ def test_log_dirs_report_the_size_of_each_replica(node: Node, topic: str) -> Non
         assert [(each.partition_index, each.partition_size // 1000) for each in sizes] == [(0, 0), (1, 5)]
 
 
+@pytest.mark.failover
 def test_a_failover_raises_the_epoch_and_keeps_a_deletion(cluster: Cluster, topic: str) -> None:
     cluster.create_topic(topic)
     on_main(cluster, topic, lambda node: produce(node, topic, record_batch([b"a", b"b", b"c"])))
@@ -330,6 +333,7 @@ def test_a_failover_raises_the_epoch_and_keeps_a_deletion(cluster: Cluster, topi
 
 
 @pytest.mark.parametrize("is_controller", [False, True])
+@pytest.mark.failover
 def test_a_deposed_main_does_not_make_consumers_reset_their_position(
     cluster: Cluster, topic: str, is_controller: bool
 ) -> None:

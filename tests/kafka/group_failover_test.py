@@ -2,30 +2,24 @@
 
 import itertools
 import signal
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kafka.protocol.consumer import OffsetFetchRequest
 
 from support.groups import GROUP_TOPIC, NOT_COORDINATOR, RETRIABLE, Member, commit, committed, coordinator_of
-from support.nodes import Cluster, Node
-from support.servers import Servers
+from support.nodes import Cluster
 from support.waiting import PATIENCE_S, wait_for
 
 
-def wait_until_replicated(node: Node) -> None:
-    def is_replicated() -> bool:
-        result = node.try_cli("cluster", "safe-to-stop", str(node.id))
-        return result.returncode == 0 and node.cli_json("cluster", "status")["under_replicated"] == 0
-
-    wait_for(is_replicated, "all replicas to be in sync")
-
-
+@pytest.mark.failover
 def test_no_confirmed_offset_is_lost_if_the_coordinator_is_killed(cluster: Cluster, topic: str, group: str) -> None:
     cluster.create_topic(topic)
     member = Member(coordinator_of(cluster, group), group).form_group()
-    wait_until_replicated(member.node)
+    cluster.settle()
     for other in cluster:
         assert other is member.node or commit(other, group, topic, {0: 0}) == [NOT_COORDINATOR]
     confirmed = 0
@@ -49,6 +43,7 @@ def test_no_confirmed_offset_is_lost_if_the_coordinator_is_killed(cluster: Clust
     assert member.sync().assignment == b"everything"
 
 
+@pytest.mark.failover
 def test_a_consumer_keeps_its_partitions_if_the_coordinator_is_killed(cluster: Cluster, topic: str, group: str) -> None:
     cluster.create_topic(topic, 2)
     events: list[str] = []
@@ -62,7 +57,7 @@ def test_a_consumer_keeps_its_partitions_if_the_coordinator_is_killed(cluster: C
     listed = admin.list_consumer_groups().result(PATIENCE_S)
     assert [each.group_id for each in listed.valid].count(group) == 1
 
-    wait_until_replicated(cluster[1])
+    cluster.settle()
     coordinator_of(cluster, group).kill()
 
     def commits() -> bool:
@@ -78,9 +73,11 @@ def test_a_consumer_keeps_its_partitions_if_the_coordinator_is_killed(cluster: C
     consumer.close()
 
 
+@pytest.mark.failover
 def test_a_deposed_coordinator_does_not_return_old_offsets(cluster: Cluster, topic: str, group: str) -> None:
     cluster.create_topic(topic)
-    wait_until_replicated(coordinator_of(cluster, group))
+    coordinator_of(cluster, group)  # creates the group topic
+    cluster.settle()
     deposed = coordinator_of(cluster, group)
     assert commit(deposed, group, topic, {0: 1}) == [0]
     assert deposed.process
@@ -97,9 +94,11 @@ def test_a_deposed_coordinator_does_not_return_old_offsets(cluster: Cluster, top
         assert connection.receive().error_code in RETRIABLE
 
 
+@pytest.mark.failover
 def test_a_replica_that_missed_a_trimmed_log_can_become_coordinator(cluster: Cluster, topic: str, group: str) -> None:
     cluster.create_topic(topic, 64)
-    wait_until_replicated(coordinator_of(cluster, group))
+    coordinator_of(cluster, group)  # creates the group topic
+    cluster.settle()
     coordinator = coordinator_of(cluster, group)
     absent = next(node for node in cluster if node is not coordinator)
     absent.kill()
@@ -108,20 +107,19 @@ def test_a_replica_that_missed_a_trimmed_log_can_become_coordinator(cluster: Clu
     for offset in range(20):
         assert not any(commit(coordinator, group, topic, dict.fromkeys(range(1, 64), offset), "m" * 4_096))
     cluster.start()
-    wait_until_replicated(absent)
     for partition in range(16):
         absent.cli("cluster", "elect", GROUP_TOPIC, str(partition), "--to", str(absent.id))
     expected = {(topic, index): 19 for index in range(64)} | {(topic, 0): 1}
     assert committed(coordinator_of(cluster, group), group) == expected
 
 
-def test_groups_follow_a_cluster_that_grows_and_shrinks(servers: Servers) -> None:
-    cluster = servers.new_cluster()
+@pytest.mark.failover
+def test_groups_follow_a_cluster_that_grows_and_shrinks(new_cluster: Callable[..., Cluster]) -> None:
+    cluster = new_cluster()
     cluster[1].start()
     cluster[1].create_topic("orders")
     assert commit(coordinator_of(cluster, "g"), "g", "orders", {0: 5}) == [0]
     cluster.start()
-    wait_until_replicated(cluster[1])
     assert [node["copies"] for node in cluster[1].cli_json("cluster", "status")["nodes"]] == [17, 17, 17]
 
     cluster[2].cli("topic", "alter", "orders", "--replication-factor", "2", "--yes")
@@ -131,13 +129,14 @@ def test_groups_follow_a_cluster_that_grows_and_shrinks(servers: Servers) -> Non
     assert committed(coordinator_of(cluster, "g"), "g") == {("orders", 0): 5}
 
 
+@pytest.mark.failover
 def test_librdkafka_starts_a_partition_after_asking_a_former_coordinator_for_its_offset(
-    servers: Servers, topic: str, group: str
+    start_cluster: Callable[..., Cluster], topic: str, group: str
 ) -> None:
-    cluster = servers.start_cluster()
+    cluster = start_cluster()
     cluster[1].cli("produce", topic, stdin="first\n")
     former = coordinator_of(cluster, group)
-    wait_until_replicated(former)
+    cluster.settle()
     consumer = Consumer({"bootstrap.servers": cluster.kafka, "group.id": group, "auto.offset.reset": "earliest"})
     try:
         consumer.committed([TopicPartition(topic, 0)], PATIENCE_S)

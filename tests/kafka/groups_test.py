@@ -98,6 +98,7 @@ def test_a_static_member_restarts_without_a_rebalance(node: Node, topic: str, gr
     restarting.close()
 
 
+@pytest.mark.basic
 def test_one_client_library_resumes_at_the_offsets_of_another(node: Node, topic: str, group: str) -> None:
     node.create_topic(topic)
     node.cli("produce", topic, stdin="a\nb\nc\n")
@@ -189,6 +190,7 @@ def test_a_topic_that_is_created_again_has_no_offsets(node: Node, topic: str, gr
     assert committed(node, group) == {}
 
 
+@pytest.mark.basic
 def test_groups_are_listed_and_deleted(node: Node, topic: str, group: str) -> None:
     node.create_topic(topic, 2)
     active, missing = f"{group}-active", f"{group}-missing"

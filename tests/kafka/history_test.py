@@ -217,6 +217,7 @@ def test_a_tenant_sees_only_its_own_traffic_and_dead_letters(start_node: Callabl
     assert seen == [2, 8]
 
 
+@pytest.mark.failover
 def test_any_node_reports_the_cluster_and_a_dead_node_is_one_problem(start_cluster: Callable[..., Cluster]) -> None:
     cluster = start_cluster(*FAST)
     cluster.create_topic("orders", 6)

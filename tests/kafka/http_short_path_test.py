@@ -7,6 +7,7 @@ import pytest
 from support.nodes import Node
 
 
+@pytest.mark.basic
 def test_four_names_address_a_topic_and_the_routes_below_it(node: Node, topic: str) -> None:
     short = f"/api/v3/topics/{topic}/orders/eu/placed"
     assert node.http("PUT", short, {"partitions": 1})["topic"] == f"andyx://{topic}/orders/eu/placed"

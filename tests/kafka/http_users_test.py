@@ -107,6 +107,7 @@ def test_the_reported_permissions_follow_grants_and_acls(owner: Http, tenant: st
     assert ann.error("GET", f"/topics/{orders}/messages") == 403
 
 
+@pytest.mark.basic
 def test_a_user_is_created_changed_and_deleted(owner: Http, tenant: str) -> None:
     ann = owner.create(f"ann-{tenant}", f"produce+consume:{tenant}/a", f"monitor:{tenant}/b")
     path = f"/users/{ann.name}"

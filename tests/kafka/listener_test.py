@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from harness.seeds import seed
 from kafka.protocol import admin, consumer, metadata, producer
 from kafka.protocol.consumer import FetchRequest
 from kafka.protocol.metadata import ApiVersionsRequest, ApiVersionsResponse, MetadataRequest
@@ -156,9 +157,7 @@ def test_a_malformed_request_closes_only_its_own_connection(fault: str, node: No
 
 
 def test_requests_may_be_split_anywhere(node: Node, topic: str) -> None:
-    seed = random.SystemRandom().randrange(2**32)
-    print("seed", seed)
-    chance = random.Random(seed)
+    chance = random.Random(seed())
     node.create_topic(topic)
     values = [chance.randbytes(chance.choice([0, 1, 100, 5_000, 70_000])) for _ in range(40)]
     with node.connect() as connection:

@@ -17,7 +17,7 @@ from support.nodes import Cluster
 from support.tail import Tail
 from support.waiting import wait_for
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(TEST_TIMEOUT_S)]
+pytestmark = [pytest.mark.connect, pytest.mark.failover, pytest.mark.timeout(TEST_TIMEOUT_S)]
 
 PARTITIONS = 3
 DELETED = 30

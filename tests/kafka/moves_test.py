@@ -87,6 +87,7 @@ def test_an_election_duplicates_nothing(cluster: Cluster, topic: str, options: d
             wait_for_progress()
 
 
+@pytest.mark.failover
 def test_a_graceful_stop_duplicates_nothing(start_cluster: Callable[..., Cluster], topic: str) -> None:
     cluster = start_cluster()
     cluster.create_topic(topic)
@@ -95,9 +96,9 @@ def test_a_graceful_stop_duplicates_nothing(start_cluster: Callable[..., Cluster
             cluster.main_of(topic).stop()
             wait_for_progress()
             cluster.start()
-            cluster.wait_until_in_sync(topic)
 
 
+@pytest.mark.failover
 def test_a_drain_that_removes_the_replica_duplicates_nothing(start_cluster: Callable[..., Cluster], topic: str) -> None:
     cluster = start_cluster()
     cluster.create_topic(topic, 1, "--replication-factor", "1")
@@ -108,6 +109,7 @@ def test_a_drain_that_removes_the_replica_duplicates_nothing(start_cluster: Call
         wait_for_progress()
 
 
+@pytest.mark.failover
 def test_a_former_main_does_not_acknowledge_a_batch_that_its_successor_lacks(
     start_cluster: Callable[..., Cluster], topic: str
 ) -> None:

@@ -1,7 +1,6 @@
 """Native clients, HTTP and andyx-cli on logs with transactions and on compacted logs."""
 
 import json
-import lzma
 import re
 import subprocess
 import uuid
@@ -14,8 +13,8 @@ import andyx
 import confluent_kafka
 import pytest
 
+from support import compiled, packages
 from support.nodes import ENVIRONMENT, Node
-from support.packages import REPOSITORY
 from support.raw import record_batch, records_of
 from support.records import MEGABYTE, fetch, produce
 from support.servers import Servers
@@ -272,13 +271,7 @@ def test_a_redrive_passes_the_transactions_in_a_dead_letter_topic(node: Node, to
 def test_a_released_cli_reads_and_consumes(
     cold_node: Node, compacted: tuple[str, Seen], release: str, tmp_path: Path
 ) -> None:
-    places = [REPOSITORY / folder / release / "andyx-cli.xz" for folder in ("tests/released", "../shared/released")]
-    packed = next((path for path in places if path.exists()), None)
-    if packed is None:
-        pytest.skip(f"the command line of {release} is missing")
-    program = tmp_path / "andyx-cli"
-    program.write_bytes(lzma.decompress(packed.read_bytes()))
-    program.chmod(0o755)
+    program = packages.released_cli(release, tmp_path)
     topic, expected = compacted
     subscription = ["--subscription", release, "--from", "earliest"]
     for words in (["read", topic], ["consume", topic, *subscription, "--count", str(len(expected))]):
@@ -287,16 +280,10 @@ def test_a_released_cli_reads_and_consumes(
         assert seen_in_json(map(json.loads, printed.splitlines())) == expected
 
 
-@pytest.mark.parametrize("language", ["python", pytest.param("go", marks=pytest.mark.nightly)])
-def test_a_released_client_reads_and_consumes(
-    cold_node: Node, compacted: tuple[str, Seen], language: str, tmp_path: Path
-) -> None:
-    built = subprocess.run([REPOSITORY / "tests/released/build-client", language, "9cef01d", tmp_path], check=False)
-    if built.returncode == 77:
-        pytest.skip(f"the released {language} client cannot be built here")
-    built.check_returncode()
+@pytest.mark.parametrize("language", ["python", "go"])
+def test_a_released_client_reads_and_consumes(cold_node: Node, compacted: tuple[str, Seen], language: str) -> None:
     topic, expected = compacted
-    command: list[str | Path] = [tmp_path / "client", cold_node.native, topic, "read"]
+    command: list[str | Path] = [compiled.released_client(language), cold_node.native, topic, "read"]
     printed = subprocess.check_output(command, env=ENVIRONMENT, timeout=PATIENCE_S, text=True)
     assert printed.splitlines() == [f"{offset} {payload}" for offset, payload in expected]
 

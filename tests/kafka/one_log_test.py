@@ -2,7 +2,6 @@
 
 import functools
 import json
-import lzma
 import os
 import subprocess
 import sys
@@ -17,6 +16,7 @@ import confluent_kafka
 import kafka
 import pytest
 
+from support import packages
 from support.nodes import ENVIRONMENT, Cluster, Node
 from support.packages import REPOSITORY
 from support.waiting import PATIENCE_S, wait_for
@@ -156,6 +156,7 @@ def without_nulls(value: Any) -> Any:
 
 
 @pytest.mark.parametrize("codec", ["none", "gzip", "snappy", "lz4", "zstd"])
+@pytest.mark.basic
 def test_native_clients_read_kafka_records(node: Node, topic: str, codec: str) -> None:
     node.create_topic(topic)
     kafka_write(node, topic, RECORDS, **{"compression.codec": codec})
@@ -165,6 +166,7 @@ def test_native_clients_read_kafka_records(node: Node, topic: str, codec: str) -
     assert native_consume(node, topic, 2, "late", start=andyx.Start.offset(4)) == RECORDS[4:]
 
 
+@pytest.mark.basic
 def test_http_and_the_cli_read_kafka_records(node: Node, topic: str) -> None:
     node.create_topic(topic)
     kafka_write(node, topic, RECORDS, **{"compression.codec": "gzip"})
@@ -242,6 +244,7 @@ def test_a_key_ordered_subscription_divides_a_kafka_batch_by_key(node: Node, top
     assert sorted(received, key=lambda each: each.key or b"") == sorted(records, key=lambda each: each.key or b"")
 
 
+@pytest.mark.basic
 def test_dead_letters_and_redriven_messages_keep_their_content(node: Node, topic: str) -> None:
     def original(record: Record) -> Record:
         return record._replace(headers=tuple(each for each in record.headers if not each[0].startswith("andyx-")))
@@ -261,12 +264,14 @@ def test_dead_letters_and_redriven_messages_keep_their_content(node: Node, topic
 
 
 @pytest.mark.parametrize("compression", ["none", "lz4", "zstd"])
+@pytest.mark.basic
 def test_kafka_clients_read_native_messages(node: Node, topic: str, compression: str) -> None:
     node.create_topic(topic)
     native_write(node, topic, RECORDS, compression=compression)
     assert kafka_read(node, topic, len(RECORDS)) == RECORDS
 
 
+@pytest.mark.basic
 def test_kafka_clients_read_what_http_and_the_cli_write(node: Node, topic: str) -> None:
     node.create_topic(topic)
     path = f"/api/v3/topics/{topic}/messages"
@@ -404,13 +409,7 @@ def test_the_released_python_client_reads_nulls_as_empty(node: Node, topic: str,
 
 @pytest.fixture(scope="module")
 def released_cli(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = Path(os.environ.get("ANDYX_RELEASED_BINARIES", REPOSITORY / "../shared/released" / RELEASE))
-    if not (folder / "andyx-cli.xz").exists():
-        pytest.skip(f"{folder} has no andyx-cli.xz")
-    program = tmp_path_factory.mktemp("released") / "andyx-cli"
-    program.write_bytes(lzma.decompress((folder / "andyx-cli.xz").read_bytes()))
-    program.chmod(0o755)
-    return program
+    return packages.released_cli(RELEASE, tmp_path_factory.mktemp("released"))
 
 
 def test_the_released_cli_reads_nulls_as_empty_directly_and_through_a_proxy(

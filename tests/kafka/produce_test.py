@@ -38,6 +38,7 @@ def send(connection: Connection, topic: str, batch: bytes) -> Any:
     return produced(connection.request(produce_request(topic, {0: batch}), PRODUCE_VERSION))[0]
 
 
+@pytest.mark.basic
 def test_every_version_appends(node: Node, topic: str) -> None:
     node.create_topic(topic)
     topic_id = topic_metadata(node, topic).topic_id
@@ -144,6 +145,7 @@ def test_a_topic_can_replace_timestamps_with_the_append_time(node: Node, topic: 
     assert [each.timestamp for each in records_of(fetch(node, topic).records)] == [result.log_append_time_ms] * 2
 
 
+@pytest.mark.basic
 def test_an_idempotent_producer_is_deduplicated_ordered_and_fenced(node: Node, topic: str) -> None:
     node.create_topic(topic)
     producer = new_producer(node)
@@ -256,6 +258,7 @@ def test_a_byte_quota_throttles_without_rejecting_a_partition(node: Node) -> Non
     node.cli("tenant", "settings", tenant, "--set", "quota-bytes-out=0")
 
 
+@pytest.mark.failover
 def test_a_retry_after_a_failover_is_a_duplicate(cluster: Cluster, topic: str) -> None:
     cluster.create_topic(topic)
     main = cluster.main_of(topic)
@@ -273,6 +276,7 @@ def test_a_retry_after_a_failover_is_a_duplicate(cluster: Cluster, topic: str) -
     assert batches[0].leader_epoch < batches[1].leader_epoch
 
 
+@pytest.mark.failover
 def test_an_unreplicated_batch_times_out_and_stays_invisible(cluster: Cluster, topic: str) -> None:
     cluster.create_topic(topic)
     producer = new_producer(cluster[1])
@@ -296,8 +300,8 @@ def test_an_unreplicated_batch_times_out_and_stays_invisible(cluster: Cluster, t
     assert values_of(on_main(cluster, topic, lambda node: fetch(node, topic))) == [b"0", b"1"]
 
 
-def test_too_few_replicas_reject_only_acks_all(start_cluster: Callable[..., Cluster], topic: str) -> None:
-    cluster = start_cluster()  # With this topic, no node of the shared cluster would be safe to stop.
+@pytest.mark.failover
+def test_too_few_replicas_reject_only_acks_all(cluster: Cluster, topic: str) -> None:
     cluster.create_topic(topic)
     cluster.running().cli("topic", "settings", topic, "--set", "min-in-sync=3")
     main = cluster.main_of(topic)

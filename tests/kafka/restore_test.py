@@ -4,9 +4,12 @@ import os
 import shutil
 import signal
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
-from support.nodes import Node
+import pytest
+
+from support.nodes import Cluster, Node
 from support.servers import Servers
 from support.waiting import PATIENCE_S
 
@@ -55,8 +58,11 @@ def test_a_repeated_restore_reuses_no_topic_or_subscription(servers: Servers, tm
     assert read(node, PAYMENTS) == ["payment"]
 
 
-def test_a_restore_on_a_node_that_missed_the_previous_one_reuses_no_log(servers: Servers, tmp_path: Path) -> None:
-    cluster = servers.start_cluster()
+@pytest.mark.failover
+def test_a_restore_on_a_node_that_missed_the_previous_one_reuses_no_log(
+    start_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    cluster = start_cluster()
     cluster[1].cli("metadata", "backup", tmp_path / "backup")
     for node in cluster:
         node.kill()
@@ -74,7 +80,7 @@ def test_a_restore_on_a_node_that_missed_the_previous_one_reuses_no_log(servers:
     cluster.start()
     cluster.create_topic(CLICKS)
     cluster[1].cli("produce", CLICKS, "click")
-    cluster.wait_until_in_sync(CLICKS)
+    cluster.settle()
     cluster.main_of(CLICKS).stop()
     assert read(cluster.main_of(CLICKS), CLICKS) == ["click"]
 

@@ -13,9 +13,8 @@ from urllib.error import HTTPError
 
 import pytest
 
-from support.nodes import ENVIRONMENT, Node
+from support.nodes import ENVIRONMENT, Cluster, Node
 from support.packages import CLI
-from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
 
 
@@ -123,8 +122,11 @@ def test_corrupt_messages_are_skipped_and_reported(start_node: Callable[..., Nod
     assert page["corrupt_messages"] == 1
 
 
-def test_a_search_covers_other_nodes_and_reports_offline_partitions(servers: Servers, topic: str) -> None:
-    cluster = servers.start_cluster()
+@pytest.mark.failover
+def test_a_search_covers_other_nodes_and_reports_offline_partitions(
+    start_cluster: Callable[..., Cluster], topic: str
+) -> None:
+    cluster = start_cluster()
     cluster.create_topic(topic, 3, "--replication-factor", "1")
     for partition in range(3):
         send(cluster[1], topic, range(partition, partition + 1), partition)

@@ -13,6 +13,8 @@ from support.records import on_main, produce, topic_metadata
 from support.share import ACCEPT, RELEASE, Member, configure_group, results_of
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.failover
+
 PARTITIONS = 3
 NOT_LEADER, INVALID_RECORD_STATE = 6, 121
 

@@ -3,8 +3,6 @@
 import time
 import uuid
 
-import pytest
-
 from support.share import ACCEPT, CLOSE, OPEN, Member, deliveries_of, request_class, results_of
 from support.share_queue import Queue, attempts
 from support.waiting import wait_for
@@ -80,7 +78,6 @@ def test_a_consumer_does_not_spin_if_its_subscription_cannot_be_created(queue: Q
     assert len(wait_for(warnings, "the reason in the log")) == 1
 
 
-@pytest.mark.nightly
 def test_the_partitions_of_a_connection_are_bounded(queue: Queue) -> None:
     queue.create()
     member = queue.member()

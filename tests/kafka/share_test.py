@@ -1,8 +1,11 @@
 """Share groups, request by request: acquisition, acknowledgements and locks."""
 
+from collections.abc import Callable
+
 import pytest
 from confluent_kafka import Producer, ShareConsumer
 
+from support.nodes import Node
 from support.share import ACCEPT, GAP, RECORD_LIMIT, REJECT, RELEASE, RENEW, Delivery, deliveries_of
 from support.share_queue import LONG_WAIT_MS, Queue, attempts
 from support.waiting import PATIENCE_S, wait_for
@@ -40,6 +43,7 @@ def test_only_the_record_limit_mode_divides_a_batch(queue: Queue) -> None:
 
 
 @pytest.mark.parametrize(("limit", "expected"), [(5, 5), (500, 600)])
+@pytest.mark.basic
 def test_librdkafka_divides_a_batch_by_lowering_its_limit(queue: Queue, limit: int, expected: int) -> None:
     queue.create()
     queue.write(600, codec="gzip")
@@ -208,11 +212,15 @@ def test_the_isolation_level_decides_which_transactions_are_delivered(
     wait_for(lambda: not deliveries_of(member.fetch()) and queue.offsets() == {0: (5, 0)}, "the markers to be passed")
 
 
-def test_acknowledgements_and_delivery_counts_survive_a_crash(queue: Queue) -> None:
-    queue.create()
-    queue.write(4)
-    member = queue.member()
-    member.poll()
-    assert member.acknowledge((1, 3, [ACCEPT, RELEASE, ACCEPT])) == 0
-    queue.node.restart()
-    assert attempts(queue.member().poll_for(2)) == [(0, 1), (2, 2)]
+def test_acknowledgements_and_delivery_counts_survive_a_crash(
+    start_node: Callable[..., Node], topic: str, group: str
+) -> None:
+    queue = Queue(start_node(), topic, group)
+    with queue.members:
+        queue.create()
+        queue.write(4)
+        member = queue.member()
+        member.poll()
+        assert member.acknowledge((1, 3, [ACCEPT, RELEASE, ACCEPT])) == 0
+        queue.node.restart()
+        assert attempts(queue.member().poll_for(2)) == [(0, 1), (2, 2)]

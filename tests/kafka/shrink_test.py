@@ -1,20 +1,25 @@
 """Draining and removing nodes never leaves a cluster without a controller."""
 
 import signal
+from collections.abc import Callable
 from pathlib import Path
 
 import andyx.blocking
 import pytest
 
 from support.metadata_stores import controller_of, metadata_store, start_with_store
-from support.servers import Servers
+from support.nodes import Cluster
 from support.waiting import wait_for
+
+pytestmark = pytest.mark.failover
 
 
 @pytest.mark.parametrize(("kind", "remove_controller"), [("raft", False), ("raft", True), ("redis", True)])
-def test_a_cluster_shrinks_to_one_node(servers: Servers, tmp_path: Path, kind: str, remove_controller: bool) -> None:
+def test_a_cluster_shrinks_to_one_node(
+    new_cluster: Callable[..., Cluster], tmp_path: Path, kind: str, remove_controller: bool
+) -> None:
     with metadata_store(kind, tmp_path) as store:
-        cluster = servers.new_cluster()
+        cluster = new_cluster()
         start_with_store(cluster, store)
         cluster.create_topic("orders")
         cluster[1].cli("produce", "orders", stdin="kept\n")
@@ -34,8 +39,8 @@ def test_a_cluster_shrinks_to_one_node(servers: Servers, tmp_path: Path, kind: s
         assert last.cli("read", "orders") == "kept\n"
 
 
-def test_a_removed_node_that_keeps_running_sends_clients_to_the_others(servers: Servers) -> None:
-    cluster = servers.start_cluster()
+def test_a_removed_node_that_keeps_running_sends_clients_to_the_others(start_cluster: Callable[..., Cluster]) -> None:
+    cluster = start_cluster()
     cluster[2].cli("cluster", "remove", "1", "--yes")
     wait_for(lambda: "does not serve clients" in cluster[1].log(), "node 1 to notice its removal")
     cluster[2].create_topic("afterwards")
@@ -43,8 +48,8 @@ def test_a_removed_node_that_keeps_running_sends_clients_to_the_others(servers: 
         assert len(client.admin.list_topics()) == 1
 
 
-def test_a_node_that_the_majority_needs_is_not_removed(servers: Servers) -> None:
-    cluster = servers.start_cluster()
+def test_a_node_that_the_majority_needs_is_not_removed(start_cluster: Callable[..., Cluster]) -> None:
+    cluster = start_cluster()
     controller = controller_of(cluster)
     silent, needed = (node for node in cluster if node is not controller)
     assert silent.process
@@ -59,8 +64,10 @@ def test_a_node_that_the_majority_needs_is_not_removed(servers: Servers) -> None
     controller.create_topic("afterwards")
 
 
-def test_the_only_voter_does_not_hand_over_to_a_node_that_has_just_failed(servers: Servers) -> None:
-    voter, silent = servers.start_cluster(size=2)
+def test_the_only_voter_does_not_hand_over_to_a_node_that_has_just_failed(
+    start_cluster: Callable[..., Cluster],
+) -> None:
+    voter, silent = start_cluster(size=2)
     assert silent.process
     silent.process.send_signal(signal.SIGSTOP)
     voter.cli("cluster", "drain", "1")
@@ -69,9 +76,9 @@ def test_the_only_voter_does_not_hand_over_to_a_node_that_has_just_failed(server
 
 
 @pytest.mark.parametrize("kind", ["raft", "redis"])
-def test_the_last_metadata_node_is_not_removed(servers: Servers, tmp_path: Path, kind: str) -> None:
+def test_the_last_metadata_node_is_not_removed(new_cluster: Callable[..., Cluster], tmp_path: Path, kind: str) -> None:
     with metadata_store(kind, tmp_path) as store:
-        metadata, broker = servers.new_cluster(size=2)
+        metadata, broker = new_cluster(size=2)
         metadata.options += ["--metadata-store", store]
         broker.options += ["--roles", "broker"]
         metadata.start()

@@ -4,47 +4,43 @@ import contextlib
 import http.client
 import os
 import signal
-import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 from confluent_kafka import KafkaError
 
-from support.clients import PROGRAMS, Clients, Process
+from support import compiled
+from support.clients import Clients, Process
 from support.ledger import Ledger
 from support.metadata_stores import controller_of, metadata_store, start_with_store
 from support.nodes import Cluster, Node
 from support.packages import CLI
 from support.raw import record_batch
 from support.records import fetch, list_offset, produce
-from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
+
+pytestmark = pytest.mark.failover
 
 TOPIC = "orders"
 HANG_MS = 3_600_000
 LATEST, EARLIEST = -1, -2
 
 
-@pytest.fixture(scope="module")
-def sync_library(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    library = tmp_path_factory.mktemp("library") / "delayed_sync.so"
-    subprocess.run(["c++", "-shared", "-fPIC", "-o", library, PROGRAMS / "delayed_sync.cc"], check=True)
-    return library
-
-
 @pytest.fixture
-def nodes(request: pytest.FixtureRequest, servers: Servers, sync_library: Path, tmp_path: Path) -> Iterator[Cluster]:
+def nodes(request: pytest.FixtureRequest, new_cluster: Callable[..., Cluster], tmp_path: Path) -> Iterator[Cluster]:
     """Three nodes whose syncs can be delayed, with a topic that has one partition."""
     with metadata_store(getattr(request, "param", "raft"), tmp_path) as store:
-        cluster = servers.new_cluster()
+        cluster = new_cluster()
         for node in cluster:
-            node.environment |= {"LD_PRELOAD": str(sync_library), "SYNC_DELAY_FILE": f"{node.data}.delay"}
+            node.environment |= {"LD_PRELOAD": str(compiled.sync_library()), "SYNC_DELAY_FILE": f"{node.data}.delay"}
             Path(node.environment["SYNC_DELAY_FILE"]).touch()
         start_with_store(cluster, store)
         cluster[1].cli("cluster", "balance", "--pause")
         cluster.create_topic(TOPIC)
         yield cluster
+        for node in cluster:
+            delay_syncs(node, 0)  # A node with a hung disk cannot shut down.
 
 
 def delay_syncs(node: Node, delay_ms: int) -> None:
@@ -85,7 +81,7 @@ def http_status(node: Node, path: str) -> int:
 
 @pytest.mark.parametrize(
     ("nodes", "is_controller"),
-    [pytest.param("raft", False, marks=pytest.mark.nightly), ("raft", True), ("redis", True)],
+    [("raft", False), ("raft", True), ("redis", True)],
     indirect=["nodes"],
 )
 def test_clients_leave_a_node_whose_disk_hangs(nodes: Cluster, is_controller: bool, clients: Clients) -> None:
@@ -116,10 +112,10 @@ def test_clients_leave_a_node_whose_disk_hangs(nodes: Cluster, is_controller: bo
 
     delay_syncs(hung, 0)
     wait_for(lambda: hung.try_cli("produce", TOPIC, stdin="back\n").returncode == 0, "the node to serve clients")
-    nodes.wait_until_in_sync(TOPIC)
+    nodes.settle()
 
 
-@pytest.mark.parametrize("is_controller", [False, pytest.param(True, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize("is_controller", [False, True])
 def test_a_replaced_main_returns_no_outdated_offsets(nodes: Cluster, is_controller: bool) -> None:
     old, others = choose_main(nodes, is_controller)
     send_signal(old, signal.SIGSTOP)
@@ -147,8 +143,8 @@ def test_a_slow_disk_keeps_its_clients(nodes: Cluster) -> None:
     assert "does not serve clients" not in slow.log()
 
 
-def test_offsets_can_be_listed_without_a_controller(servers: Servers) -> None:
-    cluster = servers.new_cluster()
+def test_offsets_can_be_listed_without_a_controller(new_cluster: Callable[..., Cluster]) -> None:
+    cluster = new_cluster()
     for node, roles in zip(cluster, ("metadata", "broker", "broker"), strict=True):
         node.options += ["--roles", roles]
         node.start()
@@ -163,9 +159,11 @@ def test_offsets_can_be_listed_without_a_controller(servers: Servers) -> None:
     assert list_offset(main, TOPIC, EARLIEST).offset == 0
 
 
-def test_a_longer_failure_timeout_outlasts_a_pause_that_the_default_does_not(servers: Servers) -> None:
-    patient = servers.start_cluster("--failure-timeout-ms", "30s")
-    default = servers.start_cluster(size=2)
+def test_a_longer_failure_timeout_outlasts_a_pause_that_the_default_does_not(
+    start_cluster: Callable[..., Cluster],
+) -> None:
+    patient = start_cluster("--failure-timeout-ms", "30s")
+    default = start_cluster(size=2)
     controller = controller_of(patient)
     for paused in (controller, next(node for node in patient if node is not controller)):
         send_signal(paused, signal.SIGSTOP)
@@ -173,12 +171,12 @@ def test_a_longer_failure_timeout_outlasts_a_pause_that_the_default_does_not(ser
         wait_for(lambda: not default[1].cli_json("cluster", "status")["nodes"][1]["alive"], "the default to expire")
         send_signal(paused, signal.SIGCONT)
         send_signal(default[2], signal.SIGCONT)
-        default.start()
+        default.settle()
     assert [node.id for node in patient if 'what="lost ' in node.log()] == []
 
 
-def test_a_lease_is_not_longer_than_the_session_that_the_controller_grants(servers: Servers) -> None:
-    cluster = servers.new_cluster()
+def test_a_lease_is_not_longer_than_the_session_that_the_controller_grants(new_cluster: Callable[..., Cluster]) -> None:
+    cluster = new_cluster()
     cluster[2].options += ["--failure-timeout-ms", "30s", "--roles", "broker"]
     for node in cluster:
         node.start()

@@ -1,7 +1,6 @@
 """The results of Kafka Streams, Flink and Quix Streams are exact if the application or a node is killed."""
 
 import shutil
-import subprocess
 import sys
 import time
 from collections import Counter, defaultdict
@@ -12,13 +11,13 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 
-from support import packages
-from support.clients import PROGRAMS
-from support.engines import JVM_OPTIONS, PATIENCE_S, TEST_TIMEOUT_S, Engine, Feeder, compact_all, java, kill_each_node
+from support import compiled, packages
+from support.compiled import PROGRAMS
+from support.engines import PATIENCE_S, TEST_TIMEOUT_S, Engine, Feeder, compact_all, java, kill_each_node
 from support.nodes import Cluster
 from support.tail import Tail
 
-pytestmark = [pytest.mark.nightly, pytest.mark.timeout(TEST_TIMEOUT_S)]
+pytestmark = [pytest.mark.engines, pytest.mark.failover, pytest.mark.timeout(TEST_TIMEOUT_S)]
 
 PARTITIONS = 3
 ACCOUNTS = 7
@@ -123,24 +122,22 @@ def check_exactly_once(cluster: Cluster, application: Engine, state: Path | None
     payments.check((key, value) for key, value in (line.split("\t") for line in native))
 
 
-def java_application(program: str, engine: str, directory: Path, *arguments: str | Path) -> Engine:
-    path = f"{packages.engine(engine)}/*:{directory}"
-    javac = [packages.program("javac"), *(f"-J{option}" for option in JVM_OPTIONS), "-proc:none"]
-    subprocess.run([*javac, "-cp", path, "-d", directory, PROGRAMS / program / "Totals.java"], check=True)
+def java_application(program: str, directory: Path, *arguments: str | Path) -> Engine:
+    path = compiled.java_application(program)
     # A killed process leaves its temporary files behind.
     return Engine(program, directory, java(path, f"-Djava.io.tmpdir={directory}", "Totals", *arguments))
 
 
 def test_kafka_streams(start_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
     cluster, state = start_cluster(), tmp_path / "state"
-    application = java_application("streams", "apache-kafka", tmp_path, cluster.kafka, state)
+    application = java_application("streams", tmp_path, cluster.kafka, state)
     check_exactly_once(cluster, application, state, windows=True)
 
 
 @pytest.mark.parametrize("naming", ["POOLING", "INCREMENTING"])
 def test_flink(naming: str, start_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
     cluster = start_cluster()
-    application = java_application("flink", "flink", tmp_path, cluster.kafka, tmp_path / "checkpoints", naming)
+    application = java_application("flink", tmp_path, cluster.kafka, tmp_path / "checkpoints", naming)
     check_exactly_once(cluster, application, None)
 
 

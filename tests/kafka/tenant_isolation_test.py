@@ -1,6 +1,5 @@
 """What the administrators of one tenant, or of a few topics, cannot do to others."""
 
-import os
 import random
 from collections import Counter
 from collections.abc import Callable
@@ -9,6 +8,7 @@ from urllib.error import HTTPError
 
 import andyx
 import pytest
+from harness.seeds import seed
 
 from http_users_test import PASSWORD, Http, acls_of, topic_acl
 from support.nodes import Node
@@ -216,9 +216,7 @@ def random_change(generator: random.Random, tokens: list[str]) -> tuple[str, str
 
 
 def test_random_changes_by_one_tenant_leave_another_unchanged(start_node: Callable[..., Node]) -> None:
-    seed = int(os.environ.get("ANDYX_TEST_SEED", "1"))
-    print("seed", seed)
-    generator = random.Random(seed)
+    generator = random.Random(seed())
     root = root_of(start_node("--require-auth", "--kafka-namespace", "shop/p/c"))
     shop, lab = new_tenant(root, "shop"), new_tenant(root, "lab")
     orders = "shop/p/c/orders"

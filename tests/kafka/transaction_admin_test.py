@@ -21,7 +21,6 @@ def hanging(node: Node, topic: str) -> Iterator[Producer]:
     node.try_cli("transaction", "abort", topic, "--yes")
 
 
-@pytest.mark.nightly
 def test_readers_are_shown_as_waiting_for_the_transaction(node: Node, topic: str, group: str, hanging: Producer) -> None:
     node.cli("subscription", "create", topic, "native")
     fill(node, topic, 5)

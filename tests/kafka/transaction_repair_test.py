@@ -1,6 +1,7 @@
 """Transactions on a replica that has rebuilt its state while a part of its log was corrupt."""
 
 import struct
+from collections.abc import Callable
 
 import pytest
 from kafka.protocol.producer import EndTxnRequest
@@ -8,9 +9,10 @@ from kafka.protocol.producer import EndTxnRequest
 from support.nodes import Cluster, Node
 from support.raw import record_batch
 from support.records import LATEST, list_offset, on_main, produce
-from support.servers import Servers
 from support.waiting import wait_for
 from transactional_log_test import Writer, fetch_committed, open_transactions, served, visible
+
+pytestmark = pytest.mark.failover
 
 EARLY, LATE = b"aborted before the repair " * 4, b"aborted after the repair " * 4
 
@@ -33,15 +35,14 @@ def corrupt_all_but_one(cluster: Cluster, *patterns: bytes) -> tuple[list[Node],
 
 
 def elect(cluster: Cluster, topic: str, node: Node) -> None:
-    cluster.wait_until_in_sync(topic)
+    cluster.settle()
     words = ("cluster", "elect", topic, "0", "--to", str(node.id))
     wait_for(lambda: node.try_cli(*words).returncode == 0, "the election")
     wait_for(lambda: cluster.main_of(topic) is node, "the new main")
 
 
-@pytest.mark.nightly
-def test_a_repair_does_not_reveal_aborted_batches(servers: Servers, topic: str) -> None:
-    cluster = servers.start_cluster("--busy-poll-us", "0")
+def test_a_repair_does_not_reveal_aborted_batches(start_cluster: Callable[..., Cluster], topic: str) -> None:
+    cluster = start_cluster("--busy-poll-us", "0")
     cluster.create_topic(topic)
     early, late = Writer(cluster, topic, "early"), Writer(cluster, topic, "late")
     late.write(LATE)
@@ -62,9 +63,10 @@ def test_a_repair_does_not_reveal_aborted_batches(servers: Servers, topic: str) 
     assert visible(cluster, topic, stable=6) == [b"plain"]
 
 
-@pytest.mark.nightly
-def test_a_second_restart_before_the_repair_keeps_a_transaction_open(servers: Servers, topic: str) -> None:
-    cluster = servers.start_cluster("--busy-poll-us", "0")
+def test_a_second_restart_before_the_repair_keeps_a_transaction_open(
+    start_cluster: Callable[..., Cluster], topic: str
+) -> None:
+    cluster = start_cluster("--busy-poll-us", "0")
     cluster.create_topic(topic)
     late, other = Writer(cluster, topic, "late"), Writer(cluster, topic, "other")
     late.write(LATE)
@@ -86,9 +88,10 @@ def test_a_second_restart_before_the_repair_keeps_a_transaction_open(servers: Se
     assert visible(cluster, topic, stable=4) == [b"committed"]
 
 
-@pytest.mark.nightly
-def test_a_corrupt_marker_does_not_turn_a_commit_into_an_abort(servers: Servers, topic: str) -> None:
-    cluster = servers.start_cluster("--busy-poll-us", "0")
+def test_a_corrupt_marker_does_not_turn_a_commit_into_an_abort(
+    start_cluster: Callable[..., Cluster], topic: str
+) -> None:
+    cluster = start_cluster("--busy-poll-us", "0")
     cluster.create_topic(topic)
     writer = Writer(cluster, topic)
     values = [b"first transaction " * 4, b"second transaction " * 4]

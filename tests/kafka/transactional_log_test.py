@@ -349,6 +349,7 @@ def test_real_clients_read_only_committed_records(node: Node, topic: str) -> Non
     other.close()
 
 
+@pytest.mark.failover
 def test_a_replica_that_caught_up_from_a_trimmed_log_takes_over(cluster: Cluster, topic: str) -> None:
     cluster.create_topic(topic)
     first, second = Writer(cluster, topic, "a"), Writer(cluster, topic, "b", kip_890=False)
@@ -365,7 +366,7 @@ def test_a_replica_that_caught_up_from_a_trimmed_log_takes_over(cluster: Cluster
 
     follower.start()
     elect = ("cluster", "elect", topic, "0", "--to", str(follower.id))
-    cluster.wait_until_in_sync(topic)
+    cluster.settle()
     wait_for(lambda: main.try_cli(*elect).returncode == 0, "the follower to be elected")
     wait_for(lambda: cluster.main_of(topic) is follower, "the follower to be the main")
     assert open_transactions(cluster, topic) == {second.id: 4}
@@ -377,7 +378,7 @@ def test_a_replica_that_caught_up_from_a_trimmed_log_takes_over(cluster: Cluster
     assert visible(cluster, topic, stable=8, offset=3) == [b"before the failover", b"after the failover"]
 
 
-@pytest.mark.nightly
+@pytest.mark.failover
 def test_no_transaction_hangs_if_an_unclean_election_loses_its_marker(cluster: Cluster, topic: str) -> None:
     cluster.create_topic(topic, 1, "--replication-factor", "2")
     cluster.running().cli("topic", "settings", topic, "--set", "min-in-sync=1")
@@ -404,6 +405,5 @@ def test_no_transaction_hangs_if_an_unclean_election_loses_its_marker(cluster: C
 
     # The former main truncates its markers, and their rows with them.
     cluster.start()
-    cluster.wait_until_in_sync(topic)
     follower.kill()
     assert visible(cluster, topic, stable=8) == [b"committed", b"next transaction"]

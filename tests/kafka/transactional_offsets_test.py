@@ -136,7 +136,6 @@ def test_a_pending_offset_survives_a_crash(start_node: Callable[..., Node], topi
     assert offsets.stable_offset() == 10
 
 
-@pytest.mark.nightly
 def test_offsets_do_not_stay_pending_if_their_coordinator_loses_its_log(
     start_node: Callable[..., Node], topic: str, group: str
 ) -> None:

@@ -145,6 +145,7 @@ class RawProducer:
 # ---- Real clients ----
 
 
+@pytest.mark.basic
 def test_librdkafka_commits_and_aborts_records_and_offsets(node: Node, topic: str, group: str) -> None:
     node.create_topic(topic, 4)
     producer = transactional(node.kafka, topic)
@@ -159,6 +160,7 @@ def test_librdkafka_commits_and_aborts_records_and_offsets(node: Node, topic: st
     assert committed_offsets(node, group) == {0: 4}
 
 
+@pytest.mark.basic
 def test_kafka_python_commits_and_aborts(node: Node, topic: str) -> None:
     node.create_topic(topic)
     producer = kafka.KafkaProducer(bootstrap_servers=node.kafka, transactional_id=topic)
@@ -184,6 +186,7 @@ def test_the_java_client_copies_a_topic_exactly_once(cluster: Cluster, clients: 
     assert cluster[2].cli_json("transaction", "describe", topic)["producer_epoch"] >= 20
 
 
+@pytest.mark.basic
 def test_a_new_producer_fences_the_old_one_and_aborts_its_transaction(node: Node, topic: str) -> None:
     node.create_topic(topic)
     old = transactional(node.kafka, topic)
@@ -195,12 +198,12 @@ def test_a_new_producer_fences_the_old_one_and_aborts_its_transaction(node: Node
     assert read_committed(node, topic) == [b"new"]
 
 
+@pytest.mark.failover
 def test_transactions_stay_atomic_if_the_coordinator_is_killed(cluster: Cluster, topic: str) -> None:
     cluster.create_topic(topic, 3)
     producer = transactional(cluster.kafka, topic)
     coordinator = cluster[cluster[1].cli_json("transaction", "describe", topic)["coordinator"]]
-    wait_for(lambda: coordinator.try_cli("cluster", "safe-to-stop", str(coordinator.id)).returncode == 0)
-    wait_for(lambda: coordinator.cli_json("cluster", "status")["under_replicated"] == 0)
+    cluster.settle()
     committed: list[bytes] = []
     stop = threading.Event()
 
@@ -227,7 +230,7 @@ def test_transactions_stay_atomic_if_the_coordinator_is_killed(cluster: Cluster,
     assert read_committed(cluster.running(), topic, 3) == committed * 3
 
 
-@pytest.mark.nightly
+@pytest.mark.failover
 def test_librdkafka_finds_the_new_group_coordinator(cluster: Cluster, topic: str, group: str) -> None:
     cluster.create_topic(topic)
     producer = transactional(cluster.kafka, topic)
@@ -242,7 +245,7 @@ def test_librdkafka_finds_the_new_group_coordinator(cluster: Cluster, topic: str
 
     commit(1)
     failing = cluster[find_coordinator(cluster[1], group).node_id]
-    wait_for(lambda: failing.try_cli("cluster", "safe-to-stop", str(failing.id)).returncode == 0)
+    cluster.settle()
     failing.kill()
     wait_for(lambda: failing.id not in producer.list_topics(topic, PATIENCE_S).brokers, "the new metadata")
     commit(2)
@@ -253,6 +256,7 @@ def test_librdkafka_finds_the_new_group_coordinator(cluster: Cluster, topic: str
 # ---- The protocol ----
 
 
+@pytest.mark.basic
 def test_a_transaction_is_committed_from_a_new_connection_after_a_restart(start_node: Callable[..., Node]) -> None:
     """Flink recovers like this: it knows only the producer id and epoch, and may repeat the commit."""
     node = start_node()
@@ -352,7 +356,6 @@ def test_an_idle_id_expires_but_an_open_transaction_does_not(start_node: Callabl
     assert busy.end(True).error_code == 0
 
 
-@pytest.mark.nightly
 def test_an_exhausted_epoch_gets_a_new_producer_id(start_node: Callable[..., Node]) -> None:
     node = start_node()
     node.create_topic("t")

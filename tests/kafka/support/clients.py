@@ -18,10 +18,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple, Self
 
-from support import packages
+from support import compiled, packages
+from support.compiled import PROGRAMS
 from support.waiting import PATIENCE_S, wait_for
 
-PROGRAMS = Path(__file__).resolve().parents[1] / "programs"
 CLIENTS = ("confluent-kafka", "kafka-python", "franz-go", "kafka-clients", "kafkajs", "kcat")
 ERROR_LINES_SHOWN = 15
 
@@ -89,17 +89,14 @@ class Process:
 
 
 class Clients:
-    """Starts the programs, and compiles each into `directory` when it is first needed."""
-
-    def __init__(self, directory: Path) -> None:
-        self._directory = directory
+    """Starts the programs."""
 
     def start(self, client: str, *arguments: str) -> Process:
         match client:
             case "confluent-kafka" | "kafka-python":
                 return Process([sys.executable, PROGRAMS / f"python/with_{client.replace('-', '_')}.py", *arguments])
             case "franz-go":
-                return Process([self._franz, *arguments])
+                return Process([compiled.franz(), *arguments])
             case "kafka-clients":
                 return Process([*self.java, "Client", *arguments])
             case "kafkajs":
@@ -111,18 +108,7 @@ class Clients:
     @functools.cached_property
     def java(self) -> list[str]:
         """The command that runs a class of programs/java or of Kafka."""
-        path = f"{packages.java_jars()}/*:{self._directory}"
-        quick_start = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
-        javac = [packages.program("javac"), *(f"-J{option}" for option in quick_start), "-proc:none"]
-        subprocess.run([*javac, "-cp", path, "-d", self._directory, *PROGRAMS.glob("java/*.java")], check=True)
-        return [packages.program("java"), *quick_start, "-cp", path]
-
-    @functools.cached_property
-    def _franz(self) -> Path:
-        go = packages.program(packages.location("--go"))
-        program = self._directory / "franz"
-        subprocess.run([go, "build", "-buildvcs=false", "-o", program], cwd=PROGRAMS / "franz", check=True)
-        return program
+        return [packages.program("java"), *compiled.JVM_QUICK_START, "-cp", compiled.java_clients()]
 
 
 def _start_kcat(command: str, servers: str, topic: str, group: str = "") -> Process:

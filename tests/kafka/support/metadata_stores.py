@@ -32,8 +32,7 @@ def start_with_store(cluster: Cluster, store: str) -> None:
     for node in cluster:
         node.options += ["--metadata-store", store]
         node.start()
-    if store == "raft":
-        cluster.start()  # waits for the voters
+    cluster.settle()
 
 
 def controller_of(cluster: Cluster) -> Node:

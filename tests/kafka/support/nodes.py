@@ -1,9 +1,7 @@
 """Starts real servers on free loopback ports."""
 
 import json
-import os
-import random
-import socket
+import signal
 import subprocess
 import urllib.request
 from collections.abc import Iterator, Sequence
@@ -11,34 +9,18 @@ from pathlib import Path
 from typing import Any
 
 import andyx.blocking
+from harness.cluster import settle
+from harness.ports import HOST, free_port, release_ports
+from harness.process import ENVIRONMENT, ServerProcess
 
 from support.packages import CLI, SERVER
 from support.raw import Connection
 from support.waiting import PATIENCE_S, wait_for
 
-HOST = "127.0.0.1"
-# Below the ports that Linux gives to outgoing connections, so a port stays free while its node is down.
-PORTS = range(12_000, 32_000)
-# The server and andyx-cli read their options from these variables too.
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("ANDYX_")}
-
-_reservations: list[socket.socket] = []
-
 
 def free_address() -> str:
     """Returns a loopback address that is unused, and that no concurrent run of these tests gets."""
-    for port in random.SystemRandom().sample(PORTS, 100):
-        reservation = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        try:
-            reservation.bind((HOST, port))
-            with socket.socket() as probe:
-                probe.bind((HOST, port))
-        except OSError:
-            reservation.close()
-            continue
-        _reservations.append(reservation)
-        return f"{HOST}:{port}"
-    raise AssertionError("found no free port")
+    return f"{HOST}:{free_port()}"
 
 
 class Node:
@@ -53,15 +35,13 @@ class Node:
         self.options = [str(option) for option in options]
         self.program = SERVER
         self.environment = dict(ENVIRONMENT)
-        self.kafka = free_address()
-        self.native = free_address()
-        self.http_address = free_address()
+        self.protection = ""  # why the test must not end or pause this node
+        self._ports = [free_port() for _ in range(4)]
+        self.kafka, self.native, self.http_address, self._peer_address = (f"{HOST}:{port}" for port in self._ports)
         self.data = directory / f"node-{node_id}"
-        self.process: subprocess.Popen[bytes] | None = None
-        self._peer_address = free_address()
+        self.process: ServerProcess | None = None
         self._log_file = directory / f"node-{node_id}.log"
         self._log_file.touch()
-        self._log_start = 0
 
     def start(self) -> None:
         """Starts the process and waits until it serves clients."""
@@ -69,7 +49,7 @@ class Node:
         self.wait_until_ready()
 
     def launch(self) -> None:
-        assert not self.is_running()
+        assert not self.process, f"node {self.id} is running, or has crashed"
         defaults = {
             "--node-id": str(self.id),
             "--data-dir": str(self.data),
@@ -79,44 +59,33 @@ class Node:
             "--kafka-listen": self.kafka,
         }
         words = [word for option in defaults.items() if option[0] not in self.options for word in option]
-        self._log_start = len(self.log())
-        with self._log_file.open("ab") as log:
-            self.process = subprocess.Popen(
-                [self.program, *words, *self.options],
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                env=self.environment,
-            )
+        self.process = ServerProcess([self.program, *words, *self.options], self._log_file, self.environment)
+        self.process.protection = self.protection
 
     def wait_until_ready(self) -> None:
-        def is_ready() -> bool:
-            assert self.is_running(), f"node {self.id} exited:\n{self.log()[self._log_start :]}"
-            return "andyx-server ready on " in self.log()[self._log_start :]
-
-        wait_for(is_ready, f"node {self.id} to be ready")
+        assert self.process
+        self.process.wait_until_ready()
 
     def is_running(self) -> bool:
         return self.process is not None and self.process.poll() is None
 
-    def has_crashed(self) -> bool:
-        """Returns whether the process has exited without kill() or stop()."""
-        return self.process is not None and self.process.poll() is not None
-
     def kill(self) -> None:
-        """Ends the process with SIGKILL."""
+        """Ends the process with SIGKILL. Fails if it has crashed."""
         if self.process:
-            self.process.kill()
-            self.process.wait()
+            self.process.end(signal.SIGKILL)
             self.process = None
 
     def stop(self) -> None:
         """Ends the process with SIGTERM, and checks its exit status."""
         assert self.process
-        self.process.terminate()
-        status = self.process.wait(PATIENCE_S)
+        self.process.end(signal.SIGTERM)
         self.process = None
-        assert status == 0
+
+    def close(self) -> None:
+        """Ends the node for good. Fails if it has crashed."""
+        if self.process:
+            self.process.close()
+        release_ports(self._ports)
 
     def restart(self) -> None:
         """Ends the process with SIGKILL and starts it again."""
@@ -204,7 +173,11 @@ class Cluster:
             node.launch()
         for node in stopped:
             node.wait_until_ready()
-        wait_for(self._is_complete, "all nodes to be online")
+        self.settle()
+
+    def settle(self) -> None:
+        """Waits until all nodes have the same metadata, and all voters, mains and in-sync replicas are in place."""
+        settle(self.running().data / "admin.sock", len(self.nodes))
 
     def running(self) -> Node:
         """Returns a node that is running."""
@@ -213,13 +186,7 @@ class Cluster:
     def create_topic(self, topic: str, partitions: int = 1, *options: str) -> None:
         """Creates a topic, and waits until all its replicas are in sync."""
         self.running().create_topic(topic, partitions, *options)
-        self.wait_until_in_sync(topic)
-
-    def wait_until_in_sync(self, topic: str) -> None:
-        wait_for(
-            lambda: all(set(each["in_sync"]) == set(each["replicas"]) for each in self.running().partitions(topic)),
-            f"the replicas of {topic} to be in sync",
-        )
+        self.settle()
 
     def main_of(self, topic: str, partition: int = 0) -> Node:
         """Waits until a running node is the main of the partition, and returns it."""
@@ -230,12 +197,3 @@ class Cluster:
             return self[main] if main and self[main].is_running() else None
 
         return wait_for(running_main, f"a main of {topic}/{partition}")
-
-    def _is_complete(self) -> bool:
-        result = self.running().try_cli("--timeout", "3000", "--output", "json", "cluster", "status")
-        if result.returncode != 0:
-            return False
-        status = json.loads(result.stdout)
-        alive = sum(node["alive"] for node in status["nodes"])
-        voters = 3 if len(self.nodes) >= 3 else 1
-        return bool(status["status"] == "online" and alive == len(self.nodes) and len(status["voters"]) >= voters)

@@ -1,6 +1,7 @@
 """Finds the programs under test, and the Kafka clients that `tools/setup --kafka-clients` installs."""
 
 import functools
+import lzma
 import os
 import shutil
 import subprocess
@@ -8,11 +9,9 @@ from pathlib import Path
 from typing import NoReturn
 
 import pytest
+from harness import process
 
-REPOSITORY = Path(__file__).resolve().parents[3]
-BUILD = Path(os.environ.get("ANDYX_BUILD_DIR", REPOSITORY / "build")).resolve()
-SERVER = Path(os.environ.get("ANDYX_SERVER_BIN", BUILD / "server/andyx-server"))
-CLI = Path(os.environ.get("ANDYX_CLI_BIN", BUILD / "tools/andyx-cli"))
+REPOSITORY, BUILD, SERVER, CLI = process.REPOSITORY, process.BUILD, process.SERVER, process.CLI
 
 
 def missing(what: str, option: str = "--kafka-clients") -> NoReturn:
@@ -44,6 +43,18 @@ def node_modules() -> Path:
     """Returns the folder with KafkaJS."""
     folder = location("--kafka-node") / "node_modules"
     return folder if folder.is_dir() else missing("KafkaJS")
+
+
+def released_cli(release: str, directory: Path) -> Path:
+    """Unpacks the andyx-cli of a release into `directory`, and returns its path."""
+    built = subprocess.check_output([REPOSITORY / "tools/support/released-programs", "--path"], text=True).strip()
+    for folder in (REPOSITORY / "tests/released", Path(built)):
+        if (packed := folder / release / "andyx-cli.xz").exists():
+            unpacked = directory / "andyx-cli"
+            unpacked.write_bytes(lzma.decompress(packed.read_bytes()))
+            unpacked.chmod(0o755)
+            return unpacked
+    pytest.skip(f"the programs of {release} are missing; tools/support/released-programs builds them")
 
 
 def engine(name: str) -> Path:

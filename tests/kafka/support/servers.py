@@ -1,8 +1,10 @@
 """Owns the nodes of a fixture."""
 
+import contextlib
 from pathlib import Path
 
 import pytest
+from harness.cluster import LONG_FAILURE_TIMEOUT
 
 from support.nodes import Cluster, Node
 
@@ -11,21 +13,30 @@ log_marks: dict[Node, int] = {}
 
 
 class Servers:
-    """Starts nodes, and kills them when its fixture ends."""
+    """Starts nodes, and ends them when its fixture ends."""
 
-    def __init__(self, directories: pytest.TempPathFactory) -> None:
+    def __init__(self, directories: pytest.TempPathFactory, request: pytest.FixtureRequest) -> None:
+        self._is_shared = request.scope != "function"
+        self._markers = {marker.name for marker in request.node.iter_markers()}
         self._directories = directories
         self._nodes: list[Node] = []
 
     def new_node(self, *options: str | Path) -> Node:
         """Returns a node that has not been started."""
         node = Node(self._directories.mktemp("node"), options)
+        if self._is_shared:
+            node.protection = "this node is shared with other tests; use start_node"
         self._adopt([node])
         return node
 
     def new_cluster(self, *options: str | Path, size: int = 3) -> Cluster:
         """Returns a cluster that has not been started, so that you can give each node its own options."""
+        assert "cluster" in self._markers, "use the fixture cluster, start_cluster or new_cluster"
         cluster = Cluster(self._directories.mktemp("cluster"), options, size)
+        if "failover" not in self._markers:
+            for node in cluster:
+                node.options += LONG_FAILURE_TIMEOUT
+                node.protection = "a test that ends or pauses a node of a cluster needs the marker failover"
         self._adopt(cluster.nodes)
         return cluster
 
@@ -40,9 +51,10 @@ class Servers:
         return cluster
 
     def close(self) -> None:
-        for node in self._nodes:
-            node.kill()
-            del log_marks[node]
+        with contextlib.ExitStack() as closing:
+            for node in self._nodes:
+                closing.callback(node.close)
+                del log_marks[node]
 
     def _adopt(self, nodes: list[Node]) -> None:
         self._nodes += nodes

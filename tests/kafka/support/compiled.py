@@ -1,0 +1,88 @@
+"""Compiles the programs that tests run, into a cache in the build directory.
+
+Compilers would delay the tests of other workers, so compile_all() runs before the first test.
+"""
+
+import contextlib
+import fcntl
+import hashlib
+import shutil
+import subprocess
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from support import packages
+
+PROGRAMS = Path(__file__).resolve().parents[1] / "programs"
+CACHE = packages.BUILD / "test-programs"
+JVM_QUICK_START = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+JAVA_ENGINES = {"streams": "apache-kafka", "flink": "flink"}
+SKIP_STATUS = 77
+
+
+def compile_all(*, engines: bool) -> None:
+    builds: list[Callable[[], object]] = [franz, sync_library, java_clients, partial(released_client, "go")]
+    if engines:
+        builds += [partial(java_application, program) for program in JAVA_ENGINES]
+    for build in builds:
+        # The tests that need the program report why it is missing.
+        with contextlib.suppress(pytest.skip.Exception, pytest.fail.Exception, subprocess.CalledProcessError):
+            build()
+
+
+def franz() -> Path:
+    go, source = packages.program(packages.location("--go")), PROGRAMS / "franz"
+    folder = _cached(source.iterdir(), lambda to: [go, "-C", source, "build", "-buildvcs=false", "-o", to / "franz"])
+    return folder / "franz"
+
+
+def sync_library() -> Path:
+    source, name = PROGRAMS / "delayed_sync.cc", "delayed_sync.so"
+    return _cached([source], lambda to: [packages.program("c++"), "-shared", "-fPIC", "-o", to / name, source]) / name
+
+
+def java_clients() -> str:
+    """Returns the class path for programs/java."""
+    return _class_path("java", packages.java_jars())
+
+
+def java_application(program: str) -> str:
+    """Returns the class path for programs/streams or programs/flink."""
+    return _class_path(program, packages.engine(JAVA_ENGINES[program]))
+
+
+def released_client(language: str) -> Path:
+    release = packages.REPOSITORY / "tests/released/9cef01d"
+    script = release.parent / "build-client"
+    try:
+        return _cached([script, *release.glob("client.*")], lambda to: [script, language, release.name, to]) / "client"
+    except subprocess.CalledProcessError as error:
+        if error.returncode == SKIP_STATUS:
+            pytest.skip(f"the released {language} client cannot be built here")
+        raise
+
+
+def _class_path(program: str, jars: Path) -> str:
+    sources = sorted((PROGRAMS / program).glob("*.java"))
+    javac = [packages.program("javac"), *(f"-J{option}" for option in JVM_QUICK_START), "-proc:none"]
+    classes = _cached(sources, lambda to: [*javac, "-cp", f"{jars}/*", "-d", to, *sources])
+    return f"{jars}/*:{classes}"
+
+
+def _cached(sources: Iterable[Path], command: Callable[[Path], Sequence[str | Path]]) -> Path:
+    """Returns a folder that `command(folder)` has filled, now or earlier from the same sources."""
+    # tools/setup pins the versions of the libraries.
+    contents = [path.read_bytes() for path in (packages.REPOSITORY / "tools/setup", *sorted(sources))]
+    folder = CACHE / hashlib.sha256(repr((command(CACHE), contents)).encode()).hexdigest()[:16]
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with folder.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (folder / "complete").exists():
+            shutil.rmtree(folder, ignore_errors=True)
+            folder.mkdir()
+            subprocess.run(command(folder), check=True)
+            (folder / "complete").touch()
+    return folder
