@@ -34,7 +34,7 @@ struct HeldReader {
       if (std::this_thread::get_id() == owner || !path.ends_with(".log") || !armed.exchange(false))
         return;
       held = true;
-      wait_until([this] { return released.load(); });
+      CHECK(wait_until([this] { return released.load(); }));
     };
     shard = open_or_fail(options, disk);
     for (Offset base = 0; base < kEnd; ++base) {

@@ -14,7 +14,7 @@ inline constexpr Millis kGenerous{30'000};  // no test is about this long; a han
 
 // True as soon as `condition()` is; false when it is not so within `deadline`.
 template <std::predicate Condition>
-bool wait_until(Condition&& condition, Millis deadline = kGenerous) {
+[[nodiscard]] bool wait_until(Condition&& condition, Millis deadline = kGenerous) {
   const auto end = Clock::now() + deadline;
   while (!condition()) {
     if (Clock::now() >= end) return false;
