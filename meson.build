@@ -45,9 +45,9 @@ openssl = dependency('openssl', version: '>= 3', include_type: 'system')
 threads = dependency('threads')
 flatc = find_program('flatc')
 
-# For libraries that go into others as a whole: meson 1.0 expects an object too many of them when their
-# sources fill the last unity file, so they have one.
-one_unity_file = ['unity_size=64']
+# Compiles a target as one unit. Libraries that go into others as a whole need this, because meson 1.0
+# expects an object too many of them when their sources fill the last unity file.
+one_unity_file = ['unity_size=256']
 if meson.is_subproject()
   # Warnings are for who works on Andy X. What else the options above say is up to the project around this
   # one: assertions and common headers are asked for once more.
@@ -55,7 +55,7 @@ if meson.is_subproject()
   one_unity_file += ['unity=on']
 endif
 
-# One library target for each folder, in the order of their dependencies:
+# The folders, in the order of their dependencies:
 # protocol <- clients <- tools, protocol <- storage, raft <- server.
 subdir('protocol')
 subdir('clients')

@@ -27,5 +27,41 @@ subdir('kafka')
 subdir('http')
 subdir('app')
 
-server_dep = app_dep
+# Neighboring layers share a library and its one unity file. Each additional file would cost the compiler
+# about ten seconds for the server's headers and for the templates that they instantiate.
+base_dep = declare_dependency(
+  link_with: static_library('andyx_base', base_sources,
+    override_options: quickly_built + one_unity_file,
+    dependencies: [core_dep, storage_dep, net_dep, auth_dep, cjose, cli11, curl, json, spdlog, toml]),
+  dependencies: [core_dep, storage_dep, net_dep, auth_dep])
+control_dep = declare_dependency(
+  link_with: static_library('andyx_control', metadata_sources, cluster_sources, stores_sources,
+    cpp_args: stores_args,
+    override_options: quickly_built + one_unity_file,
+    dependencies: [base_dep, raft_host_dep, curl, hiredis, odbc]),
+  dependencies: [base_dep, raft_host_dep])
+broker_dep = declare_dependency(
+  link_with: static_library('andyx_broker', runtime_sources, broker_sources,
+    override_options: one_unity_file,
+    dependencies: [control_dep]),
+  dependencies: [control_dep])
+requests_dep = declare_dependency(
+  link_with: static_library('andyx_requests', api_sources, encoding_sources, native_sources, kafka_sources,
+    override_options: one_unity_file,
+    dependencies: [broker_dep, kafka_wire_dep, re2]),
+  dependencies: [broker_dep, kafka_wire_dep])
+server_dep = declare_dependency(
+  link_with: static_library('andyx_server', http_sources, app_sources,
+    link_with: console_lib,
+    override_options: quickly_built + one_unity_file,
+    dependencies: [requests_dep, shown_dep, boost, curl]),
+  dependencies: [requests_dep, shown_dep])
+
+# The in-memory metadata log is for tests only.
+metadata_memory_dep = declare_dependency(
+  link_with: static_library('andyx_metadata_memory', files('metadata/memory_metadata_log.cc'),
+    override_options: ['optimization=0'],
+    dependencies: control_dep),
+  dependencies: control_dep)
+
 andyx_server = executable('andyx-server', files('main.cc'), dependencies: server_dep, install: true)

@@ -3,7 +3,7 @@
 # keep their optimization, and so do the simulators, which run for a long time.
 sanitized = get_option('b_sanitize') != 'none'
 test_options = ['optimization=0']
-sim_options = ['optimization=@0@'.format(sanitized ? 1 : 2)]
+sim_options = ['optimization=1']
 with_injected_faults = get_option('injected_faults')
 
 # Compiled once, for all of them.
@@ -37,7 +37,7 @@ if with_injected_faults
   raft_sensitivity = executable('raft-sensitivity', raft_sensitivity_main,
     override_options: sim_options,
     dependencies: [raft_faulty_dep, cli11])
-  test('raft-sensitivity', raft_sensitivity, suite: 'raft', timeout: 900)
+  test('raft-sensitivity', raft_sensitivity, suite: 'faulty', timeout: 900)
 endif
 subdir('sim/replication')
 # Likewise: build/tests/replication-sim.
@@ -64,9 +64,10 @@ fault_test = executable('fault-test', fault_test_sources,
   override_options: test_options,
   dependencies: fault_test_dep)
 with_kafka = {'ANDYX_FAULT_KAFKA': rdkafka.found() ? '1' : '0'}
+# With the same seed, the first two runs would inject the same faults.
 fault_runs = {
   'cluster_faults': with_kafka,
-  'secure_cluster_faults': with_kafka + {'ANDYX_SECURE': '1'},
+  'secure_cluster_faults': with_kafka + {'ANDYX_SECURE': '1', 'ANDYX_SEED': '2'},
   'stored_cluster_faults': {
     'ANDYX_STORE': 'postgresql',
     'ANDYX_FAULT_KINDS': 'kill-store,cut-store,cut-store-answers,cut-store-from-controller,kill-controller',

@@ -66,5 +66,6 @@ std::int64_t wall_time_us();
 std::uint64_t monotonic_ns();
 // The same, but also while the machine sleeps (CLOCK_BOOTTIME). Any thread.
 std::uint64_t boottime_ns();
+inline std::uint64_t boottime_ms() { return boottime_ns() / 1'000'000; }
 
 }  // namespace andyx::net

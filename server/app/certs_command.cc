@@ -33,7 +33,7 @@ constexpr const char* kUsage =
     "if it does not exist. Anyone who can read DIR/ca.key can impersonate any node or user.\n";
 
 // For a command that is pasted into a shell.
-std::string quoted(const std::string& path) {
+std::string shell_quoted(const std::string& path) {
   std::string text = "'";
   for (const char c : path) text += c == '\'' ? std::string("'\\''") : std::string(1, c);
   return text + "'";
@@ -100,14 +100,15 @@ int run_certs_command(int argc, const char* const* argv) {
     return 1;
   }
   if (of_user) {
-    std::cout << "Connect with\n  andyx-cli --tls-ca " << quoted(directory + "/ca.pem")
-              << " --tls-cert " << quoted(directory + '/' + user + ".pem") << " --tls-key "
-              << quoted(directory + '/' + user + ".key") << "\n";
+    std::cout << "Connect with\n  andyx-cli --tls-ca " << shell_quoted(directory + "/ca.pem")
+              << " --tls-cert " << shell_quoted(directory + '/' + user + ".pem") << " --tls-key "
+              << shell_quoted(directory + '/' + user + ".key") << "\n";
     return 0;
   }
-  std::cout << "Start the server with\n  --tls-cert " << quoted(directory + "/node.pem")
-            << " --tls-key " << quoted(directory + "/node.key")
-            << "\nand connect with\n  andyx-cli --tls-ca " << quoted(directory + "/ca.pem") << "\n";
+  std::cout << "Start the server with\n  --tls-cert " << shell_quoted(directory + "/node.pem")
+            << " --tls-key " << shell_quoted(directory + "/node.key")
+            << "\nand connect with\n  andyx-cli --tls-ca " << shell_quoted(directory + "/ca.pem")
+            << "\n";
   return 0;
 }
 

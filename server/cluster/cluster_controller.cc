@@ -48,7 +48,7 @@ raft::ConfChange conf_change(const VoterChange& change) {
   return {.changes = {{type, change.peer}}, .context = {}};
 }
 
-const char* text_of(VoterChange::Kind kind) {
+const char* voter_change_text(VoterChange::Kind kind) {
   switch (kind) {
     case VoterChange::Kind::kAddLearner:
       return "add as learner";
@@ -282,9 +282,9 @@ void ClusterController::group_seen(const raft::NodeStatus& status) {
   const auto change = next_voter_change(nodes, status.conf.voters, status.conf.learners,
                                         peer_of(*self), now_ms(), ZoneMap(*image_));
   if (!departures_.review(*image_, status.conf.voters, change)) return;
-  log::info(
-      "changing the metadata voters",
-      {{"what", text_of(change->kind)}, {"node", node_of(change->peer)}, {"peer", change->peer}});
+  log::info("changing the metadata voters", {{"what", voter_change_text(change->kind)},
+                                             {"node", node_of(change->peer)},
+                                             {"peer", change->peer}});
   changing_ = true;
   group_->change(conf_change(*change), [this] { loop_.post([this] { changing_ = false; }); });
 }

@@ -15,8 +15,6 @@ constexpr std::uint64_t kLongPauseMs = 1'000;
 // A Raft leader without a quorum steps down within two election timeouts.
 constexpr std::uint64_t kStepDownMs = 500;
 
-std::uint64_t boottime_ms() { return net::boottime_ns() / 1'000'000; }
-
 flatbuffers::Offset<protocol::MeasuredLoad> make_load(flatbuffers::FlatBufferBuilder& builder,
                                                       const MeasuredLoad& load) {
   const auto shares = [&builder](const std::vector<PartitionShare>& list) {
@@ -105,7 +103,7 @@ void Heartbeats::answered(State& state, std::uint64_t sent_ms,
 }
 
 void Heartbeats::beat() {
-  const std::uint64_t sent_ms = boottime_ms();
+  const std::uint64_t sent_ms = net::boottime_ms();
   const std::uint64_t previous_ms = std::exchange(last_beat_ms_, sent_ms);
   if (previous_ms != 0 && sent_ms - previous_ms >= kLongPauseMs + options_.interval_ms)
     distrust_self_until_ms_ = sent_ms + options_.failure_timeout.scale(kStepDownMs);

@@ -12,7 +12,7 @@ namespace andyx::server {
 namespace {
 
 // Of an append: the log is of no use any more.
-bool is_final(ErrorCode code) {
+bool is_final_for_log(ErrorCode code) {
   return code == ErrorCode::kStorageFailed || code == ErrorCode::kIo ||
          code == ErrorCode::kCorrupt || code == ErrorCode::kDataLoss ||
          code == ErrorCode::kUnsupportedVersion;
@@ -186,7 +186,7 @@ void ControllerCore::on_not_appended(const Error& error) {
   }
   for (InBatch& one : batch_) one.completion.status = std::unexpected(error);
   complete_batch();
-  if (is_final(error.code)) fail_for_good(error);
+  if (is_final_for_log(error.code)) fail_for_good(error);
 }
 
 void ControllerCore::requeue_batch() {

@@ -11,14 +11,3 @@ if odbc.found()
 else
   stores_args += '-DANDYX_WITHOUT_ODBC'
 endif
-stores_lib = static_library('andyx_stores', stores_sources,
-  server_schema_headers,
-  cpp_args: stores_args,
-  include_directories: server_inc,
-  override_options: quickly_built,
-  dependencies: [metadata_dep, base_dep, curl, hiredis, odbc])
-stores_dep = declare_dependency(
-  link_with: stores_lib,
-  sources: server_schema_headers,
-  include_directories: server_inc,
-  dependencies: [metadata_dep, base_dep])

@@ -36,8 +36,6 @@ constexpr const char* kWaitMs = "1000";  // less than a connection waits for a r
 
 using Words = std::vector<std::string>;
 
-std::uint64_t now_ms() { return net::boottime_ns() / 1'000'000; }
-
 std::uint64_t number_of(const redisReply& reply) {
   std::uint64_t number = 0;
   const std::string_view text = text_of(reply);
@@ -285,7 +283,7 @@ class RedisStore final : public MetadataStore {
     const auto reply = connection_->call({"WAIT", required, kWaitMs});
     if (!reply) return std::unexpected(reply.error());
     const auto acknowledged = static_cast<std::uint64_t>((*reply)->integer);
-    if (replicas_.on_acknowledged(acknowledged, now_ms())) return {};
+    if (replicas_.on_acknowledged(acknowledged, net::boottime_ms())) return {};
     return fail(ErrorCode::kTimedOut,
                 target_.text() + ": only " + std::to_string(acknowledged) + " of " + required +
                     " replicas acknowledged a change",
@@ -307,7 +305,7 @@ class RedisStore final : public MetadataStore {
     begun_.clear();
     committed_end_ = 0;
     if (options_.sentinels) {
-      const std::uint64_t asked_ms = now_ms();
+      const std::uint64_t asked_ms = net::boottime_ms();
       const auto primary = find_redis_primary(*options_.sentinels);
       if (!primary) return std::unexpected(primary.error());
       if (is_target(*primary)) {
@@ -344,7 +342,7 @@ class RedisStore final : public MetadataStore {
                                       .found_by_sentinel = options_.sentinels.has_value()});
     if (!server) return std::unexpected(server.error());
     server_ = std::move(*server);
-    if (options_.sentinels) replicas_.on_listed(server_.current_replicas, now_ms());
+    if (options_.sentinels) replicas_.on_listed(server_.current_replicas, net::boottime_ms());
     check_timer_.restart();
     return {};
   }
@@ -353,7 +351,7 @@ class RedisStore final : public MetadataStore {
   // controller its claim.
   bool check_again() {
     if (options_.sentinels && !lookup_.valid()) {
-      lookup_started_ms_ = now_ms();
+      lookup_started_ms_ = net::boottime_ms();
       lookup_ = std::async(std::launch::async, find_redis_primary, *options_.sentinels);
     }
     return leave_transaction() && check_server();

@@ -24,8 +24,6 @@ constexpr std::uint32_t kBeatsPerTtl = 4;
 constexpr std::uint64_t kClaimPauseMs = 1'000;  // when the store refuses one
 constexpr auto kStopTime = std::chrono::seconds(4);
 
-std::uint64_t boottime_ms() { return net::boottime_ns() / 1'000'000; }
-
 bool perhaps_done(ErrorCode code) {
   return code == ErrorCode::kTimedOut || code == ErrorCode::kConnectionLost;
 }
@@ -99,13 +97,13 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
 
   // Lets the claim expire, and does not take it again for this long.
   Status stand_aside(std::uint64_t duration_ms) {
-    aside_until_ms_ = std::max(aside_until_ms_, boottime_ms() + duration_ms);
+    aside_until_ms_ = std::max(aside_until_ms_, net::boottime_ms() + duration_ms);
     lose(0);
     return {};
   }
 
   Result<ControllerEpoch> campaign(NodeId node, std::uint32_t ttl_ms) {
-    const std::uint64_t asked_ms = boottime_ms();
+    const std::uint64_t asked_ms = net::boottime_ms();
     auto head = look_at_head();
     if (!head) return std::unexpected(head.error());
     const StoreClaim before = head->claim;
@@ -121,7 +119,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
       }
       const auto taken = store_->claim(before.token, next);
       if (noted(taken); !taken) {
-        claim_again_ms_ = boottime_ms() + kClaimPauseMs;
+        claim_again_ms_ = net::boottime_ms() + kClaimPauseMs;
         lose(0);
         return std::unexpected(for_now(taken.error()));
       }
@@ -149,7 +147,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
       return {AppendOutcome::kFenced,
               known_,
               {ErrorCode::kNotController, "the controller epoch is outdated"}};
-    const std::uint64_t asked_ms = boottime_ms();
+    const std::uint64_t asked_ms = net::boottime_ms();
     const auto written = store_->append(expected, own.token, entries);
     if (noted(written); !written) {
       const Error why = for_now(written.error());
@@ -215,7 +213,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     if (!own.token.empty()) {
       StoreClaim next = own;
       next.token = Uuid::random().text();
-      const std::uint64_t asked_ms = boottime_ms();
+      const std::uint64_t asked_ms = net::boottime_ms();
       const auto taken = store_->claim(own.token, next);
       if (!taken || !*taken) lose(0);
       if (!taken) return std::unexpected(for_now(taken.error()));
@@ -278,11 +276,11 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
   void work() {
     std::unique_lock lock(mutex_);
     while (!stopping_) {
-      if (boottime_ms() >= look_at_ms_) {
+      if (net::boottime_ms() >= look_at_ms_) {
         lock.unlock();
         look();
         lock.lock();
-        look_at_ms_ = boottime_ms() + options_.poll_ms;
+        look_at_ms_ = net::boottime_ms() + options_.poll_ms;
       } else if (!tasks_.empty()) {
         Task task = std::move(tasks_.front());
         tasks_.pop_front();
@@ -348,7 +346,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
         changed_.wait(lock);
         continue;
       }
-      const std::uint64_t now_ms = boottime_ms();
+      const std::uint64_t now_ms = net::boottime_ms();
       if (now_ms >= held_until_ms_) {
         held_ = {};
         tell({});
@@ -365,7 +363,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
   bool is_free(const StoreHead& head, std::uint64_t asked_ms) {
     const StoreClaim& claim = head.claim;
     const bool at_work = seen_.beats != head.beats || seen_.end != head.end;
-    if (seen_.claim != claim || at_work) seen_ms_ = boottime_ms();
+    if (seen_.claim != claim || at_work) seen_ms_ = net::boottime_ms();
     seen_ = head;
     return claim.holder == 0 || claim.holder == options_.node ||
            asked_ms >= seen_ms_ + claim.ttl_ms;
@@ -373,7 +371,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
 
   void beat() {
     const StoreClaim own = held();
-    const std::uint64_t now_ms = boottime_ms();
+    const std::uint64_t now_ms = net::boottime_ms();
     if (own.token.empty() || now_ms < beat_ms_ + own.ttl_ms / kBeatsPerTtl) return;
     const auto beaten = store_->beat(own.token);
     if (noted(beaten); !beaten || !*beaten) return;
@@ -390,7 +388,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
   // Now and then: how far the log goes, who holds it.
   void look() {
     beat();
-    const std::uint64_t asked_ms = boottime_ms();
+    const std::uint64_t asked_ms = net::boottime_ms();
     const auto head = look_at_head();
     away_ = head ? std::nullopt : std::optional(head.error());
     say_how_it_is();

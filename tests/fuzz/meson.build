@@ -24,5 +24,5 @@ endforeach
 executable('fuzz_kafka',
   files('fuzz_kafka.cc'),
   link_args: '-fsanitize=fuzzer',
-  dependencies: [kafka_wire_dep, batch_core_dep, files_dep],
+  dependencies: [kafka_wire_dep, data_core_dep],
   build_by_default: false)

@@ -57,38 +57,10 @@ server_tests = executable('server_tests',
   dependencies: [server_dep, metadata_memory_dep, doctest])
 test('server', server_tests, timeout: 300, suite: ['unit', 'tsan'])
 
-sole_copy_tests = executable('sole_copy_tests', files('broker/replication/sole_copy_test.cc'),
-  override_options: test_options,
-  dependencies: [server_dep, doctest])
-test('sole-copy', sole_copy_tests, suite: ['unit', 'tsan'])
-
-config_file_tests = executable('config_file_tests', files('base/config_file_test.cc'),
-  override_options: test_options,
-  dependencies: [config_file_dep, doctest])
-test('config-file', config_file_tests, suite: ['unit', 'tsan'])
-
-jwt_tests = executable('jwt_tests', files('base/jwt_keys_test.cc'),
-  override_options: test_options,
-  dependencies: [base_dep, cjose, json, doctest])
-test('jwt', jwt_tests, suite: ['unit', 'tsan'])
-
-# Kafka's record batches: verification, conversion, sequences and look-ups by timestamp.
-kafka_batch_tests = executable('kafka_batch_tests',
-  files(
-    'broker/partition/time_lookup_test.cc',
-    'core/batch/batch_editor_test.cc',
-    'core/batch/kafka_batch_test.cc',
-    'core/batch/views_test.cc',
-    'core/partition/hidden_offsets_test.cc',
-    'core/partition/kafka_producers_test.cc',
-  ),
-  override_options: test_options,
-  dependencies: [broker_dep, snappy, zlib, doctest])
-test('kafka-batch', kafka_batch_tests, timeout: 300, suite: ['unit'])
-
-# Of the pure core alone: it builds without the server.
-subscription_core_tests = executable('subscription_core_tests',
-  files(
+# Several suites share each of the following programs, because most of the compile time goes into the
+# headers that they have in common. A suite consists of the test cases in its files.
+core_suites = {
+  'subscription-core': [
     'core/subscription/adaptive_prefetch_test.cc',
     'core/subscription/cursor_record_test.cc',
     'core/subscription/offset_set_test.cc',
@@ -106,13 +78,17 @@ subscription_core_tests = executable('subscription_core_tests',
     'core/subscription/subscription_core_state_test.cc',
     'core/subscription/subscription_core_test.cc',
     'core/subscription/subscription_core_time_test.cc',
-  ),
-  override_options: test_options,
-  dependencies: [subscription_core_dep, doctest])
-test('subscription-core', subscription_core_tests, timeout: 300, suite: ['unit', 'tsan'])
-# The metadata of a cluster, and what the controller decides about it.
-cluster_core_tests = executable('cluster_core_tests',
-  files(
+  ],
+  'replication-core': [
+    'core/replication/catch_up_pace_test.cc',
+    'core/replication/distant_follower_test.cc',
+    'core/replication/epoch_table_test.cc',
+    'core/replication/main_core_set_test.cc',
+    'core/replication/main_core_test.cc',
+    'core/replication/record_rules_test.cc',
+    'core/replication/replica_core_test.cc',
+  ],
+  'cluster-core': [
     'core/cluster/arrange_test.cc',
     'core/cluster/balance_test.cc',
     'core/cluster/cluster_core_test.cc',
@@ -137,63 +113,110 @@ cluster_core_tests = executable('cluster_core_tests',
     'core/metadata/kafka_metadata_test.cc',
     'metadata/metadata_recovered_test.cc',
     'core/partition/traffic_meter_test.cc',
-  ),
-  override_options: test_options,
-  dependencies: [cluster_core_dep, metadata_memory_dep, doctest])
-test('cluster-core', cluster_core_tests, timeout: 300, suite: ['unit', 'tsan'])
-replication_core_tests = executable('replication_core_tests',
-  files(
-    'core/replication/catch_up_pace_test.cc',
-    'core/replication/distant_follower_test.cc',
-    'core/replication/epoch_table_test.cc',
-    'core/replication/main_core_set_test.cc',
-    'core/replication/main_core_test.cc',
-    'core/replication/record_rules_test.cc',
-    'core/replication/replica_core_test.cc',
-  ),
-  override_options: test_options,
-  dependencies: [replication_core_dep, doctest])
-test('replication-core', replication_core_tests, timeout: 300, suite: ['unit', 'tsan'])
-# Between nodes, over real sockets.
-cluster_tests = executable('cluster_tests',
-  files(
+  ],
+  'group-core': [
+    'core/group/assignors_test.cc',
+    'core/group/classic_group_test.cc',
+    'core/group/group_journal_test.cc',
+    'core/group/group_offsets_test.cc',
+    'core/group/group_record_test.cc',
+    'core/group/modern_group_test.cc',
+    'core/group/modern_simulation.cc',
+    'core/group/pending_offsets_test.cc',
+    'core/group/simulation.cc',
+    'core/group/simulation_test.cc',
+  ],
+  'transaction-core': [
+    'core/transaction/transaction_table_test.cc',
+    'core/transaction/simulated_cluster.cc',
+    'core/transaction/simulation_test.cc',
+  ],
+  'compaction-core': [
+    'core/compaction/compaction_core_test.cc',
+    'core/compaction/compaction_pass_test.cc',
+    'core/compaction/simulation.cc',
+    'core/compaction/simulation_test.cc',
+  ],
+}
+core_sources = []
+foreach name, sources : core_suites
+  core_sources += sources
+endforeach
+core_tests = executable('core_tests', core_sources,
+  override_options: test_options + one_unity_file,
+  dependencies: [metadata_memory_dep, sim_kit_dep, doctest])
+foreach name, sources : core_suites
+  test(name, core_tests, args: '--source-file=*/' + ',*/'.join(sources), timeout: 300, suite: ['unit', 'tsan'])
+endforeach
+
+node_suites = {
+  'sole-copy': [
+    'broker/replication/sole_copy_test.cc',
+  ],
+  'config-file': [
+    'base/config_file_test.cc',
+  ],
+  'jwt': [
+    'base/jwt_keys_test.cc',
+  ],
+  'kafka-batch': [
+    'broker/partition/time_lookup_test.cc',
+    'core/batch/batch_editor_test.cc',
+    'core/batch/kafka_batch_test.cc',
+    'core/batch/views_test.cc',
+    'core/partition/hidden_offsets_test.cc',
+    'core/partition/kafka_producers_test.cc',
+  ],
+  'cluster': [
     'cluster/heartbeats_test.cc',
     'cluster/membership_test.cc',
     'cluster/node_links_test.cc',
     'cluster/remote_metadata_log_test.cc',
     '../net/names_shim.cc',
-  ),
-  override_options: test_options,
-  dependencies: [cluster_dep, metadata_memory_dep, doctest])
-test('cluster', cluster_tests, timeout: 300, suite: ['unit', 'tsan'])
-# Handlers and coordinators over nodes, likewise.
-over_nodes_tests = executable('over_nodes_tests',
-  files(
+  ],
+  'over-nodes': [
     'api/line_protocol.cc',
     'api/line_protocol_test.cc',
     'broker/mains_test.cc',
     'broker/replication/two_nodes_test.cc',
     '../integration/support/raw_connection.cc',
-  ),
-  override_options: test_options,
-  dependencies: [server_dep, metadata_memory_dep, doctest])
-test('over-nodes', over_nodes_tests, timeout: 300, suite: ['unit', 'tsan'])
-# Nodes in one process, with loops and threads of their own.
-replicated_partition_tests = executable('replicated_partition_tests',
-  files(
+  ],
+  'replicated-partition': [
     'broker/replication/healing_test.cc',
     'broker/replication/kafka_replication_test.cc',
     'broker/kept_disk.cc',
     'broker/replication/replicated_partition_test.cc',
     'broker/test_cluster.cc',
-  ),
+  ],
+}
+node_sources = []
+foreach name, sources : node_suites
+  node_sources += sources
+endforeach
+node_tests = executable('node_tests', node_sources,
   cpp_args: get_option('b_sanitize') != 'thread' ? ['-DANDYX_ROCKSDB_DISKS'] : [],
   override_options: test_options,
-  dependencies: [server_dep, snappy, zlib, doctest])
-test('replicated-partition', replicated_partition_tests, timeout: 300, suite: ['unit', 'tsan'])
+  dependencies: [server_dep, metadata_memory_dep, cjose, doctest])
+foreach name, sources : node_suites
+  test(name, node_tests, args: '--source-file=*/' + ',*/'.join(sources), timeout: 300, suite: ['unit', 'tsan'])
+endforeach
+
+if with_injected_faults
+  core_faulty_tests = executable('core_faulty_tests',
+    files(
+      'core/compaction/simulation.cc',
+      'core/compaction/simulation_test.cc',
+      'core/group/injected_faults_test.cc',
+      'core/group/modern_simulation.cc',
+      'core/group/simulation.cc',
+      'core/transaction/simulated_cluster.cc',
+      'core/transaction/simulation_test.cc',
+    ),
+    override_options: test_options,
+    dependencies: [faulty_core_dep, sim_kit_dep, doctest])
+  test('core-faulty', core_faulty_tests, suite: 'faulty', timeout: 300)
+endif
+
 # Figures, not a test: build-dir/tests/server/due_bench DIRECTORY [ROWS] [PAYLOAD_BYTES]
 executable('due_bench', files('broker/bench/due_bench.cc'), dependencies: [server_dep, doctest],
   override_options: test_options, build_by_default: false)
-subdir('core/transaction')
-subdir('core/group')
-subdir('core/compaction')

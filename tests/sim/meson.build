@@ -24,14 +24,15 @@ raft_sim_dep = declare_dependency(link_with: raft_sim_lib, dependencies: [raft_c
 
 if with_injected_faults
   raft_faulty_args = ['-DANDYX_RAFT_INJECTED_FAULTS']
-  raft_faulty_lib = static_library('andyx_raft_faulty',
-    raft_core_sources, raft_sim_sources,
-    cpp_args: raft_faulty_args,
-    override_options: sim_options + ['unity=off'],  # the sources of two libraries
-    include_directories: root_inc,
-    dependencies: [protocol_dep, sim_kit_dep])
+  raft_faulty_libs = []
+  foreach name, sources : {'core': raft_core_sources, 'sim': raft_sim_sources}
+    raft_faulty_libs += static_library('andyx_raft_faulty_' + name, sources,
+      cpp_args: raft_faulty_args,
+      override_options: sim_options,
+      dependencies: [protocol_dep, sim_kit_dep])
+  endforeach
   raft_faulty_dep = declare_dependency(
-    link_with: raft_faulty_lib,
+    link_with: raft_faulty_libs,
     compile_args: raft_faulty_args,
     include_directories: root_inc,
     dependencies: [protocol_dep, sim_kit_dep])

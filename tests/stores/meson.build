@@ -10,7 +10,7 @@ if not (hiredis.found() and odbc.found())
   subdir_done()
 endif
 
-# The metadata on real databases, which tools/setup --test installs.
+# The metadata on real databases, which tools/setup --services installs.
 metadata_stores_tests = executable('metadata_stores_tests',
   files(
     '../server/metadata/metadata_log_conformance.cc',
@@ -18,8 +18,8 @@ metadata_stores_tests = executable('metadata_stores_tests',
     'store_faults_test.cc',
   ),
   override_options: test_options,
-  dependencies: [stores_dep, fault_parts_dep, doctest])
-test('metadata-stores', metadata_stores_tests, timeout: 300, suite: 'unit')
+  dependencies: [control_dep, fault_parts_dep, doctest])
+test('metadata-stores', metadata_stores_tests, timeout: 300, suite: 'integration')
 
 # What is particular to each kind of store. Some of these tests start nodes.
 sql_server_driver = shared_module('mock_sql_server_driver', files('mock_sql_server_driver.cc'),
@@ -31,7 +31,7 @@ foreach suite : store_suites
 endforeach
 store_kinds_tests = executable('store_kinds_tests', store_sources,
   override_options: test_options,
-  dependencies: [stores_dep, integration_dep])
+  dependencies: [control_dep, integration_dep])
 store_programs = programs + {
   'ANDYX_MOCK_GARNET': meson.current_source_dir() / 'mock_garnet.py',
   'ANDYX_MOCK_SQL_SERVER': sql_server_driver.full_path(),
@@ -47,6 +47,6 @@ endforeach
 benchmark('metadata-stores',
   executable('metadata_stores_bench', files('metadata_stores_bench.cc'),
     override_options: test_options,
-    dependencies: [stores_dep, clients_dep, integration_dep],
+    dependencies: [control_dep, clients_dep, integration_dep],
     build_by_default: false),
   env: programs, depends: [andyx_server, andyx_cli], timeout: 900)

@@ -5,22 +5,11 @@ cluster_core_sources = files(
   'convergence.cc',
   'divergence.cc',
   'scores.cc',
+  'cluster_status.cc',
+  'departures.cc',
+  'formation.cc',
+  'introduction.cc',
+  'safe_to_stop.cc',
+  'voters.cc',
+  'whereabouts.cc',
 )
-cluster_core_lib = static_library('andyx_cluster_core', cluster_core_sources,
-  files(
-    'cluster_status.cc',
-    'departures.cc',
-    'formation.cc',
-    'introduction.cc',
-    'safe_to_stop.cc',
-    'voters.cc',
-    'whereabouts.cc',
-  ),
-  server_schema_headers,
-  include_directories: server_inc,
-  override_options: quickly_built,
-  dependencies: [metadata_core_dep])
-cluster_core_dep = declare_dependency(
-  link_with: cluster_core_lib,
-  include_directories: server_inc,
-  dependencies: [metadata_core_dep])

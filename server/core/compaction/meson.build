@@ -5,8 +5,3 @@ compaction_core_sources = files(
   'compaction_pass.cc',
   'key_window.cc',
 )
-compaction_core_lib = static_library('andyx_compaction_core', compaction_core_sources,
-  dependencies: [replication_core_dep, xxhash])
-core_compaction_dep = declare_dependency(
-  link_with: compaction_core_lib,
-  dependencies: [replication_core_dep])

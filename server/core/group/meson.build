@@ -17,6 +17,3 @@ group_core_sources = files(
   'modern_group_heartbeat.cc',
   'offset_store.cc',
 )
-group_core_lib = static_library('andyx_group_core', group_core_sources,
-  dependencies: [transaction_core_dep])
-group_core_dep = declare_dependency(link_with: group_core_lib, dependencies: [transaction_core_dep])

@@ -8,7 +8,7 @@ namespace andyx::server {
 namespace {
 
 // What a hash is of, so that equal fields of different kinds do not cancel out.
-enum Kind : std::uint64_t {
+enum HashedKind : std::uint64_t {
   kImage = 1,
   kTopic,
   kPartition,

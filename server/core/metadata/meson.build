@@ -38,13 +38,3 @@ metadata_core_sources = files(
   'uuid.cc',
   'zone_map.cc',
 )
-metadata_core_lib = static_library('andyx_metadata_core', metadata_core_sources,
-  server_schema_headers,
-  include_directories: server_inc,
-  override_options: quickly_built,
-  dependencies: [replication_core_dep])
-metadata_core_dep = declare_dependency(
-  link_with: metadata_core_lib,
-  sources: server_schema_headers,
-  include_directories: server_inc,
-  dependencies: [replication_core_dep])

@@ -7,7 +7,7 @@
 namespace andyx::server {
 namespace {
 
-constexpr char kVersion = 1;
+constexpr char kLostRowVersion = 1;
 
 void put(std::string& out, std::uint64_t value) {
   std::uint8_t bytes[batch::kMaxVarintBytes];
@@ -52,7 +52,7 @@ void LostMessages::cut(Offset end) {
 }
 
 std::string LostMessages::encode() const {
-  std::string row(1, kVersion);
+  std::string row(1, kLostRowVersion);
   put(row, count_);
   put(row, ranges_.size());
   for (const OffsetRange& range : ranges_) {
@@ -66,7 +66,7 @@ Result<LostMessages> LostMessages::decode(std::string_view row) {
   const auto corrupt = [] {
     return fail(ErrorCode::kCorrupt, "the stored record of lost messages is corrupt");
   };
-  if (row.empty() || row.front() != kVersion) return corrupt();
+  if (row.empty() || row.front() != kLostRowVersion) return corrupt();
   const auto* at = reinterpret_cast<const std::uint8_t*>(row.data()) + 1;
   const auto* const end = reinterpret_cast<const std::uint8_t*>(row.data()) + row.size();
   const auto next = [&] {

@@ -12,7 +12,7 @@ namespace andyx::server {
 
 namespace {
 
-constexpr std::uint8_t kVersion = 1;
+constexpr std::uint8_t kEpochTableVersion = 1;
 
 void put(std::vector<std::uint8_t>& out, std::uint64_t value) {
   std::uint8_t bytes[batch::kMaxVarintBytes];
@@ -55,7 +55,7 @@ void EpochTable::trim(Offset start) {
 
 std::vector<std::uint8_t> EpochTable::encode() const {
   std::vector<std::uint8_t> out;
-  out.push_back(kVersion);
+  out.push_back(kEpochTableVersion);
   put(out, entries_.size());
   Entry before;
   for (const Entry& entry : entries_) {
@@ -71,7 +71,8 @@ Result<EpochTable> EpochTable::decode(ByteSpan bytes) {
     return fail(ErrorCode::kCorrupt, "invalid table of main epochs: " + std::string(what));
   };
   if (bytes.empty()) return corrupt("it is empty");
-  if (bytes[0] != kVersion) return corrupt("version " + std::to_string(bytes[0]) + " is unknown");
+  if (bytes[0] != kEpochTableVersion)
+    return corrupt("version " + std::to_string(bytes[0]) + " is unknown");
   const std::uint8_t* at = bytes.data() + 1;
   const std::uint8_t* const end = bytes.data() + bytes.size();
   const auto next = [&]() {

@@ -11,13 +11,3 @@ subscription_core_sources = files(
   'subscription_core.cc',
   'suspects.cc',
 )
-subscription_core_lib = static_library('andyx_subscription_core', subscription_core_sources,
-  server_schema_headers,
-  include_directories: server_inc,
-  dependencies: [protocol_dep])
-
-subscription_core_dep = declare_dependency(
-  link_with: subscription_core_lib,
-  sources: server_schema_headers,
-  include_directories: server_inc,
-  dependencies: [protocol_dep])

@@ -26,7 +26,7 @@ constexpr std::uint64_t kMaxCreationWaitMs = 2'000;
 constexpr std::int16_t kFirstWithNullTopicName = 12;
 
 // A topic that the request names.
-struct RequestedTopic {
+struct TopicToDescribe {
   std::string_view name;
   wire::Uuid id{};  // not zero: the topic is requested by its id
   bool authorized = false;
@@ -55,8 +55,8 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
     collect_topics();
     if (!admitted) return respond();
 
-    std::vector<RequestedTopic*> missing;
-    for (RequestedTopic& topic : topics_) {
+    std::vector<TopicToDescribe*> missing;
+    for (TopicToDescribe& topic : topics_) {
       const auto found = look_up(topic);
       if (!found && topic.id != wire::Uuid{}) {
         topic.authorized = true;
@@ -88,11 +88,11 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
     }
   }
 
-  std::string path_of(const RequestedTopic& topic) const {
+  std::string path_of(const TopicToDescribe& topic) const {
     return topic_path(exchange_->name_space(), topic.name);
   }
 
-  Result<std::shared_ptr<const Topic>> look_up(const RequestedTopic& topic) const {
+  Result<std::shared_ptr<const Topic>> look_up(const TopicToDescribe& topic) const {
     if (topic.id == wire::Uuid{})
       return find_topic(loop_.image(), exchange_->name_space(), topic.name);
     if (auto found = find_topic(loop_.image(), topic.id)) return found;
@@ -100,11 +100,11 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
   }
 
   void create(const Admitted<Action::kFindTopics>& admitted,
-              const std::vector<RequestedTopic*>& missing) {
+              const std::vector<TopicToDescribe*>& missing) {
     const auto pending =
         std::make_shared<OnLastRelease>(loop_, [self = shared_from_this()] { self->respond(); });
     std::size_t started = 0;
-    for (RequestedTopic* topic : missing) {
+    for (TopicToDescribe* topic : missing) {
       const auto name = TopicName::parse(path_of(*topic));
       if (!may_auto_create(admitted, *name)) continue;
       topic->if_missing = wire::ErrorCode::kLeaderNotAvailable;
@@ -140,7 +140,7 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
     response.cluster_id = cluster_id_text(loop_.image());
     response.controller_id = listed_controller(*exchange_, brokers_);
     if (admitted_ && wants_all_topics()) list_namespace(response.topics);
-    for (const RequestedTopic& topic : topics_) response.topics.push_back(describe(topic));
+    for (const TopicToDescribe& topic : topics_) response.topics.push_back(describe(topic));
     if (admitted_ && request_.include_cluster_authorized_operations) {
       response.cluster_authorized_operations =
           cluster_operations(*exchange_->session(), exchange_->name_space());
@@ -168,7 +168,7 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
     });
   }
 
-  TopicMetadata describe(const RequestedTopic& requested) const {
+  TopicMetadata describe(const TopicToDescribe& requested) const {
     const bool by_id = requested.id != wire::Uuid{};
     const auto found = look_up(requested);
     if (found && requested.authorized) {
@@ -220,7 +220,7 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
   ExchangePtr exchange_;
   CoreLoop& loop_;
   wire::MetadataRequest request_;
-  std::vector<RequestedTopic> topics_;
+  std::vector<TopicToDescribe> topics_;
   std::vector<ListedBroker> brokers_;
   bool admitted_ = false;
   bool responded_ = false;

@@ -22,7 +22,7 @@ constexpr std::int16_t kFirstFetchWithTopicIds = 10;
 
 using WantedGroup = wire::OffsetFetchRequest::OffsetFetchRequestGroup;
 using FetchedGroup = wire::OffsetFetchResponse::OffsetFetchResponseGroup;
-using FetchedPartition = wire::OffsetFetchResponse::OffsetFetchResponsePartitions;
+using FetchedOffset = wire::OffsetFetchResponse::OffsetFetchResponsePartitions;
 using FetchParts = PartedResponse<wire::OffsetFetchResponse>;
 
 WantedGroup group_of_early_request(wire::OffsetFetchRequest& request) {
@@ -44,7 +44,7 @@ void make_early_response(wire::OffsetFetchResponse& response, FetchedGroup& grou
   for (auto& topic : group.topics) {
     auto& results = response.topics.emplace_back();
     results.name = std::move(topic.name);
-    for (FetchedPartition& partition : topic.partitions) {
+    for (FetchedOffset& partition : topic.partitions) {
       auto& result = results.partitions.emplace_back();
       result.partition_index = partition.partition_index;
       result.committed_offset = partition.committed_offset;
@@ -58,7 +58,7 @@ void make_early_response(wire::OffsetFetchResponse& response, FetchedGroup& grou
   }
 }
 
-void show_offset(FetchedPartition& result, const CommittedOffset& offset) {
+void show_offset(FetchedOffset& result, const CommittedOffset& offset) {
   result.partition_index = static_cast<std::int32_t>(offset.of.partition);
   result.committed_offset = offset.offset;
   result.committed_leader_epoch = offset.leader_epoch;
@@ -131,14 +131,14 @@ class GroupFetch {
   // Otherwise, it never starts to consume the partitions that it has just been assigned.
   void mark_unstable() {
     for (auto& topic : result_->topics) {
-      for (FetchedPartition& partition : topic.partitions)
+      for (FetchedOffset& partition : topic.partitions)
         partition.error_code = wire::ErrorCode::kUnstableOffsetCommit;
     }
   }
 
   void show_wanted(const std::vector<CommittedOffset>& offsets) {
     for (std::size_t i = 0; i < topic_ids_.size(); ++i) {
-      for (FetchedPartition& result : result_->topics[i].partitions) {
+      for (FetchedOffset& result : result_->topics[i].partitions) {
         const TopicPartition of{topic_ids_[i], static_cast<std::uint32_t>(result.partition_index)};
         const auto found = std::ranges::lower_bound(offsets, of, {}, &CommittedOffset::of);
         if (found != offsets.end() && found->of == of) show_offset(result, *found);

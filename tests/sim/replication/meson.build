@@ -21,27 +21,25 @@ replication_sim_sources = files(
 )
 replication_sim_lib = static_library('andyx_replication_sim', replication_sim_sources,
   override_options: sim_options,
-  dependencies: [cluster_core_dep, subscription_core_dep, clients_core_dep, sim_kit_dep])
+  dependencies: [core_dep, clients_core_dep, sim_kit_dep])
 replication_sim_dep = declare_dependency(
   link_with: replication_sim_lib,
-  dependencies: [cluster_core_dep, subscription_core_dep, clients_core_dep, sim_kit_dep])
+  dependencies: [core_dep, clients_core_dep, sim_kit_dep])
 
 if with_injected_faults
-  replication_faulty_args = ['-DANDYX_INJECTED_FAULTS']
-  replication_faulty_lib = static_library('andyx_replication_faulty',
-    partition_core_sources, replication_core_sources, metadata_core_sources, cluster_core_sources, subscription_core_sources,
-    clients_core_sources, replication_sim_sources,
-    server_schema_headers,
-    cpp_args: replication_faulty_args,
-    override_options: sim_options + ['unity=off'],  # the sources of several libraries
-    include_directories: server_inc,
-    dependencies: [protocol_dep, sim_kit_dep])
+  faulty_headers_dep = declare_dependency(compile_args: '-DANDYX_INJECTED_FAULTS', dependencies: core_headers_dep)
+  faulty_core_libs = []
+  foreach name, sources : {'data': [data_core_sources, clients_core_sources], 'control': control_core_sources}
+    faulty_core_libs += static_library('andyx_faulty_' + name, sources,
+      override_options: sim_options + one_unity_file,
+      dependencies: faulty_headers_dep)
+  endforeach
+  faulty_core_dep = declare_dependency(link_with: faulty_core_libs, dependencies: faulty_headers_dep)
   replication_faulty_dep = declare_dependency(
-    link_with: replication_faulty_lib,
-    compile_args: replication_faulty_args,
-    include_directories: server_inc,
-    sources: server_schema_headers,
-    dependencies: [protocol_dep, sim_kit_dep])
+    link_with: static_library('andyx_replication_faulty', replication_sim_sources,
+      override_options: sim_options,
+      dependencies: [faulty_core_dep, sim_kit_dep]),
+    dependencies: [faulty_core_dep, sim_kit_dep])
 endif
 
 replication_sim_main = files('main.cc')
@@ -56,5 +54,5 @@ if with_injected_faults
     files('injected_faults_test.cc'),
     override_options: test_options,
     dependencies: [replication_faulty_dep, doctest])
-  test('replication-faulty', replication_faulty_tests, timeout: 600, suite: ['unit', 'sim'])
+  test('replication-faulty', replication_faulty_tests, timeout: 600, suite: 'faulty')
 endif

@@ -5,7 +5,7 @@
 namespace andyx::server {
 namespace {
 
-using Kind = FetchAnswer::Kind;
+using AnswerKind = FetchAnswer::Kind;
 
 // Node 2, with ten records: 0..6 of epoch 1, 6..10 of epoch 3; all durable, six committed.
 struct Fixture {
@@ -33,7 +33,7 @@ struct Fixture {
     }
     return last;
   }
-  FetchAnswer answer(Kind kind) {
+  FetchAnswer answer(AnswerKind kind) {
     return {.kind = kind,
             .main_epoch = core.epoch(),
             .incarnation = 20,
@@ -81,7 +81,7 @@ TEST_CASE("a fetch says where the log ends, in which epoch, and what is durable"
 TEST_CASE("records are stored and the next are fetched; committed ends at what is durable here") {
   Fixture f;
   f.follow(4, 1);
-  FetchAnswer answer = f.answer(Kind::kMatched);
+  FetchAnswer answer = f.answer(AnswerKind::kMatched);
   answer.to = 14;
   answer.committed = 13;
   REQUIRE(f.take_answer(answer, {{3, 10, 12}, {4, 12, 14}}));
@@ -104,7 +104,7 @@ TEST_CASE("records are stored and the next are fetched; committed ends at what i
 TEST_CASE("the log is cut by epoch and offset, never to the committed offset") {
   Fixture f;
   f.follow(4, 1);
-  FetchAnswer answer = f.answer(Kind::kDiverged);
+  FetchAnswer answer = f.answer(AnswerKind::kDiverged);
   answer.epoch = 3;
   answer.epoch_end = 8;
   REQUIRE(f.take_answer(answer));
@@ -116,7 +116,8 @@ TEST_CASE("the log is cut by epoch and offset, never to the committed offset") {
   CHECK(f.take().fetch_offset == 8);
   CHECK(f.copy.committed == 6);
 
-  answer = f.answer(Kind::kDiverged);  // the main has no record of epoch 3, and more of epoch 1
+  answer =
+      f.answer(AnswerKind::kDiverged);  // the main has no record of epoch 3, and more of epoch 1
   answer.epoch = 1;
   answer.epoch_end = 20;
   REQUIRE(f.take_answer(answer));
@@ -128,7 +129,7 @@ TEST_CASE("the log is cut by epoch and offset, never to the committed offset") {
 TEST_CASE("with nothing in common the log begins anew where the main's does") {
   Fixture f;
   f.follow(4, 1);
-  FetchAnswer answer = f.answer(Kind::kReset);
+  FetchAnswer answer = f.answer(AnswerKind::kReset);
   answer.start = 50;
   REQUIRE(f.take_answer(answer));
   REQUIRE(f.cut);
@@ -143,7 +144,7 @@ TEST_CASE("a cut waits for the writes under way, and is dropped when they were r
   Fixture f;
   f.follow(4, 1);
   f.copy.end = 12;  // two records are not durable yet
-  FetchAnswer answer = f.answer(Kind::kDiverged);
+  FetchAnswer answer = f.answer(AnswerKind::kDiverged);
   answer.epoch = 3;
   answer.epoch_end = 11;
   REQUIRE(f.take_answer(answer));
@@ -168,19 +169,19 @@ TEST_CASE("a cut waits for the writes under way, and is dropped when they were r
 TEST_CASE("answers to another request, epoch or life are dropped") {
   Fixture f;
   f.follow(4, 1);
-  const FetchAnswer first = f.answer(Kind::kDiverged);
-  FetchAnswer answer = f.answer(Kind::kMatched);
+  const FetchAnswer first = f.answer(AnswerKind::kDiverged);
+  FetchAnswer answer = f.answer(AnswerKind::kMatched);
   answer.to = 11;
   REQUIRE(f.take_answer(answer, {{4, 10, 11}}));
   // Once more, late: the log has changed since.
   CHECK(f.take_answer(answer, {{4, 10, 11}}).error().code == ErrorCode::kNotMain);
   CHECK(f.take_answer(first).error().code == ErrorCode::kNotMain);
   CHECK_FALSE(f.cut);
-  answer = f.answer(Kind::kReset);
+  answer = f.answer(AnswerKind::kReset);
   answer.incarnation = 19;
   CHECK(f.take_answer(answer).error().code == ErrorCode::kNotMain);
   CHECK_FALSE(f.cut);
-  answer = f.answer(Kind::kMatched);
+  answer = f.answer(AnswerKind::kMatched);
   f.follow(5, 3);
   answer.request = f.last.request;
   CHECK(f.take_answer(answer).error().code == ErrorCode::kNotMain);
@@ -190,7 +191,7 @@ TEST_CASE("answers to another request, epoch or life are dropped") {
 TEST_CASE("batches that do not continue the log are refused, and nothing has changed") {
   Fixture f;
   f.follow(4, 1);
-  const FetchAnswer answer = f.answer(Kind::kMatched);
+  const FetchAnswer answer = f.answer(AnswerKind::kMatched);
   const auto refused = [&](std::vector<BatchSpan> batches) {
     return f.take_answer(answer, batches).error().code == ErrorCode::kBadBatch && f.copy.end == 10;
   };
@@ -211,7 +212,7 @@ TEST_CASE("nothing is reported before the main has found the logs to match") {
   f.core.durable(10, f.now);
   f.take();
   CHECK(f.fetches.empty());
-  REQUIRE(f.take_answer(f.answer(Kind::kMatched)));
+  REQUIRE(f.take_answer(f.answer(AnswerKind::kMatched)));
   CHECK(f.last.durable == 10);
   f.copy.durable = 9;
   f.core.durable(10, f.now);
@@ -231,13 +232,13 @@ TEST_CASE("a main that cannot be pulled from is reported after a second, and whe
   f.take();
   CHECK(f.failing == true);
   CHECK(f.fetches.size() == 1);  // and asked again
-  REQUIRE(f.take_answer(f.answer(Kind::kRefused)));
+  REQUIRE(f.take_answer(f.answer(AnswerKind::kRefused)));
   CHECK_FALSE(f.failing);
   f.now += 50;
   f.core.tick(f.now);
   f.take();
   CHECK(f.fetches.size() == 1);
-  REQUIRE(f.take_answer(f.answer(Kind::kMatched)));
+  REQUIRE(f.take_answer(f.answer(AnswerKind::kMatched)));
   CHECK(f.failing == false);
 }
 
@@ -256,7 +257,7 @@ TEST_CASE("a poll waits as long as the main has been heard, and then asks for an
   Fixture f;
   f.follow(4, 1);
   CHECK(f.fetches.at(0).at_once);  // nothing is known of this epoch
-  REQUIRE(f.take_answer(f.answer(Kind::kMatched)));
+  REQUIRE(f.take_answer(f.answer(AnswerKind::kMatched)));
   CHECK_FALSE(f.fetches.at(0).at_once);
   f.now += 9'999;
   f.core.tick(f.now);
@@ -272,7 +273,7 @@ TEST_CASE("a poll waits as long as the main has been heard, and then asks for an
   f.core.tick(f.now);
   f.take();
   CHECK(f.failing == true);
-  REQUIRE(f.take_answer(f.answer(Kind::kMatched)));
+  REQUIRE(f.take_answer(f.answer(AnswerKind::kMatched)));
   CHECK(f.failing == false);
   CHECK_FALSE(f.fetches.at(0).at_once);
 }
@@ -280,23 +281,23 @@ TEST_CASE("a poll waits as long as the main has been heard, and then asks for an
 TEST_CASE("after a refusal the main is in doubt until it answers well, however long it is quiet") {
   Fixture f;
   f.follow(4, 1);
-  REQUIRE(f.take_answer(f.answer(Kind::kMatched)));
+  REQUIRE(f.take_answer(f.answer(AnswerKind::kMatched)));
   f.now += 5'000;
-  REQUIRE(f.take_answer(f.answer(Kind::kRefused)));
+  REQUIRE(f.take_answer(f.answer(AnswerKind::kRefused)));
   CHECK(f.core.in_doubt());
   f.now += 50;
   f.core.tick(f.now);
   f.take();
   CHECK(f.fetches.at(0).at_once);
   CHECK_FALSE(f.failing);  // since 50 ms only
-  REQUIRE(f.take_answer(f.answer(Kind::kMatched)));
+  REQUIRE(f.take_answer(f.answer(AnswerKind::kMatched)));
   CHECK_FALSE(f.core.in_doubt());
 }
 
 TEST_CASE("retention follows the main, and not over what is committed here") {
   Fixture f;
   f.follow(4, 1);
-  FetchAnswer answer = f.answer(Kind::kMatched);
+  FetchAnswer answer = f.answer(AnswerKind::kMatched);
   answer.start = 9;
   answer.committed = 8;
   REQUIRE(f.take_answer(answer));

@@ -268,6 +268,7 @@ TEST_CASE("transactions are atomic through delays, retries, failovers and power 
     CHECK(count > 2 * seeds);
 }
 
+#ifdef ANDYX_INJECTED_FAULTS
 TEST_CASE("the simulation of transactions finds every injected fault") {
   using enum InjectedFault;
   const std::string aborted = "an aborted write was read", torn = "a transaction is torn",
@@ -300,6 +301,7 @@ TEST_CASE("the simulation of transactions finds every injected fault") {
     CHECK_MESSAGE(seed <= kMaxSeeds, "fault ", static_cast<int>(fault), ": ", violation);
   }
 }
+#endif
 
 }  // namespace
 }  // namespace andyx::server::transaction_test
