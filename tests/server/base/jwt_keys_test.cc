@@ -12,8 +12,10 @@
 #include "tests/server/base/identity_provider.h"
 #include "tests/server/base/web_server.h"
 
-namespace andyx::server::test {
+namespace andyx::server::jwt_test {
 namespace {
+
+using namespace server::test;
 
 using Json = nlohmann::json;
 using Strings = std::vector<std::string>;
@@ -52,13 +54,12 @@ JwtOptions url_options(const std::string& url) {
           .audience = "andyx"};
 }
 
-ErrorCode jwt_error_of(const auto& result) { return result ? ErrorCode::kOk : result.error().code; }
+ErrorCode code_of(const auto& result) { return result ? ErrorCode::kOk : result.error().code; }
 
 // Returns whether the token cannot be checked because of a failed fetch that mentions `reason`.
 bool reports(const JwtKeys& keys, const std::string& token, const std::string& reason) {
   const auto checked = keys.check(token, kNowUs);
-  return jwt_error_of(checked) == ErrorCode::kUnreachable &&
-         checked.error().message.contains(reason);
+  return code_of(checked) == ErrorCode::kUnreachable && checked.error().message.contains(reason);
 }
 
 Result<JwtClaims> checked(const Json& claims, JwtOptions options) {
@@ -120,7 +121,7 @@ TEST_CASE("the first token of a new key is never rejected, whatever its iat") {
   web.serve_now(next.keys());
   ErrorCode code = ErrorCode::kUnreachable;
   CHECK(wait_until([&] {
-    code = jwt_error_of(keys->check(text, kNowUs));
+    code = code_of(keys->check(text, kNowUs));
     return code != ErrorCode::kUnreachable;
   }));
   CHECK(code == ErrorCode::kOk);
@@ -130,9 +131,7 @@ TEST_CASE("the retries of a token whose key is never published end") {
   const IdentityProvider known, unknown(Kind::kEc, "two"), impostor;
   const WebServer web(known.keys());
   const auto keys = JwtKeys::open(url_options(web.url)).value();
-  const auto code = [&](const std::string& token) {
-    return jwt_error_of(keys->check(token, kNowUs));
-  };
+  const auto code = [&](const std::string& token) { return code_of(keys->check(token, kNowUs)); };
   REQUIRE(wait_until([&] { return code(known.sign(claims())) == ErrorCode::kOk; }));
   CHECK(code(impostor.sign(claims())) == ErrorCode::kUnauthorized);
   const Json future = with(claims(), "iat", 1e10);
@@ -152,7 +151,7 @@ TEST_CASE("unknown keys cause no fetch during the pause") {
   web.serve_now(next.keys());
   for (int i = 0; i < 1'100; ++i) {  // more than the server remembers
     const std::string token = next.sign(claims(), {{"kid", std::to_string(i)}});
-    REQUIRE(jwt_error_of(keys->check(token, kNowUs)) == ErrorCode::kUnreachable);
+    REQUIRE(code_of(keys->check(token, kNowUs)) == ErrorCode::kUnreachable);
   }
   CHECK(keys->check(known.sign(claims()), kNowUs).has_value());
 }
@@ -161,7 +160,7 @@ TEST_CASE("a token waits until a changed key file has been read") {
   const IdentityProvider former, next(Kind::kEd25519, "next");
   const KeysFile file(former.keys());
   const auto keys = JwtKeys::open(options(file)).value();
-  const auto code = [&] { return jwt_error_of(keys->check(next.sign(claims()), kNowUs)); };
+  const auto code = [&] { return code_of(keys->check(next.sign(claims()), kNowUs)); };
   file.write("damaged");
   CHECK_FALSE(keys->read_again().has_value());
   CHECK(code() == ErrorCode::kUnauthorized);
@@ -175,9 +174,9 @@ TEST_CASE("only https is fetched from other machines, and nothing that is too lo
   // check_url() only parses its argument, so these hosts are never contacted.
   for (const char* url :
        {"http://idp.invalid/keys", "http://127.0.0.1@idp.invalid/", "https://", "idp"})
-    CHECK(jwt_error_of(check_url(url)) == ErrorCode::kBadArgument);
+    CHECK(code_of(check_url(url)) == ErrorCode::kBadArgument);
   for (const char* url : {"https://idp.invalid/keys", "http://localhost/", "http://[::1]:1/"})
-    CHECK(jwt_error_of(check_url(url)) == ErrorCode::kOk);
+    CHECK(code_of(check_url(url)) == ErrorCode::kOk);
   const WebServer web(std::string(limits::kMiB + 1, 'x'));
   CHECK(fetch({.url = web.url}).error().message.find("larger than") != std::string::npos);
 }
@@ -255,12 +254,12 @@ TEST_CASE("each algorithm is verified, by the right key of several") {
       const std::string token = provider.sign(claims(), header);
       CHECK(keys->check(token, kNowUs).has_value());
       CHECK(keys->check(provider.sign(claims(), with(header, "kid", nullptr)), kNowUs).has_value());
-      CHECK(jwt_error_of(keys->check(stranger.sign(claims(), header), kNowUs)) ==
+      CHECK(code_of(keys->check(stranger.sign(claims(), header), kNowUs)) ==
             ErrorCode::kUnauthorized);
       const std::string altered = token.substr(0, token.find('.') + 1) +
                                   base64url(with(claims(), "sub", "bob").dump()) +
                                   token.substr(token.rfind('.'));
-      CHECK(jwt_error_of(keys->check(altered, kNowUs)) == ErrorCode::kUnauthorized);
+      CHECK(code_of(keys->check(altered, kNowUs)) == ErrorCode::kUnauthorized);
     }
   }
 }
@@ -282,7 +281,7 @@ TEST_CASE("a key verifies only what it is meant for, and unknown extensions are 
         ec.sign(with(claims(), "cnf", {{"jkt", "thumbprint"}})), std::string(".."),
         std::string("e30..")}) {
     INFO(token);
-    CHECK(jwt_error_of(keys->check(token, kNowUs)) == ErrorCode::kUnauthorized);
+    CHECK(code_of(keys->check(token, kNowUs)) == ErrorCode::kUnauthorized);
   }
 }
 
@@ -304,7 +303,7 @@ TEST_CASE("client_id stands in for the audience only if the token has none") {
   CHECK_FALSE(checked(token, {.audience = "shop"}).has_value());
   token.erase("aud");
   CHECK(checked(token, {.audience = "shop"}).has_value());
-  CHECK(jwt_error_of(checked(token, {.audience = "other"})) == ErrorCode::kUnauthorized);
+  CHECK(code_of(checked(token, {.audience = "other"})) == ErrorCode::kUnauthorized);
   CHECK(checked(token, {}).has_value());
 }
 
@@ -382,7 +381,7 @@ TEST_CASE("a provider's name is any printable text that is not reserved") {
                "a\xc2\x85", "a\xe2\x80\xa8", "\xff", "\x80", "a\xc3", "\xc3(", "\xc0\xaf",
                "\xed\xa0\x80", "\xf4\x90\x80\x80", std::string(kMaxExternalNameBytes + 1, 'a')}) {
     INFO(name);
-    CHECK(jwt_error_of(check_external_name(name)) == ErrorCode::kBadArgument);
+    CHECK(code_of(check_external_name(name)) == ErrorCode::kBadArgument);
   }
 }
 
@@ -395,8 +394,8 @@ TEST_CASE("a well-formed key set without a usable key withdraws the previous key
     const auto from_file = JwtKeys::open(options(file)).value();
     file.write(none);
     CHECK(from_file->read_again() == true);
-    CHECK(jwt_error_of(from_file->check(token, kNowUs)) == ErrorCode::kUnauthorized);
-    CHECK(jwt_error_of(JwtKeys::open(options(file))) == ErrorCode::kBadArgument);
+    CHECK(code_of(from_file->check(token, kNowUs)) == ErrorCode::kUnauthorized);
+    CHECK(code_of(JwtKeys::open(options(file))) == ErrorCode::kBadArgument);
 
     WebServer web(provider.keys());
     const auto from_url = JwtKeys::open(url_options(web.url)).value();
@@ -404,7 +403,7 @@ TEST_CASE("a well-formed key set without a usable key withdraws the previous key
     web.serve_now(none);
     CHECK(wait_until([&] {
       (void)from_url->check(unknown.sign(claims()), kNowUs);  // triggers a fetch
-      return jwt_error_of(from_url->check(token, kNowUs)) == ErrorCode::kUnauthorized;
+      return code_of(from_url->check(token, kNowUs)) == ErrorCode::kUnauthorized;
     }));
   }
 }
@@ -419,7 +418,7 @@ TEST_CASE("keys of a URL outlast an outage, but not their maximum age") {
   const TimeUs too_late_us = net::wall_time_us() + kMaxJwtKeyAgeUs;
   CHECK(wait_until([&] {
     const auto late = keys->check(token, too_late_us);
-    return jwt_error_of(late) == ErrorCode::kUnreachable && late.error().message.contains("401");
+    return code_of(late) == ErrorCode::kUnreachable && late.error().message.contains("401");
   }));
   CHECK(keys->check(token, too_late_us - (kMaxJwtKeyAgeUs / 2)).has_value());
 
@@ -467,7 +466,7 @@ TEST_CASE("discovery uses only the issuer's own document, and only a web URL in 
     web.serve_discovery("/tenant", issuer, web.url);
     CHECK(wait_until([&] { return keys->check(token, kNowUs).has_value(); }));
   }
-  CHECK(jwt_error_of(JwtKeys::open({.issuer = "not a URL"})) == ErrorCode::kBadArgument);
+  CHECK(code_of(JwtKeys::open({.issuer = "not a URL"})) == ErrorCode::kBadArgument);
 }
 
 TEST_CASE("the token for fetching keys goes to another origin only with a dedicated CA") {
@@ -494,4 +493,4 @@ TEST_CASE("the token for fetching keys goes to another origin only with a dedica
 }
 
 }  // namespace
-}  // namespace andyx::server::test
+}  // namespace andyx::server::jwt_test

@@ -19,7 +19,7 @@ void store_timed(storage::StorageShard& shard, SharedBytes bytes) {
 }
 
 TEST_CASE("look-ups by timestamp agree with a scan, over every kind of batch and index row") {
-  auto random = test::seeded_generator();
+  auto random = andyx::test::seeded_generator();
   const storage::test::TempDir directory(storage::test::TempDir::kMemory);
   std::unique_ptr<storage::StorageShard> shard;
   std::vector<std::optional<std::int64_t>> timestamps;  // by offset; empty if it has no message
@@ -30,18 +30,19 @@ TEST_CASE("look-ups by timestamp agree with a scan, over every kind of batch and
     shard = storage::test::open_or_fail({.directory = directory.path(), .min_free_bytes = 1});
     for (int i = 0; i < 8; ++i) {
       const Offset base = timestamps.size();
-      test::KafkaMessages messages(1 + random() % 5);
+      andyx::test::KafkaMessages messages(1 + random() % 5);
       const bool lost = random() % 10 == 0;
-      for (test::KafkaMessage& message : messages) {
+      for (andyx::test::KafkaMessage& message : messages) {
         message.timestamp_ms =
             std::int64_t{start % 4} * 20 + static_cast<std::int64_t>(random() % 30);
         timestamps.push_back(lost ? std::nullopt : std::optional(message.timestamp_ms));
       }
-      SharedBytes bytes = test::stored_kafka_batch(
-          messages, {.codec = test::Codec::kLz4, .base_offset = base, .leader_epoch = 2});
+      SharedBytes bytes = andyx::test::stored_kafka_batch(
+          messages, {.codec = andyx::test::Codec::kLz4, .base_offset = base, .leader_epoch = 2});
       if (start < 2 || random() % 2 == 0) bytes = batch::native_view(bytes)->front();
       if (lost)
-        bytes = batch::make_lost_batches(base, timestamps.size(), 2, test::kKafkaAppendTimeUs)[0];
+        bytes = batch::make_lost_batches(base, timestamps.size(), 2,
+                                         andyx::test::kKafkaAppendTimeUs)[0];
       if (start >= 2 && !lost && random() % 2 == 0) {
         batch::BatchEditor editor;
         REQUIRE(editor.open(bytes));
@@ -57,7 +58,7 @@ TEST_CASE("look-ups by timestamp agree with a scan, over every kind of batch and
       if (start >= 2 && random() % 4 == 0) {
         SharedBytes marker = batch::make_marker({.producer_id = 7, .time_us = 1'000'000});
         batch::patch_server_fields(marker.mutable_data(), 2, timestamps.size(),
-                                   test::kKafkaAppendTimeUs);
+                                   andyx::test::kKafkaAppendTimeUs);
         store_timed(*shard, std::move(marker));
         timestamps.emplace_back();
       }
@@ -83,9 +84,9 @@ TEST_CASE("look-ups by timestamp agree with a scan, over every kind of batch and
 TEST_CASE("a look-up by timestamp reads only the stretch that has the answer") {
   const auto shard = storage::open_memory_shard({});
   for (Offset offset = 0; offset < 100; ++offset)
-    store_timed(*shard,
-                test::stored_kafka_batch({{.timestamp_ms = static_cast<std::int64_t>(offset)}},
-                                         {.base_offset = offset}));
+    store_timed(*shard, andyx::test::stored_kafka_batch(
+                            {{.timestamp_ms = static_cast<std::int64_t>(offset)}},
+                            {.base_offset = offset}));
   const LogRange range{*shard, kTimedLog, 0, 100};
   const std::uint64_t reads = shard->status().reads;
   CHECK(search_timestamp(range, 70).value()->offset == 70);

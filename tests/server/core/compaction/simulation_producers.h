@@ -26,26 +26,27 @@ class SimProducers {
     std::uint64_t& sequence = sequences_[id - 1];
     const bool is_open = leader.producers.transactions().is_open(id);
     if (is_open && rng_.one_in(3)) return marker(leader, id, rng_.one_in(2));
-    test::KafkaMessages messages(rng_.between(1, 3));
-    for (test::KafkaMessage& message : messages) {
+    andyx::test::KafkaMessages messages(rng_.between(1, 3));
+    for (andyx::test::KafkaMessage& message : messages) {
       // Keys fall out of use, so that no later value hides one that has come back.
       message.key = "k" + std::to_string(leader.copy.end / 8 + rng_.below(keys_));
       if (rng_.one_in(2)) message.value.reset();
     }
     if (id == 1) {
       batch::BatchBuilder builder;
-      for (const test::KafkaMessage& message : messages)
+      for (const andyx::test::KafkaMessage& message : messages)
         REQUIRE(builder.add({.key = *message.key, .payload = message.value ? "v" : batch::kNull}));
       // A rare producer's last batches are remembered long after their records are gone.
       return builder.build({rng_.one_in(20) ? ProducerId{9} : id, 0, sequence++});
     }
     const std::string bytes =
-        test::kafka_batch(messages, {.producer_id = static_cast<std::int64_t>(id),
-                                     .producer_epoch = 0,
-                                     .sequence = static_cast<std::int32_t>(sequence),
-                                     .attributes = 16});
+        andyx::test::kafka_batch(messages, {.producer_id = static_cast<std::int64_t>(id),
+                                            .producer_epoch = 0,
+                                            .sequence = static_cast<std::int32_t>(sequence),
+                                            .attributes = 16});
     sequence += messages.size();
-    auto wrapped = batch::wrap_kafka_batch(test::span_of(bytes), {.allow_transactional = true});
+    auto wrapped =
+        batch::wrap_kafka_batch(andyx::test::span_of(bytes), {.allow_transactional = true});
     REQUIRE(wrapped);
     batch::stamp_transaction(wrapped->bytes, wrapped->header,
                              is_open ? open_number(leader, id) : ++last_number_);

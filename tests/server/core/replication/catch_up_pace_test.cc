@@ -7,9 +7,7 @@
 #include <deque>
 #include <utility>
 
-using namespace andyx;
-using namespace andyx::server;
-
+namespace andyx::server::catch_up_pace_test {
 namespace {
 
 constexpr std::uint64_t kMs = 1'000;
@@ -211,3 +209,5 @@ TEST_CASE("what was not used is given back, and many logs get smaller shares") {
   pace.give_back(limits::kMiB);
   CHECK(pace.take(limits::kMiB, now));
 }
+
+}  // namespace andyx::server::catch_up_pace_test
