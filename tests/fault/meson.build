@@ -55,7 +55,7 @@ fault_parts_tests = executable('fault_parts_tests',
   ),
   override_options: test_options,
   dependencies: [fault_parts_dep, integration_dep])
-test('fault-parts', fault_parts_tests, suite: 'unit', timeout: 120)
+test('fault-parts', fault_parts_tests, suite: 'integration', timeout: 120)
 # No unit suite: those also run under sanitizers, whose libraries cannot be preloaded after the program.
 test('disk_shim',
   executable('disk_shim_tests', files('cluster/disk_shim_test.cc'),

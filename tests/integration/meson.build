@@ -1,4 +1,4 @@
-# Real processes over loopback: each suite starts its own servers. A suite is its own executable, so that
+# Real processes over loopback: each suite starts its own servers. A suite is its own test, so that
 # meson can run and time them apart.
 integration_support = static_library('integration_support',
   files(
@@ -49,12 +49,14 @@ crash_shim = shared_module('crash_shim', files('support/crash_shim.cc'),
 failing_disk_shim = shared_module('failing_disk_shim', files('support/failing_disk_shim.cc'))
 names_shim = shared_module('names_shim', files('../net/names_shim.cc'))
 
+released_programs = run_command(meson.project_source_root() / 'tools/support/released-programs', '--path',
+  check: true).stdout().strip()
 programs = {
   'ANDYX_SERVER_BIN': andyx_server.full_path(),
   'ANDYX_CLI_BIN': andyx_cli.full_path(),
   'ANDYX_BENCH_BIN': andyx_bench.full_path(),
   'ANDYX_TOOL_CLUSTER': meson.project_source_root() / 'tools' / 'cluster',
-  'ANDYX_RELEASED_PROGRAMS': meson.project_source_root() / '..' / 'shared' / 'released',
+  'ANDYX_RELEASED_PROGRAMS': released_programs,
   'ANDYX_BUILD_DIR': meson.project_build_root(),
   'ANDYX_HOLDER_BIN': holding_consumer.full_path(),
   'ANDYX_CLOCK_SHIM': clock_shim.full_path(),
@@ -147,6 +149,17 @@ suites = {
   'deployment': 300,
   'support': 300,
 }
+# CI runs these suites, which mostly use one node, on a server with ASan and UBSan instead of the release build.
+sanitized_suites = [
+  'access', 'access_matrix', 'batch_faults', 'cached', 'certificates', 'cli_admin', 'cli_consume',
+  'cli_messages', 'cli_scopes', 'consumers', 'dead_letter', 'delivery', 'delivery_protocol', 'front_door',
+  'grow', 'http', 'http_api', 'http_operations', 'http_proxy', 'http_queue', 'http_syntax', 'isolation',
+  'jwt', 'lists', 'mistakes', 'moving', 'producers', 'protocol_faults', 'queue', 'quota', 'remedy',
+  'stop',
+]
+# It runs these on both, because their checks of memory and CPU use need the release build.
+resource_suites = ['http_credentials', 'http_limits', 'memory', 'slow_clients', 'vanish']
+
 suite_sources = []
 foreach suite, seconds : suites
   suite_sources += files(suite + '_test.cc')
@@ -154,12 +167,18 @@ endforeach
 integration_tests = executable('integration_tests',
   suite_sources, files('support/divert_image.cc', 'support/raw_consumer.cc'),
   link_with: integration_load,
-  override_options: test_options + ['unity_size=6'],
+  override_options: test_options + ['unity_size=26'],
   dependencies: [integration_dep, clients_dep, server_dep, fault_fs_dep, cjose])
 foreach suite, seconds : suites
+  labels = ['integration']
+  if suite in sanitized_suites
+    labels += ['single-node', 'sanitized-only']
+  elif suite in resource_suites
+    labels += 'single-node'
+  endif
   test(suite, integration_tests,
     args: '--source-file=*/' + suite + '_test.cc',
-    suite: 'integration', env: programs,
+    suite: labels, env: programs,
     depends: [andyx_server, andyx_cli, andyx_bench, holding_consumer, line_server, clock_shim, crash_shim, failing_disk_shim, names_shim],
     timeout: seconds,
     priority: seconds)  # the longest first: several run at a time

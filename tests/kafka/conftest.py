@@ -40,8 +40,15 @@ def _servers(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRe
     started.close()
 
 
-servers = pytest.fixture(_servers, name="servers")
 module_servers = pytest.fixture(_servers, name="module_servers", scope="module")
+
+
+@pytest.fixture
+def servers(
+    tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest, tmp_path: Path
+) -> Iterator[Servers]:
+    """Requests tmp_path, so that pytest removes that directory only after the servers have ended."""
+    yield from _servers(tmp_path_factory, request)
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ foreach version, version_suites : released_suites
       suite: 'integration',
       env: programs + {
         'ANDYX_RELEASED': meson.current_source_dir() / version,
-        'ANDYX_RELEASED_BINARIES': meson.project_source_root() / '../shared/released' / version,
+        'ANDYX_RELEASED_BINARIES': released_programs / version,
         'ANDYX_RELEASED_PROGRAM': released_program.full_path(),
       },
       depends: [andyx_server, andyx_cli, released_program],

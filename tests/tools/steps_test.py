@@ -16,7 +16,7 @@ def run_steps(steps: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             ["bash", "-c", script],
             cwd=ROOT,
-            env=os.environ | {"ANDYX_BUILD_DIR": build},
+            env=os.environ | {"ANDYX_BUILD_DIR": build, "ANDYX_ALLOWED_SKIPS": ""},
             capture_output=True,
             text=True,
             timeout=60,
@@ -47,6 +47,20 @@ class StepsTest(unittest.TestCase):
         self.assertIn("skip   a: no root", output)
         self.assertIn("skip   b: --- SKIP: TestGolden", output)
         self.assertIn("2 skipped", output)
+
+    def test_a_skip_that_is_not_in_the_list_fails(self):
+        listing = r"ANDYX_ALLOWED_SKIPS=$logs/list; printf '# why\n\n^a: no root\n' >$logs/list"
+        steps = "skip a 'no root'; skip b 'no root'; step c echo 'SKIPPED [1] no Java'"
+        output = self.check(f"{listing}; {steps}", "1 passed, 2 failed", 1)
+        self.assertIn("1 skipped", output)
+
+    def test_the_cases_of_a_step_are_counted(self):
+        self.check("step a echo '41 passed, 3 deselected in 9s'", "41 passed, 0 failed", 0)
+
+    def test_a_sanitizer_report_fails_the_run_although_all_tests_pass(self):
+        build = ". .ci/sanitizers.sh; configure_asan() { :; }; compile() { :; }; build+=/b; mkdir -p $build-asan/server"
+        self.check(f"{build}; on_sanitized_server step a true", "2 passed, 0 failed", 0)
+        self.check(f"{build}; on_sanitized_server step a touch $logs/sanitizer-reports/r", "1 passed, 1 failed", 1)
 
     def test_a_step_in_the_background_receives_sigint(self) -> None:
         steps = "in_background step a sh -c 'trap \"exit 0\" INT; kill -INT $$; exit 1'; wait $!"

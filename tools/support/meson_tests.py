@@ -1,11 +1,7 @@
 #!/usr/bin/env python3
-"""Looks up the tests of a meson build directory.
+"""Prints the ninja targets that some meson tests need. It selects the tests as `meson test` does."""
 
-meson_tests.py targets BUILD_DIR SUITE    prints the ninja targets that the suite needs
-meson_tests.py units BUILD_DIR PREFIX...  prints the unit tests whose program starts with a prefix,
-                                          which is a path relative to the build directory
-"""
-
+import argparse
 import json
 import sys
 from pathlib import Path
@@ -16,41 +12,31 @@ def introspect(build: Path, subject: str) -> Any:
     return json.loads((build / "meson-info" / f"intro-{subject}.json").read_text())
 
 
-def in_suite(test: Any, suite: str) -> bool:
-    return f"andyx:{suite}" in test["suite"]
-
-
-def targets(build: Path, suite: str) -> set[str]:
-    tests = [test for test in introspect(build, "tests") if in_suite(test, suite)]
-    needed = {target for test in tests for target in test["depends"]}
-    return {
-        str(Path(file).relative_to(build))
-        for target in introspect(build, "targets")
-        if target["id"] in needed
-        for file in target["filename"]
-    }
-
-
-def units(build: Path, prefixes: list[str]) -> set[str]:
-    paths = tuple(f"{build}/{prefix}" for prefix in prefixes)
-    return {
-        test["name"]
-        for test in introspect(build, "tests")
-        if not in_suite(test, "integration") and test["cmd"][0].startswith(paths)
-    }
+def in_any(test: Any, suites: list[str]) -> bool:
+    return any(f"andyx:{suite}" in test["suite"] for suite in suites)
 
 
 def main() -> None:
-    match sys.argv[1:]:
-        case ["targets", build, suite]:
-            found = targets(Path(build).resolve(), suite)
-        case ["units", build, *prefixes]:
-            found = units(Path(build).resolve(), prefixes)
-        case _:
-            sys.exit(__doc__)
-    if not found:
-        sys.exit(f"no test matches: {' '.join(sys.argv[1:])}")
-    print("\n".join(sorted(found)))
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=Path)
+    parser.add_argument("names", nargs="*")
+    parser.add_argument("--suite", action="append", default=[])
+    parser.add_argument("--no-suite", action="append", default=[])
+    arguments = parser.parse_intermixed_args()
+    build = arguments.build.resolve()
+    tests = [
+        test
+        for test in introspect(build, "tests")
+        if (not arguments.names or test["name"] in arguments.names)
+        and (not arguments.suite or in_any(test, arguments.suite))
+        and not in_any(test, arguments.no_suite)
+    ]
+    if not tests or set(arguments.names) - {test["name"] for test in tests}:
+        sys.exit(f"a suite or test does not exist: {' '.join(sys.argv[2:])}")
+    needed = {target for test in tests for target in test["depends"]}
+    for target in introspect(build, "targets"):
+        if target["id"] in needed:
+            print(*(Path(file).relative_to(build) for file in target["filename"]), sep="\n")
 
 
 if __name__ == "__main__":

@@ -4,15 +4,17 @@
 
 build=${ANDYX_BUILD_DIR:-build}
 logs=$build/test-logs
+jobs=$(tools/support/compiler-jobs)
 nightly=false
 parts=()
+unit_suites=(--no-suite integration --no-suite install --no-suite kafka --no-suite faulty)
 skip_status=77 # as in meson
 
 # The compiler cache serves every checkout, wherever it is (meson.build maps the paths).
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_IGNOREOPTIONS='-fmacro-prefix-map=*'
 
 # begin SCRIPT 'PART...' ARGUMENT...: sets `parts` and `nightly` from the arguments, and starts counting.
-# Without --only, `parts` is `default_parts` if that is set, and otherwise all parts.
+# Without --only, `parts` is `default_parts`, or all parts with --all and --nightly.
 begin() {
   local script=$1 known=$2
   shift 2
@@ -26,7 +28,8 @@ begin() {
         parts+=("$2")
         shift
         ;;
-      --nightly) nightly=true ;;
+      --all) default_parts=$known ;;
+      --nightly) default_parts=$known nightly=true ;;
       -h | --help)
         sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$script"
         exit 0
@@ -52,6 +55,15 @@ begin() {
 }
 
 wanted() { [[ " ${parts[*]} " == *" $1 "* ]]; }
+
+# Calls the function part_NAME for each chosen part.
+run_parts() {
+  local part
+  for part in "${parts[@]}"; do
+    heading "$part"
+    "part_${part//-/_}"
+  done
+}
 
 # count PASSED FAILED SKIPPED
 count() { echo "$*" >>"$counts"; }
@@ -85,8 +97,13 @@ stop_process_tree() {
 
 heading() { printf '\n== %s (%d min %02d s)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
 
-# skip NAME REASON
+# skip NAME REASON: if ANDYX_ALLOWED_SKIPS names a file, a skip that matches none of its lines is a failure.
 skip() {
+  if [ -n "${ANDYX_ALLOWED_SKIPS:-}" ] && ! grep -qEf <(grep '^[^#]' "$ANDYX_ALLOWED_SKIPS") <<<"$1: $2"; then
+    echo "  FAILED $1: this skip is not in $ANDYX_ALLOWED_SKIPS: $2" | tee -a "$failures"
+    count 0 1 0
+    return
+  fi
   echo "  skip   $1: $2"
   count 0 0 1
 }
@@ -110,11 +127,15 @@ run() {
   return $status
 }
 
-# step NAME COMMAND...: a run that counts as one test. Lists the cases that `go test -v`, `pytest -rs`,
-# the conformance suite or one of our own tools skipped.
+# step NAME COMMAND...: a run that counts as one test, unless its last line has the number of cases that
+# passed. Lists the cases that `go test -v`, `pytest -rs`, the conformance suite or one of our own tools
+# skipped.
 step() {
-  local line
-  if run "$@"; then count 1 0 0; fi
+  local line cases
+  if run "$@"; then
+    cases=$(sed -En '$s/^([0-9]+) passed.*/\1/p' "$logs/$1.log")
+    count "${cases:-1}" 0 0
+  fi
   while IFS= read -r line; do
     skip "$1" "$line"
   done < <(grep -aE '^ *--- SKIP: |^SKIPPED[ :]|^skipped case: |\): left out$' "$logs/$1.log")
@@ -131,44 +152,74 @@ in_background() {
 }
 
 # configure DIRECTORY OPTION...: creates a build directory, or updates the options of an existing one.
+# Reconfiguring also finds the optional libraries that were installed in the meantime.
 configure() {
   local directory=$1
   shift
   if [ -f "$directory/build.ninja" ]; then
-    meson configure "$directory" "$@" && ninja -C "$directory" build.ninja
+    meson setup --reconfigure "$directory" "$@"
   else
     meson setup "$directory" "$@"
   fi
 }
 
+# configure_release [WITH_INJECTED_FAULTS]
 configure_release() {
   must configure-release configure "$build" -Dbuildtype=release -Doptimization="${ANDYX_OPTIMIZATION:-2}" \
-    -Dinjected_faults=$nightly
+    -Dinjected_faults="${1:-false}"
 }
 
-# suites NAME DIRECTORY MESON_TEST_ARGUMENT...: runs meson tests and counts their cases.
+# compile NAME DIRECTORY TARGET...
+compile() { must "build-$1" ninja -C "$2" -j "$jobs" -k 0 "${@:3}"; }
+
+# compile_suites NAME DIRECTORY SELECTION...: builds the programs that some meson tests need.
+compile_suites() {
+  local targets
+  targets=$(python3 tools/support/meson_tests.py "${@:2}")
+  # shellcheck disable=SC2086  # one argument for each target
+  compile "$1" "$2" $targets
+}
+
+# suites NAME DIRECTORY MESON_TEST_ARGUMENT...: runs meson tests that are already built, and counts their cases.
+# If ANDYX_SERVER_BIN is set, it replaces the server of that build.
 suites() {
-  local name=$1 directory=$2 summary
+  local name=$1 directory=$2 summary line
   shift 2
-  rm -f "$directory/meson-logs/$name.json"
-  meson test -C "$directory" --logbase "$name" --print-errorlogs "$@" >"$logs/$name.log" 2>&1 || true
-  if [ ! -s "$directory/meson-logs/$name.json" ]; then
+  local results=$directory/meson-logs/$name-env.json # meson appends the name of the wrapper.
+  rm -f "$results"
+  meson test -C "$directory" --logbase "$name" --print-errorlogs --no-rebuild --num-processes $((jobs * 2)) \
+    --wrapper "env ${ANDYX_SERVER_BIN:+ANDYX_SERVER_BIN=${ANDYX_SERVER_BIN@Q}}" "$@" >"$logs/$name.log" 2>&1 || true
+  if [ ! -s "$results" ]; then
     echo "  FAILED $name: no test ran; the end of $logs/$name.log:" | tee -a "$failures"
     tail -n 60 "$logs/$name.log" | sed 's/^/    /'
     count 0 1 0
     return
   fi
-  summary=$(python3 tools/support/meson_summary.py "$directory/meson-logs/$name.json")
-  sed '$d' <<<"$summary"
+  summary=$(python3 tools/support/meson_summary.py "$results")
+  sed '$d; /^  skip   /d' <<<"$summary"
+  while IFS= read -r line; do
+    skip "$name" "$line"
+  done < <(sed -n 's/^  skip   //p' <<<"$summary")
   sed -n '$d; /^  FAILED /,$p' <<<"$summary" >>"$failures"
-  count "${summary##*$'\n'}"
+  summary=${summary##*$'\n'}
+  count "${summary% *}" 0
+}
+
+# kafka_tests NAME PYTEST_ARGUMENT...: each case has its own timeout.
+kafka_tests() { ANDYX_REQUIRE_CLIENTS=1 step "$1" tests/kafka/run "${@:2}"; }
+
+# Checks that the simulators find deliberate bugs.
+injected_faults() {
+  configure_release true
+  compile_suites injected "$build" --suite faulty
+  suites injected "$build" --suite faulty
 }
 
 # in_clients FOLDER COMMAND...: runs the command in clients/FOLDER, with the programs and packages that
 # the clients need.
 in_clients() (
   ANDYX_BUILD_DIR=$(realpath "$build")
-  ANDYX_SERVER_BIN=$ANDYX_BUILD_DIR/server/andyx-server
+  ANDYX_SERVER_BIN=${ANDYX_SERVER_BIN:-$ANDYX_BUILD_DIR/server/andyx-server}
   PYTHONPATH=$(tools/setup --python-packages)
   PATH=$(dirname "$(tools/setup --go)"):/usr/bin:$PATH # The packages are for the system's Python.
   HOME=${HOME:-/root}                                  # Go keeps its downloads there.

@@ -168,7 +168,7 @@ void Workload::add_kafka_clients([[maybe_unused]] std::uint64_t& seed) {
                                 std::ref(*group.progress), options_.address_changes);
   }
 #else
-  FAIL("this program was built without librdkafka; run tools/setup --test, and configure again");
+  FAIL("this program was built without librdkafka; run tools/setup --services, and reconfigure");
 #endif
 }
 

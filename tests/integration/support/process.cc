@@ -14,6 +14,8 @@
 #include <string_view>
 #include <utility>
 
+#include "tests/integration/support/environment.h"
+
 namespace andyx::test {
 namespace {
 
@@ -129,6 +131,8 @@ std::size_t Process::rss_bytes() const {
 }
 
 CommandResult run_command(Launch launch, Millis deadline) {
+  constexpr int kSanitizerSlowdown = 4;  // as in .ci/sanitizers.sh
+  if (server_is_sanitized()) deadline *= kSanitizerSlowdown;
   Process process(std::move(launch));
   const std::optional<int> status = process.wait(deadline);
   return {.exit_code = status.value_or(-1), .out = process.out(), .err = process.err()};

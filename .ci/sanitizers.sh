@@ -1,0 +1,60 @@
+# shellcheck shell=bash disable=SC2154  # tools/support/steps.sh sets the variables
+# Builds with sanitizers, and runs tests on these builds. .ci/run sources this file.
+
+# A sanitized program is several times slower, so its tests have this many times their usual time.
+slowdown=4
+
+# configure_sanitizer NAME OPTIMIZATION SANITIZERS [FLAGS]: line tables are enough for readable reports, and
+# are much faster to build than full debug information.
+configure_sanitizer() {
+  CXX='ccache clang++-19' CXX_LD=mold must "configure-$1" configure "$build-$1" -Dwerror=true -Dbuildtype=plain \
+    -Doptimization="$2" -Db_sanitize="$3" -Db_lundef=false \
+    -Dcpp_args="-gline-tables-only -fno-omit-frame-pointer ${4:-}"
+}
+
+# Optimizing this build would take longer than it saves.
+configure_asan() { configure_sanitizer asan 0 address,undefined -D_GLIBCXX_ASSERTIONS; }
+
+# no_reports FOLDER: fails if a sanitizer wrote a report there, and shows the beginning of each.
+no_reports() {
+  local reports=("$1"/*)
+  [ -e "${reports[0]}" ] || return 0
+  head -v -n 30 "${reports[@]}"
+  grep -h '^SUMMARY' "${reports[@]}" | sort | uniq -c
+  return 1
+}
+
+# on_sanitized_server COMMAND...: runs tests of the release build against the sanitized server. The reports
+# go to files, because a test that expects its server to fail would not notice them.
+on_sanitized_server() {
+  local reports
+  reports=$(realpath "$logs")/sanitizer-reports
+  rm -rf -- "$reports"
+  mkdir "$reports"
+  configure_asan
+  compile asan-server "$build-asan" server/andyx-server
+  ANDYX_SERVER_BIN=$(realpath "$build-asan/server/andyx-server") ANDYX_SANITIZED=1 \
+    ASAN_OPTIONS="log_path='$reports/report':abort_on_error=1:quarantine_size_mb=64" \
+    UBSAN_OPTIONS=halt_on_error=1:abort_on_error=1:print_stacktrace=1 "$@"
+  step sanitizer-reports no_reports "$reports"
+}
+
+# These take a name for the step, and a selection of tests.
+sanitized_suites() { suites "$1" "$build" -t $slowdown "${@:2}"; }
+sanitized_kafka_tests() { kafka_tests "$@" --timeout $((240 * slowdown)); }
+
+# asan_units SELECTION...
+asan_units() {
+  configure_asan
+  compile_suites asan-units "$build-asan" "$@"
+  ASAN_OPTIONS=abort_on_error=1:detect_stack_use_after_return=1 \
+    UBSAN_OPTIONS=halt_on_error=1:abort_on_error=1:print_stacktrace=1 \
+    suites asan-units "$build-asan" -t $slowdown "$@"
+}
+
+# tsan_units SELECTION...: these suites are too slow without optimization.
+tsan_units() {
+  configure_sanitizer tsan 1 thread
+  compile_suites tsan "$build-tsan" "$@"
+  TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1 suites tsan "$build-tsan" -t $slowdown "$@"
+}
