@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2034  # the calling scripts use the variables
 # Runs, logs and counts the steps of tools/test and .ci/run, which source this file from the top of the
 # checkout.
 
