@@ -31,7 +31,8 @@ if cpp.get_id() == 'clang'
   # std::stable_sort of libstdc++ 12 calls a deprecated function, and clang reports that at each use.
   add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')
 endif
-if cpp.get_id() == 'clang' and get_option('b_sanitize').contains('undefined') and not meson.is_subproject()
+if (cpp.get_id() == 'clang' and get_option('b_sanitize').contains('undefined')
+    and not get_option('fuzzers') and not meson.is_subproject())
   # ccache would not share the objects between checkouts if the option had an absolute path.
   configure_file(input: 'tools/support/sanitizer-ignorelist', output: 'sanitizer-ignorelist', copy: true)
   add_project_arguments('-fsanitize-blacklist=sanitizer-ignorelist', language: 'cpp')

@@ -15,7 +15,7 @@ namespace andyx {
 namespace {
 
 std::vector<std::string> lines_of_document() {
-  std::ifstream file(ANDYX_SOURCE_ROOT "/docs/protocol.md");
+  std::ifstream file("docs/protocol.md");
   REQUIRE(file);
   std::vector<std::string> lines;
   for (std::string line; std::getline(file, line);) lines.push_back(line);

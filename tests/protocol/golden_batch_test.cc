@@ -17,8 +17,7 @@ std::vector<std::uint8_t> read_file(const std::string& path) {
 }
 
 std::vector<std::uint8_t> golden_bytes(const test::GoldenBatch& golden) {
-  return read_file(std::string(ANDYX_SOURCE_ROOT "/tests/protocol/golden/") +
-                   std::string(golden.file));
+  return read_file(std::string("tests/protocol/golden/") + std::string(golden.file));
 }
 
 TEST_CASE("golden batches are accepted and hold what they always held") {

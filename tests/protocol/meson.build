@@ -25,10 +25,9 @@ protocol_tests = executable('protocol_tests',
     'slab_arena_test.cc',
     'varint_test.cc',
   ),
-  cpp_args: '-DANDYX_SOURCE_ROOT="@0@"'.format(meson.project_source_root()),
   override_options: test_options,
   dependencies: [protocol_dep, doctest])
-test('protocol', protocol_tests, timeout: 300)
+test('protocol', protocol_tests, workdir: meson.project_source_root(), timeout: 300)
 
 # Nanoseconds for each record, for docs/benchmarks.md; not a test.
 executable('batch_benchmark', files('batch_benchmark.cc'), dependencies: protocol_dep,

@@ -51,11 +51,10 @@ server_tests = executable('server_tests',
     'runtime/write_queue_test.cc',
   ),
   rocksdb_tests,
-  cpp_args: '-DANDYX_SOURCE_ROOT="@0@"'.format(meson.project_source_root()),
   override_options: test_options,
   link_with: raft_host_test_support,
   dependencies: [server_dep, metadata_memory_dep, doctest])
-test('server', server_tests, timeout: 300, suite: ['unit', 'tsan'])
+test('server', server_tests, workdir: meson.project_source_root(), timeout: 300, suite: ['unit', 'tsan'])
 
 # Several suites share each of the following programs, because most of the compile time goes into the
 # headers that they have in common. A suite consists of the test cases in its files.

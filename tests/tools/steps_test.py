@@ -54,6 +54,11 @@ class StepsTest(unittest.TestCase):
         output = self.check(f"{listing}; {steps}", "1 passed, 2 failed", 1)
         self.assertIn("1 skipped", output)
 
+    def test_a_meson_that_dies_after_a_passed_test_fails_the_run(self):
+        passed = """echo '{"name": "a", "result": "OK"}' >$build/meson-logs/unit-env.json"""
+        meson = f"meson() {{ mkdir $build/meson-logs; {passed}; return 137; }}"
+        self.check(f"{meson}; suites unit $build", "1 passed, 1 failed", 1)
+
     def test_the_cases_of_a_step_are_counted(self):
         self.check("step a echo '41 passed, 3 deselected in 9s'", "41 passed, 0 failed", 0)
 

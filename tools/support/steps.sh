@@ -183,12 +183,12 @@ compile_suites() {
 # suites NAME DIRECTORY MESON_TEST_ARGUMENT...: runs meson tests that are already built, and counts their cases.
 # If ANDYX_SERVER_BIN is set, it replaces the server of that build.
 suites() {
-  local name=$1 directory=$2 summary line
+  local name=$1 directory=$2 summary line status=0
   shift 2
   local results=$directory/meson-logs/$name-env.json # meson appends the name of the wrapper.
   rm -f "$results"
   meson test -C "$directory" --logbase "$name" --print-errorlogs --no-rebuild --num-processes $((jobs * 2)) \
-    --wrapper "env ${ANDYX_SERVER_BIN:+ANDYX_SERVER_BIN=${ANDYX_SERVER_BIN@Q}}" "$@" >"$logs/$name.log" 2>&1 || true
+    --wrapper "env ${ANDYX_SERVER_BIN:+ANDYX_SERVER_BIN=${ANDYX_SERVER_BIN@Q}}" "$@" >"$logs/$name.log" 2>&1 || status=$?
   if [ ! -s "$results" ]; then
     echo "  FAILED $name: no test ran; the end of $logs/$name.log:" | tee -a "$failures"
     tail -n 60 "$logs/$name.log" | sed 's/^/    /'
@@ -203,6 +203,10 @@ suites() {
   sed -n '$d; /^  FAILED /,$p' <<<"$summary" >>"$failures"
   summary=${summary##*$'\n'}
   count "${summary% *}" 0
+  if [[ $status -ne 0 && ${summary% *} == *' 0' ]]; then
+    echo "  FAILED $name: meson ended with status $status, so some tests may not have run" | tee -a "$failures"
+    count 0 1 0
+  fi
 }
 
 # kafka_tests NAME PYTEST_ARGUMENT...: each case has its own timeout.

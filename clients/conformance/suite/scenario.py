@@ -32,7 +32,6 @@ class Scenario:
         with open(path, "rb") as file:
             self._content = tomllib.load(file)
         self.title: str = self._content["title"]
-        self.nightly: bool = self._content.get("nightly", False)
         self.pairs: bool = self._content.get("pairs", False)
 
     def variants(self) -> Iterator[tuple[str, "Run"]]:

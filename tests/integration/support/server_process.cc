@@ -127,10 +127,15 @@ void check_not_crashed(Process& server) {
 }
 
 void tear_down_server(Process& server) {
-  if (server_is_sanitized() && !any_failure()) {
+  if (server_is_sanitized() && !any_failure() && !server.wait(Millis(0))) {
+    const bool was_ready = server.out().contains("andyx-server ready on ");
     server.send_signal(SIGTERM);
     server.send_signal(SIGCONT);  // the test may have paused it
-    if (!server.wait(2 * kGenerous)) report_server_failure(server, "did not stop after SIGTERM");
+    const std::optional<int> status = server.wait(2 * kGenerous);
+    if (!status) report_server_failure(server, "did not stop after SIGTERM");
+    // A server reports a failure if the test has broken its disk.
+    if (was_ready && status == 1 && !server.err().contains("storage_failed"))
+      report_server_failure(server, "failed to shut down");
   }
   server.kill_now();
   check_not_crashed(server);

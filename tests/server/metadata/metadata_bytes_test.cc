@@ -22,7 +22,7 @@ struct Released {
 
 // Of `kind` ("entry" or "wish"), in the order of every_command() and every_wish().
 std::vector<Released> released(const std::string& kind) {
-  std::ifstream file(ANDYX_SOURCE_ROOT "/tests/released/2251891/metadata_commands.txt");
+  std::ifstream file("tests/released/2251891/metadata_commands.txt");
   std::vector<Released> all;
   std::string of, digits;
   for (std::size_t number = 0; file >> of >> number >> digits;) {
