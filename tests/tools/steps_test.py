@@ -59,6 +59,14 @@ class StepsTest(unittest.TestCase):
         meson = f"meson() {{ mkdir $build/meson-logs; {passed}; return 137; }}"
         self.check(f"{meson}; suites unit $build", "1 passed, 1 failed", 1)
 
+    def test_a_second_run_cannot_erase_a_failure(self):
+        second = "FAILURES_OF_STEPS= bash -c '. tools/support/steps.sh; begin tools/test all' || true"
+        self.check(f"step a false; {second}; step b true", "1 passed, 1 failed", 1)
+
+    def test_a_signal_ends_the_current_step_and_fails_the_run(self):
+        for name in ("TERM", "HUP"):
+            self.check(f'step a true; step b sh -c "kill -{name} $$; exec sleep 600"', "1 passed, 1 failed", 1)
+
     def test_the_cases_of_a_step_are_counted(self):
         self.check("step a echo '41 passed, 3 deselected in 9s'", "41 passed, 0 failed", 0)
 

@@ -12,6 +12,7 @@ skip_status=77 # as in meson
 
 # The compiler cache serves every checkout, wherever it is (meson.build maps the paths).
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_IGNOREOPTIONS='-fmacro-prefix-map=*'
+export no_proxy=127.0.0.1,localhost,::1,127.0.0.0/8,${no_proxy:-${NO_PROXY:-}}
 
 # begin SCRIPT 'PART...' ARGUMENT...: sets `parts` and `nightly` from the arguments, and starts counting.
 # Without --only, `parts` is `default_parts`, or all parts with --all and --nightly.
@@ -43,15 +44,22 @@ begin() {
   done
   [ ${#parts[@]} -gt 0 ] || read -ra parts <<<"${default_parts:-$known}"
   mkdir -p "$logs"
+  # A script that another one calls, as .ci/run calls tools/test, adds its failures to the caller's list.
+  failures=$logs/failures
+  if [ "${FAILURES_OF_STEPS:-}" != "$failures" ]; then
+    exec 9>"$logs/lock"
+    if ! flock -n 9; then
+      echo "another run is using $build; wait for it, or set ANDYX_BUILD_DIR" >&2
+      exit 2
+    fi
+    : >"$failures"
+  fi
+  export FAILURES_OF_STEPS=$failures
   # The counts are in a file, so that steps in the background can add to them.
   counts=$logs/${script##*/}.counts
   : >"$counts"
-  # A script that another one calls, as .ci/run calls tools/test, adds its failures to the caller's list.
-  failures=$logs/failures
-  [ "${FAILURES_OF_STEPS:-}" = "$failures" ] || : >"$failures"
-  export FAILURES_OF_STEPS=$failures
   trap finish EXIT
-  trap 'exit 130' INT TERM
+  trap 'exit 130' INT TERM HUP
 }
 
 wanted() { [[ " ${parts[*]} " == *" $1 "* ]]; }
@@ -113,7 +121,9 @@ skip() {
 run() {
   local name=$1 log=$logs/$1.log started=$SECONDS status=0
   shift
-  "$@" >"$log" 2>&1 || status=$?
+  # A signal interrupts `wait`, whereas it would have to wait for a command in the foreground.
+  in_background "$@" >"$log" 2>&1 9>&-
+  wait $! || status=$?
   case $status in
     0) echo "  ok     $name ($((SECONDS - started)) s)" ;;
     "$skip_status") skip "$name" "$(tail -n 1 "$log")" ;;

@@ -66,7 +66,10 @@ class TempDir {
   explicit TempDir(Where where = kDisk) {
     const char* set = std::getenv("TMPDIR");
     std::string base = set != nullptr ? set : "/tmp";
-    if (where == kMemory && std::filesystem::exists("/dev/shm")) base = "/dev/shm";
+    // A shard needs 512 MiB of free space, and containers often have much less shared memory.
+    if (where == kMemory && std::filesystem::exists("/dev/shm") &&
+        std::filesystem::space("/dev/shm").available > std::uintmax_t{1} << 30)
+      base = "/dev/shm";
     std::string pattern = base + "/andyx-storage-XXXXXX";
     if (mkdtemp(pattern.data()) == nullptr) std::abort();
     path_ = pattern;
