@@ -74,7 +74,7 @@ fault_runs = {
   },
 }
 foreach name, more : fault_runs
-  test(name, fault_test, suite: 'integration', timeout: 1200, is_parallel: false,
+  test(name, fault_test, suite: ['integration', 'faults'], timeout: 1200, is_parallel: false,
     env: fault_programs + {'ANDYX_FAULTS': '5', 'ANDYX_NODES': '3', 'ANDYX_MINUTES': '5'} + more,
     depends: [andyx_server, andyx_cli, disk_shim])
 endforeach
