@@ -108,7 +108,7 @@ struct OffsetRange {
 // These options were plain enums in 0.2.0. Programs call both functions by their qualified names,
 // so they would not find an overload in any other namespace.
 namespace std {
-
+// NOLINTBEGIN(bugprone-std-namespace-modification)
 template <typename Enum, Enum Default>
 constexpr underlying_type_t<Enum> to_underlying(
     andyx::client::Defaulted<Enum, Default> option) noexcept {
@@ -122,5 +122,5 @@ template <typename Enum, Enum Default>
 constexpr void swap(Enum& value, andyx::client::Defaulted<Enum, Default>& option) noexcept {
   std::swap(option, value);
 }
-
+// NOLINTEND(bugprone-std-namespace-modification)
 }  // namespace std
