@@ -9,9 +9,9 @@ namespace {
 constexpr double kSecondUs = 1e6;
 constexpr double kLearnUs = 10e6;  // time constants of what is averaged
 constexpr double kGrowthUs = 5e6;
-constexpr double kRoundS = 10;                        // in which each log that waits has its turn
-constexpr double kBurstS = 0.05;                      // may be taken at once after a pause
-constexpr double kMost = 16.0 * 1024 * limits::kMiB;  // no disk is faster
+constexpr double kRoundS = 10;    // in which each log that waits has its turn
+constexpr double kBurstS = 0.05;  // may be taken at once after a pause
+constexpr double kMaxPace = 16.0 * 1024 * limits::kMiB;  // no disk is faster
 constexpr std::size_t kMinShareBytes = 16 * limits::kKiB;
 
 double weight(std::uint64_t elapsed_us, double constant_us) {
@@ -107,7 +107,7 @@ void CatchUpPace::adapt(std::optional<double> age_us, std::uint64_t elapsed_us) 
   } else if (seen_.refused) {
     rate_ *= kGrow;
   }
-  rate_ = std::clamp(rate_, floor(), std::max(floor(), kMost));
+  rate_ = std::clamp(rate_, floor(), std::max(floor(), kMaxPace));
 }
 
 void CatchUpPace::learn(double age_us, std::uint64_t elapsed_us) {
