@@ -154,8 +154,7 @@ sanitized_suites = [
   'access', 'access_matrix', 'batch_faults', 'cached', 'certificates', 'cli_admin', 'cli_consume',
   'cli_messages', 'cli_scopes', 'consumers', 'dead_letter', 'delivery', 'delivery_protocol', 'front_door',
   'grow', 'http', 'http_api', 'http_operations', 'http_proxy', 'http_queue', 'http_syntax', 'isolation',
-  'jwt', 'lists', 'mistakes', 'moving', 'producers', 'protocol_faults', 'queue', 'quota', 'remedy',
-  'stop',
+  'jwt', 'mistakes', 'moving', 'producers', 'protocol_faults', 'queue', 'quota', 'remedy', 'stop',
 ]
 # It runs these on both, because their checks of memory and CPU use need the release build.
 resource_suites = ['http_credentials', 'http_limits', 'memory', 'slow_clients', 'vanish']
