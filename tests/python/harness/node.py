@@ -16,9 +16,9 @@ class Node:
         self.directory = directory
         self.flags = flags
         self._ports = [free_port() for _ in range(3)]
-        self.port, self._peer_port, self._http_port = self._ports
+        self.port, self._peer_port, self.http_port = self._ports
         self.address = f"{HOST}:{self.port}"
-        self.url = f"http://{HOST}:{self._http_port}"
+        self.url = f"http://{HOST}:{self.http_port}"
 
     def start(self) -> None:
         self.launch()
@@ -29,7 +29,7 @@ class Node:
         command: list[str | Path] = [
             SERVER,
             *("--listen", self.address, "--peer-listen", f"{HOST}:{self._peer_port}"),
-            *("--http-listen", f"{HOST}:{self._http_port}"),
+            *("--http-listen", f"{HOST}:{self.http_port}"),
             *("--data-dir", self.directory / "data", *self.flags),
         ]
         self.process = ServerProcess(command, self.directory / "log")
