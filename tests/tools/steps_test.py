@@ -14,7 +14,7 @@ def run_steps(steps: str) -> subprocess.CompletedProcess[str]:
     script = f"set -euo pipefail; . tools/support/steps.sh; begin tools/test all\n{steps}"
     with tempfile.TemporaryDirectory() as build:
         return subprocess.run(
-            ["bash", "-c", script],
+            ["env", "--default-signal", "bash", "-c", script],  # The caller may ignore SIGHUP, as nohup does.
             cwd=ROOT,
             env=os.environ | {"ANDYX_BUILD_DIR": build, "ANDYX_ALLOWED_SKIPS": ""},
             capture_output=True,
