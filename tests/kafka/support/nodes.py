@@ -82,7 +82,7 @@ class Node:
         self.process = None
 
     def close(self) -> None:
-        """Ends the node for good. Fails if it has crashed."""
+        """Ends the node permanently. Fails if it has crashed."""
         if self.process:
             self.process.close()
         release_ports(self._ports)

@@ -38,6 +38,6 @@ class Node:
         self.process.end(signal.SIGKILL)
 
     def close(self) -> None:
-        """Ends the node for good. Fails if it has crashed."""
+        """Ends the node permanently. Fails if it has crashed."""
         self.process.close()
         release_ports(self._ports)
