@@ -274,14 +274,15 @@ Result<Offset> LogReader::find_time(LogId log, TimeUs time_us) {
                  [&](std::uint64_t& version) { return find_time_once(log, time_us, version); });
 }
 
-Result<std::vector<TimedStretch>> LogReader::producer_times(LogId log) {
+Result<std::vector<TimedStretch>> LogReader::producer_times(LogId log, Offset from, Offset to) {
   return look_at(log, [&](std::uint64_t&) -> Result<std::vector<TimedStretch>> {
     const auto where = layout(log, table_.layout(log, 0).start);
     if (!where) return std::unexpected(where.error());
     std::vector<TimedStretch> stretches;
     stretches.reserve(where->runs.size());
     for (const Run& run : where->runs)
-      stretches.push_back({run.first, run.end, run.max_time_us, run.bytes});
+      if (run.end > from && run.first < to)
+        stretches.push_back({run.first, run.end, run.max_time_us, run.bytes});
     return stretches;
   });
 }

@@ -18,7 +18,7 @@ class LogReader {
 
   Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes);
   Result<Offset> find_time(LogId log, TimeUs time_us);
-  Result<std::vector<TimedStretch>> producer_times(LogId log);
+  Result<std::vector<TimedStretch>> producer_times(LogId log, Offset from, Offset to);
   Result<StorageShard::Sized> find_size(LogId log, std::uint64_t max_bytes);
   Result<std::uint64_t> bytes_from(LogId log, Offset from);
   Result<std::uint64_t> bytes_below(LogId log, Offset to);

@@ -55,7 +55,7 @@ class MemoryShard final : public StorageShard {
   Status submit(WriteGroup group, WriteObserver& observer) override;
   Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes) override;
   Result<Offset> find_time(LogId log, TimeUs time_us) override;
-  Result<std::vector<TimedStretch>> producer_times(LogId log) override;
+  Result<std::vector<TimedStretch>> producer_times(LogId log, Offset from, Offset to) override;
   Result<Sized> find_size(LogId log, std::uint64_t max_bytes) override;
   Result<std::uint64_t> bytes_from(LogId log, Offset from) override;
   Result<std::uint64_t> bytes_below(LogId log, Offset to) override;
@@ -320,13 +320,14 @@ Result<Offset> MemoryShard::find_time(LogId log, TimeUs time_us) {
   return found->state.end_offset;
 }
 
-Result<std::vector<TimedStretch>> MemoryShard::producer_times(LogId log) {
+Result<std::vector<TimedStretch>> MemoryShard::producer_times(LogId log, Offset from, Offset to) {
   const std::lock_guard lock(mutex_);
   ++reads_;
   std::vector<TimedStretch> stretches;
   const MemoryLog* found = find_log(log);
   if (found == nullptr) return stretches;
-  for (auto it = found->find(found->state.start_offset); it != found->batches.end(); ++it)
+  for (auto it = found->find(std::max(from, found->state.start_offset));
+       it != found->batches.end() && it->info.base < to; ++it)
     stretches.push_back({it->info.base, it->info.end, it->info.max_time_us, it->info.size_bytes});
   return stretches;
 }

@@ -20,7 +20,7 @@ class RocksdbShard final : public StorageShard {
   Status submit(WriteGroup group, WriteObserver& observer) override;
   Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes) override;
   Result<Offset> find_time(LogId log, TimeUs time_us) override;
-  Result<std::vector<TimedStretch>> producer_times(LogId log) override;
+  Result<std::vector<TimedStretch>> producer_times(LogId log, Offset from, Offset to) override;
   Result<Sized> find_size(LogId log, std::uint64_t max_bytes) override;
   Result<std::uint64_t> bytes_from(LogId log, Offset from) override;
   Result<std::uint64_t> bytes_below(LogId log, Offset to) override;
@@ -41,7 +41,7 @@ class RocksdbShard final : public StorageShard {
   Status scan_from(
       Table table, std::string_view prefix, std::string_view first,
       const std::function<bool(std::string_view, std::string_view)>& visit) const override;
-  void upgrade_format() override { core_->writer().upgrade_format(); }
+  void upgrade_format(Format) override { core_->writer().upgrade_format(); }
   ShardStatus status() const override;
   Status close() override;
 
@@ -98,10 +98,10 @@ Result<Offset> RocksdbShard::find_time(LogId log, TimeUs time_us) {
   return LogReader(core_->database(), core_->table()).find_time(log, time_us);
 }
 
-Result<std::vector<TimedStretch>> RocksdbShard::producer_times(LogId log) {
+Result<std::vector<TimedStretch>> RocksdbShard::producer_times(LogId log, Offset from, Offset to) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
-  return LogReader(core_->database(), core_->table()).producer_times(log);
+  return LogReader(core_->database(), core_->table()).producer_times(log, from, to);
 }
 
 Result<StorageShard::Sized> RocksdbShard::find_size(LogId log, std::uint64_t max_bytes) {

@@ -96,6 +96,7 @@ struct TimedStretch {
   Offset from = 0, to = 0;  // [from, to)
   TimeUs max_time_us = kUnknownMaxTime;
   std::uint64_t bytes = 0;
+  bool is_summary = false;  // producer_times() for its offsets returns shorter stretches
 };
 
 // Contiguous batches that take the place of all stored batches with the same offsets.
@@ -110,6 +111,20 @@ struct CutTail {  // what a truncation cut, saved aside
   Offset from = 0, to = 0;  // [from, to)
   std::uint64_t bytes = 0;
   std::string saved_as;  // a file in the data directory's `cut/`
+};
+
+// Storage formats that older versions refuse to open. See docs/internals/storage.md.
+enum class Format : std::uint8_t { kKafkaBatches = 5, kLogIndex = 6 };
+
+// Erasure removes deleted batches from all files. Its passes are numbered from 1 each time the
+// shard is opened, and the byte counts also start then.
+struct ErasureStatus {
+  std::uint64_t started_passes = 0, ended_passes = 0;
+  std::uint32_t done_generations = 0, total_generations = 0;  // of the latest pass
+  std::uint64_t freed_bytes = 0;                              // returned to the file system
+  std::uint64_t written_bytes = 0;  // pages that were partly zeroed, and batches that were copied
+  TimeUs erased_until_us = 0;       // when the last successful pass started; 0 if there was none
+  std::string error{};              // why the last pass that ended is incomplete
 };
 
 struct ShardStatus {
@@ -134,6 +149,11 @@ struct ShardStatus {
   std::uint64_t lost_changes = 0;    // rises whenever lost() answers something else
   std::uint64_t mended_files = 0;    // of the database, from their second copies, since open
   TimeUs scrubbed_us = 0;            // when all that is stored was last read through; 0: not yet
+  std::uint32_t sealed_generations = 0;
+  bool index_on_disk = false;     // false until the migration to Format::kLogIndex is complete
+  std::uint64_t index_reads = 0;  // index rows that were read, since open
+  std::uint64_t index_cache_bytes = 0;
+  ErasureStatus erasure{};
 };
 
 class StorageShard {
@@ -156,9 +176,10 @@ class StorageShard {
   // none). Blocks.
   virtual Result<Offset> find_time(LogId log, TimeUs time_us) = 0;
 
-  // Returns stretches that cover the readable batches of the log, in order. The first may begin
-  // below the start. Blocks.
-  virtual Result<std::vector<TimedStretch>> producer_times(LogId log) = 0;
+  // Returns stretches that cover the readable batches in [from, to), in order. Their number is
+  // logarithmic in the length of the range. The first and the last may reach beyond the range or
+  // below the start, but a summary never does. Blocks.
+  virtual Result<std::vector<TimedStretch>> producer_times(LogId log, Offset from, Offset to) = 0;
 
   // Retention by size: what has to go so that at most max_bytes are left. Exact. Blocks.
   struct Sized {
@@ -217,9 +238,14 @@ class StorageShard {
       Table table, std::string_view prefix, std::string_view first,
       const std::function<bool(std::string_view key, std::string_view value)>& visit) const = 0;
 
-  // Lets the shard change to the newest storage format, which older versions refuse to open, with
-  // its next write. It also does so by itself before it stores a batch that they cannot read.
-  virtual void upgrade_format() {}
+  // Lets the shard change to `format`, at the latest with its next write. It changes to
+  // kKafkaBatches by itself before it stores a batch that needs that format. Does not block.
+  virtual void upgrade_format(Format /*format*/) {}
+
+  // Requests a pass that erases, without the usual pauses, everything that has been deleted so far.
+  // Returns its number: it is over once ErasureStatus::ended_passes has reached that. Does not
+  // block.
+  virtual std::uint64_t start_erasure() { return 0; }
 
   virtual ShardStatus status() const = 0;
 
@@ -240,6 +266,9 @@ struct ShardOptions {
   std::uint32_t busy_poll_us = 0;
   // In which all that is stored is read through once, to find damage.
   std::uint64_t scrub_period_ms = 7ull * 24 * 3'600 * 1'000;
+  // Deleted batches are gone from all files after this time.
+  std::uint64_t erase_within_ms = 30ULL * 24 * 3'600 * 1'000;
+  std::size_t index_cache_bytes = std::size_t{32} << 20;  // for the blocks of all RocksDB tables
   std::uint64_t hung_sync_ms = 10'000;  // a write or sync under way for longer fences the shard
   bool direct_io = false;      // large rounds may go past the page cache; ask suits_direct_io()
   bool reclaims_space = true;  // false: no segment is changed or deleted

@@ -26,7 +26,7 @@ TEST_CASE("the format rises with the first write that needs it, and the index th
   CHECK(format_line_of(directory) == "andyx storage format 4");
 
   SUBCASE("on request") {
-    shard->upgrade_format();
+    shard->upgrade_format(Format::kKafkaBatches);
     REQUIRE(append(*shard, 1, 1) == ErrorCode::kOk);
   }
   SUBCASE("for a batch that older versions cannot read") {
@@ -42,7 +42,8 @@ TEST_CASE("the format rises with the first write that needs it, and the index th
   copy_as_killed(directory.path(), killed.path());
   shard.reset();
   for (const TempDir* each : {&directory, &killed}) {
-    const auto stretches = open_or_fail({.directory = each->path()})->producer_times(1);
+    const auto stretches =
+        open_or_fail({.directory = each->path()})->producer_times(1, 0, kNoOffset);
     REQUIRE(stretches);
     REQUIRE(stretches->size() == 2);
     CHECK(stretches->front().max_time_us == kUnknownMaxTime);
@@ -61,7 +62,7 @@ TEST_CASE("batches that the reclaimer moves keep their producer times in the ind
   }
   const auto shard = open_or_fail(options);
   REQUIRE(andyx::test::wait_until([&] { return shard->status().copied_bytes > 0; }));
-  const auto stretches = shard->producer_times(1);
+  const auto stretches = shard->producer_times(1, 0, kNoOffset);
   REQUIRE(stretches);
   CHECK(std::ranges::min(*stretches, {}, &TimedStretch::max_time_us).max_time_us == 1);
 }

@@ -44,7 +44,7 @@ Offset StoredLog::start() {
 }
 
 Result<std::vector<CompactedLog::Extent>> StoredLog::extents() {
-  const auto runs = shard_.producer_times(data_log(partition_));
+  const auto runs = shard_.producer_times(data_log(partition_), 0, kNoOffset);
   if (!runs) return std::unexpected(runs.error());
   std::vector<Extent> result;
   result.reserve(runs->size());

@@ -187,7 +187,7 @@ void Partition::write(const batch::Header& header, SharedBytes batch,
   std::vector<storage::LogAppend> appends;
   appends.push_back({data_log(id_), std::move(batch)});
   if (!format_upgraded_ && loop_.image().feature_level >= FeatureLevel::kSafeDefaults) {
-    loop_.node().shard->upgrade_format();  // no older version can use the directory any more
+    loop_.node().shard->upgrade_format(storage::Format::kKafkaBatches);
     format_upgraded_ = true;
   }
   write_begins();

@@ -61,7 +61,7 @@ void search_off_loop(Partition& partition, Isolation isolation, Search search,
 }  // namespace
 
 TimeLookupResult search_timestamp(const LogRange& range, std::int64_t timestamp_ms) {
-  const auto stretches = range.shard.producer_times(range.log);
+  const auto stretches = range.shard.producer_times(range.log, range.from, range.to);
   if (!stretches) return std::unexpected(stretches.error());
   TimeLookupResult found(std::nullopt);
   for (const storage::TimedStretch& stretch : *stretches) {
@@ -79,7 +79,7 @@ TimeLookupResult search_timestamp(const LogRange& range, std::int64_t timestamp_
 
 // Visits the stretches with the highest bounds first, so that usually only one is read.
 TimeLookupResult search_max_timestamp(const LogRange& range) {
-  auto stretches = range.shard.producer_times(range.log);
+  auto stretches = range.shard.producer_times(range.log, range.from, range.to);
   if (!stretches) return std::unexpected(stretches.error());
   std::ranges::stable_sort(*stretches, std::greater(), &storage::TimedStretch::max_time_us);
   SharedBytes best;

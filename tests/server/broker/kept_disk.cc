@@ -116,8 +116,9 @@ class OpenDisk final : public storage::StorageShard {
   Result<std::uint64_t> bytes_from(storage::LogId log, Offset from) override {
     return disk().bytes_from(log, from);
   }
-  Result<std::vector<storage::TimedStretch>> producer_times(storage::LogId log) override {
-    return disk().producer_times(log);
+  Result<std::vector<storage::TimedStretch>> producer_times(storage::LogId log, Offset from,
+                                                            Offset to) override {
+    return disk().producer_times(log, from, to);
   }
   std::vector<storage::LostStretch> lost() const override { return disk().lost(); }
   Status restore(storage::LogId log, std::vector<SharedBytes> batches) override {

@@ -54,7 +54,10 @@ class HeldShard final : public storage::StorageShard {
   }
   Result<Sized> find_size(storage::LogId, std::uint64_t) override { return Sized{}; }
   Result<std::uint64_t> bytes_from(storage::LogId, Offset) override { return 0; }
-  Result<std::vector<storage::TimedStretch>> producer_times(storage::LogId) override { return {}; }
+  Result<std::vector<storage::TimedStretch>> producer_times(storage::LogId, Offset,
+                                                            Offset) override {
+    return {};
+  }
   storage::ShardStatus status() const override { return {}; }
   Status close() override { return {}; }
 
