@@ -13,6 +13,7 @@ from kafka.protocol.consumer import LeaveGroupRequest
 from kafka.protocol.consumer.metadata import ConsumerProtocolAssignment
 
 from support.clients import Clients, Process
+from support.coordinator import committed_offsets
 from support.groups import commit_request, committed, coordinator_of, describe, partition_errors
 from support.ledger import Ledger
 from support.nodes import Cluster, Node
@@ -475,6 +476,14 @@ def test_three_clients_share_a_group_while_its_coordinator_is_killed(
         victim.kill()
         consume_until(ledger, producer, readers, 6)
         assert stable_members() == before
+
+        # A commit of franz-go fails if two consecutive lookups of the coordinator go to the dead broker.
+        newest = max(readers[-1].records(), key=lambda record: int(record.value))
+        wait_for(
+            lambda: committed_offsets(cluster.running(), group).get(newest.partition, 0) > newest.offset,
+            "franz-go to find the new coordinator",
+        )
+        consume_until(ledger, producer, readers, 6)
 
         # The last one commits on the new coordinator, and the others continue where it has stopped.
         leaving = readers.pop()

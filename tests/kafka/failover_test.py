@@ -1,11 +1,14 @@
 """Each client produces and consumes on three nodes while one of them is killed."""
 
+from collections import Counter
+
 import pytest
 from confluent_kafka import KafkaError
 from kafka.protocol.admin import CreateTopicsRequest
 
 from support.clients import CLIENTS, Clients, Process
 from support.coordinator import committed_offsets, find_coordinator
+from support.groups import coordinator_of, describe
 from support.ledger import Ledger
 from support.nodes import Cluster
 from support.waiting import wait_for
@@ -15,6 +18,9 @@ pytestmark = pytest.mark.failover
 PARTITIONS = 3
 # A slow client must not fall far behind. kcat holds back about 100 lines of its input.
 MAX_IN_FLIGHT = 150
+# If two consecutive lookups of the coordinator go to a dead broker, franz-go reports this error, drops its
+# partitions and joins again as the same member. It picks those brokers at random, and does the same with Kafka.
+FRANZ_SESSION_ERROR = "unable to join group session: unable to dial: dial tcp {address}:"
 
 
 def send_until_every_partition_delivers(ledger: Ledger, producer: Process, consumer: Process) -> None:
@@ -28,6 +34,12 @@ def send_until_every_partition_delivers(ledger: Ledger, producer: Process, consu
         return len({record.partition for record in records if int(record.value) >= first}) == PARTITIONS
 
     wait_for(have_delivered, "new records from every partition")
+
+
+def member_ids(cluster: Cluster, group: str) -> list[str]:
+    return wait_for(
+        lambda: [member.member_id for member in describe(coordinator_of(cluster, group), group).members], "a member"
+    )
 
 
 @pytest.mark.parametrize(
@@ -50,6 +62,7 @@ def test_nothing_is_lost_or_duplicated_if_the_main_and_coordinator_is_killed(
             wait_for(lambda: victim.try_cli(*elect).returncode == 0, "the coordinator to be in sync and elected")
             send_until_every_partition_delivers(ledger, producer, consumer)
 
+        members = member_ids(cluster, group)
         ledger.send(producer, 50)
         victim.kill()
         if client == "kafkajs":
@@ -61,10 +74,18 @@ def test_nothing_is_lost_or_duplicated_if_the_main_and_coordinator_is_killed(
 
         producer.finish()
         consumer.wait_for_values(ledger.sent)
+        if client in ("franz-go", "kafkajs"):
+            # They commit nothing when they exit while they are joining again.
+            wait_for(lambda: sum(committed_offsets(cluster.running(), group).values()) >= ledger.sent, "a commit")
+        if client != "kafkajs":
+            assert member_ids(cluster, group) == members
         consumer.finish()
         consumed = consumer.records()
         if client == "kafkajs":
             # It joins its group again after an error, and then rereads the offsets that it has not committed.
+            consumed = list(dict.fromkeys(consumed))
+        elif rejoins := consumer.errors().count(FRANZ_SESSION_ERROR.format(address=victim.kafka)):
+            assert max(Counter(consumed).values()) <= 1 + rejoins
             consumed = list(dict.fromkeys(consumed))
         ends = ledger.check(producer.records(), consumed)
 
