@@ -11,8 +11,8 @@
     topic, group    names that no other test uses; nothing is created
     queue           a Queue with these names on `node`, for tests of share groups
 
-If a test fails, the report shows what the nodes logged during it. A node that crashes fails the test.
-So does an attempt to end or pause a shared node. pytest.ini describes the markers.
+If a test fails, the report shows what the nodes logged during it, and their data directories are kept.
+A node that crashes fails the test. So does an attempt to end or pause a shared node. pytest.ini describes the markers.
 """
 
 import re
@@ -144,7 +144,10 @@ def pytest_runtest_call() -> Generator[None, None, None]:
 def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
     if report.failed:
+        logs = []
         for each, mark in log_marks.items():
             if lines := each.log()[mark:].splitlines()[-LOG_LINES_SHOWN:]:
-                report.sections.append((f"log of {each.data}", "\n".join(lines)))
+                logs.append((f"log of {each.data}", "\n".join(lines)))
+        # CI shows only the end of a report, which must include what the clients have printed.
+        report.sections[:0] = logs
     return report

@@ -34,7 +34,7 @@ class Record(NamedTuple):
 
 
 class Process:
-    """A running client. If the `with` block is left by an exception, its error output is printed."""
+    """A running client. Its error output is printed after the `with` block, and pytest shows it if the test fails."""
 
     def __init__(self, command: Sequence[str | Path], *, ends_with_input: bool = True, **environment: str) -> None:
         self._ends_with_input = ends_with_input
@@ -80,11 +80,10 @@ class Process:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, exception: object, *_: object) -> None:
+    def __exit__(self, *_: object) -> None:
         with self._process:
             self._process.kill()
-        if exception:
-            print(self._process.args, *self.errors().splitlines()[-ERROR_LINES_SHOWN:], sep="\n")
+        print(self._process.args, *self.errors().splitlines()[-ERROR_LINES_SHOWN:], sep="\n")
         self._directory.cleanup()
 
 

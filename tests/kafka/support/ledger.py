@@ -5,6 +5,7 @@ from collections import Counter
 from support.clients import Process, Record
 
 KEYS = 31
+RECORDS_SHOWN = 6
 
 
 def key_of(number: int) -> str:
@@ -25,7 +26,11 @@ class Ledger:
         """Checks that every record was consumed once and in order, and returns the end offset of each partition."""
         times = Counter(int(record.value) for record in consumed)
         assert [number for number in range(self.sent) if number not in times] == [], "lost"
-        assert [record for record in consumed if times[int(record.value)] > 1] == [], "duplicated"
+        repeated = sorted((each for each in set(consumed) if times[int(each.value)] > 1), key=lambda r: int(r.value))
+        copies = Counter(record.value for record in repeated)
+        duplicated = [record for record in repeated if copies[record.value] > 1]
+        assert not duplicated, f"{len(duplicated)} records are duplicates in the log: {duplicated[:RECORDS_SHOWN]}"
+        assert not repeated, f"{len(repeated)} records were reread: {repeated[:RECORDS_SHOWN]}"
         assert len(consumed) == self.sent
         assert [record for record in consumed if record.key != key_of(int(record.value))] == [], "wrong key"
         assert set(acknowledged) - set(consumed) == set(), "acknowledged at another offset"

@@ -1,6 +1,7 @@
 """Owns the nodes of a fixture."""
 
 import contextlib
+import shutil
 from pathlib import Path
 
 import pytest
@@ -13,17 +14,20 @@ log_marks: dict[Node, int] = {}
 
 
 class Servers:
-    """Starts nodes, and ends them when its fixture ends."""
+    """Starts nodes, and ends them when its fixture ends. Keeps their files only if a test has failed meanwhile."""
 
     def __init__(self, directories: pytest.TempPathFactory, request: pytest.FixtureRequest) -> None:
         self._is_shared = request.scope != "function"
         self._markers = {marker.name for marker in request.node.iter_markers()}
         self._directories = directories
+        self._session = request.session
+        self._earlier_failures = request.session.testsfailed
+        self._created: list[Path] = []
         self._nodes: list[Node] = []
 
     def new_node(self, *options: str | Path) -> Node:
         """Returns a node that has not been started."""
-        node = Node(self._directories.mktemp("node"), options)
+        node = Node(self._new_directory("node"), options)
         if self._is_shared:
             node.protection = "this node is shared with other tests; use start_node"
         self._adopt([node])
@@ -32,7 +36,7 @@ class Servers:
     def new_cluster(self, *options: str | Path, size: int = 3) -> Cluster:
         """Returns a cluster that has not been started, so that you can give each node its own options."""
         assert "cluster" in self._markers, "use the fixture cluster, start_cluster or new_cluster"
-        cluster = Cluster(self._directories.mktemp("cluster"), options, size)
+        cluster = Cluster(self._new_directory("cluster"), options, size)
         if "failover" not in self._markers:
             for node in cluster:
                 node.options += LONG_FAILURE_TIMEOUT
@@ -55,6 +59,13 @@ class Servers:
             for node in self._nodes:
                 closing.callback(node.close)
                 del log_marks[node]
+        if self._session.testsfailed == self._earlier_failures:
+            for directory in self._created:
+                shutil.rmtree(directory, ignore_errors=True)
+
+    def _new_directory(self, name: str) -> Path:
+        self._created.append(self._directories.mktemp(name))
+        return self._created[-1]
 
     def _adopt(self, nodes: list[Node]) -> None:
         self._nodes += nodes
