@@ -13,7 +13,7 @@ constexpr int kSteps = 1'500, kMaxQuietSteps = 4'000;
 
 CompactionSettings random_settings(andyx::sim::Rng& rng) {
   return {.policy = CleanupPolicy::kCompact,
-          .tombstone_retention_ms = rng.one_in(2) ? 0 : 20'000,
+          .tombstone_retention_ms = rng.pick<std::int64_t>({0, 0, 20'000, 60'000}),
           .min_lag_ms = rng.one_in(4) ? 15'000 : 0,
           .min_dirty_ratio = rng.one_in(2) ? 0.5 : 0.1};
 }
@@ -29,11 +29,10 @@ class World {
         producers_(rng_, transactions_, rng_.between(3, 20)) {}
 
   void run() {
-    for (int step = 0; step < kSteps; ++step) {
-      if (rng_.one_in(4)) produce();
+    if (rng_.one_in(2)) mix_stale_and_new_replicas();
+    while (steps_ < kSteps) {
       if (rng_.one_in(12)) disturb();
-      cluster_.work();
-      if (step % 16 == 0) check_folds();
+      advance();
     }
     settle();
   }
@@ -41,6 +40,18 @@ class World {
   const auto& events() const { return cluster_.events; }
 
  private:
+  void advance() {
+    if (rng_.one_in(4)) produce();
+    cluster_.work();
+    if (steps_++ % 16 == 0) check_folds();
+  }
+
+  // Returns false if the run ends first.
+  bool advance_until(const auto& condition) {
+    while (steps_ < kSteps && !condition()) advance();
+    return steps_ < kSteps;
+  }
+
   void produce() {
     if (SimCopy* const leader = cluster_.main())
       cluster_.append(*leader, producers_.next_batch(*leader));
@@ -90,13 +101,18 @@ class World {
   }
 
   // The node keeps its data, like one that is offline until it gets a copy again.
-  void move_copy(SimCopy& from) {
+  SimCopy& reassign(SimCopy& from) {
     SimCopy& to =
         *std::ranges::find_if(cluster_.nodes, [&](auto& one) { return !cluster_.has_copy(one); });
     cluster_.record.find(from.id)->node = to.id;
     from.founder = false;
     cluster_.crash(from);
     cluster_.restart(from);
+    return to;
+  }
+
+  void move_copy(SimCopy& from) {
+    SimCopy& to = reassign(from);
     // The node that returns is most dangerous while it is slow and another needs a repair.
     to.clean_permille = rng_.one_in(2) ? 0 : 1000;
     to.fetch_permille = rng_.one_in(3) ? 0 : 1000;
@@ -143,14 +159,61 @@ class World {
     leader->main->start_advanced(start, cluster_.now_ms);
   }
 
+  // Lets a replica that was never compacted exchange batches with one that knows of compaction only
+  // from its inherited marks. Independent faults rarely lead there.
+  void mix_stale_and_new_replicas() {
+    SimCopy& leader = cluster_.node(1);
+    SimCopy& fresh = cluster_.node(2);
+    SimCopy& stale = cluster_.node(3);
+    stale.clean_permille = 0;
+    const Offset stale_end = rng_.between(20, 60);
+    if (!advance_until([&] { return stale.log.end() >= stale_end; })) return;
+
+    // Tombstones expire only if the stale replica leaves. If it stays, the others still remove
+    // aborted transactions.
+    const bool leaves = !transactions_ || rng_.one_in(3);
+    if (leaves) reassign(stale);
+    const auto is_compacted = [&] {
+      if (rng_.one_in(16)) leader.compaction->request();
+      return leaves ? leader.copy.marks.horizon > stale_end + 20
+                    : leader.copy.marks.clean > stale_end;
+    };
+    if (!advance_until([&] { return is_compacted() && !leader.pass; })) return;
+
+    cluster_.lose_disk(fresh);
+    fresh.clean_permille = 0;
+    if (!advance_until([&] { return cluster_.record.in_sync.size() == 3; })) return;
+
+    // The stale replica either catches up from the new one, or offers batches for its repairs.
+    const bool catches_up = leaves && rng_.one_in(3);
+    ++cluster_.events["stale replicas next to new ones"];
+    if (catches_up) cluster_.elect(fresh);
+    if (leaves) reassign(cluster_.node(4));
+    if (catches_up) {
+      advance_until([&] { return cluster_.record.is_in_sync(stale.id); });
+    } else {
+      if (leaves) stale.fetch_permille = 0;
+      for (ModelBatch& batch : fresh.log.batches) batch.corrupt = batch.from() < stale_end;
+      advance_until([&] {
+        if (fresh.repair) check_fold(fresh);
+        return !fresh.is_corrupt();
+      });
+    }
+    check_folds();
+    stale.fetch_permille = stale.clean_permille = fresh.clean_permille = 1000;
+  }
+
   // ---- The checks.
 
-  // Every copy that could be elected has the same last record of each key as the full log.
+  // Every copy that could be elected has the same last record of each key as the full log. A
+  // corrupt batch keeps its records in the model, so an unfinished repair is checked as well.
   void check_folds() {
+    for (const NodeId id : cluster_.record.in_sync) check_fold(cluster_.node(id));
+  }
+
+  void check_fold(const SimCopy& one) {
     const TimeUs expired_us = cluster_.now_us - cluster_.settings.tombstone_retention_ms * 1'000;
-    for (const NodeId id : cluster_.record.in_sync) {
-      if (!cluster_.node(id).is_corrupt()) cluster_.truth.check_fold(cluster_.node(id), expired_us);
-    }
+    cluster_.truth.check_fold(one, expired_us);
   }
 
   bool is_minimal(const SimCopy& one) {
@@ -206,6 +269,7 @@ class World {
   SimCluster cluster_;
   const bool transactions_, trims_;
   SimProducers producers_;
+  int steps_ = 0;
 };
 
 }  // namespace

@@ -42,7 +42,13 @@ struct SimCopy {
     repair.reset();
   }
   bool is_up() const { return compaction.has_value(); }
-  bool is_corrupt() const { return std::ranges::any_of(log.batches, &ModelBatch::corrupt); }
+  bool is_corrupt() const {
+    // NOLINTNEXTLINE(readability-use-anyofallof): runs in every step, and tests are not optimized
+    for (const ModelBatch& batch : log.batches) {
+      if (batch.corrupt) return true;
+    }
+    return false;
+  }
 
   void store(const ModelBatch& batch) {
     log.batches.push_back(batch);

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "protocol/base/injected_fault.h"
+#include "tests/seed.h"
 
 namespace andyx::server::compaction_test {
 namespace {
@@ -24,18 +25,20 @@ TEST_CASE("every copy folds to the same keys and values through crashes, absence
   for (const std::string name :
        {"crashes during a pass", "expiries", "passes with several rounds", "postponed repairs",
         "reads that begin inside a gap", "repairs from a less compacted copy", "resets",
-        "unclean elections"}) {
+        "stale replicas next to new ones", "unclean elections"}) {
     CAPTURE(name);
     CHECK(events[name] > seeds / 8);
   }
 }
 
 #ifdef ANDYX_INJECTED_FAULTS
-// Returns the first seed with this violation, or 0.
+// Returns the first seed with this violation, or 0. For this to succeed with any base seed, a fault
+// must show in at least one run in twenty.
 std::uint64_t finding_seed(InjectedFault fault, const std::string& violation) {
+  static const std::uint64_t base = andyx::test::printed_seed();
   injected_fault = fault;
   std::uint64_t found = 0;
-  for (std::uint64_t seed = 1; seed <= 300 && found == 0; ++seed)
+  for (std::uint64_t seed = base + 1; seed <= base + 300 && found == 0; ++seed)
     found = simulate_compaction(seed).violation == violation ? seed : 0;
   injected_fault = InjectedFault::kNoFault;
   MESSAGE(violation, ": found with seed ", found);
