@@ -54,6 +54,13 @@ class CompareReport(unittest.TestCase):
         self.assertIn("| publish-100 | Peer <1> | 300 | 100 … 500 | 6.67 × |", text)
         self.assertIn("not run: Iggy: no crate", text)
 
+    def test_only_cold_workloads_report_the_disk(self) -> None:
+        self.assertEqual(report.cold_table(report.summarize(self.runs)), "")
+        cold = [run("Andy X", 1.0, workload="consume-cold", read_factor=0.0, device_mb_per_s=500, device_share=share)
+                for share in (0.9, 0.1, 0.8)]
+        self.assertEqual(report.cold_table(report.summarize(self.runs + cold)).splitlines()[3:],
+                         ["| consume-cold | Andy X | 0 | 500 | 0.8 | - | - |"])
+
     def test_the_table_has_what_a_sync_writes(self):
         text = report.table(report.summarize([run("Andy X", 1.0, bytes_per_sync=size) for size in (5e5, 7e5, 6e5)]), [], {})
         self.assertIn("| 600 |", text)
@@ -127,6 +134,11 @@ class Workloads(unittest.TestCase):
         selected = workloads.select(["consume-1k"], nodes=3, seconds=10, messages=5000, rate=100)
         self.assertEqual([(work.title, work.messages, work.rate) for work in selected],
                          [("publish-1k-r3", 500, 0), ("consume-1k-r3", 500, 0)])
+
+    def test_each_reader_has_the_size_and_partitions_of_its_backlog(self) -> None:
+        for name in (work.name for work in workloads.WORKLOADS if work.reads):
+            writer, reader = workloads.select([name], nodes=1, seconds=10, messages=None, rate=100)
+            self.assertEqual((reader.name, reader.size, reader.partitions), (name, writer.size, writer.partitions))
 
     def test_only_the_time_ends_a_workload_by_default(self) -> None:
         work, = workloads.select(["one-at-a-time"], nodes=1, seconds=10, messages=None, rate=100)

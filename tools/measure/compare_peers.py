@@ -21,7 +21,7 @@ import typing
 import compare_iggy
 import compare_perf_test
 from compare_report import KAFKA_REFERENCE
-from compare_workloads import BULK, GO_CLIENTS, KAFKA_ONLY, Kind, Work
+from compare_workloads import BULK, GO_CLIENTS, KAFKA_ONLY, PARTITIONS, Kind, Work
 from servers import (
     HOST,
     READY_WITHIN_S,
@@ -34,7 +34,6 @@ from servers import (
 )
 
 TOPIC = "compare"
-PARTITIONS = 4  # where a system has them
 NATS_MODULE = "github.com/nats-io/nats-server/v2@v2.11.4"
 KAFKA_VERSION = "4.4.0"
 KAFKA_ARTIFACTS = ("kafka_2.13", "kafka-tools")
@@ -125,12 +124,14 @@ class System:
         result = self.load(server, "publish", name, work.messages, work.seconds, "--size", str(work.size),
                            "--window", "1" if one else str(window),
                            "--connections", "1" if one or work.rate else str(self.connections), *pace,
-                           *(["--replicas", str(contestant.nodes)] if contestant.nodes > 1 else []))
+                           *(["--replicas", str(contestant.nodes)] if contestant.nodes > 1 else []),
+                           *(["--batch", str(work.batch_bytes)] if work.batch_bytes else []),
+                           partitions=work.partitions)
         return self.counted(result, work, work.messages, result["messages"])
 
     def consume(self, server, name, work, stored):
         """{messages, elapsed_s} of what publishing has stored."""
-        result = self.load(server, "consume", name, stored, work.seconds)
+        result = self.load(server, "consume", name, stored, work.seconds, partitions=work.partitions)
         if result["payload_bytes"] != result["messages"] * work.size:
             raise Failed(f"{result['payload_bytes']} bytes came in {result['messages']} messages")
         return self.counted(result, work, stored, stored)
@@ -193,10 +194,10 @@ class System:
         rate = self.rates.get(work.title)
         return min(work.messages, round(1.25 * rate * work.seconds) if rate else first_guess)
 
-    def load(self, server, action, name, messages, seconds, *more):
+    def load(self, server, action, name, messages, seconds, *more, partitions=PARTITIONS):
         return json.loads(run([str(self.tools.load), self.protocol or self.key, action, "--port", str(server.port),
                                "--name", name, "--messages", str(messages), "--seconds", str(seconds),
-                               "--partitions", str(PARTITIONS), *more]))
+                               "--partitions", str(partitions), *more]))
 
     @staticmethod
     def counted(result, work, wanted, stored):
@@ -439,7 +440,7 @@ class KafkaProtocol(System):
     """A system that is loaded by Kafka clients. All such systems get the same clients with the same options."""
 
     protocol = "kafka"
-    one_node_kinds = BULK | KAFKA_ONLY
+    one_node_kinds = BULK | KAFKA_ONLY | {Kind.COLD, Kind.REPLAY}
     cluster_kinds = frozenset({Kind.END_TO_END})  # tools/measure/compare_load does not route requests to leaders
 
     def jars_folder(self) -> pathlib.Path:
@@ -502,10 +503,10 @@ class AndyXKafka(KafkaProtocol):
 
     key = "andyx-kafka"
     installable = False
-    contestants = (Contestant(KAFKA_REFERENCE, key, "fsync before each acknowledgement", True,
-                              kinds=KafkaProtocol.one_node_kinds),
-                   Contestant(KAFKA_REFERENCE, key, "fsync on all replicas before each acknowledgement", True, 3,
-                              kinds=KafkaProtocol.cluster_kinds))
+    contestants: tuple[Contestant, ...] = (
+        Contestant(KAFKA_REFERENCE, key, "fsync before each acknowledgement", True, kinds=KafkaProtocol.one_node_kinds),
+        Contestant(KAFKA_REFERENCE, key, "fsync on all replicas before each acknowledgement", True, 3,
+                   kinds=KafkaProtocol.cluster_kinds))
 
     def find(self) -> str:
         return str(AndyX(self.tools).find())
@@ -529,6 +530,20 @@ class AndyXKafka(KafkaProtocol):
             raise Failed("its first node has no Kafka listener")
         cluster.port = int(found[1])
         return cluster
+
+
+class BaselineKafka(AndyXKafka):
+    """Another build of Andy X through its Kafka listener."""
+
+    key = "baseline-kafka"
+    contestants = tuple(dataclasses.replace(each, name="Andy X, baseline, Kafka protocol", system="baseline-kafka")
+                        for each in AndyXKafka.contestants)
+
+    def find(self) -> str:
+        baseline = Baseline(self.tools)
+        version = baseline.find()
+        self.tools = baseline.tools
+        return version
 
 
 class Kafka(KafkaProtocol):
@@ -780,5 +795,5 @@ class Iggy(System):
         return self.counted(result, work, stored, stored)
 
 
-OURS = (AndyX, Baseline, AndyXKafka)
+OURS = (AndyX, Baseline, AndyXKafka, BaselineKafka)
 SYSTEMS = (*OURS, Nats, Redis, Kafka, RabbitMq, Iggy)

@@ -9,6 +9,9 @@ COLORS = {"andyx": "#0072b2", "andyx-kafka": "#0072b2", "nats": "#d55e00", "redi
           "rabbitmq": "#e69f00", "iggy": "#56b4e9"}
 REFERENCE = "Andy X"
 KAFKA_REFERENCE = "Andy X, Kafka protocol"
+COLD_COLUMNS = {"read_factor": "read from disk / payload", "device_mb_per_s": "device, MB/s",
+                "device_share": "of the device's rate", "replay_mb_per_s": "replay, MB/s",
+                "undisturbed_share": "of the undisturbed rate"}
 
 
 def median(values):
@@ -36,7 +39,7 @@ def summarize(runs):
             "messages_per_s": median(rates),
             "least": min(rates), "most": max(rates),
             **{field: median([run.get(field) for run in those])
-               for field in ("p50_ms", "p99_ms", "cpu_us", "write_factor", "bytes_per_sync")}})
+               for field in ("p50_ms", "p99_ms", "cpu_us", "write_factor", "bytes_per_sync", *COLD_COLUMNS)}})
     reference = {row["workload"]: row for row in summary
                  if row["contestant"] == reference_of(summary, row["workload"])}
     for row in summary:
@@ -112,6 +115,16 @@ def table(summary, share_rows, not_run):
     for name, why in not_run.items():
         lines.append(f"\nnot run: {name}: {why}")
     return "\n".join(lines) + "\n"
+
+
+def cold_table(summary: list[dict[str, typing.Any]]) -> str:
+    """Returns the additional figures of the workloads that read from the disk, as Markdown."""
+    rows = [[row["workload"], row["contestant"], *(short(row[field]) for field in COLD_COLUMNS)]
+            for row in sorted(summary, key=lambda row: row["workload"]) if row["read_factor"] is not None]
+    if not rows:
+        return ""
+    head = ["workload", "", *COLD_COLUMNS.values()]
+    return "\n" + "".join(f"| {' | '.join(cells)} |\n" for cells in (head, ["---"] * len(head), *rows))
 
 
 def start_table(starts: list[dict[str, typing.Any]]) -> str:

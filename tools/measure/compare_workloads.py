@@ -4,6 +4,7 @@ import dataclasses
 import enum
 
 UNLIMITED_MESSAGES = 1_000_000_000
+PARTITIONS = 4  # where a system has them
 
 
 class Kind(enum.Enum):
@@ -11,6 +12,8 @@ class Kind(enum.Enum):
 
     PUBLISH = "publish"  # as fast as acknowledgements allow
     CONSUME = "consume"  # what PUBLISH has stored, in the system's fastest way
+    COLD = "cold"        # like CONSUME, after the server's files were evicted from the page cache
+    REPLAY = "replay"    # like PUBLISH, while another client does COLD
     FILL = "fill"        # like PUBLISH, but a fixed number of messages
     READ = "read"        # what FILL has stored, without acknowledgements
     ONE = "one"          # one message in flight
@@ -30,7 +33,7 @@ class Kind(enum.Enum):
     SETTLE = "settle"          # members join a consumer group; counts the joins
 
 
-CONSUMING = frozenset({Kind.CONSUME, Kind.READ, Kind.BACKLOG, Kind.WORKERS})
+CONSUMING = frozenset({Kind.CONSUME, Kind.COLD, Kind.READ, Kind.BACKLOG, Kind.WORKERS})
 GO_CLIENTS = frozenset({Kind.CALL, Kind.HTTP, Kind.READ, Kind.BACKLOG, Kind.WORKERS})
 BULK = frozenset({Kind.PUBLISH, Kind.CONSUME, Kind.ONE, Kind.PACE})
 KAFKA_SCENARIOS = frozenset({Kind.TRANSACT, Kind.SHARE, Kind.SETTLE})  # subcommands of tools/measure/compare_kafka
@@ -53,6 +56,9 @@ class Work:
     rate: int = 0  # messages/s; 0: as many as possible
     reads: str = ""  # the workload that publishes its messages
     half_load: bool = False  # its rate is half of what the contestant reaches at full speed
+    partitions: int = PARTITIONS
+    batch_bytes: int = 0  # 0: the client's default
+    protocol: str = ""  # if set, only systems that are loaded through this protocol take part
 
     @property
     def one_at_a_time(self) -> bool:
@@ -96,6 +102,14 @@ WORKLOADS = (
     Work("read-100", Kind.READ, "bulk reading of those without acknowledgements, with the Go client", reads="fill-100"),
     Work("publish-1k", Kind.PUBLISH, "bulk publishing of 1 KB messages", size=1024),
     Work("consume-1k", Kind.CONSUME, "bulk reading of those messages", size=1024, reads="publish-1k"),
+    Work("consume-cold", Kind.COLD, "the same with the page cache evicted before each pass", size=1024,
+         reads="publish-1k"),
+    Work("publish-replay", Kind.REPLAY, "publish-1k during consume-cold, and alone for comparison", size=1024,
+         reads="publish-1k"),
+    Work("publish-wide", Kind.PUBLISH, "Kafka batches of one 1 KB message to 1,000 partitions", size=1024,
+         partitions=1000, batch_bytes=1024, protocol="kafka"),
+    Work("consume-wide", Kind.CONSUME, "bulk reading of those messages", size=1024, partitions=1000, protocol="kafka",
+         reads="publish-wide"),
     Work("producers-200", Kind.FLOOD, "200 producers at full speed", connections=200),
 )
 

@@ -1,6 +1,7 @@
 """Server processes that are measured, by tools/compare and tools/growth: started with a fresh directory on
 127.0.0.1, watched in /proc, stopped by their process id. Standard library only."""
 
+import collections
 import os
 import pathlib
 import platform
@@ -88,6 +89,14 @@ class Measured:
             cpu_ticks += int(fields[11]) + int(fields[12])
             written += int(re.search(r"^write_bytes: (\d+)$", (base / "io").read_text(), re.M)[1])
         return cpu_ticks / TICKS_PER_S, written
+
+    def io(self) -> collections.Counter[str]:
+        """Returns the counters of /proc/PID/io."""
+        total: collections.Counter[str] = collections.Counter()
+        for pid in self.pids():
+            for name, value in re.findall(r"(\w+): (\d+)", pathlib.Path(f"/proc/{pid}/io").read_text()):
+                total[name] += int(value)
+        return total
 
     def settled_use(self):
         """The same once the servers have nothing left to do, at most ten seconds later."""

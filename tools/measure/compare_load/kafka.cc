@@ -21,7 +21,7 @@ constexpr std::int16_t kProduceVersion = 7, kFetchVersion = 4, kListOffsetsVersi
                        kCreateTopicsVersion = 4;
 constexpr std::int32_t kTimeoutMs = 30'000;
 constexpr std::int32_t kFetchBytes = 16 * 1024 * 1024, kFetchPartitionBytes = 4 * 1024 * 1024;
-constexpr int kReadyTries = 200;
+constexpr int kReadyTries = 2'400;  // Kafka can need over 10 seconds to create 1,000 partitions.
 constexpr std::chrono::milliseconds kReadyEvery{50};
 
 std::unexpected<Error> refused(const char* what, std::int16_t code) {
