@@ -7,6 +7,7 @@ import unittest
 import xml.etree.ElementTree
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools" / "measure"))
+import aging_report as aging  # noqa: E402
 import growth_report as report  # noqa: E402
 
 
@@ -45,6 +46,24 @@ class GrowthReport(unittest.TestCase):
 
     def test_a_line_of_one_point_is_drawn(self):
         self.assertEqual(len(self.circles()), len(self.points))
+
+
+class AgingReport(unittest.TestCase):
+    def test_the_fixed_cost_is_not_multiplied(self) -> None:
+        columns = [{aging.GIGABYTES: 2, aging.FILES: 120}, {aging.GIGABYTES: 20, aging.FILES: 300}]
+        self.assertEqual(aging.extrapolate(columns, aging.GIGABYTES), {aging.GIGABYTES: 10_000, aging.FILES: 100_100})
+
+    def test_a_figure_that_fell_does_not_become_negative(self) -> None:
+        columns = [{aging.GENERATIONS: 10, aging.MEMORY: 90}, {aging.GENERATIONS: 100, aging.MEMORY: 80}]
+        self.assertEqual(aging.extrapolate(columns, aging.GENERATIONS)[aging.MEMORY], 80)
+
+    def test_a_figure_from_one_size_is_not_extrapolated(self) -> None:
+        columns = [{aging.GIGABYTES: 2, aging.MEMORY: 90}, {aging.GIGABYTES: 20}]
+        self.assertNotIn(aging.MEMORY, aging.extrapolate(columns, aging.GIGABYTES))
+
+    def test_zero_missing_and_unsupported_figures_differ(self) -> None:
+        text = aging.table({"2 GB": {"writes": 0}, "20 GB": {"writes": 1234.4, "erasure": aging.UNSUPPORTED}, "10 TB": {}})
+        self.assertEqual(text.splitlines()[2:], ["| writes | 0 | 1,234 |", "| erasure | - | not supported |"])
 
 
 if __name__ == "__main__":
