@@ -11,6 +11,7 @@
 #include <cstring>
 #include <utility>
 
+#include "protocol/base/try.h"
 #include "storage/files/page_cache.h"
 #include "storage/files/twin_place.h"
 #include "storage/files/twin_text.h"
@@ -140,6 +141,37 @@ Status DataDirectory::sync() { return sync_directory(path_); }
 void DataDirectory::remove_cut_file(const std::string& name) {
   // One that stays says too much, and does no harm.
   fs_->DeleteFile(path_ + "/cut/" + name, rocksdb::IOOptions(), nullptr).PermitUncheckedError();
+}
+
+Result<bool> DataDirectory::remove_saved_files(TimeUs until_us, std::uint64_t& freed_bytes) {
+  const rocksdb::IOOptions io;
+  bool others_remain = false;
+  for (const std::string& folder : {path_ + "/cut/", database_path() + "/lost/"}) {
+    std::vector<std::string> names;
+    const auto listed = fs_->GetChildren(folder, io, &names, nullptr);
+    if (listed.IsNotFound()) continue;
+    if (!listed.ok()) return rocksdb_error(listed, "list " + folder);
+    for (const std::string& name : names) {
+      const std::string file = folder + name;
+      std::uint64_t written_s = 0, bytes = 0;
+      auto status = fs_->GetFileModificationTime(file, io, &written_s, nullptr);
+      if (status.ok() && std::cmp_greater(written_s, until_us / 1'000'000)) {
+        others_remain = true;
+        continue;
+      }
+      if (status.ok()) status = fs_->GetFileSize(file, io, &bytes, nullptr);
+      if (status.ok()) status = fs_->DeleteFile(file, io, nullptr);
+      if (!status.ok() && !status.IsPathNotFound()) return rocksdb_error(status, "delete " + file);
+      freed_bytes += bytes;
+    }
+    ANDYX_TRY(sync_directory(folder.substr(0, folder.size() - 1)));
+  }
+  return others_remain;
+}
+
+Status DataDirectory::sync_segment_names() {
+  ANDYX_TRY(sync_directory(segments_path()));
+  return sync_directory(database_path());
 }
 
 Result<std::unique_ptr<CutFile>> DataDirectory::create_cut_file(const std::string& name) {

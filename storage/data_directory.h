@@ -28,9 +28,10 @@ namespace andyx::storage {
 // rows of the log family: the released version did not rewrite what it took over from version 2.
 // 5: Kafka batches, nulls, and producer times in the index. A directory stays at version 4 until
 // upgrade_format(), so that a node can be downgraded during a rolling upgrade.
+// 6: the log index, and RocksDB tables on more than two levels.
 inline constexpr int kOldestFormatVersion = 3;
 inline constexpr int kInitialFormatVersion = 4;
-inline constexpr int kFormatVersion = 5;
+inline constexpr int kFormatVersion = 6;
 
 // What is left of a disk for everybody. Blocks are counted in f_frsize, which is not f_bsize on
 // every file system.
@@ -70,8 +71,8 @@ class DataDirectory {
   // False until mark_formatted(): whatever lies in it then is left from an interrupted first start.
   bool formatted() const { return format_ != 0; }
   Status mark_formatted() { return write_format(kInitialFormatVersion); }
-  bool has_newest_format() const { return format_ == kFormatVersion; }
-  Status upgrade_format() { return write_format(kFormatVersion); }  // durable when it returns
+  int format() const { return format_; }
+  Status upgrade_format(int version) { return write_format(version); }  // durable when it returns
 
   const std::string& path() const { return path_; }
   std::string database_path() const { return path_ + "/db"; }
@@ -87,6 +88,11 @@ class DataDirectory {
   // A new file in cut/, which is created when it is missing.
   Result<std::unique_ptr<CutFile>> create_cut_file(const std::string& name);
   void remove_cut_file(const std::string& name);  // of a cut that did not come to pass
+  // Deletes the files in cut/ and db/lost/ that were last written at or before `until_us`, and
+  // returns whether any others remain. Any thread.
+  Result<bool> remove_saved_files(TimeUs until_us, std::uint64_t& freed_bytes);
+  // Makes it durable that segments were moved or deleted. Any thread.
+  Status sync_segment_names();
   Result<std::uint64_t> free_bytes() const;
 
  private:

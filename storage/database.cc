@@ -5,20 +5,27 @@
 #include <rocksdb/file_system.h>
 #include <rocksdb/listener.h>
 
+#include <algorithm>
 #include <cstdio>
 
 #include "protocol/base/open_database.h"
+#include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
+#include "storage/batch_cursor.h"
 #include "storage/database_options.h"
+#include "storage/dead_generation_filter.h"
 #include "storage/files/twin_rows.h"
 #include "storage/rocksdb_error.h"
 
 namespace andyx::storage {
 namespace {
 
+constexpr std::size_t kComparedTables = 24;
+
 class Listener final : public rocksdb::EventListener {
  public:
-  explicit Listener(DatabaseEvents events) : events_(std::move(events)) {}
+  Listener(DatabaseEvents events, std::atomic<bool>& tables_changed)
+      : events_(std::move(events)), tables_changed_(tables_changed) {}
 
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
     // A compaction without room: the tables stay as they are, and it is tried again.
@@ -34,21 +41,22 @@ class Listener final : public rocksdb::EventListener {
     *auto_recovery = false;
     if (!error.ok()) events_.failed(error.ToString());
   }
-  void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override { events_.flushed(); }
+  void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override {
+    tables_changed_ = true;
+    events_.flushed();
+  }
+  void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo&) override {
+    tables_changed_ = true;
+  }
 
  private:
   DatabaseEvents events_;
+  std::atomic<bool>& tables_changed_;
 };
 
-// Read-ahead for short stretches costs more than it gives among many logs.
-constexpr std::size_t kLeastReadAheadBytes = 64 << 10;
-constexpr std::size_t kMostReadAheadBytes = 1 << 20;
-
-// Rows are small, so tables need no more than RocksDB's own read-ahead. BatchSource reads ahead in
-// the segments.
-rocksdb::ReadOptions read_options() {
+rocksdb::ReadOptions read_options(Caching caching) {
   rocksdb::ReadOptions options;
-  options.fill_cache = false;
+  options.fill_cache = caching == Caching::kOn;
   options.background_purge_on_iterator_cleanup = true;  // else files are deleted on this thread
   return options;
 }
@@ -67,32 +75,6 @@ Result<batch::Header> check_batch(const BatchKey& key, const std::optional<Place
     return std::unexpected(whole.error());
   return header;
 }
-
-// Reads the batches of rows, one after the other.
-class BatchSource {
- public:
-  BatchSource(Segments& segments, std::size_t read_ahead_bytes)
-      : segments_(segments), ahead_bytes_(std::min(read_ahead_bytes, kMostReadAheadBytes)) {}
-
-  Result<SharedBytes> batch(std::string_view row, const std::optional<Place>& place) {
-    if (!place) {  // earlier formats: the row is the batch
-      return SharedBytes::copy_of({reinterpret_cast<const std::uint8_t*>(row.data()), row.size()});
-    }
-    if (ahead_bytes_ >= kLeastReadAheadBytes &&
-        (place->file != ahead_file_ || place->record >= ahead_to_)) {
-      segments_.read_ahead(*place, ahead_bytes_);
-      ahead_file_ = place->file;
-      ahead_to_ = place->record + ahead_bytes_;
-    }
-    return segments_.read(*place);
-  }
-
- private:
-  Segments& segments_;
-  const std::size_t ahead_bytes_;
-  FileNumber ahead_file_ = 0;
-  std::uint64_t ahead_to_ = 0;
-};
 
 std::string table_name(std::uint64_t number) {
   char name[32];
@@ -118,9 +100,10 @@ std::uint64_t table_held_twice(const rocksdb::Status& status) {
 
 std::shared_ptr<files::TwinFiles> twin_files_of(std::shared_ptr<rocksdb::FileSystem> fs,
                                                 const DatabaseOptions& options) {
-  return std::make_shared<files::TwinFiles>(
-      std::move(fs),
-      files::TwinPlace{.directory = options.path, .copy = files::copy_path(options.path)});
+  return std::make_shared<files::TwinFiles>(std::move(fs),
+                                            files::TwinPlace{.directory = options.path,
+                                                             .copy = files::copy_path(options.path),
+                                                             .compared_tables = kComparedTables});
 }
 
 }  // namespace
@@ -137,18 +120,29 @@ Result<std::unique_ptr<Database>> Database::open(std::shared_ptr<rocksdb::FileSy
   events.failed = [files, failed = std::move(events.failed)](const std::string& why) {
     failed(why);
     const bool damage = why.starts_with("Corruption") || why.starts_with("IO error");
-    if (damage) files->mend();  // so that the next start goes well
+    if (damage) files->mend(false, why);  // so that the next start goes well
   };
   auto segments = Segments::open(files, options.path, options.segments_path, events.segment_kept);
   if (!segments) return std::unexpected(segments.error());
   database->segments_ = std::move(*segments);
   if (options.direct_io) database->segments_->allow_direct_io();
   database->env_ = rocksdb::NewCompositeEnv(database->segments_);
-  const auto status =
-      open_database(database->db_,
-                    database_options(options, database->env_.get(),
-                                     std::make_shared<Listener>(std::move(events))),
-                    options.path, family_descriptors(options), &database->families_);
+  database->format_ = options.format;
+  database->uses_all_levels_ = database->has_format(Format::kLogIndex);
+  database->cache_ = rocksdb::NewLRUCache(options.cache_bytes);
+  database->filter_ = std::make_shared<DeadGenerationFilter>();
+  const auto listener = std::make_shared<Listener>(std::move(events), database->tables_changed_);
+  rocksdb::Status status;
+  for (bool again = true; again;) {
+    status = open_database(database->db_, database_options(options, database->env_.get(), listener),
+                           options.path,
+                           family_descriptors(options, database->cache_, database->filter_.get()),
+                           &database->families_);
+    // heal() has not read the older tables.
+    const auto repaired = status.ok() ? files::Mended() : files->mend(true, status.ToString());
+    database->mended_.insert(database->mended_.end(), repaired.begin(), repaired.end());
+    again = !repaired.empty();
+  }
   if (!status.ok()) return rocksdb_error(status, "open " + options.path);
   return database;
 }
@@ -163,7 +157,7 @@ Status Database::salvage(std::shared_ptr<rocksdb::FileSystem> fs, const Database
   auto settings = database_options(options, env.get(), nullptr);
   settings.listeners.clear();
   const auto repair = [&] {
-    return rocksdb::RepairDB(options.path, settings, family_descriptors(options));
+    return rocksdb::RepairDB(options.path, settings, family_descriptors(options, nullptr, nullptr));
   };
   auto status = repair();
   for (auto twice = table_held_twice(status); twice != 0; twice = table_held_twice(status)) {
@@ -231,10 +225,9 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
                            const BatchVisit& visit, Damage* damage, const Fits& fits) {
   const std::string upper = encode_key({run.generation, log, run.end});
   const rocksdb::Slice upper_slice(upper);
-  rocksdb::ReadOptions options = read_options();
+  rocksdb::ReadOptions options = read_options(Caching::kOn);
   options.iterate_upper_bound = &upper_slice;
   const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, family(Family::kLog)));
-  BatchSource source(*segments_, read_ahead_bytes);
   std::optional<Offset> expected;
   const auto damaged = [&](Offset first, Offset end, const std::string& what) -> Status {
     if (damage != nullptr) *damage = {first, end};
@@ -244,19 +237,21 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
                                          what);
   };
   // Where the batch of the present row begins, if its own head does not say it.
-  const auto begin_of_row = [&] {
+  const auto begin_of_row = [&](const BatchKey& key) {
     if (expected) return *expected;
-    it->Prev();
+    it->Seek(encode_key(key));
+    if (it->Valid()) it->Prev();
     const auto before = it->Valid() ? decode_batch_key(it->key().ToStringView()) : std::nullopt;
     const bool same = before && before->generation == run.generation && before->log == log;
     return same ? std::max(run.first, before->last_offset + 1) : run.first;
   };
-  for (it->Seek(encode_key({run.generation, log, from})); it->Valid(); it->Next()) {
-    const auto key = decode_batch_key(it->key().ToStringView());
+  it->Seek(encode_key({run.generation, log, from}));
+  for (BatchCursor cursor(*it, *segments_, read_ahead_bytes); cursor.next();) {
+    const auto key = cursor.key();
     if (!key) return fail(ErrorCode::kCorrupt, "a key in the log column family is corrupt");
-    const auto place = decode_place(it->value().ToStringView());
-    if (fits && !fits(place ? place->size : it->value().size())) return {};
-    auto bytes = source.batch(it->value().ToStringView(), place);
+    const auto place = cursor.place();
+    if (fits && !fits(cursor.size())) return {};
+    auto bytes = cursor.read();
     auto header = check_batch(*key, place, bytes);
     if (bytes && !header && place) {  // the cache may have missed a direct write
       segments_->forget_cached(place->file);
@@ -264,7 +259,7 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
       header = check_batch(*key, place, bytes);
     }
     if (!bytes && bytes.error().code != ErrorCode::kCorrupt) return std::unexpected(bytes.error());
-    if (!header) return damaged(begin_of_row(), key->last_offset + 1, header.error().message);
+    if (!header) return damaged(begin_of_row(*key), key->last_offset + 1, header.error().message);
     if (expected ? header->base_offset != *expected : header->base_offset > from)
       return damaged(expected.value_or(from), header->base_offset,
                      "their index entries are missing");
@@ -277,7 +272,7 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
   const Offset next = expected.value_or(from);
   if (it->status().IsCorruption()) {
     // It may have been memory; and the second copy may have been damaged for a moment only.
-    if (!files_->mend(true).empty() || reads(log, run, next))
+    if (!files_->mend(true, it->status().ToString()).empty() || reads(log, run, next))
       return visit_run(log, run, next, read_ahead_bytes, visit, damage, fits);
     return damaged(next, readable_from(log, run, next), it->status().ToString());
   }
@@ -291,7 +286,7 @@ Status Database::visit_run(LogId log, const Run& run, Offset from, std::size_t r
 bool Database::reads(LogId log, const Run& run, Offset from) const {
   const std::string upper = encode_key({run.generation, log, run.end});
   const rocksdb::Slice upper_slice(upper);
-  rocksdb::ReadOptions options = read_options();
+  rocksdb::ReadOptions options = read_options(Caching::kOff);
   options.iterate_upper_bound = &upper_slice;
   const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, family(Family::kLog)));
   it->Seek(encode_key({run.generation, log, from}));
@@ -327,27 +322,56 @@ Offset Database::readable_from(LogId log, const Run& run, Offset from) {
   return whole;
 }
 
-Status Database::visit_places(
+Status Database::visit_batch_rows(
     LogId log, const Run& run,
-    const std::function<void(Offset last, const std::optional<Place>&)>& visit) {
+    const std::function<void(Offset last, std::string_view row)>& visit) {
   return visit_rows_from(
       Family::kLog, encode_key({run.generation, log, run.first}),
       [&](std::string_view key, std::string_view row) {
         const auto at = decode_batch_key(key);
-        if (!at || at->generation != run.generation || at->log != log || at->last_offset >= run.end)
-          return false;
-        visit(at->last_offset, decode_place(row));
-        return true;
-      });
+        if (!at || at->last_offset >= run.end) return false;
+        visit(at->last_offset, row);
+        return at->last_offset + 1 < run.end;
+      },
+      run_prefix(run.generation, log), Caching::kOn);
+}
+
+Status Database::visit_places(
+    LogId log, const Run& run,
+    const std::function<void(Offset last, const std::optional<Place>&)>& visit) {
+  return visit_batch_rows(
+      log, run, [&](Offset last, std::string_view row) { visit(last, decode_place(row)); });
+}
+
+Status Database::visit_sizes(LogId log, const Run& run,
+                             const std::function<void(Offset last, std::size_t bytes)>& visit) {
+  return visit_batch_rows(log, run, [&](Offset last, std::string_view row) {
+    const auto place = decode_place(row);
+    visit(last, place ? place->size : row.size());
+  });
 }
 
 Status Database::visit_batches_from(Generation generation, const AnyBatchVisit& visit) {
-  BatchSource source(*segments_, 0);
   return visit_rows_from(Family::kLog, encode_key({generation, 0, 0}),
                          [&](std::string_view key, std::string_view row) {
                            const auto place = decode_place(row);
-                           return visit(key, place, source.batch(row, place));
+                           return visit(key, place,
+                                        place ? segments_->read(*place) : batch_in_row(row));
                          });
+}
+
+Result<std::vector<RunRow>> Database::runs_of(Generation generation) const {
+  std::vector<RunRow> rows;
+  bool decoded = true;
+  ANDYX_TRY(visit_rows(Family::kIndex, run_prefix(generation),
+                       [&](std::string_view key, std::string_view row) {
+                         const auto run = decode_run(key, row);
+                         if (run) rows.push_back(*run);
+                         return decoded = run.has_value();
+                       }));
+  if (decoded) return rows;
+  return fail(ErrorCode::kCorrupt,
+              "an index row of generation " + std::to_string(generation) + " is corrupt");
 }
 
 bool Database::has_run(const RunRow& row) const {
@@ -373,12 +397,12 @@ Status Database::visit_rows(Family which, std::string_view prefix, const RowVisi
 }
 
 Status Database::visit_rows_from(Family which, std::string_view first, const RowVisit& visit,
-                                 std::string_view prefix) const {
+                                 std::string_view prefix, Caching caching) const {
   // Without an upper bound, RocksDB steps over all deleted keys that follow the prefix.
   std::string end(prefix.substr(0, prefix.find_last_not_of('\xff') + 1));
   if (!end.empty()) ++end.back();
   const rocksdb::Slice end_slice(end);
-  rocksdb::ReadOptions options = read_options();
+  rocksdb::ReadOptions options = read_options(caching);
   if (!end.empty()) options.iterate_upper_bound = &end_slice;
   const auto status =
       files::visit_rows(*db_, family(which), *files_, options, std::max(prefix, first), visit);
@@ -394,31 +418,68 @@ std::vector<Database::LogFile> Database::log_files() {
     if (file.column_family_name != rocksdb::kDefaultColumnFamilyName) continue;
     const auto lowest = decode_batch_key(file.smallestkey);
     const auto highest = decode_batch_key(file.largestkey);
-    if (lowest && highest) out.push_back({lowest->generation, highest->generation, file.size});
+    if (!lowest || !highest) continue;
+    out.push_back({.lowest = lowest->generation,
+                   .highest = highest->generation,
+                   .bytes = file.size,
+                   .name = table_name(file.file_number).substr(1),
+                   .is_settled = file.level > 0 && !file.being_compacted});
   }
+  std::ranges::sort(out, {}, &LogFile::lowest);
   return out;
 }
 
-Status Database::delete_log_files(Generation lowest, Generation highest) {
-  const std::string first = encode_key({lowest, 0, 0});
-  const std::string last = encode_key({highest, ~LogId{0}, ~Offset{0}});
-  const rocksdb::Slice first_slice(first);
-  const rocksdb::Slice last_slice(last);
-  const rocksdb::RangePtr range(&first_slice, &last_slice);
-  const auto status = rocksdb::DeleteFilesInRanges(db_.get(), family(Family::kLog), &range, 1);
+Status Database::delete_log_files(std::span<const LogFile> files) {
+  if (files.empty()) return {};
+  std::vector<std::string> keys;
+  for (const LogFile& file : files) {
+    keys.push_back(encode_key({file.lowest, 0, 0}));
+    keys.push_back(encode_key({file.highest, ~LogId{0}, ~Offset{0}}));
+  }
+  const std::vector<rocksdb::Slice> slices(keys.begin(), keys.end());
+  std::vector<rocksdb::RangePtr> ranges;
+  for (std::size_t i = 0; i < slices.size(); i += 2)
+    ranges.emplace_back(&slices[i], &slices[i + 1]);
+  const auto status =
+      rocksdb::DeleteFilesInRanges(db_.get(), family(Family::kLog), ranges.data(), ranges.size());
   if (!status.ok()) return rocksdb_error(status, "delete log files");
   return {};
 }
 
-std::uint64_t Database::disk_bytes() {
-  std::uint64_t total = segments_->bytes();
-  for (rocksdb::ColumnFamilyHandle* handle : families_) {
-    std::uint64_t bytes = 0;
-    if (db_->GetIntProperty(handle, rocksdb::DB::Properties::kTotalSstFilesSize, &bytes)) {
-      total += bytes;
-    }
+Status Database::merge_log_files(std::span<const LogFile> files,
+                                 const std::set<Generation>& living) {
+  std::vector<std::string> names;
+  names.reserve(files.size());
+  for (const LogFile& file : files) names.push_back("/" + file.name);
+  filter_->keep_only(files.front().lowest, files.back().highest, living);
+  rocksdb::CompactionOptions options;
+  options.compression = rocksdb::kNoCompression;
+  const auto status = db_->CompactFiles(options, family(Family::kLog), names, 1);
+  tables_changed_ = true;
+  // RocksDB reports a failure of the disk to the listener. Anything else can be tried again.
+  if (!status.ok())
+    return fail(ErrorCode::kOverloaded, "cannot merge tables: " + status.ToString());
+  return {};
+}
+
+// If this fails, the next start has the same effect.
+void Database::use_all_levels() {
+  if (!has_format(Format::kLogIndex) || std::exchange(uses_all_levels_, true)) return;
+  for (const Family each : {Family::kIndex, Family::kHead, Family::kCursor}) {
+    db_->SetOptions(family(each), {{"max_bytes_for_level_base", std::to_string(kFirstLevelBytes)}})
+        .PermitUncheckedError();
   }
-  return total;
+}
+
+void Database::cancel_compactions() { rocksdb::CancelAllBackgroundWork(db_.get(), false); }
+
+// RocksDB adds up all tables to answer, so it is asked only after a change.
+std::uint64_t Database::disk_bytes() {
+  std::uint64_t bytes = 0;
+  if (tables_changed_.exchange(false) &&
+      db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kTotalSstFilesSize, &bytes))
+    table_bytes_ = bytes;
+  return segments_->bytes() + table_bytes_;
 }
 
 }  // namespace andyx::storage

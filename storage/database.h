@@ -3,18 +3,23 @@
 // the writer thread only. Holds no state of the shard.
 #pragma once
 
+#include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 
 #include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
+#include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "protocol/base/error.h"
 #include "protocol/base/shared_bytes.h"
 #include "storage/files/twin_files.h"
+#include "storage/foreground_reads.h"
 #include "storage/keys.h"
 #include "storage/segments.h"
 
@@ -29,6 +34,8 @@ struct DatabaseOptions {
   bool create = false;
   std::size_t generation_bytes = 0;
   bool direct_io = false;
+  int format = 0;
+  std::size_t cache_bytes = 0;
 };
 
 struct DatabaseEvents {
@@ -36,6 +43,11 @@ struct DatabaseEvents {
   std::function<void()> flushed;                       // a flush ended; a RocksDB thread
   std::function<void()> segment_kept;                  // see Segments; a RocksDB thread
 };
+
+// Whether the blocks that a read of rows loads stay in the cache.
+enum class Caching : std::uint8_t { kOff, kOn };
+
+class DeadGenerationFilter;
 
 class Database {
  public:
@@ -66,7 +78,8 @@ class Database {
   // Calls `visit` with each batch of `run` from the one that holds `from` on, until it answers
   // false. Each is checked (checksum, contiguity) before. kCorrupt when one is damaged or missing:
   // `damage` says which offsets that costs, [from, to). `fits`: asked with the size of a batch
-  // before it is read; false ends it as well.
+  // before it is visited; false ends it as well. Batches are read together, up to
+  // `read_ahead_bytes`.
   using Fits = std::function<bool(std::size_t size_bytes)>;
   using BatchVisit = std::function<bool(const BatchKey& key, const SharedBytes& batch)>;
   struct Damage {
@@ -83,7 +96,11 @@ class Database {
   // Calls `visit` with the last offset of every batch of `run`, and where it lies.
   Status visit_places(LogId log, const Run& run,
                       const std::function<void(Offset last, const std::optional<Place>&)>& visit);
+  // Does the same with the size of each batch.
+  Status visit_sizes(LogId log, const Run& run,
+                     const std::function<void(Offset last, std::size_t bytes)>& visit);
 
+  Result<std::vector<RunRow>> runs_of(Generation generation) const;
   // Whether the index has that row, just so.
   bool has_run(const RunRow& row) const;
 
@@ -95,33 +112,45 @@ class Database {
   Status visit_rows(Family family, std::string_view prefix, const RowVisit& visit) const;
   // The same from `first` on. An empty `prefix` matches every key.
   Status visit_rows_from(Family family, std::string_view first, const RowVisit& visit,
-                         std::string_view prefix = {}) const;
+                         std::string_view prefix = {}, Caching caching = Caching::kOff) const;
 
   // Log files as [lowest, highest] generation with their bytes.
   struct LogFile {
     Generation lowest = 0, highest = 0;
     std::uint64_t bytes = 0;
+    std::string name{};
+    bool is_settled = false;  // RocksDB has moved it to its final level, so it can be deleted
   };
-  std::vector<LogFile> log_files();
+  std::vector<LogFile> log_files();  // by their lowest generation
   Segments& segments() { return *segments_; }
   // RocksDB's files but the WAL files are there twice, the second time in files::copy_path. What
   // was mended when it was opened: a line for each file. And the way to look through all of them.
   const files::Mended& mended() const { return mended_; }
   files::TwinFiles& twin_files() { return *files_; }
-  // Deletes the log files that lie in [lowest, highest] as a whole.
-  Status delete_log_files(Generation lowest, Generation highest);
+  Status delete_log_files(std::span<const LogFile> files);
+  // Replaces neighboring log files with one that has only the rows of `living`. One thread.
+  Status merge_log_files(std::span<const LogFile> files, const std::set<Generation>& living);
   std::uint64_t disk_bytes();
 
-  // Whether the directory has kFormatVersion. Until then, rows are written as in the format before.
-  bool has_newest_format() const { return newest_format_; }
-  void set_newest_format() { newest_format_ = true; }
+  std::uint64_t cache_bytes() const { return cache_->GetUsage(); }
+  ForegroundReads& foreground_reads() { return foreground_reads_; }
 
+  // Until the directory has a format, rows are written as in the format before.
+  bool has_format(Format format) const { return format_ >= std::to_underlying(format); }
+  void set_format(int version) { format_ = version; }
+  // Lets RocksDB use more than two levels if the format has risen far enough since it was opened.
+  // One thread.
+  void use_all_levels();
+
+  void cancel_compactions();  // for good; it does not wait
   // Stops background work and closes; RocksDB's own error when it has one.
   Status close();
 
  private:
   Database() = default;
 
+  Status visit_batch_rows(LogId log, const Run& run,
+                          const std::function<void(Offset last, std::string_view row)>& visit);
   // Whether a row of `run` from `from` on can be read, or there is none.
   bool reads(LogId log, const Run& run, Offset from) const;
   // The rows at `from` are damaged in both copies: the first offset behind them.
@@ -129,7 +158,13 @@ class Database {
 
   std::shared_ptr<files::TwinFiles> files_;
   files::Mended mended_;
-  std::atomic<bool> newest_format_{false};
+  std::atomic<int> format_{0};
+  bool uses_all_levels_ = false;
+  std::atomic<bool> tables_changed_{true};
+  std::atomic<std::uint64_t> table_bytes_{0};
+  ForegroundReads foreground_reads_;
+  std::shared_ptr<rocksdb::Cache> cache_;
+  std::shared_ptr<DeadGenerationFilter> filter_;
   std::shared_ptr<Segments> segments_;
   std::unique_ptr<rocksdb::Env> env_;  // outlives db_
   std::unique_ptr<rocksdb::DB> db_;

@@ -1,5 +1,6 @@
 #include "storage/database_options.h"
 
+#include <rocksdb/env.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
@@ -14,12 +15,17 @@ constexpr std::size_t kLogPrefixBytes = 8;   // the generation and the log; offs
 constexpr std::size_t kHeadPrefixBytes = 1;  // the kind of row; each group commit rewrites row R
 
 // A generation is never cut by RocksDB itself: the buffer holds two, and we flush at one.
-rocksdb::ColumnFamilyOptions common_options(const DatabaseOptions& options) {
+rocksdb::ColumnFamilyOptions common_options(const DatabaseOptions& options,
+                                            const std::shared_ptr<rocksdb::Cache>& cache) {
   rocksdb::ColumnFamilyOptions family;
   family.write_buffer_size = std::max<std::size_t>(2 * options.generation_bytes, 8 << 20);
   family.max_write_buffer_number = 16;  // never a stall of RocksDB's; ours comes first
   family.arena_block_size = 1 << 20;
-  family.num_levels = 2;
+  family.level_compaction_dynamic_level_bytes = false;  // it would start with the last level
+  family.max_bytes_for_level_base =
+      options.format >= std::to_underlying(Format::kLogIndex) ? kFirstLevelBytes : 1ULL << 40;
+  family.target_file_size_base = kFirstLevelBytes / 2;
+  family.target_file_size_multiplier = 3;
   family.level0_slowdown_writes_trigger = 64;
   family.level0_stop_writes_trigger = 128;
   family.soft_pending_compaction_bytes_limit = 0;
@@ -28,10 +34,13 @@ rocksdb::ColumnFamilyOptions common_options(const DatabaseOptions& options) {
   family.ttl = 0;
   family.periodic_compaction_seconds = 0;
   rocksdb::BlockBasedTableOptions table;
-  table.format_version = 5;  // newer libraries write 6 by default, which RocksDB 7 cannot read
-  table.block_size = 16 << 10;
+  table.format_version = 5;    // newer libraries write 6 by default, which RocksDB 7 cannot read
+  table.block_size = 4 << 10;  // a log has few rows in each generation
   table.checksum = rocksdb::kXXH3;
-  table.block_cache = rocksdb::NewLRUCache(8 << 20);  // batches are read past it
+  // Opening a table then reads little, and its index counts toward the cache.
+  table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+  table.cache_index_and_filter_blocks = true;
+  table.block_cache = cache;
   family.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return family;
 }
@@ -46,9 +55,12 @@ rocksdb::ColumnFamilyOptions with_insert_hints(rocksdb::ColumnFamilyOptions fami
   return family;
 }
 
-// Files of whole generations with ranges of their own: moved down at once, never rewritten.
-rocksdb::ColumnFamilyOptions log_options(const DatabaseOptions& options) {
-  rocksdb::ColumnFamilyOptions family = common_options(options);
+// Files of whole generations with ranges of their own: moved down at once, and rewritten only
+// by the TableKeeper.
+rocksdb::ColumnFamilyOptions log_options(rocksdb::ColumnFamilyOptions family,
+                                         const rocksdb::CompactionFilter* filter) {
+  family.num_levels = 2;
+  family.compaction_filter = filter;
   family.level0_file_num_compaction_trigger = 1;
   family.target_file_size_base = std::numeric_limits<std::int64_t>::max() / 4;
   family.max_bytes_for_level_base = std::numeric_limits<std::int64_t>::max() / 4;
@@ -72,6 +84,11 @@ rocksdb::DBOptions database_options(const DatabaseOptions& options, rocksdb::Env
   db.max_total_wal_size = 64 * options.generation_bytes + (256 << 20);  // WALs end with our flushes
   db.bytes_per_sync = 1 << 20;
   db.max_open_files = 256;
+  db.skip_stats_update_on_db_open = true;
+  // A start reads the whole MANIFEST. A new one lists all tables, and must be well below the limit.
+  std::vector<std::string> files;
+  env->GetChildren(options.path, &files).PermitUncheckedError();
+  db.max_manifest_file_size = (2 << 20) + 600 * files.size();
   db.max_background_jobs = 2;  // one flush at a time, so that a file holds one generation
   db.allow_concurrent_memtable_write = false;  // one writer
   db.enable_write_thread_adaptive_yield = false;
@@ -87,14 +104,16 @@ rocksdb::DBOptions database_options(const DatabaseOptions& options, rocksdb::Env
   return db;
 }
 
-std::vector<rocksdb::ColumnFamilyDescriptor> family_descriptors(const DatabaseOptions& options) {
-  const rocksdb::ColumnFamilyOptions common = common_options(options);
-  return {
-      {rocksdb::kDefaultColumnFamilyName, with_insert_hints(log_options(options), kLogPrefixBytes)},
-      {"index", common},
-      {"head", with_insert_hints(common, kHeadPrefixBytes)},
-      {"meta", common},
-      {"cursor", common}};
+std::vector<rocksdb::ColumnFamilyDescriptor> family_descriptors(
+    const DatabaseOptions& options, const std::shared_ptr<rocksdb::Cache>& cache,
+    const rocksdb::CompactionFilter* log_filter) {
+  const rocksdb::ColumnFamilyOptions common = common_options(options, cache);
+  return {{rocksdb::kDefaultColumnFamilyName,
+           with_insert_hints(log_options(common, log_filter), kLogPrefixBytes)},
+          {"index", common},
+          {"head", with_insert_hints(common, kHeadPrefixBytes)},
+          {"meta", common},
+          {"cursor", common}};
 }
 
 }  // namespace andyx::storage

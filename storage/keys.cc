@@ -3,53 +3,11 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <bit>
-#include <concepts>
-#include <cstring>
 
 #include "protocol/batch/batch_format.h"
+#include "storage/row_codec.h"
 
 namespace andyx::storage {
-namespace {
-
-static_assert(std::endian::native == std::endian::little, "rows are written as they lie in memory");
-
-template <std::unsigned_integral T>
-T swap_bytes(T value) {
-  if constexpr (sizeof(T) == 4) return __builtin_bswap32(value);
-  if constexpr (sizeof(T) == 8) return __builtin_bswap64(value);
-}
-
-template <std::unsigned_integral T>
-void put_big(std::string& out, T value) {
-  value = swap_bytes(value);
-  out.append(reinterpret_cast<const char*>(&value), sizeof value);
-}
-
-template <std::unsigned_integral T>
-T get_big(std::string_view bytes, std::size_t at) {
-  T value;
-  std::memcpy(&value, bytes.data() + at, sizeof value);
-  return swap_bytes(value);
-}
-
-template <std::integral... T>
-std::string pack(T... values) {
-  std::string out;
-  out.reserve((sizeof(T) + ... + 0));
-  (out.append(reinterpret_cast<const char*>(&values), sizeof values), ...);
-  return out;
-}
-
-template <std::integral... T>
-bool unpack(std::string_view row, T&... values) {
-  if (row.size() != (sizeof(T) + ... + 0)) return false;
-  std::size_t at = 0;
-  ((std::memcpy(&values, row.data() + at, sizeof values), at += sizeof values), ...);
-  return true;
-}
-
-}  // namespace
 
 std::string encode_key(const BatchKey& key) {
   std::string out;
@@ -157,6 +115,10 @@ std::string encode_row(const ScrubRow& scrub) {
   return pack(scrub.next, scrub.begun_us, scrub.scrubbed_us);
 }
 
+std::string encode_row(const ErasureRow& erasure) {
+  return pack(erasure.period_start_us, erasure.erased_until_us);
+}
+
 std::string encode_row(std::uint64_t number) { return pack(number); }
 
 bool decode_row(std::string_view row, Head& head) {
@@ -176,6 +138,10 @@ bool decode_row(std::string_view row, Round& round) {
 
 bool decode_row(std::string_view row, ScrubRow& scrub) {
   return unpack(row, scrub.next, scrub.begun_us, scrub.scrubbed_us);
+}
+
+bool decode_row(std::string_view row, ErasureRow& erasure) {
+  return unpack(row, erasure.period_start_us, erasure.erased_until_us);
 }
 
 bool decode_row(std::string_view row, std::uint64_t& number) { return unpack(row, number); }

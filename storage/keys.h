@@ -80,6 +80,7 @@ std::optional<RunRow> decode_run(std::string_view key, std::string_view row);
 //   'G' generation -> Sealed
 //   'X' log -> LostStretch...  what is known to be lost of it
 //   'C' 0 -> ScrubRow     how far all was read through
+//   'E' 0 -> ErasureRow   only in format 6
 //   'R' -> Round          in every WriteBatch
 struct Head {
   Offset start = 0;
@@ -119,6 +120,12 @@ struct ScrubRow {
   TimeUs scrubbed_us = 0;  // when the last whole pass ended
 };
 
+struct ErasureRow {
+  TimeUs period_start_us = 0;  // the next pass is due one period after this
+  TimeUs erased_until_us = 0;
+};
+
+inline constexpr char kErasureTag = 'E';
 inline constexpr char kLostTag = 'X';
 inline constexpr char kScrubTag = 'C';
 inline constexpr char kRoundTag = 'R';
@@ -131,12 +138,14 @@ std::string encode_row(const Head& head);
 std::string encode_row(const Sealed& sealed);
 std::string encode_row(const Round& round);
 std::string encode_row(const ScrubRow& scrub);
+std::string encode_row(const ErasureRow& erasure);
 std::string encode_row(std::uint64_t number);
 std::string encode_row(const std::vector<LostStretch>& lost);  // of one log
 bool decode_row(std::string_view row, Head& head);
 bool decode_row(std::string_view row, Sealed& sealed);
 bool decode_row(std::string_view row, Round& round);
 bool decode_row(std::string_view row, ScrubRow& scrub);
+bool decode_row(std::string_view row, ErasureRow& erasure);
 bool decode_row(std::string_view row, std::uint64_t& number);
 bool decode_row(std::string_view row, LogId log, std::vector<LostStretch>& lost);
 

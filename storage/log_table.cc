@@ -7,7 +7,6 @@
 namespace andyx::storage {
 namespace {
 
-constexpr std::size_t kMaxLoadedRuns = 1 << 20;  // 56 MiB
 constexpr std::chrono::milliseconds kFenceCheck{50};
 
 std::uint64_t share_of(std::uint64_t bytes, Offset part, Offset whole) {
@@ -90,6 +89,7 @@ std::uint64_t RunChange::applied_to(std::uint64_t log_bytes) const {
 
 void LogTable::restore_generation(Generation generation, const Sealed& sealed) {
   generations_[generation] = sealed;
+  by_last_file_.emplace(sealed.last_file, generation);
 }
 
 void LogTable::restore_dropped(LogId log, Generation generation) { dropped_[log] = generation; }
@@ -195,14 +195,20 @@ void LogTable::recovered_are_sealed(const std::map<Generation, Sealed>& generati
                                     Generation open) {
   const std::lock_guard lock(mutex_);
   close_open_runs();
-  generations_.insert(generations.begin(), generations.end());
+  for (const auto& [generation, sealed] : generations) restore_generation(generation, sealed);
   open_generation_ = open;
 }
 
-void LogTable::seal(const Sealed& sealed) {
+void LogTable::seal(const Sealed& sealed, const std::vector<CutLog>& logs) {
   const std::lock_guard lock(mutex_);
   close_open_runs();
-  generations_[open_generation_] = sealed;
+  for (const CutLog& cut : logs) {
+    const auto found = logs_.find(cut.log);
+    const Offset start = found == logs_.end() ? kNoOffset : found->second.state.start_offset;
+    if (!cut.runs.empty() && cut.runs.front().first < start)
+      add_unswept(cut.log, cut.runs.front().first);
+  }
+  restore_generation(open_generation_, sealed);
   ++open_generation_;
 }
 
@@ -211,11 +217,6 @@ void LogTable::close_open_runs() {
     const auto found = logs_.find(log);
     if (found == logs_.end()) continue;
     Entry& entry = found->second;
-    if (entry.sealed_loaded) {
-      entry.sealed.insert(entry.sealed.end(), entry.open_runs.begin(), entry.open_runs.end());
-      std::ranges::sort(entry.sealed, {}, &Run::first);
-      loaded_runs_ += entry.open_runs.size();
-    }
     entry.open_runs = {};
     entry.version = next_version_++;
   }
@@ -232,10 +233,29 @@ bool LogTable::has_changes() const {
   return !changes_.empty() || !lost_changes_.empty();
 }
 
-void LogTable::unload(Entry& entry) {
-  loaded_runs_ -= entry.sealed.size();
-  entry.sealed = {};
-  entry.sealed_loaded = false;
+LogTable::Move::Move(LogTable& table, LogId log) : table_(table), alone_(table.moves_), logs_{log} {
+  table.begin_edit(logs_);
+}
+
+LogTable::Move::Move(LogTable& table, const IndexEdit& edit) : table_(table), alone_(table.moves_) {
+  for (const IndexNode& node : edit.removed) logs_.insert(node.log);
+  table.begin_edit(logs_);
+}
+
+void LogTable::begin_edit(const std::set<LogId>& logs) {
+  const std::lock_guard lock(mutex_);
+  for (const LogId log : logs) {
+    if (const auto found = logs_.find(log); found != logs_.end()) ++found->second.edits;
+  }
+}
+
+// A log may have been created since begin_edit().
+void LogTable::end_edit(const std::set<LogId>& logs) {
+  const std::lock_guard lock(mutex_);
+  for (const LogId log : logs) {
+    if (const auto found = logs_.find(log); found != logs_.end())
+      found->second.edits += found->second.edits % 2;
+  }
 }
 
 Result<std::shared_lock<std::shared_timed_mutex>> LogTable::hold_still() {
@@ -250,16 +270,13 @@ Result<std::shared_lock<std::shared_timed_mutex>> LogTable::hold_still() {
 void LogTable::add_copied(LogId log, const std::vector<AppendInfo>& batches) {
   const std::lock_guard lock(mutex_);
   const auto found = logs_.find(log);
-  if (found == logs_.end()) return;
+  if (found == logs_.end() || batches.empty()) return;
   Entry& entry = found->second;
   touch(log, entry);
   for (const AppendInfo& batch : batches) extend_runs(entry.open_runs, open_generation_, batch);
-  unload(entry);
   entry.version = next_version_++;
 }
 
-// The loaded runs are edited in place. Loading them again after each step of a compaction would
-// take quadratic time.
 void LogTable::replaced(LogId log, const RunChange& change,
                         const std::vector<AppendInfo>& batches) {
   const std::lock_guard lock(mutex_);
@@ -267,24 +284,21 @@ void LogTable::replaced(LogId log, const RunChange& change,
   if (found == logs_.end()) return;
   Entry& entry = found->second;
   touch(log, entry);
-  loaded_runs_ -= entry.sealed.size();
-  const auto list_of = [&](const Run& run) -> RunList& {
-    return run.generation == open_generation_ ? entry.open_runs : entry.sealed;
-  };
+  RunList& runs = entry.open_runs;
   for (const Run& run : change.removed) {
-    RunList& runs = list_of(run);
+    if (run.generation != open_generation_) continue;
     const auto at = std::ranges::lower_bound(runs, run.first, {}, &Run::first);
     if (at != runs.end() && at->first == run.first) runs.erase(at);
   }
   for (const Run& run : change.remaining) {
-    if (run.generation != open_generation_ && !entry.sealed_loaded) continue;
-    RunList& runs = list_of(run);
-    runs.insert(std::ranges::lower_bound(runs, run.first, {}, &Run::first), run);
+    if (run.generation == open_generation_)
+      runs.insert(std::ranges::lower_bound(runs, run.first, {}, &Run::first), run);
+    else if (run.first < entry.state.start_offset)
+      add_unswept(log, run.first);
   }
-  loaded_runs_ += entry.sealed.size();
   for (const AppendInfo& batch : batches) extend_runs(entry.open_runs, open_generation_, batch);
   entry.state.bytes = change.applied_to(entry.state.bytes);
-  entry.version = next_version_++;
+  entry.rewritten_version = entry.version = next_version_++;
 }
 
 void LogTable::truncated(LogId log, const Head& head, const std::optional<Run>& last) {
@@ -302,8 +316,8 @@ void LogTable::truncated(LogId log, const Head& head, const std::optional<Run>& 
   for (Run& run : entry.open_runs) {
     if (last && run.generation == last->generation && run.first == last->first) run = *last;
   }
-  unload(entry);
-  entry.version = next_version_++;
+  if (last) add_unswept(log, last->first);
+  entry.rewritten_version = entry.version = next_version_++;
 }
 
 void LogTable::began_anew(LogId log, const Head& head) {
@@ -318,13 +332,15 @@ void LogTable::began_anew(LogId log, const Head& head) {
   std::erase(touched_, log);
   // The start has been written, and an earlier one that still waits may not come behind it.
   std::erase_if(changes_, [log](const HeadChange& change) { return change.log == log; });
-  unload(entry);
-  entry.version = next_version_++;
+  entry.rewritten_version = entry.version = next_version_++;
 }
 
 void LogTable::forget_generations(const std::vector<Generation>& generations) {
   const std::lock_guard lock(mutex_);
-  for (const Generation generation : generations) generations_.erase(generation);
+  for (const Generation generation : generations) {
+    if (const auto found = generations_.extract(generation))
+      by_last_file_.erase({found.mapped().last_file, generation});
+  }
 }
 
 void LogTable::forget_dropped(LogId log) {
@@ -369,39 +385,30 @@ RunList LogTable::open_runs(LogId log) const {
   return found == logs_.end() ? RunList{} : found->second.open_runs;
 }
 
-LogLayout LogTable::layout(LogId log, Offset from, std::uint64_t max_bytes) const {
+LogSnapshot LogTable::snapshot(LogId log) const {
   const std::lock_guard lock(mutex_);
   const auto found = logs_.find(log);
-  if (found == logs_.end()) return {.loaded = true};
+  if (found == logs_.end()) return {};
   const Entry& entry = found->second;
-  LogLayout out{.loaded = entry.sealed_loaded,
-                .start = entry.state.start_offset,
-                .end = entry.state.end_offset,
-                .version = entry.version};
-  const bool open_is_enough =
-      !entry.open_runs.empty() && entry.open_runs.front().first <= from &&
-      entry.open_runs.back().end == out.end &&
-      std::ranges::adjacent_find(entry.open_runs, [](const Run& a, const Run& b) {
-        return a.end != b.first;
-      }) == entry.open_runs.end();
-  if (open_is_enough || from >= out.end) out.loaded = true;
-  if (!out.loaded) {
-    for (const auto& [generation, sealed] : generations_) out.generations.push_back(generation);
-    return out;
-  }
-  if (!open_is_enough) {
-    const auto first = std::ranges::upper_bound(entry.sealed, from, {}, &Run::end);
-    auto last = first;
-    for (std::uint64_t bytes = 0; last != entry.sealed.end() && bytes <= max_bytes; ++last)
-      bytes += last == first ? 0 : last->bytes;
-    out.runs.assign(first, last);
-    if (last != entry.sealed.end()) out.end = std::min(out.end, last->first);
-  }
-  for (const Run& run : entry.open_runs) {
-    if (run.end > from && run.first < out.end) out.runs.push_back(run);
-  }
-  std::ranges::sort(out.runs, {}, &Run::first);
-  return out;
+  return {.start = entry.state.start_offset,
+          .end = entry.state.end_offset,
+          .bytes = entry.state.bytes,
+          .version = entry.version,
+          .edits = entry.edits,
+          .open_generation = open_generation_,
+          .open_runs = entry.open_runs};
+}
+
+bool LogTable::is_current(LogId log, const LogSnapshot& snapshot) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = logs_.find(log);
+  return found == logs_.end() ? snapshot.version == 0 : found->second.matches(snapshot);
+}
+
+bool LogTable::rewritten_since(LogId log, std::uint64_t version) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = logs_.find(log);
+  return found == logs_.end() || found->second.rewritten_version > version;
 }
 
 std::uint64_t LogTable::version(LogId log) const {
@@ -410,23 +417,33 @@ std::uint64_t LogTable::version(LogId log) const {
   return found == logs_.end() ? 0 : found->second.version;
 }
 
-void LogTable::loaded(LogId log, std::uint64_t version, RunList sealed_runs) {
+std::optional<Sealed> LogTable::generation(Generation generation) const {
   const std::lock_guard lock(mutex_);
-  const auto found = logs_.find(log);
-  if (found == logs_.end() || found->second.version != version || found->second.sealed_loaded) {
-    return;
-  }
-  if (loaded_runs_ + sealed_runs.size() > kMaxLoadedRuns) {
-    for (auto& [id, entry] : logs_) unload(entry);
-  }
-  loaded_runs_ += sealed_runs.size();
-  found->second.sealed = std::move(sealed_runs);
-  found->second.sealed_loaded = true;
+  const auto found = generations_.find(generation);
+  return found == generations_.end() ? std::nullopt : std::optional(found->second);
 }
 
-std::map<Generation, Sealed> LogTable::generations() const {
+std::optional<std::pair<Generation, Sealed>> LogTable::generation_after(
+    Generation generation) const {
   const std::lock_guard lock(mutex_);
-  return generations_;
+  const auto found = generations_.upper_bound(generation);
+  if (found == generations_.end()) return std::nullopt;
+  return *found;
+}
+
+std::size_t LogTable::sealed_generations() const {
+  const std::lock_guard lock(mutex_);
+  return generations_.size();
+}
+
+// Later generations are in later files.
+std::size_t LogTable::generations_in(FileNumber file) const {
+  const std::lock_guard lock(mutex_);
+  std::size_t count = 0;
+  for (auto each = by_last_file_.lower_bound({file, 0});
+       each != by_last_file_.end() && generations_.at(each->second).first_file <= file; ++each)
+    ++count;
+  return count;
 }
 
 std::vector<std::pair<LogId, Generation>> LogTable::dropped() const {
@@ -434,21 +451,47 @@ std::vector<std::pair<LogId, Generation>> LogTable::dropped() const {
   return {dropped_.begin(), dropped_.end()};
 }
 
-// By the runs where all that matter are known, else as if all batches were of one size.
+// The open runs are known. The sealed messages are assumed to be of one size until correct_size().
 std::uint64_t LogTable::live_bytes(const Entry& entry, Offset start) {
   const LogState& state = entry.state;
-  const bool known =
-      entry.sealed_loaded || (!entry.open_runs.empty() && entry.open_runs.front().first <= start);
-  if (!known) {
-    return share_of(state.bytes, state.end_offset - start, state.end_offset - state.start_offset);
+  std::uint64_t sealed_bytes = state.bytes, open_bytes = 0;
+  Offset sealed_before = state.end_offset - state.start_offset;
+  Offset sealed_after = state.end_offset - start;
+  for (const Run& run : entry.open_runs) {
+    if (run.end <= state.start_offset) continue;
+    sealed_bytes -= std::min(sealed_bytes, rest_of(run, state.start_offset));
+    sealed_before -= run.end - std::max(run.first, state.start_offset);
+    if (run.end <= start) continue;
+    open_bytes += rest_of(run, start);
+    sealed_after -= run.end - std::max(run.first, start);
   }
-  std::uint64_t bytes = 0;
-  for (const RunList* runs : {&entry.sealed, &entry.open_runs}) {
-    for (const Run& run : *runs) {
-      if (run.end > start) bytes += rest_of(run, start);
-    }
-  }
-  return bytes;
+  return open_bytes + share_of(sealed_bytes, sealed_after, sealed_before);
+}
+
+void LogTable::correct_size(LogId log, const LogSnapshot& snapshot, std::uint64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  const auto found = logs_.find(log);
+  if (found == logs_.end()) return;
+  LogState& state = found->second.state;
+  if (found->second.matches(snapshot) && state.start_offset == snapshot.start)
+    state.bytes = state.bytes - snapshot.bytes + bytes;
+  else
+    add_unswept(log, state.start_offset);
+}
+
+void LogTable::add_unswept(LogId log, Offset from) {
+  Offset& lowest = unswept_.try_emplace(log, from).first->second;
+  lowest = std::min(lowest, from);
+}
+
+void LogTable::sweep_later(LogId log, Offset from) {
+  const std::lock_guard lock(mutex_);
+  add_unswept(log, from);
+}
+
+std::map<LogId, Offset> LogTable::take_unswept() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(unswept_, {});
 }
 
 void LogTable::note_lost(const LostStretch& stretch) {
@@ -507,12 +550,10 @@ Status LogTable::advance_start(LogId log, Offset new_start) {
   }
   if (found == logs_.end() || new_start <= found->second.state.start_offset) return {};
   Entry& entry = found->second;
+  add_unswept(log, entry.state.start_offset);
   entry.state.bytes = live_bytes(entry, new_start);
   entry.state.start_offset = new_start;
   no_longer_lost(log, 0, new_start);
-  const auto live = std::ranges::upper_bound(entry.sealed, new_start, {}, &Run::end);
-  loaded_runs_ -= static_cast<std::size_t>(live - entry.sealed.begin());
-  entry.sealed.erase(entry.sealed.begin(), live);
   changes_.push_back({.log = log, .start = new_start});
   return {};
 }
@@ -521,7 +562,7 @@ void LogTable::drop(LogId log) {
   const std::lock_guard lock(mutex_);
   const auto found = logs_.find(log);
   if (found != logs_.end()) {
-    unload(found->second);
+    add_unswept(log, found->second.state.start_offset);
     logs_.erase(found);
     no_longer_lost(log, 0, kNoOffset);
     std::erase(touched_, log);

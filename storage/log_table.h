@@ -1,20 +1,23 @@
 // What the shard knows of its logs in memory: heads of all, runs of the open generation of those
-// written to, runs of sealed generations of those read from (loaded when first needed, bounded).
-// And of its generations. Any thread, except what is marked as the writer thread's; one mutex,
+// written to, and its generations. The sealed runs are in the LogIndex.
+// Any thread, except what is marked as the writer thread's; one mutex,
 // never held across IO.
 #pragma once
 
 #include <atomic>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <shared_mutex>
 #include <unordered_map>
 #include <unordered_set>
 #include <utility>
 #include <vector>
 
+#include "storage/index/log_index.h"
 #include "storage/keys.h"
 #include "storage/lost_stretches.h"
 #include "storage/queued_group.h"
@@ -57,19 +60,21 @@ struct CutLog {
   RunList runs;
 };
 
-// Where the batches of a log lie, in order.
-struct LogLayout {
-  bool loaded = false;  // else the sealed runs have to be read first
+// A log at one moment, without its sealed runs. A log that does not exist is empty.
+struct LogSnapshot {
   Offset start = 0;
   Offset end = 0;
-  std::uint64_t version = 0;            // changes whenever a batch may have moved
-  std::vector<Generation> generations;  // the sealed ones; only when not loaded
-  RunList runs;  // only when loaded: those that reach beyond the offset asked for
+  std::uint64_t bytes = 0;
+  std::uint64_t version = 0;  // changes whenever a batch may have moved
+  std::uint64_t edits = 0;    // is odd during a LogTable::Move, and rises with each
+  Generation open_generation = 0;
+  RunList open_runs{};
 };
 
 class LogTable {
  public:
   // --- recovery, before there is any other thread
+  void create_index(Database& database) { index_ = std::make_unique<LogIndex>(database); }
   void restore_open_generation(Generation generation) { open_generation_ = generation; }
   void restore_generation(Generation generation, const Sealed& sealed);
   void restore_dropped(LogId log, Generation generation);
@@ -88,11 +93,25 @@ class LogTable {
   void skip_dropped(std::vector<QueuedGroup>& round) const;
   void publish_appends(const std::vector<QueuedGroup>& round);
   std::vector<CutLog> cut_logs() const;
-  void seal(const Sealed& sealed);  // after a cut: the next generation is open
+  // Opens the next generation, after the runs of `logs` have been added to the index.
+  void seal(const Sealed& sealed, const std::vector<CutLog>& logs);
   std::vector<HeadChange> take_changes();
 
-  // --- moving batches, on the writer thread; hold moves() alone from the write to the change here
-  std::shared_timed_mutex& moves() { return moves_; }
+  // --- moving batches, on the writer thread
+  // Must be held from a write that changes the runs of logs until this table has the change too.
+  class Move {
+   public:
+    Move(LogTable& table, LogId log);
+    Move(LogTable& table, const IndexEdit& edit);  // for the logs that lose runs
+    ~Move() { table_.end_edit(logs_); }
+    Move(const Move&) = delete;
+    Move& operator=(const Move&) = delete;
+
+   private:
+    LogTable& table_;
+    std::unique_lock<std::shared_timed_mutex> alone_;
+    std::set<LogId> logs_;
+  };
   // Any other thread: nothing moves while it is held. kStorageFailed: a move hangs in a fenced
   // shard.
   Result<std::shared_lock<std::shared_timed_mutex>> hold_still();
@@ -115,12 +134,17 @@ class LogTable {
   bool in_flight(LogId log) const;
   Generation open_generation() const;
   RunList open_runs(LogId log) const;
-  // A log that does not exist is empty and loaded.
-  // With `max_bytes`, the layout may end early, once it has that much after its first run.
-  LogLayout layout(LogId log, Offset from, std::uint64_t max_bytes = UINT64_MAX) const;
+  LogIndex& index() const { return *index_; }
+  LogSnapshot snapshot(LogId log) const;
+  // Returns whether the index has matched the snapshot ever since that was taken.
+  bool is_current(LogId log, const LogSnapshot& snapshot) const;
   std::uint64_t version(LogId log) const;  // of its layout
-  void loaded(LogId log, std::uint64_t version, RunList sealed_runs);
-  std::map<Generation, Sealed> generations() const;
+  // Returns whether some offset has had other contents since then, and not just another place.
+  bool rewritten_since(LogId log, std::uint64_t version) const;
+  std::optional<Sealed> generation(Generation generation) const;
+  std::optional<std::pair<Generation, Sealed>> generation_after(Generation generation) const;
+  std::size_t sealed_generations() const;
+  std::size_t generations_in(FileNumber file) const;  // that are sealed
   std::vector<std::pair<LogId, Generation>> dropped() const;
   bool has_changes() const;
 
@@ -137,20 +161,30 @@ class LogTable {
   // --- heads
   Status advance_start(LogId log, Offset new_start);
   void drop(LogId log);
+  // Replaces the estimate in `snapshot` with the size that the log really had then.
+  void correct_size(LogId log, const LogSnapshot& snapshot, std::uint64_t bytes);
+
+  // --- the logs that may have dead sealed runs, which all end after the given offset
+  void sweep_later(LogId log, Offset from);
+  std::map<LogId, Offset> take_unswept();
 
  private:
   struct Entry {
     LogState state;
     Offset submitted_end = 0;
     bool exists = false;  // its first append is durable
-    bool sealed_loaded = false;
-    std::uint64_t version = 0;
+    std::uint64_t version = 0, rewritten_version = 0, edits = 0;
     RunList open_runs;
-    RunList sealed;
+
+    bool matches(const LogSnapshot& snapshot) const {
+      return version == snapshot.version && edits == snapshot.edits && edits % 2 == 0;
+    }
   };
 
   static std::uint64_t live_bytes(const Entry& entry, Offset start);
-  void unload(Entry& entry);
+  void begin_edit(const std::set<LogId>& logs);
+  void end_edit(const std::set<LogId>& logs);
+  void add_unswept(LogId log, Offset from);
   void close_open_runs();
   void no_longer_lost(LogId log, Offset from, Offset to);
   void touch(LogId log, Entry& entry);
@@ -163,12 +197,14 @@ class LogTable {
   std::vector<LogId> touched_;  // those with open runs
   std::unordered_map<LogId, Generation> dropped_;
   std::map<Generation, Sealed> generations_;
+  std::set<std::pair<FileNumber, Generation>> by_last_file_;
   Generation open_generation_ = 1;
   std::vector<HeadChange> changes_;
   LostStretches lost_;
   std::unordered_set<LogId> lost_changes_;
   std::function<void()> told_ = [] {};
-  std::size_t loaded_runs_ = 0;
+  std::unique_ptr<LogIndex> index_;
+  std::map<LogId, Offset> unswept_;
   std::uint64_t next_version_ =
       1;  // over all logs: a log's id is never seen twice with one version
 };

@@ -75,6 +75,7 @@ Status Recovery::load_head_row(std::string_view key, std::string_view row) {
       whole = decode_row(row, sealed_[*id]);
       break;
     case kScrubTag:  // the scrubber's
+    case kErasureTag:
       whole = true;
       break;
     case kLostTag:
@@ -265,12 +266,12 @@ void Recovery::find_lost_ends() {
 
 Status Recovery::check_sealed_files() {
   const auto files = database_.log_files();
+  auto file = files.begin();
   const Segments& segments = database_.segments();
   for (const auto& [generation, sealed] : sealed_) {
+    while (file != files.end() && file->highest < generation) ++file;
     const bool has_table =
-        sealed.batches == 0 || std::ranges::any_of(files, [&](const Database::LogFile& file) {
-          return file.lowest <= generation && generation <= file.highest;
-        });
+        sealed.batches == 0 || (file != files.end() && file->lowest <= generation);
     const bool placed =
         sealed.first_file == 0 || (segments.has(sealed.first_file, 1) &&
                                    segments.has(sealed.last_file, sealed.last_file_bytes));
@@ -331,6 +332,13 @@ void Recovery::report_losses() {
     report_.data_loss += "; and " + count_text(lost.size() - kNamed, "more range");
 }
 
+// Lost rows can leave the log index inconsistent with the rows that it is derived from. It is then
+// built again.
+bool Recovery::log_index_is_valid() const {
+  return !salvaged_ && !first_gone_round_ &&
+         read_indexed_through(database_).value_or(first_unsealed_) < first_unsealed_;
+}
+
 // What was recovered is sealed, generation by generation; then the next one is open.
 Result<Round> Recovery::seal() {
   RoundBatch batch;
@@ -347,6 +355,7 @@ Result<Round> Recovery::seal() {
                                                     return true;
                                                   });
   if (!listed) return std::unexpected(listed.error());
+  if (!log_index_is_valid()) rows.delete_index_row(indexed_through_key());
   const auto lost = table_.take_lost_changes();
   for (const auto& [log, stretches] : lost) rows.put_lost(log, stretches);
   if (!unsealed_.empty() || !lost.empty()) {

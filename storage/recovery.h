@@ -61,6 +61,7 @@ class Recovery {
   Status lose_unplaced(Generation generation, bool has_table);
   void restore();
   void report_losses();
+  bool log_index_is_valid() const;
   Result<Round> seal();
 
   Database& database_;

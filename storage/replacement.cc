@@ -20,7 +20,8 @@ Status Replacer::replace(Replacement replacement, const std::atomic<bool>& cance
   if (!infos) return std::unexpected(infos.error());
   if (reclaimer_.is_behind())
     return fail(ErrorCode::kOverloaded, "the space of replaced batches has not been freed yet");
-  if (std::ranges::any_of(*infos, &AppendInfo::extended)) writer_.upgrade_format();
+  if (std::ranges::any_of(*infos, &AppendInfo::extended))
+    writer_.upgrade_format(Format::kKafkaBatches);
   const std::lock_guard one_plan(table_.plans());
   if (cancelled) return replacement_cancelled(replacement.log);
   const auto plan = std::make_shared<Plan>(
@@ -29,7 +30,7 @@ Status Replacer::replace(Replacement replacement, const std::atomic<bool>& cance
     if (Status prepared = prepare(*plan); !prepared) return prepared;
     Status done =
         writer_.call([&database = database_, &table = table_, &writer = writer_, plan]() -> Status {
-          const std::unique_lock alone(table.moves());
+          const LogTable::Move move(table, plan->replacement.log);
           if (table.version(plan->replacement.log) != plan->version) return {};
           return write(database, table, writer, *plan);
         });
@@ -46,8 +47,8 @@ Status Replacer::prepare(Plan& plan) {
   const LogState state = table_.state(log).value_or(LogState{});
   if (plan.infos.front().end <= state.start_offset || plan.to() > state.end_offset)
     return not_replaceable(ErrorCode::kOffsetOutOfRange, log, plan.from(), plan.to());
-  const auto layout =
-      LogReader(database_, table_).layout(log, std::max(plan.from(), state.start_offset));
+  const auto layout = LogReader(database_, table_)
+                          .layout(log, std::max(plan.from(), state.start_offset), plan.to());
   if (!layout) return std::unexpected(layout.error());
   if (const auto lost = table_.next_lost(log, plan.from()); lost && lost->from < plan.to())
     return lost_error(*lost, std::max(plan.from(), lost->from));
@@ -121,7 +122,7 @@ RunChange Replacer::change_of(const LogTable& table, const Plan& plan) {
   return change;
 }
 
-// Runs on the writer thread, with moves() held.
+// Runs on the writer thread, with a LogTable::Move held.
 Status Replacer::write(Database& database, LogTable& table, ShardWriter& writer, Plan& plan) {
   const LogId log = plan.replacement.log;
   const auto state = table.state(log);

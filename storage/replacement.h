@@ -8,8 +8,8 @@
 
 #include "storage/log_table.h"
 #include "storage/queued_group.h"
-#include "storage/reclaimer.h"
 #include "storage/shard_writer.h"
+#include "storage/space/reclaimer.h"
 
 namespace andyx::storage {
 

@@ -16,7 +16,8 @@ constexpr int kRestoreAttempts = 8;  // each after the log's batches have moved
 Status Restoration::restore(LogId log, std::vector<SharedBytes> batches) {
   auto infos = inspect_restored(batches);
   if (!infos) return std::unexpected(infos.error());
-  if (std::ranges::any_of(*infos, &AppendInfo::extended)) writer_.upgrade_format();
+  if (std::ranges::any_of(*infos, &AppendInfo::extended))
+    writer_.upgrade_format(Format::kKafkaBatches);
   const std::lock_guard one_plan(table_.plans());
   const auto shared = std::make_shared<Plan>(
       Plan{.log = log, .batches = std::move(batches), .infos = std::move(*infos)});
@@ -25,7 +26,7 @@ Status Restoration::restore(LogId log, std::vector<SharedBytes> batches) {
     const auto moved = std::make_shared<bool>(false);
     const Status done = writer_.call(
         [&database = database_, &table = table_, &writer = writer_, shared, moved]() -> Status {
-          const std::unique_lock alone(table.moves());
+          const LogTable::Move move(table, shared->log);
           *moved = table.version(shared->log) != shared->version;
           return *moved ? Status{} : write(database, table, writer, *shared);
         });
@@ -40,7 +41,7 @@ Status Restoration::plan(Plan& plan) {
   const auto lost = table_.next_lost(plan.log, plan.from());
   if (!lost || lost->from > plan.from() || lost->to < plan.to())
     return not_lost(plan.log, plan.from(), plan.to());
-  const auto layout = LogReader(database_, table_).layout(plan.log, plan.from());
+  const auto layout = LogReader(database_, table_).layout(plan.log, plan.from(), plan.to());
   if (!layout) return std::unexpected(layout.error());
   plan.version = layout->version;
   plan.replaced.clear();
@@ -87,7 +88,7 @@ Result<Run> Restoration::behind(const Plan& plan, const Run& run) {
   return after;
 }
 
-// Writer thread, with moves() held.
+// Writer thread, with a LogTable::Move held.
 Status Restoration::write(Database& database, LogTable& table, ShardWriter& writer,
                           const Plan& plan) {
   const Generation open = writer.open_generation();
@@ -113,6 +114,7 @@ Status Restoration::write(Database& database, LogTable& table, ShardWriter& writ
   rows.put_lost(plan.log, plan.still_lost);
   if (Status written = writer.commit_task(batch, delta); !written) return written;
   table.add_copied(plan.log, plan.infos);  // first: else they are neither lost nor there
+  if (!plan.left.empty()) table.sweep_later(plan.log, plan.left.front().first);
   table.restored(plan.log, plan.from(), plan.to());
   return {};
 }

@@ -5,6 +5,7 @@
 #include <mutex>
 
 #include "storage/crc32c_hardware.h"
+#include "storage/index/log_lookup.h"
 #include "storage/replacement.h"
 #include "storage/restoration.h"
 #include "storage/shard_core.h"
@@ -41,7 +42,8 @@ class RocksdbShard final : public StorageShard {
   Status scan_from(
       Table table, std::string_view prefix, std::string_view first,
       const std::function<bool(std::string_view, std::string_view)>& visit) const override;
-  void upgrade_format(Format) override { core_->writer().upgrade_format(); }
+  void upgrade_format(Format format) override;
+  std::uint64_t start_erasure() override { return core_->reclaimer().start_erasure(); }
   ShardStatus status() const override;
   Status close() override;
 
@@ -89,37 +91,38 @@ Status RocksdbShard::submit(WriteGroup group, WriteObserver& observer) {
 Result<std::vector<SharedBytes>> RocksdbShard::read(LogId log, Offset from, std::size_t max_bytes) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
+  const ForegroundReads::Scope reading(core_->database().foreground_reads());
   return LogReader(core_->database(), core_->table()).read(log, from, max_bytes);
 }
 
 Result<Offset> RocksdbShard::find_time(LogId log, TimeUs time_us) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
-  return LogReader(core_->database(), core_->table()).find_time(log, time_us);
+  return LogLookup(core_->database(), core_->table(), log).find_time(time_us);
 }
 
 Result<std::vector<TimedStretch>> RocksdbShard::producer_times(LogId log, Offset from, Offset to) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
-  return LogReader(core_->database(), core_->table()).producer_times(log, from, to);
+  return LogLookup(core_->database(), core_->table(), log).producer_times(from, to);
 }
 
 Result<StorageShard::Sized> RocksdbShard::find_size(LogId log, std::uint64_t max_bytes) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
-  return LogReader(core_->database(), core_->table()).find_size(log, max_bytes);
+  return LogLookup(core_->database(), core_->table(), log).find_size(max_bytes);
 }
 
 Result<std::uint64_t> RocksdbShard::bytes_from(LogId log, Offset from) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
-  return LogReader(core_->database(), core_->table()).bytes_from(log, from);
+  return LogLookup(core_->database(), core_->table(), log).bytes_from(from);
 }
 
 Result<std::uint64_t> RocksdbShard::bytes_below(LogId log, Offset to) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
-  return LogReader(core_->database(), core_->table()).bytes_below(log, to);
+  return LogLookup(core_->database(), core_->table(), log).bytes_below(to);
 }
 
 Status RocksdbShard::replace(Replacement replacement, const std::atomic<bool>& cancelled) {
@@ -137,8 +140,10 @@ Status RocksdbShard::replace(Replacement replacement, const std::atomic<bool>& c
 Status RocksdbShard::restore(LogId log, std::vector<SharedBytes> batches) {
   const auto in_use = use();
   if (!in_use) return std::unexpected(in_use.error());
-  return Restoration(core_->database(), core_->table(), core_->writer())
-      .restore(log, std::move(batches));
+  Status restored = Restoration(core_->database(), core_->table(), core_->writer())
+                        .restore(log, std::move(batches));
+  if (restored) core_->reclaimer().something_died();
+  return restored;
 }
 
 Status RocksdbShard::advance_start(LogId log, Offset new_start) {
@@ -163,7 +168,9 @@ Result<CutTail> RocksdbShard::truncate(LogId log, Offset from) {
   const auto in_use = use();
   if (!in_use) return std::unexpected(in_use.error());
   Truncation truncation(core_->directory(), core_->database(), core_->table(), core_->writer());
-  return truncation.truncate(log, from);
+  auto cut = truncation.truncate(log, from);
+  if (cut) core_->reclaimer().something_died();
+  return cut;
 }
 
 Status RocksdbShard::reset_log(LogId log, Offset start, std::vector<StatePut> puts) {
@@ -190,29 +197,41 @@ Status RocksdbShard::scan_from(
   return core_->database().visit_rows_from(family, first, visit, prefix);
 }
 
+void RocksdbShard::upgrade_format(Format format) {
+  if (core_->writer().may_use(format)) return;
+  core_->writer().upgrade_format(format);
+  core_->reclaimer().wake_without_pause();
+}
+
 ShardStatus RocksdbShard::status() const {
   const std::shared_lock lock(open_mutex_);
   const ShardHealth& health = core_->health();
   const WriterCounters& counters = core_->writer().counters();
   const Crc32cStatus crc = crc32c_status();
   const auto [lost, lost_changes] = core_->table().lost_count();
-  ShardStatus status{.fsync = core_->options().fsync,
-                     .generation = core_->table().open_generation(),
-                     .written_bytes = counters.written_bytes,
-                     .reads = reads_.load(std::memory_order_relaxed),
-                     .copied_bytes = counters.copied_bytes,
-                     .free_bytes = core_->guard().free_bytes(),
-                     .syncs = counters.syncs,
-                     .last_sync_us = counters.last_sync_us,
-                     .sync_running_us = core_->writer().running_us(),
-                     .appending_us = counters.appending_us,
-                     .queued_bytes = core_->writer().queued_bytes(),
-                     .crc32c_hardware = crc.hardware,
-                     .crc32c_calls = crc.calls,
-                     .lost_stretches = static_cast<std::uint32_t>(lost),
-                     .lost_changes = lost_changes,
-                     .mended_files = core_->database().twin_files().mended_files(),
-                     .scrubbed_us = core_->scrubber().scrubbed_us()};
+  ShardStatus status{
+      .fsync = core_->options().fsync,
+      .generation = core_->table().open_generation(),
+      .written_bytes = counters.written_bytes,
+      .reads = reads_.load(std::memory_order_relaxed),
+      .copied_bytes = counters.copied_bytes,
+      .free_bytes = core_->guard().free_bytes(),
+      .syncs = counters.syncs,
+      .last_sync_us = counters.last_sync_us,
+      .sync_running_us = core_->writer().running_us(),
+      .appending_us = counters.appending_us,
+      .queued_bytes = core_->writer().queued_bytes(),
+      .crc32c_hardware = crc.hardware,
+      .crc32c_calls = crc.calls,
+      .lost_stretches = static_cast<std::uint32_t>(lost),
+      .lost_changes = lost_changes,
+      .mended_files = core_->database().twin_files().mended_files(),
+      .scrubbed_us = core_->scrubber().scrubbed_us(),
+      .sealed_generations = static_cast<std::uint32_t>(core_->table().sealed_generations()),
+      .index_on_disk = core_->table().index().on_disk(),
+      .index_reads = core_->table().index().reads(),
+      .index_cache_bytes = core_->database().cache_bytes(),
+      .erasure = core_->reclaimer().erasure_status()};
   if (health.fenced()) {
     status.state = "failed: " + health.reason();
     status.error = ErrorCode::kStorageFailed;

@@ -59,14 +59,32 @@ void RowWriter::put_round(const Round& round) {
 }
 
 void RowWriter::put_run(LogId log, const Run& run) {
+  put_run_row(log, run);
+  batch_.index.added.push_back({log, 0, run});
+}
+
+void RowWriter::put_run_row(LogId log, const Run& run) {
   Run row = run;
-  if (!database_.has_newest_format()) row.max_time_us = kUnknownMaxTime;
+  if (!database_.has_format(Format::kKafkaBatches)) row.max_time_us = kUnknownMaxTime;
   put(Family::kIndex, run_key(run.generation, log, run.first), encode_run(row));
 }
 
 void RowWriter::delete_run(LogId log, const Run& run) {
-  remove(Family::kIndex, run_key(run.generation, log, run.first));
+  delete_index_row(run_key(run.generation, log, run.first));
+  batch_.index.removed.push_back({log, 0, run});
 }
+
+void RowWriter::put_edit(IndexEdit edit) {
+  for (const auto& [log, level, run] : edit.removed) {
+    if (level == 0) delete_index_row(run_key(run.generation, log, run.first));
+  }
+  for (const auto& [log, level, run] : edit.added) {
+    if (level == 0) put_run_row(log, run);
+  }
+  batch_.index = std::move(edit);
+}
+
+void RowWriter::delete_index_row(const std::string& key) { remove(Family::kIndex, key); }
 
 void RowWriter::put_head(LogId log, const Head& head) {
   put(Family::kHead, tagged_key(kHeadTag, log), encode_row(head));
@@ -103,12 +121,16 @@ void RowWriter::put_scrub(const ScrubRow& scrub) {
   put(Family::kHead, tagged_key(kScrubTag, 0), encode_row(scrub));
 }
 
+void RowWriter::put_erasure(const ErasureRow& erasure) {
+  put(Family::kHead, tagged_key(kErasureTag, 0), encode_row(erasure));
+}
+
 void RowWriter::delete_dropped(LogId log) { remove(Family::kHead, tagged_key(kDroppedTag, log)); }
 
 void RowWriter::put_cut(const std::vector<CutLog>& logs, Generation generation,
                         const Sealed& sealed) {
   for (const CutLog& log : logs) {
-    for (const Run& run : log.runs) put_run(log.log, run);
+    for (const Run& run : log.runs) put_run_row(log.log, run);
     put_head(log.log, log.head);
   }
   put_sealed(generation, sealed);

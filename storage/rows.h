@@ -21,10 +21,12 @@ struct RoundBatch {
   };
   rocksdb::WriteBatch rows;
   std::vector<Placed> placed;
+  IndexEdit index;
 
   void clear() {
     rows.Clear();
     placed.clear();
+    index = {};
   }
 };
 
@@ -39,20 +41,25 @@ class RowWriter {
   void delete_batch(const BatchKey& key);
   void put_state(const StatePut& put);
   void put_round(const Round& round);
+  // If the run is sealed, ShardWriter::commit_task() also changes the log index.
   void put_run(LogId log, const Run& run);
   void delete_run(LogId log, const Run& run);
+  void put_edit(IndexEdit edit);  // does the same for all its runs
+  void delete_index_row(const std::string& key);
   void put_head(LogId log, const Head& head);
   void put_change(const HeadChange& change, Generation open_generation);
   void put_sealed(Generation generation, const Sealed& sealed);
   void delete_sealed(Generation generation);
   void delete_dropped(LogId log);
   void put_scrub(const ScrubRow& scrub);
+  void put_erasure(const ErasureRow& erasure);
   void put_lost(LogId log, const std::vector<LostStretch>& lost);  // all that there is
   // Everything that a cut of the open generation writes.
   void put_cut(const std::vector<CutLog>& logs, Generation generation, const Sealed& sealed);
 
  private:
   void put(Family family, const std::string& key, std::string_view row);
+  void put_run_row(LogId log, const Run& run);
   void remove(Family family, const std::string& key);
 
   const Database& database_;

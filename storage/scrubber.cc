@@ -5,18 +5,14 @@
 #include <vector>
 
 #include "storage/log_reader.h"
+#include "storage/steady_time.h"
 
 namespace andyx::storage {
 namespace {
 
 constexpr std::uint64_t kLeastBytesPerSecond = 1 << 20;
+constexpr std::uint64_t kPacedBytes = 1 << 20;
 constexpr std::uint64_t kLookMs = 60'000;  // between looks whether a pass is due, and saves
-
-TimeUs wall_time_us() {
-  return std::chrono::duration_cast<std::chrono::microseconds>(
-             std::chrono::system_clock::now().time_since_epoch())
-      .count();
-}
 
 }  // namespace
 
@@ -52,8 +48,10 @@ bool Scrubber::pass() {
   const std::uint64_t bytes_per_second =
       std::max(kLeastBytesPerSecond,
                database_.segments().bytes() * 1'000 / std::max<std::uint64_t>(period_ms_, 1));
-  for (const auto& [generation, sealed] : table_.generations()) {
-    if (generation < progress_.next) continue;
+  const Generation open = table_.open_generation();
+  while (const auto next = table_.generation_after(std::max<Generation>(progress_.next, 1) - 1)) {
+    const Generation generation = next->first;
+    if (generation >= open) break;
     if (!read(generation, bytes_per_second)) return false;
     progress_.next = generation + 1;
     if (wall_time_us() - saved_us_ > static_cast<TimeUs>(kLookMs) * 1'000) save_progress();
@@ -70,27 +68,24 @@ bool Scrubber::pass() {
 
 // False: stop.
 bool Scrubber::read(Generation generation, std::uint64_t bytes_per_second) {
-  const auto sealed = table_.generations();
-  const auto found = sealed.find(generation);
-  if (found == sealed.end()) return true;  // given back meanwhile
+  const auto sealed = table_.generation(generation);
+  if (!sealed) return true;  // given back meanwhile
   // From the disk, not from memory.
-  for (FileNumber file = found->second.first_file; file <= found->second.last_file; ++file)
+  for (FileNumber file = sealed->first_file; file <= sealed->last_file; ++file)
     if (file != 0) database_.segments().forget_cached(file);
-  std::vector<RunRow> rows;
-  const Status listed = database_.visit_rows(Family::kIndex, run_prefix(generation),
-                                             [&](std::string_view key, std::string_view row) {
-                                               if (auto decoded = decode_run(key, row))
-                                                 rows.push_back(*decoded);
-                                               return true;
-                                             });
-  if (!listed) return rest(0);
-  for (const RunRow& row : rows) {
+  const auto rows = database_.runs_of(generation);
+  if (!rows) return rest(0);
+  std::uint64_t unpaced_bytes = 0;  // a single run may be too short for a pause
+  for (const RunRow& row : *rows) {
     const auto state = table_.state(row.log);
     if (!state || row.run.end <= state->start_offset) continue;
     (void)read_run(row);  // what it finds is noted; one that has moved is read later
-    if (!rest(row.run.bytes * 1'000 / bytes_per_second)) return false;
+    unpaced_bytes += row.run.bytes;
+    if (unpaced_bytes < kPacedBytes) continue;
+    if (!rest(std::exchange(unpaced_bytes, 0) * 1'000 / bytes_per_second)) return false;
+    database_.foreground_reads().give_way();
   }
-  return true;
+  return rest(unpaced_bytes * 1'000 / bytes_per_second);
 }
 
 Status Scrubber::read_run(const RunRow& row) {

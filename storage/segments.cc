@@ -15,6 +15,7 @@
 #include "storage/holes.h"
 #include "storage/live_blocks.h"
 #include "storage/rocksdb_error.h"
+#include "storage/steady_time.h"
 #include "storage/wal_file.h"
 
 namespace andyx::storage {
@@ -24,6 +25,9 @@ constexpr std::size_t kMostReaders = 64;  // files that are held open to be read
 constexpr std::string_view kSuffix = ".log";
 constexpr int kReadAgain = 3;  // what the disk did not read
 constexpr std::chrono::milliseconds kReadPause{50};
+constexpr std::uint64_t kLongReadBytes = 128 << 10;  // also what the kernel prefetches per call
+// A read from the page cache is faster than this, and one from a disk is slower.
+constexpr std::int64_t kCachedReadUs = 25, kCachedBytesPerUs = 2'000;
 
 // "000012.log": 12; anything else: 0.
 FileNumber number_of(std::string_view name) {
@@ -72,6 +76,15 @@ SharedBytes read_pages(const rocksdb::FSRandomAccessFile& file, std::uint64_t be
   const bool read = file.Read(begin - before, pages.size(), {}, &got, data, nullptr).ok();
   return read && got.data() == data && got.size() >= before + size ? pages.slice(before, size)
                                                                    : SharedBytes();
+}
+
+SharedBytes read_cached(const rocksdb::FSRandomAccessFile& file, std::uint64_t begin,
+                        std::size_t size) {
+  SharedBytes bytes = SharedBytes::allocate(size);
+  char* const data = reinterpret_cast<char*>(bytes.mutable_data());
+  rocksdb::Slice got;
+  const bool read = file.Read(begin, size, {}, &got, data, nullptr).ok();
+  return read && got.data() == data && got.size() == size ? bytes : SharedBytes();
 }
 
 // `bytes`: those of a segment from `begin` on.
@@ -151,8 +164,8 @@ Status Segments::list(const std::string& directory, bool kept) {
     const auto sized = target()->GetFileSize(directory + "/" + name, io, &bytes, nullptr);
     if (!sized.ok()) return rocksdb_error(sized, "determine the size of " + directory + "/" + name);
     const std::uint64_t allocated = kept ? allocated_bytes(directory + "/" + name, bytes) : bytes;
-    files_[number] = {
-        .bytes = bytes, .hole_bytes = bytes - allocated, .kept = kept, .reader = nullptr};
+    set_file(number, File{.bytes = bytes, .hole_bytes = bytes - allocated, .kept = kept});
+    if (kept) newly_kept_.insert(number);
   }
   return {};
 }
@@ -193,7 +206,7 @@ rocksdb::IOStatus Segments::NewWritableFile(const std::string& path,
   syncer_.follow(*wal);
   *file = std::move(wal);
   const std::lock_guard lock(mutex_);
-  files_[number] = {};
+  set_file(number, File{});
   return status;
 }
 
@@ -210,6 +223,7 @@ void Segments::begin_record(const Tail& end, std::size_t batches) {
 void Segments::appended(FileNumber file, std::uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   files_[file].bytes += bytes;
+  disk_bytes_ += bytes;
 }
 
 rocksdb::IOStatus Segments::DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
@@ -221,6 +235,7 @@ rocksdb::IOStatus Segments::DeleteFile(const std::string& path, const rocksdb::I
     auto status = target()->RenameFile(path, kept_path(number), options, debug);
     if (!status.ok()) return status;
     files_[number].kept = true;
+    newly_kept_.insert(number);
   }
   on_kept_();
   return rocksdb::IOStatus::OK();
@@ -233,40 +248,60 @@ rocksdb::IOStatus Segments::RenameFile(const std::string& from, const std::strin
                                : target()->RenameFile(from, to, options, debug);
 }
 
+// The writer needs the mutex too, so it is not held while the file is opened.
 Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> Segments::reader(FileNumber file) {
-  const std::lock_guard lock(mutex_);
-  const auto found = files_.find(file);
-  if (found == files_.end()) {
-    return fail(ErrorCode::kCorrupt, "segment " + name_of(file) + " is missing");
+  std::unique_lock lock(mutex_);
+  std::string tried;
+  while (!open_.contains(file)) {
+    const auto found = files_.find(file);
+    if (found == files_.end() || path_of(file, found->second) == tried)
+      return fail(ErrorCode::kCorrupt, "segment " + name_of(file) + " is missing");
+    tried = path_of(file, found->second);
+    lock.unlock();
+    std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
+    const auto status = target()->NewRandomAccessFile(tried, {}, &opened, nullptr);
+    // The kernel would otherwise read ahead into the batches of other logs.
+    if (status.ok()) opened->Hint(rocksdb::FSRandomAccessFile::kRandom);
+    lock.lock();
+    if (status.IsNotFound() || status.IsPathNotFound() || !files_.contains(file)) continue;
+    if (!status.ok()) return rocksdb_error(status, "open " + tried);
+    if (open_.size() >= kMostReaders) close_least_used();
+    open_.try_emplace(file, OpenFile{.reader = std::move(opened)});
   }
-  if (found->second.reader) return found->second.reader;
-  if (readers_ >= kMostReaders) {
-    for (auto& [number, other] : files_) {
-      if (other.reader.use_count() == 1) close_reader(other);  // not one who reads now: remove_some
-    }
-  }
-  const std::string path = path_of(file, found->second);
-  std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
-  const auto status = target()->NewRandomAccessFile(path, rocksdb::FileOptions(), &opened, nullptr);
-  if (status.IsNotFound() || status.IsPathNotFound())
-    return fail(ErrorCode::kCorrupt, "segment " + path + " is missing");
-  if (!status.ok()) return rocksdb_error(status, "open " + path);
-  found->second.reader = std::move(opened);
-  ++readers_;
-  return found->second.reader;
+  OpenFile& open = open_.at(file);
+  open.last_use = ++uses_;
+  return open.reader;
 }
 
-// For one who holds reader(), with which it is closed. Null: the batch is read by that one.
-std::shared_ptr<rocksdb::FSRandomAccessFile> Segments::direct_reader(const Place& place) {
+// A file that is being read stays, so that remove_some() knows about the read.
+void Segments::close_least_used() {
+  const auto least = std::ranges::min_element(open_, {}, [](const auto& each) {
+    return std::pair(each.second.reader.use_count() > 1, each.second.last_use);
+  });
+  if (least->second.reader.use_count() == 1) open_.erase(least);
+}
+
+// For one who holds reader(), with which it is closed. Null: the batches are read by that one.
+std::shared_ptr<rocksdb::FSRandomAccessFile> Segments::direct_reader(
+    std::span<const Extent> extents) {
+  Place place = extents.front().places.front();
+  place.size = 0;
+  for (const Extent& extent : extents)
+    place.size += static_cast<std::uint32_t>(extent.end - extent.begin);
+  // Direct reads wait for each other, so many short ones would be slow.
+  const bool are_long = extents.size() == 1 || place.size / extents.size() >= kLongReadBytes;
   const std::lock_guard lock(mutex_);
-  const auto found = files_.find(place.file);
-  if (!bypass_.takes_read(place) || found == files_.end()) return nullptr;
-  File& file = found->second;
+  const auto found = open_.find(place.file);
+  if (!bypass_.takes_read(place) || !are_long || found == open_.end()) return nullptr;
+  OpenFile& file = found->second;
   if (file.direct_reader) return file.direct_reader;
   rocksdb::FileOptions options;
   options.use_direct_reads = true;
   std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
-  if (target()->NewRandomAccessFile(path_of(place.file, file), options, &opened, nullptr).ok())
+  if (target()
+          ->NewRandomAccessFile(path_of(place.file, files_.at(place.file)), options, &opened,
+                                nullptr)
+          .ok())
     file.direct_reader = std::move(opened);
   return file.direct_reader;
 }
@@ -275,13 +310,8 @@ Result<SharedBytes> Segments::read(const Place& place) {
   if (place.size == 0) return too_short(place);
   const auto file = reader(place.file);
   if (!file) return std::unexpected(file.error());
-  const std::uint64_t begin = wal::position(place.record, place.at);
-  const std::size_t size = static_cast<std::size_t>(
-      wal::position(place.record, std::uint64_t{place.at} + place.size - 1) + 1 - begin);
-  if (const auto direct = direct_reader(place)) {
-    if (SharedBytes bytes = read_pages(*direct, begin, size); !bytes.empty())
-      return without_heads(std::move(bytes), begin);
-  }
+  const std::uint64_t begin = begin_of(place);
+  const std::size_t size = end_of(place) - begin;
   SharedBytes bytes = SharedBytes::allocate(size);
   char* const data = reinterpret_cast<char*>(bytes.mutable_data());
   rocksdb::Slice got;
@@ -294,6 +324,61 @@ Result<SharedBytes> Segments::read(const Place& place) {
   if (got.size() != size) return too_short(place);
   if (got.data() != data) std::memmove(data, got.data(), size);
   return without_heads(std::move(bytes), begin);
+}
+
+std::vector<SharedBytes> Segments::read_all(LogId log, std::span<const Place> places) {
+  std::vector<SharedBytes> batches;
+  const auto file = reader(places.front().file);
+  if (!file) return batches;
+  batches.reserve(places.size());
+  const std::vector<Extent> extents = merge_reads(places);
+  const auto direct = direct_reader(extents);
+  bool may_prefetch = direct == nullptr;
+  for (std::span<const Extent> left = extents; !left.empty(); left = left.subspan(1)) {
+    const Extent& extent = left.front();
+    const std::size_t size = extent.end - extent.begin;
+    const std::int64_t started_us = steady_us();
+    const SharedBytes bytes =
+        direct ? read_pages(*direct, extent.begin, size) : read_cached(**file, extent.begin, size);
+    if (bytes.empty()) break;
+    // Prefetching costs as much as a read from the cache, so it begins only after a miss.
+    if (may_prefetch &&
+        steady_us() - started_us > kCachedReadUs + std::ssize(bytes) / kCachedBytesPerUs) {
+      may_prefetch = false;
+      prefetch(log, **file, left);
+    }
+    for (const Place& place : extent.places) {
+      const std::uint64_t begin = begin_of(place);
+      batches.push_back(
+          without_heads(bytes.slice(begin - extent.begin, end_of(place) - begin), begin));
+    }
+  }
+  return batches;
+}
+
+void Segments::prefetch(LogId log, rocksdb::FSRandomAccessFile& file,
+                        std::span<const Extent> extents) {
+  const FileNumber number = extents.front().places.front().file;
+  std::unique_lock lock(mutex_);
+  const auto open = open_.find(number);
+  const bool widens =
+      open != open_.end() &&
+      open->second.scattered.add(log, extents.size(), files_.at(number).bytes, steady_us());
+  lock.unlock();
+  const std::uint64_t unit = widens ? kLongReadBytes : LiveBlocks::kBlockBytes;
+  std::uint64_t from = 0, to = 0;
+  const auto request = [&] {
+    for (; from < to; from += kLongReadBytes)  // not every file system supports it
+      file.Prefetch(from, std::min(to - from, kLongReadBytes), {}, nullptr).PermitUncheckedError();
+  };
+  for (const Extent& extent : extents.subspan(widens ? 0 : 1)) {
+    if (const std::uint64_t begin = extent.begin / unit * unit; begin > to || begin < from) {
+      request();
+      from = begin;
+    }
+    to = (extent.end + unit - 1) / unit * unit;
+  }
+  request();
 }
 
 bool Segments::head_is_whole(const Place& place) {
@@ -317,18 +402,6 @@ void Segments::forget_cached(FileNumber file) {
   if (const auto found = reader(file)) (*found)->InvalidateCache(0, 0).PermitUncheckedError();
 }
 
-void Segments::read_ahead(const Place& place, std::size_t bytes) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (bypass_.holds(place)) return;
-  }
-  const auto file = reader(place.file);
-  if (!file) return;  // the read will say it
-  (*file)
-      ->Prefetch(wal::position(place.record, place.at), bytes, rocksdb::IOOptions(), nullptr)
-      .PermitUncheckedError();  // not every file system can
-}
-
 bool Segments::has(FileNumber file, std::uint64_t bytes) const {
   const std::lock_guard lock(mutex_);
   const auto found = files_.find(file);
@@ -343,16 +416,33 @@ std::uint64_t Segments::file_bytes(FileNumber file) const {
 
 std::uint64_t Segments::bytes() const {
   const std::lock_guard lock(mutex_);
-  std::uint64_t all = 0;
-  for (const auto& [number, file] : files_) all += file.disk_bytes();
-  return all;
+  return disk_bytes_;
 }
 
-std::map<FileNumber, std::uint64_t> Segments::kept() const {
+void Segments::set_file(FileNumber number, const std::optional<File>& file) {
+  if (const auto before = files_.extract(number)) disk_bytes_ -= before.mapped().disk_bytes();
+  if (file)
+    disk_bytes_ += (files_[number] = *file).disk_bytes();
+  else
+    open_.erase(number);
+}
+
+bool Segments::is_live_wal(FileNumber first, FileNumber last) const {
+  const std::lock_guard lock(mutex_);
+  return std::any_of(files_.lower_bound(first), files_.upper_bound(last),
+                     [](const auto& each) { return !each.second.kept; });
+}
+
+std::set<FileNumber> Segments::take_newly_kept() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(newly_kept_, {});
+}
+
+std::map<FileNumber, std::uint64_t> Segments::kept(FileNumber first, FileNumber last) const {
   const std::lock_guard lock(mutex_);
   std::map<FileNumber, std::uint64_t> out;
-  for (const auto& [number, file] : files_)
-    if (file.kept) out.emplace(number, file.bytes);
+  for (auto each = files_.lower_bound(first); each != files_.end() && each->first <= last; ++each)
+    if (each->second.kept) out.emplace(each->first, each->second.bytes);
   return out;
 }
 
@@ -362,16 +452,20 @@ std::uint64_t Segments::disk_bytes(FileNumber file) const {
   return found == files_.end() ? 0 : found->second.disk_bytes();
 }
 
-Result<std::uint64_t> Segments::punch(FileNumber file, std::uint64_t from, std::uint64_t to) {
+Result<std::optional<std::uint64_t>> Segments::punch(FileNumber file, std::uint64_t from,
+                                                     std::uint64_t to) {
   const std::string path = kept_path(file);
   const auto punched = punch_hole(path, from, to);
   if (!punched) return std::unexpected(punched.error());
+  if (!*punched) return std::nullopt;
+  const std::uint64_t allocated = allocated_bytes(path, file_bytes(file));
   const std::lock_guard lock(mutex_);
   const auto found = files_.find(file);
-  if (!*punched || found == files_.end()) return 0;
-  File& segment = found->second;
+  if (found == files_.end()) return 0;
+  File segment = found->second;
   const std::uint64_t before = segment.disk_bytes();
-  segment.hole_bytes = segment.bytes - allocated_bytes(path, segment.bytes);
+  segment.hole_bytes = segment.bytes - allocated;
+  set_file(file, segment);
   return before - std::min(before, segment.disk_bytes());
 }
 
@@ -381,29 +475,23 @@ Result<bool> Segments::remove_some(FileNumber file, std::uint64_t bytes) {
     const std::lock_guard lock(mutex_);
     const auto found = files_.find(file);
     if (found == files_.end() || !found->second.kept) return true;
-    File& segment = found->second;
+    File segment = found->second;
     // Cut, it would fail one who is reading it; deleted, it is there until that one has done.
-    const bool being_read = segment.reader.use_count() > 1;
-    close_reader(segment);
+    const auto open = open_.extract(file);
+    const bool being_read = open && open.mapped().reader.use_count() > 1;
     bypass_.forget(file);
     if (!being_read && segment.bytes > bytes) left = segment.bytes -= bytes;
-    if (left == 0) files_.erase(found);
+    set_file(file, left == 0 ? std::nullopt : std::optional(segment));
   }
   if (left != 0) {
     if (shrink(kept_path(file), left).ok()) return false;
     const std::lock_guard lock(mutex_);  // where it cannot be cut, it goes whole
-    close_reader(files_[file]);
-    files_.erase(file);
+    set_file(file, std::nullopt);
   }
   const auto status = target()->DeleteFile(kept_path(file), rocksdb::IOOptions(), nullptr);
   if (!status.ok() && !status.IsNotFound() && !status.IsPathNotFound())
     return rocksdb_error(status, "delete " + kept_path(file));
   return true;
-}
-
-void Segments::close_reader(File& file) {
-  file.direct_reader = nullptr;
-  if (std::exchange(file.reader, nullptr)) --readers_;
 }
 
 rocksdb::IOStatus Segments::shrink(const std::string& path, std::uint64_t bytes) {

@@ -15,12 +15,17 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <set>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "protocol/base/error.h"
 #include "protocol/base/shared_bytes.h"
 #include "storage/cache_bypass.h"
 #include "storage/keys.h"
+#include "storage/read_plan.h"
 #include "storage/wal_syncer.h"
 
 namespace andyx::storage {
@@ -49,25 +54,34 @@ class Segments final : public rocksdb::FileSystemWrapper {
 
   // The batch at `place`. kCorrupt: the file is missing or too short. kIo.
   Result<SharedBytes> read(const Place& place);
+  // Reads batches of one log from one file with few calls. If they are not cached, the disk gets
+  // all requests at once. The result ends early at a failure, which read() can then explain.
+  std::vector<SharedBytes> read_all(LogId log, std::span<const Place> places);
   // Whether the head of the batch is as it was written, by the WAL's own checksum: for batches
   // whose rows have none. A place that cannot be read counts as whole: read() says it. So does one
   // beside a hole, which that checksum may cover.
   bool head_is_whole(const Place& place);
   void forget_cached(FileNumber file);  // the next read comes from the disk
-  // Tells the kernel that so much is going to be read from `place` on.
-  void read_ahead(const Place& place, std::size_t bytes);
 
   // --- space
+  // If a file system tells the disk about freed blocks, syncs wait for that. Space is therefore
+  // freed in steps of this size, with pauses.
+  static constexpr std::uint64_t kFreeStepBytes = 4 << 20;
   bool has(FileNumber file, std::uint64_t bytes) const;  // at least so long
   std::uint64_t file_bytes(FileNumber file) const;
-  std::uint64_t bytes() const;                       // that all of them take of the disk
-  std::map<FileNumber, std::uint64_t> kept() const;  // lengths of those that RocksDB is done with
+  std::uint64_t bytes() const;                                // that all of them take of the disk
+  bool is_live_wal(FileNumber first, FileNumber last) const;  // any of those in [first, last]
+  std::set<FileNumber> take_newly_kept();  // the first call also returns the older ones
+  std::string kept_path(FileNumber file) const;
+  // Returns the lengths of those in [first, last] that RocksDB is done with.
+  std::map<FileNumber, std::uint64_t> kept(FileNumber first = 0,
+                                           FileNumber last = UINT64_MAX) const;
   std::uint64_t disk_bytes(
       FileNumber file) const;  // that it takes: less than its length by its holes
   // Gives back the whole blocks in [from, to) of one of those, where nobody needs anything any
-  // more: zeros from then on; the file keeps its length. How much came of it; 0: holes are not to
-  // be had.
-  Result<std::uint64_t> punch(FileNumber file, std::uint64_t from, std::uint64_t to);
+  // more: zeros from then on; the file keeps its length. How much came of it; nothing: holes are
+  // not to be had.
+  Result<std::optional<std::uint64_t>> punch(FileNumber file, std::uint64_t from, std::uint64_t to);
   // Frees up to `bytes` at the end of one of those, which nobody needs any more. True: it is gone.
   Result<bool> remove_some(FileNumber file, std::uint64_t bytes);
   // Writer thread: batches of the open generation lie in the files from `file` on; 0: it has none.
@@ -95,7 +109,11 @@ class Segments final : public rocksdb::FileSystemWrapper {
     bool kept = false;
 
     std::uint64_t disk_bytes() const { return bytes - std::min(bytes, hole_bytes); }
-    std::shared_ptr<rocksdb::FSRandomAccessFile> reader, direct_reader;
+  };
+  struct OpenFile {
+    std::shared_ptr<rocksdb::FSRandomAccessFile> reader, direct_reader{};
+    std::uint64_t last_use = 0;
+    ScatteredReads scattered{};
   };
 
   Segments(std::shared_ptr<rocksdb::FileSystem> fs, std::string database, std::string kept,
@@ -104,12 +122,14 @@ class Segments final : public rocksdb::FileSystemWrapper {
   void appended(FileNumber file, std::uint64_t bytes);
   Status list(const std::string& directory, bool kept);
   Status sync_all();
-  void close_reader(File& file);  // one who reads from it keeps it open; with the mutex
+  // These two need the mutex.
+  void close_least_used();
+  void set_file(FileNumber number, const std::optional<File>& file);
+  void prefetch(LogId log, rocksdb::FSRandomAccessFile& file, std::span<const Extent> extents);
   rocksdb::IOStatus shrink(const std::string& path, std::uint64_t bytes);
   FileNumber wal_number(const std::string& path) const;  // 0: it is none
-  std::string kept_path(FileNumber file) const;
   Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> reader(FileNumber file);
-  std::shared_ptr<rocksdb::FSRandomAccessFile> direct_reader(const Place& place);
+  std::shared_ptr<rocksdb::FSRandomAccessFile> direct_reader(std::span<const Extent> extents);
   std::string path_of(FileNumber number, const File& file) const;
 
   const std::string database_, kept_;
@@ -119,7 +139,10 @@ class Segments final : public rocksdb::FileSystemWrapper {
   bool direct_io_ = false;
   mutable std::mutex mutex_;
   std::map<FileNumber, File> files_;
-  std::size_t readers_ = 0;
+  std::uint64_t disk_bytes_ = 0;  // of all of them
+  std::set<FileNumber> newly_kept_;
+  std::map<FileNumber, OpenFile> open_;  // a thread that is reading keeps its file open itself
+  std::uint64_t uses_ = 0;
   CacheBypass bypass_;
 };
 

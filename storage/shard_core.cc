@@ -8,7 +8,9 @@
 #include <chrono>
 
 #include "protocol/base/limits.h"
+#include "protocol/base/try.h"
 #include "storage/files/crc32c.h"
+#include "storage/index/index_builder.h"
 #include "storage/recovery.h"
 #include "storage/wal_repair.h"
 
@@ -49,9 +51,13 @@ Result<std::shared_ptr<ShardCore>> ShardCore::open(const ShardOptions& options,
   const ShardOptions& set = core->options_;
   core->writer_ = std::make_unique<ShardWriter>(
       *core->directory_, *core->database_, core->table_, *core->watermark_, core->health_,
-      WriterOptions{set.generation_bytes, set.queue_bytes, set.fsync, set.busy_poll_us}, *round);
-  core->reclaimer_ = std::make_unique<Reclaimer>(*core->database_, core->table_, core->health_,
-                                                 *core->writer_, set.generation_bytes);
+      WriterOptions{set.generation_bytes, set.queue_bytes, set.fsync, set.busy_poll_us,
+                    [&self = *core] { self.reclaimer_->wake(); }},
+      *round);
+  core->table_.create_index(*core->database_);
+  const ShardParts parts{*core->directory_, *core->database_, core->table_, core->health_,
+                         *core->writer_};
+  core->reclaimer_ = std::make_unique<Reclaimer>(parts, set);
   core->scrubber_ = std::make_unique<Scrubber>(*core->database_, core->table_, core->health_,
                                                *core->writer_, set.scrub_period_ms);
   core->guard_ = std::make_unique<ShardGuard>(
@@ -60,9 +66,10 @@ Result<std::shared_ptr<ShardCore>> ShardCore::open(const ShardOptions& options,
                    .min_free_bytes = set.min_free_bytes,
                    .fsync = set.fsync,
                    .reserve = reserve,
-                   .on_full = [&reclaimer = *core->reclaimer_] { reclaimer.something_died(); }});
+                   .on_full = [&reclaimer = *core->reclaimer_] { reclaimer.wake(); }});
   if (!set.reclaims_space) core->reclaimer_->stop();
   core->guard_->check_free_space();
+  ANDYX_TRY(IndexBuilder(parts).open(report.warnings));
   core->start_threads();
   return core;
 }
@@ -94,7 +101,6 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
     if (salvaged) database.create = true;  // families of which no table was left
     if (Status opened = open_rocksdb(fs, database, report); !opened)
       return std::unexpected(opened.error());
-    if (directory_->has_newest_format()) database_->set_newest_format();
     if (options_.accept_data_loss && !salvaged) {
       if (Status whole = database_->check_tables(); !whole) return std::unexpected(whole.error());
     }
@@ -136,7 +142,9 @@ DatabaseOptions ShardCore::database_options() const {
           .segments_path = directory_->segments_path(),
           .create = !directory_->formatted(),
           .generation_bytes = options_.generation_bytes,
-          .direct_io = options_.direct_io};
+          .direct_io = options_.direct_io,
+          .format = directory_->format(),
+          .cache_bytes = options_.index_cache_bytes};
 }
 
 Status ShardCore::open_rocksdb(std::shared_ptr<rocksdb::FileSystem> fs,
@@ -153,7 +161,7 @@ Status ShardCore::open_rocksdb(std::shared_ptr<rocksdb::FileSystem> fs,
       .segment_kept =
           [this] {  // later than the flush, whose pass may have found nothing to remove yet
             const std::lock_guard lock(events_mutex_);
-            if (parts_ready_) reclaimer_->something_died();
+            if (parts_ready_) reclaimer_->wake();
           }};
   auto database = Database::open(std::move(fs), options, events);
   if (!database) return std::unexpected(database.error());
@@ -232,6 +240,7 @@ Status ShardCore::close() {
     if (health_.fenced()) {
       thread_ended_.wait_for(lock, kCloseGrace, [this] { return writer_->stopped(); });
     }
+    if (!health_.fenced()) database_->cancel_compactions();
     guard_->stop();
     all_ended = thread_ended_.wait_for(lock, kCloseGrace, [this] { return running_threads_ == 0; });
   }

@@ -14,12 +14,12 @@
 #include "storage/database.h"
 #include "storage/log_reader.h"
 #include "storage/log_table.h"
-#include "storage/reclaimer.h"
 #include "storage/rocksdb_shard.h"
 #include "storage/scrubber.h"
 #include "storage/shard_guard.h"
 #include "storage/shard_health.h"
 #include "storage/shard_writer.h"
+#include "storage/space/reclaimer.h"
 #include "storage/truncation.h"
 #include "storage/watermark.h"
 

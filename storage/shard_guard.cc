@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "storage/steady_time.h"
 
@@ -71,12 +72,11 @@ void ShardGuard::check_free_space() {
   free_bytes_.store(*free, std::memory_order_relaxed);
   const std::uint64_t half = options_.min_free_bytes / 2;
   const std::uint64_t kept = options_.reserve != nullptr ? options_.reserve->bytes() : 0;
-  const bool was_full = health_.disk_full();
   health_.set_room_to_copy(*free >= half);
   health_.set_reserve_gone(*free + kept < std::min(half, kLastBytes));
   const std::uint64_t taken = options_.min_free_bytes + writer_.queued_bytes();
   health_.set_room(*free >= taken ? static_cast<std::int64_t>(*free - taken) : -1);
-  if (health_.disk_full() && !was_full) options_.on_full();
+  if (std::exchange(was_full_, health_.disk_full()) != health_.disk_full()) options_.on_full();
   if (options_.reserve != nullptr) options_.reserve->refill(*free);
 }
 

@@ -22,7 +22,7 @@ struct GuardOptions {
   std::uint64_t min_free_bytes = 0;
   bool fsync = true;
   DiskReserve* reserve = nullptr;  // none
-  std::function<void()> on_full;   // the disk has less than that free now
+  std::function<void()> on_full;   // the free space has crossed that limit, in either direction
 };
 
 class ShardGuard {
@@ -54,6 +54,7 @@ class ShardGuard {
   std::mutex mutex_;
   std::condition_variable wake_;
   bool stopping_ = false;
+  bool was_full_ = false;
   std::atomic<std::uint64_t> free_bytes_{0};
   std::atomic<std::int64_t> mark_sync_since_us_{0};
 };

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "protocol/base/limits.h"
+#include "protocol/base/try.h"
 #include "storage/files/wal_layout.h"
 #include "storage/rocksdb_error.h"
 #include "storage/steady_time.h"
@@ -52,6 +53,7 @@ ShardWriter::ShardWriter(DataDirectory& directory, Database& database, LogTable&
       watermark_(watermark),
       health_(health),
       options_(options),
+      wanted_format_(directory.format()),
       round_(round),
       ends_(round.number - 1) {}  // recovery's own, which appends nothing
 
@@ -64,8 +66,8 @@ Status ShardWriter::submit(QueuedGroup queued) {
                 "the storage write queue is full (" + std::to_string(queued_bytes_) + " bytes)");
   }
   if (Status reserved = table_.reserve(queued); !reserved) return reserved;
-  if (!upgrade_wanted_ && std::ranges::any_of(queued.infos, &AppendInfo::extended))
-    upgrade_format();
+  if (!may_use(Format::kKafkaBatches) && std::ranges::any_of(queued.infos, &AppendInfo::extended))
+    upgrade_format(Format::kKafkaBatches);
   const bool was_little = queued_bytes_ < kOverlapBytes;
   queued_bytes_ += queued.charged_bytes;
   unanswered_.emplace_back(queued.observer, queued.group.token);
@@ -75,6 +77,12 @@ Status ShardWriter::submit(QueuedGroup queued) {
   lock.unlock();  // else the writer wakes up only to wait for it
   if (wakes) wake_.notify_all();
   return {};
+}
+
+void ShardWriter::upgrade_format(Format format) {
+  const int version = std::to_underlying(format);
+  for (int wanted = wanted_format_; wanted < version;)
+    wanted_format_.compare_exchange_weak(wanted, version);
 }
 
 Status ShardWriter::call(Task task) {
@@ -313,10 +321,10 @@ void ShardWriter::conclude(const Status& committed, const std::vector<QueuedGrou
 // file with this write, it is all written once more; the rows of the second time replace those of
 // the first.
 rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
-  if (upgrade_wanted_ && !database_.has_newest_format()) {
-    if (Status upgraded = directory_.upgrade_format(); !upgraded)
+  if (const int wanted = wanted_format_; wanted > directory_.format()) {
+    if (Status upgraded = directory_.upgrade_format(wanted); !upgraded)
       return rocksdb::Status::IOError(upgraded.error().message);
-    database_.set_newest_format();
+    database_.set_format(wanted);
   }
   ++round_.number;
   RowWriter(database_, batch).put_round(round_);
@@ -335,6 +343,7 @@ rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
     if (first_file_ == 0) segments.open_generation_begins_in(first_file_ = tail.file);
     if (options_.fsync) segments.begin_record(expected, batch.placed.size());
     const auto written = database_.db().Write(options, &batch.rows);
+    for (const RoundBatch::Placed& placed : batch.placed) placed_bytes_ += placed.size;
     last_file_ = tail.file;
     last_file_bytes_ = expected.bytes;
     if (!written.ok() || segments.tail() == expected) return written;
@@ -346,10 +355,26 @@ rocksdb::Status ShardWriter::write(RoundBatch& batch, bool sync) {
 }
 
 Status ShardWriter::commit_task(RoundBatch& batch, Delta delta) {
+  const auto is_open = [this](const IndexNode& node) {
+    return node.run.generation == round_.generation;
+  };
+  std::erase_if(batch.index.removed, is_open);
+  std::erase_if(batch.index.added, is_open);
+  ANDYX_TRY(table_.index().prepare(batch.index));
   round_.generation_batches += static_cast<std::uint64_t>(delta.batches);
   round_.generation_bytes += static_cast<std::uint64_t>(delta.bytes);
+  ANDYX_TRY(commit_with_index(batch, true));
   open_bytes_ += batch.rows.GetDataSize() + kRoundOverheadBytes;
-  return commit(batch, true);
+  return {};
+}
+
+Status ShardWriter::commit_with_index(RoundBatch& batch, bool sync) {
+  if (batch.index.empty()) return commit(batch, sync);
+  table_.index().put(batch.index, batch.rows);
+  // An index in memory needs no write.
+  if (batch.rows.Count() > 0) ANDYX_TRY(commit(batch, sync));
+  table_.index().apply(batch.index);
+  return {};
 }
 
 void ShardWriter::answer(bool written, const std::vector<QueuedGroup>& groups) {
@@ -400,16 +425,16 @@ bool ShardWriter::try_cut() {
   if (!wait_for_sync()) return false;
   if (database_.unflushed_memtables() + 1 >= limits::kMaxUnflushedGenerations) return false;
   RoundBatch batch;
-  RowWriter(database_, batch).put_cut(table_.cut_logs(), round_.generation, sealed());
+  const std::vector<CutLog> logs = table_.cut_logs();
+  RowWriter(database_, batch).put_cut(logs, round_.generation, sealed());
   if (!commit(batch, options_.fsync)) return false;
   const auto flushing = database_.start_flush_of_all();
   if (!flushing) {
     health_.fence(flushing.error().message);
     return false;
   }
-  if (!*flushing) return false;
-  next_generation();
-  return true;
+  batch.clear();
+  return *flushing && next_generation(logs, batch, options_.fsync);
 }
 
 bool ShardWriter::cut_early() { return open_bytes_ < kEarlyCutBytes || try_cut(); }
@@ -423,24 +448,36 @@ Sealed ShardWriter::sealed() const {
           .last_file_bytes = last_file_ == 0 ? 0 : last_file_bytes_};
 }
 
-void ShardWriter::next_generation() {
-  table_.seal(sealed());
+// Adds the runs to the log index together with `batch`, in the first write of the next generation.
+bool ShardWriter::next_generation(const std::vector<CutLog>& logs, RoundBatch& batch, bool sync) {
+  for (const CutLog& log : logs) {
+    for (const Run& run : log.runs) batch.index.added.push_back({log.log, 0, run});
+  }
+  batch.index.through = round_.generation;
+  batch.index.erased_at[round_.generation] = placed_bytes_;
+  const Sealed ended = sealed();
   ++round_.generation;
   round_.generation_batches = 0;
   round_.generation_bytes = 0;
-  open_bytes_ = 0;
+  open_bytes_ = placed_bytes_ = 0;
   first_file_ = last_file_ = last_file_bytes_ = 0;
+  if (!commit_with_index(batch, sync)) return false;
+  table_.seal(ended, logs);
   database_.segments().open_generation_begins_in(0);
+  options_.on_sealed();
+  return true;
 }
 
 // A clean stop: the generation is sealed and flushed, so that the next start has nothing to replay.
 void ShardWriter::finish() {
   RoundBatch batch;
   if (round_.generation_batches > 0) {
-    RowWriter(database_, batch).put_cut(table_.cut_logs(), round_.generation, sealed());
-    next_generation();
+    const std::vector<CutLog> logs = table_.cut_logs();
+    RowWriter(database_, batch).put_cut(logs, round_.generation, sealed());
+    if (!next_generation(logs, batch, true)) return;
+  } else if (!commit(batch, true)) {
+    return;
   }
-  if (!commit(batch, true)) return;
   if (Status flushed = database_.flush_all(); !flushed) {
     health_.fence(flushed.error().message);
     return;

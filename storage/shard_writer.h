@@ -35,6 +35,7 @@ struct WriterOptions {
   std::size_t queue_bytes = 0;
   bool fsync = true;
   std::uint32_t busy_poll_us = 0;
+  std::function<void()> on_sealed;  // is called on the writer thread after each rollover
 };
 
 struct WriterCounters {
@@ -54,8 +55,9 @@ class ShardWriter {
   void run_syncs();  // until run() has ended
 
   Status submit(QueuedGroup queued);
-  // Raises the directory to kFormatVersion before the next write. Any thread.
-  void upgrade_format() { upgrade_wanted_ = true; }
+  // Raises the directory to at least `format` before the next write. Any thread.
+  void upgrade_format(Format format);
+  bool may_use(Format format) const { return wanted_format_ >= std::to_underlying(format); }
 
   // Runs `task` on the writer thread between two rounds, and waits for it. The task must own what
   // it uses: when the writer hangs and is abandoned, this returns kStorageFailed and the task may
@@ -90,6 +92,8 @@ class ShardWriter {
   // Seals what is open, where that is worth it: its space cannot come back before.
   // Returns false if that must be tried again, for example because earlier flushes have not ended.
   bool cut_early();
+  // Does the same if any batch has been written to the open generation.
+  bool cut_unless_empty() { return placed_bytes_ == 0 || try_cut(); }
   void count_copied(std::uint64_t bytes) { counters_.copied_bytes += bytes; }
 
  private:
@@ -110,7 +114,8 @@ class ShardWriter {
   void conclude(const Status& committed, const std::vector<QueuedGroup>& groups,
                 std::uint64_t bytes);
   Sealed sealed() const;
-  void next_generation();
+  bool next_generation(const std::vector<CutLog>& logs, RoundBatch& batch, bool sync);
+  Status commit_with_index(RoundBatch& batch, bool sync);
   void answer(bool written, const std::vector<QueuedGroup>& groups);
   bool generation_full() const { return open_bytes_ >= options_.generation_bytes; }
   void wait_for_room();
@@ -143,13 +148,14 @@ class ShardWriter {
   std::atomic<std::int64_t> running_since_us_{0};
   std::atomic<std::int64_t> waiting_since_us_{0};
   std::atomic<bool> stopped_{false};
-  std::atomic<bool> upgrade_wanted_{false};
+  std::atomic<int> wanted_format_;
 
   // The writer thread's own.
   bool small_round_ = false;  // the one just written
   Round round_;
   RecentEnds ends_;
-  std::size_t open_bytes_ = 0;  // of the WAL that the open generation takes
+  std::size_t open_bytes_ = 0;      // of the WAL that the open generation takes
+  std::uint64_t placed_bytes_ = 0;  // of all batches in its files, including deleted ones
   // That hold the open generation, and how long the last one is at least; 0: it is empty.
   FileNumber first_file_ = 0, last_file_ = 0;
   std::uint64_t last_file_bytes_ = 0;

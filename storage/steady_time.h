@@ -12,4 +12,11 @@ inline std::int64_t steady_us() {
       .count();
 }
 
+// Returns the time of day, for times that are stored. It can jump.
+inline std::int64_t wall_time_us() {
+  return std::chrono::duration_cast<std::chrono::microseconds>(
+             std::chrono::system_clock::now().time_since_epoch())
+      .count();
+}
+
 }  // namespace andyx::storage

@@ -33,16 +33,17 @@ Result<CutTail> Truncation::truncate(LogId log, Offset from) {
     const Status done = writer_.call(
         [&database = database_, &table = table_, &writer = writer_, shared, moved]() -> Status {
           const LogId cut_log = shared->cut.log;
-          const std::unique_lock alone(table.moves());
+          const LogTable::Move move(table, cut_log);
           *moved = table.version(cut_log) != shared->version;
           if (*moved) return {};
           RoundBatch batch;
           RowWriter rows(database, batch);
           for (const BatchKey& key : shared->open_batches) rows.delete_batch(key);
           for (const Run& run : shared->removed) rows.delete_run(cut_log, run);
-          if (shared->new_last) rows.put_run(cut_log, *shared->new_last);
+          if (shared->new_last && shared->new_last->generation != writer.open_generation())
+            rows.put_run(cut_log, *shared->new_last);
           Head head = shared->head;
-          head.start = std::max(head.start, table.layout(cut_log, 0).start);
+          head.start = std::max(head.start, table.snapshot(cut_log).start);
           rows.put_head(cut_log, head);
           writer.end_moved(cut_log, head.end);
           Status written = writer.commit_task(
@@ -74,7 +75,7 @@ Result<Truncation::Plan> Truncation::plan(LogId log, Offset from) {
   plan.cut = {.log = log, .from = from, .to = before.end_offset};
   if (from == before.end_offset) return plan;
   // From the batch before the cut on: it gives the epoch that the log ends with afterwards.
-  auto layout = reader.layout(log, from > before.start_offset ? from - 1 : from);
+  auto layout = reader.layout(log, from > before.start_offset ? from - 1 : from, kNoOffset);
   if (!layout) return std::unexpected(layout.error());
   plan.version = layout->version;
   plan.head = {.start = before.start_offset, .end = from};
@@ -126,9 +127,8 @@ Status Truncation::collect_run(const Run& run, Offset from, Plan& plan, CutFile&
     if (Status listed = list_open(run, from, plan); !listed) return listed;
   }
   plan.cut.bytes += cut_bytes;
-  if (run.first >= from) {
-    plan.removed.push_back(run);
-  } else if (run.end > from) {
+  if (run.end > from) plan.removed.push_back(run);
+  if (run.first < from && run.end > from) {
     plan.new_last = run;
     plan.new_last->end = from;
     plan.new_last->bytes -= std::min(run.bytes, cut_bytes);
@@ -161,7 +161,7 @@ Status Truncation::reset(LogId log, Offset start, std::vector<StatePut> puts) {
     const Status done = writer_.call([&database = database_, &table = table_, &writer = writer_,
                                       shared, rows_beside, moved]() -> Status {
       const LogId log_id = shared->cut.log;
-      const std::unique_lock alone(table.moves());
+      const LogTable::Move move(table, log_id);
       *moved = table.version(log_id) != shared->version;
       if (*moved) return {};
       RoundBatch batch;

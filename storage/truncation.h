@@ -28,7 +28,7 @@ class Truncation {
     std::uint64_t version = 0;           // of the layout that this was made from
     Head head;                           // afterwards
     std::optional<Run> new_last;         // what is left of the run that the cut goes through
-    RunList removed;                     // runs that start at the cut or behind it
+    RunList removed;                     // runs that end after the cut
     std::vector<BatchKey> open_batches;  // of the open generation, to delete
     std::uint64_t open_bytes = 0;
   };

@@ -116,6 +116,7 @@ Status read_all_from_disk(const std::string& directory) {
   for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
     // A process loses its lock on a file with the first descriptor of it that it closes.
     if (!entry.is_regular_file(error) || entry.path().filename() == "LOCK") continue;
+    if (entry.path().extension() == ".sst") continue;
     if (Status read = read_from_disk(entry.path().string()); !read) return read;
   }
   if (error && error != std::errc::no_such_file_or_directory) {

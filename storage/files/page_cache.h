@@ -17,7 +17,8 @@ namespace andyx::files {
 // to do where there is no file, or no disk below it (tmpfs). kIo, kDiskFull.
 Status read_from_disk(const std::string& path);
 
-// The same for all files in `directory` but LOCK; nothing where it is missing.
+// The same for all files in `directory` but LOCK; nothing where it is missing. Tables are left out,
+// because RocksDB relies on one only after its sync has succeeded.
 Status read_all_from_disk(const std::string& directory);
 
 }  // namespace andyx::files

@@ -43,6 +43,14 @@ class TwinDirectory final : public rocksdb::FSDirectoryWrapper {
 
 bool is_gone(const IOStatus& status) { return status.IsNotFound() || status.IsPathNotFound(); }
 
+std::string table_named_in(std::string_view text) {
+  constexpr std::string_view kEnding = ".sst";
+  const std::size_t end = text.rfind(kEnding);
+  if (end == text.npos) return {};
+  const std::size_t begin = text.substr(0, end).find_last_not_of("0123456789") + 1;
+  return begin == end ? "" : std::string(text.substr(begin, end - begin + kEnding.size()));
+}
+
 }  // namespace
 
 TwinFiles::TwinFiles(std::shared_ptr<rocksdb::FileSystem> fs, TwinPlace place)
@@ -61,17 +69,24 @@ Result<Mended> TwinFiles::check(const Pace& pace) {
   return mended;
 }
 
-Mended TwinFiles::mend(bool always) {
+Mended TwinFiles::mend(bool always, std::string_view error) {
   constexpr int kRest = 10;  // times as long as a search in vain took
   using Clock = std::chrono::steady_clock;
   const std::lock_guard lock(mend_mutex_);
   const auto begun = Clock::now();
   if (begun < no_mend_before_ && !always) return {};
-  auto mended = check([](std::uint64_t) { return true; });
+  auto mended = TwinMender(*target(), place_, files_mutex_)
+                    .check([](std::uint64_t) { return true; }, table_named_in(error));
+  if (mended) mended_files_ += mended->size();
   if (mended && !mended->empty()) return std::move(*mended);
   const auto ended = Clock::now();
   no_mend_before_ = ended + kRest * (ended - begun);
   return {};
+}
+
+bool TwinFiles::verify_table(const std::string& name) {
+  TwinMender mender(*target(), place_, files_mutex_);
+  return mender.is_intact(name) || (!mend(true, name).empty() && mender.is_intact(name));
 }
 
 IOStatus TwinFiles::open_both(Opening opening, const std::string& path, const FileOptions& options,

@@ -38,7 +38,8 @@ class TwinFiles final : public rocksdb::FileSystemWrapper {
 
   // Before RocksDB opens the directory: compares the copies, and puts the whole one in the place of
   // the other. Makes both directories, and the copies where there were none. Answers what it
-  // mended, a line for each file. Of tables it looks at the last megabyte, unless `whole_tables`.
+  // mended, a line for each file. Of tables it looks at the last megabyte, unless `whole_tables`;
+  // see also TwinPlace::compared_tables.
   // kCorrupt: both copies of the MANIFEST are damaged, and RocksDB must not see it. kIo, kDiskFull.
   Result<Mended> heal(bool whole_tables = false);
 
@@ -48,8 +49,11 @@ class TwinFiles final : public rocksdb::FileSystemWrapper {
 
   // The same at once, for the owner whom RocksDB told of corruption: where something was mended, it
   // may try again. After a call that found nothing to mend it does not look each time, unless
-  // `always`: before something is given up.
-  Mended mend(bool always = false);
+  // `always`: before something is given up. If `error` names a table, only that one is read.
+  Mended mend(bool always = false, std::string_view error = {});
+  // Reads and, if possible, repairs one table. Returns whether RocksDB's copy is known to be
+  // intact.
+  bool verify_table(const std::string& name);
   // Files that check() and mend() have mended.
   std::uint64_t mended_files() const { return mended_files_.load(std::memory_order_relaxed); }
 

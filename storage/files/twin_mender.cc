@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "protocol/base/count_text.h"
+#include "protocol/base/try.h"
 #include "storage/files/file_error.h"
 #include "storage/files/whole_file.h"
 
@@ -81,17 +82,15 @@ Result<Mended> TwinMender::heal(bool whole_tables) {
   Status status = make_directory(fs_, place_.directory);
   if (status) status = make_directory(fs_, place_.copy);
   if (status) status = remove_leftovers();
-  for (const TwinKind kind : {TwinKind::kManifest, TwinKind::kWal, TwinKind::kTable}) {
+  for (const TwinKind kind : {TwinKind::kManifest, TwinKind::kWal}) {
     if (!status) break;
     const auto found = names(kind);
     if (!found) return std::unexpected(found.error());
     for (const std::string& name : *found) {
-      if (status) {
-        status = kind == TwinKind::kTable ? heal_table(name, whole_tables)
-                                          : heal_records(name, kind == TwinKind::kManifest);
-      }
+      if (status) status = heal_records(name, kind == TwinKind::kManifest);
     }
   }
+  if (status) status = heal_tables(whole_tables);
   if (status) status = heal_current();
   if (!status) return std::unexpected(status.error());
   if (first_copies_ > 0) {
@@ -240,6 +239,23 @@ bool TwinMender::whole_for_rocksdb(const std::string& path) const {
   return reader.Open(path).ok() && reader.VerifyChecksum().ok();
 }
 
+Status TwinMender::heal_tables(bool whole) {
+  const auto found = names(TwinKind::kTable);
+  ANDYX_TRY(found);
+  std::vector<std::string> tables(found->begin(), found->end());
+  std::ranges::stable_sort(tables, {}, &std::string::size);  // by number
+  std::size_t newer = tables.size();
+  for (const std::string& name : tables) {
+    const bool is_old = --newer >= place_.compared_tables && !whole;
+    const auto sum = is_old ? read_sum(fs_, place_.second(name)) : std::nullopt;
+    if (sum && size_of(place_.first(name)) == sum->size &&
+        size_of(place_.second(name)) == sum->size)
+      continue;
+    ANDYX_TRY(heal_table(name, whole));
+  }
+  return {};
+}
+
 Status TwinMender::heal_table(const std::string& name, bool whole) {
   const std::string first = place_.first(name), second = place_.second(name);
   const auto sum = read_sum(fs_, second);
@@ -270,7 +286,16 @@ Status TwinMender::heal_table(const std::string& name, bool whole) {
 
 // --- while RocksDB is open
 
-Result<Mended> TwinMender::check(const Pace& pace) {
+bool TwinMender::is_intact(const std::string& table) {
+  const auto sum = read_sum(fs_, place_.second(table));
+  return sum && sum_of(place_.first(table), {}) == sum;
+}
+
+Result<Mended> TwinMender::check(const Pace& pace, const std::string& only_table) {
+  if (!only_table.empty()) {
+    ANDYX_TRY(check_table(only_table, pace));
+    return std::move(mended_);
+  }
   const auto tables = names(TwinKind::kTable);
   if (!tables) return std::unexpected(tables.error());
   for (const std::string& name : *tables) {

@@ -30,7 +30,8 @@ class TwinMender {
 
   // See TwinFiles.
   Result<Mended> heal(bool whole_tables);
-  Result<Mended> check(const Pace& pace);
+  Result<Mended> check(const Pace& pace, const std::string& only_table = {});
+  bool is_intact(const std::string& table);
 
  private:
   struct Copy {  // of a MANIFEST or a WAL
@@ -57,6 +58,7 @@ class TwinMender {
   bool ends_agree(const std::string& name, std::uint64_t size) const;
   std::optional<TableSum> sum_of(const std::string& path, const Pace& pace);
   bool whole_for_rocksdb(const std::string& path) const;
+  Status heal_tables(bool whole);
   Status heal_table(const std::string& name, bool whole);
   Status check_table(const std::string& name, const Pace& pace);
 

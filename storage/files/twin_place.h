@@ -20,6 +20,8 @@ struct TwinPlace {
   std::string directory;  // RocksDB's
   std::string copy;       // outside of it
   bool wal = false;       // its WAL files too
+  // A start compares the contents of this many of the newest tables, and the sizes of the others.
+  std::size_t compared_tables = SIZE_MAX;
 
   // Of a name in either directory. LOG, OPTIONS, IDENTITY and LOCK have no copy: RocksDB does not
   // need what is in them.

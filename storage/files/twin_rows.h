@@ -15,7 +15,7 @@ namespace andyx::files {
 // A sector that the disk cannot read is an IOError.
 inline bool mended(TwinFiles& files, const rocksdb::Status& status) {
   const bool damage = status.IsCorruption() || (status.IsIOError() && !status.IsNoSpace());
-  return damage && !files.mend().empty();
+  return damage && !files.mend(false, status.ToString()).empty();
 }
 
 inline rocksdb::Status get_row(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family,

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "storage/rocksdb_shard.h"
+#include "tests/storage/support/open.h"
 #include "tests/storage/support/test_batches.h"
 
 using namespace andyx;
@@ -37,6 +38,12 @@ void with_each_shard(const std::function<void(StorageShard&)>& test) {
     REQUIRE(shard);
     test(**shard);
     CHECK((*shard)->close());
+  }
+  SUBCASE("rocksdb with tiny generations and the index on disk") {
+    const TempDir directory(TempDir::kMemory);
+    const auto shard = open_or_fail({.directory = directory.path(), .generation_bytes = 1'000});
+    test(*shard);
+    CHECK(shard->close());
   }
 }
 

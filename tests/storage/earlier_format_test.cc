@@ -92,7 +92,7 @@ TEST_CASE("batches that lie in rows are read, and given back; others are written
   const TempDir directory;
   const ShardOptions options{.directory = directory.path(), .generation_bytes = kFormerGeneration};
   {
-    auto shard = open_or_fail(options);
+    auto shard = open_unmigrated(options);
     for (Offset offset = 0; offset < kFormerEnd; ++offset)
       for (const LogId log : {LogId{1}, LogId{2}})
         REQUIRE(append(*shard, log, offset, {.payload_bytes = kFormerPayload}) == ErrorCode::kOk);
@@ -101,7 +101,7 @@ TEST_CASE("batches that lie in rows are read, and given back; others are written
   make_upgraded(directory.path());
   for (int start = 0; start < 2; ++start) {
     CAPTURE(start);
-    auto shard = open_or_fail(options);
+    auto shard = open_unmigrated(options);
     const Offset end = kFormerEnd + static_cast<Offset>(start);
     CHECK(read_all(*shard, 1, 0, kFormerPayload) == end);
     CHECK(read_all(*shard, 2, 0, kFormerPayload) == end);
@@ -125,7 +125,7 @@ TEST_CASE(
   constexpr Offset kRounds = 20;
   const TempDir directory{TempDir::kMemory};
   ShardOptions options{.directory = directory.path(), .generation_bytes = 2 << 20};
-  auto shard = open_or_fail(options);
+  auto shard = open_unmigrated(options);
   for (Offset offset = 0; offset < kRounds; ++offset) {
     WriteGroup group;
     group.appends.push_back({1, make_batch(1, offset, {.payload_bytes = 200'000})});
@@ -138,13 +138,13 @@ TEST_CASE(
   const std::uint64_t size = std::filesystem::file_size(segment);
   const auto scrubbed = [&] {
     options.scrub_period_ms = 10;
-    shard = open_or_fail(options);
+    shard = open_unmigrated(options);
     REQUIRE(andyx::test::wait_until([&] { return shard->status().scrubbed_us != 0; }));
     return shard->lost();
   };
 
   SUBCASE("holes") {
-    shard = open_or_fail(options);
+    shard = open_unmigrated(options);
     REQUIRE(append(*shard, 3, 0) == ErrorCode::kOk);
     REQUIRE(shard->advance_start(1, kRounds));
     REQUIRE(andyx::test::wait_until([&] { return allocated_bytes(segment, size) < size / 2; }));
@@ -167,4 +167,23 @@ TEST_CASE(
     CHECK(lost.front().log == 2);
     CHECK(lost.front().from == 1);
   }
+}
+
+TEST_CASE("erasure also removes the dead batches of formats 2 and 3") {
+  const TempDir directory{TempDir::kMemory};
+  const ShardOptions options{.directory = directory.path(), .generation_bytes = kFormerGeneration};
+  auto shard = open_unmigrated(options);
+  for (Offset offset = 0; offset < 100; ++offset)
+    REQUIRE(append(*shard, 2, offset, {.payload_bytes = kFormerPayload}) == ErrorCode::kOk);
+  REQUIRE(append(*shard, 1, 0) == ErrorCode::kOk);
+  REQUIRE(shard->close());
+  SUBCASE("format 2") { make_upgraded(directory.path()); }
+  SUBCASE("format 3") { remove_head_checks(directory.path()); }
+  shard = open_or_fail(options);
+  REQUIRE(any_file_contains(directory.path(), "log 1 offset"));
+  REQUIRE(shard->drop_log(1));
+  CHECK(erase_now(*shard).error.empty());
+  CHECK(andyx::test::wait_until(
+      [&] { return !any_file_contains(directory.path(), "log 1 offset"); }));
+  CHECK(read_all(*shard, 2, 0, kFormerPayload) == 100);
 }

@@ -19,10 +19,10 @@ std::string format_line_of(const TempDir& directory) {
 TEST_CASE("the format rises with the first write that needs it, and the index then has times") {
   const TempDir directory(TempDir::kMemory);
   const ShardOptions options{.directory = directory.path(), .min_free_bytes = 1};
-  auto shard = open_or_fail(options);
+  auto shard = open_unmigrated(options);
   REQUIRE(append(*shard, 1, 0) == ErrorCode::kOk);
   shard.reset();
-  shard = open_or_fail(options);
+  shard = open_unmigrated(options);
   CHECK(format_line_of(directory) == "andyx storage format 4");
 
   SUBCASE("on request") {
@@ -43,7 +43,7 @@ TEST_CASE("the format rises with the first write that needs it, and the index th
   shard.reset();
   for (const TempDir* each : {&directory, &killed}) {
     const auto stretches =
-        open_or_fail({.directory = each->path()})->producer_times(1, 0, kNoOffset);
+        open_unmigrated({.directory = each->path()})->producer_times(1, 0, kNoOffset);
     REQUIRE(stretches);
     REQUIRE(stretches->size() == 2);
     CHECK(stretches->front().max_time_us == kUnknownMaxTime);
@@ -56,11 +56,11 @@ TEST_CASE("batches that the reclaimer moves keep their producer times in the ind
   const TempDir directory(TempDir::kMemory);
   const ShardOptions options{.directory = directory.path(), .min_free_bytes = 1};
   for (Offset offset = 0; offset < 12; ++offset) {  // small generations, which are merged
-    const auto shard =
-        open_or_fail({.directory = directory.path(), .min_free_bytes = 1, .reclaims_space = false});
+    const auto shard = open_unmigrated(
+        {.directory = directory.path(), .min_free_bytes = 1, .reclaims_space = false});
     REQUIRE(append(*shard, 1, offset) == ErrorCode::kOk);
   }
-  const auto shard = open_or_fail(options);
+  const auto shard = open_unmigrated(options);
   REQUIRE(andyx::test::wait_until([&] { return shard->status().copied_bytes > 0; }));
   const auto stretches = shard->producer_times(1, 0, kNoOffset);
   REQUIRE(stretches);

@@ -26,9 +26,12 @@ storage_tests = executable('storage_tests',
     'direct_writer_test.cc',
     'disk_reserve_test.cc',
     'earlier_format_test.cc',
+    'erasure_test.cc',
     'failure_test.cc',
     'format_upgrade_test.cc',
+    'growth_test.cc',
     'live_blocks_test.cc',
+    'log_index_test.cc',
     'lost_stretches_test.cc',
     'main.cc',
     'manifest_tail_test.cc',
@@ -36,6 +39,7 @@ storage_tests = executable('storage_tests',
     'support/child_writer.cc',
     'support/outcome.cc',
     'power_failure_test.cc',
+    'read_plan_test.cc',
     'recovery_test.cc',
     'replacement_test.cc',
     'segments_test.cc',
@@ -48,7 +52,18 @@ storage_tests = executable('storage_tests',
   ),
   override_options: test_options,
   dependencies: [storage_dep, fault_fs_dep, doctest])
-test('storage', storage_tests, timeout: 600)
+# Three processes, so that the slow files run side by side.
+storage_parts = {
+  'storage-damage': '*/damage_test.cc',
+  'storage-growth': '*/erasure_test.cc,*/growth_test.cc,*/log_index_test.cc',
+}
+storage_part_files = []
+foreach name, sources : storage_parts
+  test(name, storage_tests, args: '--source-file=' + sources, timeout: 600)
+  storage_part_files += sources
+endforeach
+test('storage', storage_tests, args: '--source-file-exclude=' + ','.join(storage_part_files),
+  timeout: 600)
 
 # Figures, not a test: build-dir/tests/storage/append_bench [DIRECTORY] [BATCH_BYTES] [WINDOW] [TOTAL_MB] [LOGS]
 executable('append_bench', files('bench/append_bench.cc'), dependencies: storage_dep,

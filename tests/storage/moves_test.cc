@@ -160,9 +160,14 @@ TEST_CASE_FIXTURE(HungCut, "a start that advances during a cut does not go back"
   CHECK(shard->log_state(1)->end_offset == 8);
 }
 
+TEST_CASE_FIXTURE(HungCut, "other logs can be read while a cut hangs") {
+  CHECK(read_all(*shard, 2, 0, BatchShape{}.payload_bytes) == 10);
+  CHECK(shard->find_size(2, 1)->from == 9);
+}
+
 TEST_CASE("who waits to read behind a cut that hangs is told so when the shard is fenced") {
   HungCut hung(1'000);
-  auto read = std::async(std::launch::async, [&] { return hung.shard->read(2, 0, 1); });
+  auto read = std::async(std::launch::async, [&] { return hung.shard->find_size(1, 1); });
   CHECK(read.wait_for(andyx::test::kGenerous) == std::future_status::ready);
   hung.disk->release();
   CHECK(read.get().error().code == ErrorCode::kStorageFailed);

@@ -6,23 +6,52 @@
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <memory>
 #include <random>
+#include <sstream>
 #include <string>
 #include <vector>
 
 #include "storage/rocksdb_shard.h"
+#include "tests/integration/support/wait_until.h"
 #include "tests/storage/files/support/live_copy.h"
 #include "tests/storage/support/test_batches.h"
 
 namespace andyx::storage::test {
 
-inline std::unique_ptr<StorageShard> open_or_fail(const ShardOptions& options,
-                                                  std::shared_ptr<rocksdb::FileSystem> fs = nullptr,
-                                                  RecoveryReport* report = nullptr) {
+// Leaves the format as it is, as during a rolling upgrade.
+inline std::unique_ptr<StorageShard> open_unmigrated(
+    const ShardOptions& options, std::shared_ptr<rocksdb::FileSystem> fs = nullptr,
+    RecoveryReport* report = nullptr) {
   auto shard = open_rocksdb_shard(options, std::move(fs), report);
   if (!shard) FAIL(shard.error().message);
   return std::move(*shard);
+}
+
+// Waits until the index is on disk, unless the shard is full or has failed.
+inline void migrate(StorageShard& shard) {
+  shard.upgrade_format(Format::kLogIndex);
+  REQUIRE(andyx::test::wait_until([&] {
+    const ShardStatus status = shard.status();
+    return status.index_on_disk || status.error != ErrorCode::kOk;
+  }));
+}
+
+inline std::unique_ptr<StorageShard> open_or_fail(const ShardOptions& options,
+                                                  std::shared_ptr<rocksdb::FileSystem> fs = nullptr,
+                                                  RecoveryReport* report = nullptr) {
+  auto shard = open_unmigrated(options, std::move(fs), report);
+  migrate(*shard);
+  return shard;
+}
+
+// Runs an erasure pass to its end.
+inline ErasureStatus erase_now(StorageShard& shard) {
+  const std::uint64_t pass = shard.start_erasure();
+  REQUIRE(andyx::test::wait_until([&] { return shard.status().erasure.ended_passes >= pass; },
+                                  andyx::test::Millis(60'000)));
+  return shard.status().erasure;
 }
 
 inline ErrorCode open_error(const ShardOptions& options) {
@@ -42,6 +71,14 @@ inline std::vector<std::string> files_in(const std::string& directory, const std
   }
   std::ranges::sort(out);
   return out;
+}
+
+inline bool any_file_contains(const std::string& directory, const std::string& text) {
+  return std::ranges::any_of(files_in(directory, ""), [&](const std::string& path) {
+    std::ostringstream bytes;
+    if (!path.ends_with("LOCK")) bytes << std::ifstream(path, std::ios::binary).rdbuf();
+    return bytes.view().contains(text);
+  });
 }
 
 inline void copy_as_killed(const std::string& from, const std::string& to) {

@@ -7,17 +7,25 @@ namespace {
 
 class File final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
-  File(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::function<void()> on_read)
-      : FSRandomAccessFileOwnerWrapper(std::move(file)), on_read_(std::move(on_read)) {}
+  File(std::unique_ptr<rocksdb::FSRandomAccessFile> file, ReadHook& hook, std::string path)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)), hook_(hook), path_(std::move(path)) {}
   rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
-    on_read_();
+    hook_.on_read(path_);
+    hook_.on_request(path_, size);
     return FSRandomAccessFileOwnerWrapper::Read(offset, size, options, result, scratch, debug);
+  }
+  rocksdb::IOStatus Prefetch(std::uint64_t offset, std::size_t size,
+                             const rocksdb::IOOptions& options,
+                             rocksdb::IODebugContext* debug) override {
+    hook_.on_request(path_, size);
+    return FSRandomAccessFileOwnerWrapper::Prefetch(offset, size, options, debug);
   }
 
  private:
-  const std::function<void()> on_read_;
+  ReadHook& hook_;
+  const std::string path_;
 };
 
 }  // namespace
@@ -31,8 +39,7 @@ rocksdb::IOStatus ReadHook::NewRandomAccessFile(const std::string& path,
                                                 std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                                 rocksdb::IODebugContext* debug) {
   auto status = target()->NewRandomAccessFile(path, options, file, debug);
-  if (status.ok())
-    *file = std::make_unique<File>(std::move(*file), [this, path] { on_read(path); });
+  if (status.ok()) *file = std::make_unique<File>(std::move(*file), *this, path);
   return status;
 }
 

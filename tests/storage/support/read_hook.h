@@ -19,6 +19,9 @@ class ReadHook final : public rocksdb::FileSystemWrapper {
                                         rocksdb::IODebugContext* debug) override;
 
   std::function<void(const std::string& path)> on_read = [](const std::string&) {};
+  // Is also called for each prefetch.
+  std::function<void(const std::string& path, std::size_t bytes)> on_request =
+      [](const std::string&, std::size_t) {};
 };
 
 }  // namespace andyx::storage::test

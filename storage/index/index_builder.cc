@@ -1,0 +1,133 @@
+#include "storage/index/index_builder.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "protocol/base/limits.h"
+#include "protocol/base/try.h"
+
+namespace andyx::storage {
+namespace {
+
+constexpr std::size_t kBuildStepRows = 8'192;
+
+}  // namespace
+
+Status IndexBuilder::open(std::vector<std::string>& warnings) {
+  Status loaded = load();
+  if (loaded || loaded.error().code != ErrorCode::kCorrupt) return loaded;
+  index_.set_damaged();
+  warnings.push_back(loaded.error().message +
+                     "; reads are slow and no space is freed until the node is started once with "
+                     "--accept-data-loss");
+  return {};
+}
+
+Status IndexBuilder::load() {
+  if (!parts_.database.has_format(Format::kLogIndex)) return add_generations_after(0);
+  const auto through = read_indexed_through(parts_.database);
+  ANDYX_TRY(through);
+  index_.set_stored_through(*through);
+  const Generation missing = parts_.table.open_generation() - 1 - *through;
+  if (missing > limits::kMaxUnflushedGenerations && parts_.health.disk_full())
+    return add_generations_after(0);
+  for (bool more = *through == 0; more;) {
+    RoundBatch batch;
+    const auto listed = list_invalid_rows(batch);
+    ANDYX_TRY(listed);
+    more = *listed;
+    if (more) ANDYX_TRY(parts_.writer.commit_task(batch, {}));
+  }
+  ANDYX_TRY(index_.load_usage());
+  index_.switch_to_disk();
+  return add_generations_after(*through);
+}
+
+Status IndexBuilder::add_generations_after(Generation through) {
+  while (const auto next = parts_.table.generation_after(through)) {
+    through = next->first;
+    RoundBatch batch;
+    ANDYX_TRY(list_runs(through, batch.index));
+    ANDYX_TRY(remove_overlaps(batch.index));
+    if (index_.on_disk())
+      ANDYX_TRY(parts_.writer.commit_task(batch, {}));
+    else
+      index_.apply(batch.index);
+  }
+  for (const auto& [log, end] : ends_) parts_.table.sweep_later(log, 0);
+  return {};
+}
+
+// Runs overlap only if corruption has cost the WAL record of a truncation or a replacement. The
+// newer generation then wins.
+Status IndexBuilder::remove_overlaps(const IndexEdit& edit) {
+  for (const IndexNode& node : edit.added) {
+    Offset& end = ends_[node.log];
+    if (std::exchange(end, std::max(end, node.run.end)) <= node.run.first) continue;
+    RunList older;
+    ANDYX_TRY(index_.visit(node.log, 0, node.run.first, [&](const Run& run) {
+      if (run.first < node.run.end) older.push_back(run);
+      return run.end < node.run.end;
+    }));
+    if (older.empty()) continue;
+    RoundBatch batch;
+    RowWriter rows(parts_.database, batch);
+    for (const Run& run : older) rows.delete_run(node.log, run);
+    cut_runs(older, node.run.first, node.run.end);
+    for (const Run& run : older) rows.put_run(node.log, run);
+    ANDYX_TRY(parts_.writer.commit_task(batch, {}));
+  }
+  return {};
+}
+
+// Adds deletions for some rows of an index that recovery has invalidated. Returns false if there
+// are none.
+Result<bool> IndexBuilder::list_invalid_rows(RoundBatch& batch) {
+  RowWriter rows(parts_.database, batch);
+  const auto remove = [&](std::string_view key, std::string_view) {
+    cleared_to_ = key;
+    rows.delete_index_row(cleared_to_);
+    return batch.rows.Count() < kBuildStepRows;
+  };
+  ANDYX_TRY(parts_.database.visit_rows_from(Family::kIndex, std::string(cleared_to_), remove,
+                                            log_index_prefix()));
+  return batch.rows.Count() > 0;
+}
+
+Status IndexBuilder::list_runs(Generation generation, IndexEdit& edit) const {
+  const auto rows = parts_.database.runs_of(generation);
+  ANDYX_TRY(rows);
+  for (const auto& [log, run] : *rows) edit.added.push_back({log, 0, run});
+  edit.through = generation;
+  return {};
+}
+
+Result<bool> IndexBuilder::migrate_some() {
+  if (index_.on_disk()) return false;
+  const std::lock_guard one_plan(parts_.table.plans());
+  const auto batch = std::make_shared<RoundBatch>();
+  IndexEdit edit{.through = index_.stored_through()};
+  const auto clears = edit.through == 0 ? list_invalid_rows(*batch) : false;
+  ANDYX_TRY(clears);
+  if (*clears) {
+    ANDYX_TRY(parts_.writer.call(
+        [&writer = parts_.writer, batch] { return writer.commit_task(*batch, {}); }));
+    return true;
+  }
+  while (edit.added.size() < kBuildStepRows) {
+    const auto next = parts_.table.generation_after(edit.through);
+    if (!next) break;
+    ANDYX_TRY(list_runs(next->first, edit));
+  }
+  ANDYX_TRY(parts_.writer.call([parts = parts_, batch, edit]() -> Status {
+    LogIndex& index = parts.table.index();
+    index.put_migrated(edit, batch->rows);
+    ANDYX_TRY(parts.writer.commit_task(*batch, {}));
+    index.set_stored_through(edit.through);
+    if (!parts.table.generation_after(edit.through)) index.switch_to_disk();
+    return {};
+  }));
+  return true;
+}
+
+}  // namespace andyx::storage

@@ -1,0 +1,218 @@
+#include "storage/space/eraser.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/base/try.h"
+#include "storage/space/copier.h"
+#include "storage/space/live_data.h"
+#include "storage/space/segment_eraser.h"
+#include "storage/steady_time.h"
+
+namespace andyx::storage {
+namespace {
+
+using std::chrono::milliseconds;
+
+// Data waits up to one period for a pass, which takes less than another. Saved files are kept for a
+// third one.
+constexpr TimeUs kErasurePeriods = 3;
+constexpr TimeUs kMaxErasurePauseUs = 10'000'000;  // after each generation
+constexpr TimeUs kErasureRetryUs = 3'600'000'000;
+constexpr TimeUs kErasureStepUs = 200'000;  // space is not reclaimed meanwhile
+constexpr milliseconds kErasurePoll{20};
+
+milliseconds rounded_up(TimeUs us) {
+  return std::chrono::ceil<milliseconds>(std::chrono::microseconds(std::max<TimeUs>(us, 0)));
+}
+
+}  // namespace
+
+Eraser::Eraser(const ShardParts& parts, Rest rest, std::uint64_t erase_within_ms)
+    : parts_(parts),
+      rest_(std::move(rest)),
+      period_us_(static_cast<TimeUs>(std::min<std::uint64_t>(erase_within_ms, 1ULL << 50)) * 1'000 /
+                 kErasurePeriods),
+      row_{.period_start_us = wall_time_us()} {
+  (void)parts.database.visit_rows(  // recovery has already read it
+      Family::kHead, tagged_key(kErasureTag, 0),
+      [this](std::string_view, std::string_view row) { return is_saved_ = decode_row(row, row_); });
+  published_.erased_until_us = status_.erased_until_us = row_.erased_until_us;
+}
+
+std::uint64_t Eraser::request() {
+  const std::lock_guard lock(mutex_);
+  has_request_ = true;
+  return published_.started_passes + 1;
+}
+
+ErasureStatus Eraser::status() const {
+  const std::lock_guard lock(mutex_);
+  return published_;
+}
+
+std::optional<milliseconds> Eraser::step(const Reclaimed& reclaimed) {
+  std::unique_lock lock(mutex_);
+  // A request replaces a scheduled pass, but lets a requested one end.
+  const bool requested =
+      (phase_ == Phase::kIdle || !is_requested_) && std::exchange(has_request_, false);
+  if (requested || phase_ == Phase::kIdle) {
+    if (const auto wait = time_until_due(); !requested && wait != milliseconds(0)) return wait;
+    begin_pass(requested);
+    published_ = status_;
+  }
+  lock.unlock();
+  const auto pause = continue_pass(reclaimed);
+  if (!pause) end_pass(std::unexpected(pause.error()));
+  lock.lock();
+  published_ = status_;
+  return pause.value_or(kErasurePoll);
+}
+
+std::optional<milliseconds> Eraser::time_until_due() {
+  if (!has_work_) return std::nullopt;
+  const TimeUs now_us = wall_time_us();
+  row_.period_start_us = std::min(row_.period_start_us, now_us);  // the clock may have been wrong
+  const TimeUs wait_us =
+      std::max(row_.period_start_us + period_us_ - now_us, resume_us_ - steady_us());
+  return rounded_up(std::min(wait_us, kErasureRetryUs));
+}
+
+void Eraser::begin_pass(bool requested) {
+  has_work_ = false;
+  phase_ = Phase::kRollOver;
+  is_requested_ = requested;
+  started_us_ = wall_time_us();
+  resume_us_ = 0;
+  done_through_ = 0;
+  first_error_ = {};
+  ++status_.started_passes;
+  status_.done_generations = 0;
+  status_.total_generations = static_cast<std::uint32_t>(parts_.table.sealed_generations());
+}
+
+Result<milliseconds> Eraser::continue_pass(const Reclaimed& reclaimed) {
+  if (phase_ == Phase::kErase) return erase_some();
+  if (phase_ == Phase::kRollOver) {
+    ANDYX_TRY(roll_over(reclaimed));
+    return kErasurePoll;
+  }
+  ANDYX_TRY(reclaimed.result);
+  if (phase_ == Phase::kFinish) {
+    if (!reclaimed.has_dead_files) end_pass(finish());
+  } else if (reclaimed.ended_sweeps >= needed_sweep_ && reclaimed.flushed_through >= last_) {
+    // A segment with zeros must not reappear as a live WAL after a power failure.
+    ANDYX_TRY(parts_.directory.sync_segment_names());
+    status_.total_generations = static_cast<std::uint32_t>(parts_.table.sealed_generations());
+    phase_ = Phase::kErase;
+  }
+  return kErasurePoll;
+}
+
+Status Eraser::roll_over(const Reclaimed& reclaimed) {
+  Status cut = parts_.writer.call([&writer = parts_.writer]() -> Status {
+    if (writer.cut_unless_empty()) return {};
+    return fail(ErrorCode::kOverloaded, "the open generation cannot be rolled over yet");
+  });
+  if (!cut) return cut.error().code == ErrorCode::kOverloaded ? Status() : cut;
+  last_ = parts_.table.open_generation() - 1;
+  needed_sweep_ = reclaimed.started_sweeps + 1;
+  phase_ = Phase::kWait;
+  return {};
+}
+
+Result<milliseconds> Eraser::erase_some() {
+  const std::int64_t until_us = steady_us() + kErasureStepUs;
+  while (steady_us() >= resume_us_ && steady_us() < until_us) {
+    const auto next = parts_.table.generation_after(done_through_);
+    if (!next || next->first > last_) {
+      phase_ = Phase::kFinish;
+      break;
+    }
+    done_through_ = next->first;
+    const Usage usage = parts_.table.index().usage(next->first);
+    if (usage.live_bytes != usage.erased_at) {
+      const Status erased = erase(next->first, next->second, usage.live_bytes);
+      ANDYX_TRY(rest_());
+      if (first_error_) first_error_ = erased;  // the other generations are still erased
+      const TimeUs pause_us = period_us_ / 4 / (TimeUs{status_.total_generations} + 1);
+      if (!is_requested_) resume_us_ = steady_us() + std::min(pause_us, kMaxErasurePauseUs);
+    }
+    ++status_.done_generations;
+  }
+  return rounded_up(resume_us_ - steady_us());
+}
+
+Status Eraser::erase(Generation generation, const Sealed& sealed, std::uint64_t live_bytes) {
+  const auto places = live_places(parts_, generation);
+  ANDYX_TRY(places);
+  Segments& segments = parts_.database.segments();
+  const auto files = segments.kept(sealed.first_file, sealed.last_file);
+  // Format 2 has the batches in the table. For format 3, the scrubber needs the WAL's checksums.
+  const bool is_old_format =
+      sealed.first_file == 0 || (!places->empty() && places->front().head_check == 0);
+  const auto is_shared = [this](const auto& file) {
+    return parts_.table.generations_in(file.first) > 1;
+  };
+  if (is_old_format || std::ranges::any_of(files, is_shared)) return copy(generation);
+  for (const auto& [file, bytes] : files) {
+    const auto live = std::ranges::equal_range(*places, file, {}, &Place::file);
+    ANDYX_TRY(erase_gaps(segments, file, gaps_to_erase(live, bytes), rest_, status_));
+  }
+  return parts_.writer.call([&writer = parts_.writer, generation, live_bytes] {
+    RoundBatch batch;
+    batch.index.erased_at[generation] = live_bytes;
+    return writer.commit_task(batch, {});
+  });
+}
+
+// The reclaimer deletes the generation before the pass ends.
+Status Eraser::copy(Generation generation) {
+  const std::uint64_t before = parts_.writer.counters().copied_bytes;
+  ANDYX_TRY(Copier(parts_, rest_).empty({&generation, 1}));
+  status_.written_bytes += parts_.writer.counters().copied_bytes - before;
+  const auto left = parts_.database.runs_of(generation);
+  ANDYX_TRY(left);
+  if (std::ranges::none_of(*left, [this](const RunRow& row) { return is_live(parts_.table, row); }))
+    return {};
+  return fail(ErrorCode::kOverloaded,
+              "generation " + std::to_string(generation) + " changed while it was being copied");
+}
+
+Status Eraser::finish() {
+  std::unique_lock one_plan(parts_.table.plans());  // so that no tail is being saved
+  const auto others_remain = parts_.directory.remove_saved_files(
+      is_requested_ ? INT64_MAX : wall_time_us() - period_us_, status_.freed_bytes);
+  one_plan.unlock();
+  ANDYX_TRY(others_remain);
+  if (*others_remain) has_work_ = true;
+  ANDYX_TRY(parts_.directory.sync_segment_names());
+  ANDYX_TRY(first_error_);
+  row_ = {.period_start_us = started_us_, .erased_until_us = started_us_};
+  return save();
+}
+
+void Eraser::end_pass(const Status& result) {
+  phase_ = Phase::kIdle;
+  status_.ended_passes = status_.started_passes;
+  status_.error = result ? "" : result.error().message;
+  if (result) {
+    status_.done_generations = status_.total_generations;
+    status_.erased_until_us = started_us_;
+  } else {
+    has_work_ = true;
+    resume_us_ = steady_us() + std::min(period_us_, kErasureRetryUs);
+  }
+}
+
+Status Eraser::save() {
+  if (!parts_.writer.may_use(Format::kLogIndex)) return {};
+  is_saved_ = true;
+  return parts_.writer.call([parts = parts_, row = row_] {
+    RoundBatch batch;
+    RowWriter(parts.database, batch).put_erasure(row);
+    return parts.writer.commit_task(batch, {});
+  });
+}
+
+}  // namespace andyx::storage

@@ -1,0 +1,178 @@
+#include "storage/space/generation_keeper.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "protocol/base/try.h"
+#include "storage/live_blocks.h"
+#include "storage/space/copier.h"
+#include "storage/space/live_data.h"
+
+namespace andyx::storage {
+namespace {
+
+// Many small holes make a file slow to read, and cost the file system metadata.
+constexpr std::uint64_t kLeastHoleBytes = 64 << 10;
+constexpr std::uint64_t kWorthPunchingBytes = 256 << 10;  // of a generation
+constexpr std::size_t kGenerationsPerStep = 64;
+// Copies take additional space until their sources are deleted.
+constexpr std::uint64_t kCopiedBytesPerStep = 16 << 20;
+
+}  // namespace
+
+void GenerationKeeper::update_ledger() {
+  for (const Generation generation : parts_.table.index().take_changed_generations()) {
+    if (generation <= flushed_through_) measure(generation);
+  }
+  const Generation open = parts_.table.open_generation();
+  while (const auto next = parts_.table.generation_after(flushed_through_)) {
+    if (parts_.database.segments().is_live_wal(next->second.first_file, next->second.last_file))
+      return;
+    measure(flushed_through_ = next->first);
+  }
+  flushed_through_ = std::max(flushed_through_, open - 1);
+}
+
+void GenerationKeeper::measure(Generation generation) {
+  const auto sealed = parts_.table.generation(generation);
+  if (!sealed) return;
+  const Segments& segments = parts_.database.segments();
+  std::uint64_t bytes = 0;
+  for (const auto& [file, length] : segments.kept(sealed->first_file, sealed->last_file))
+    bytes += segments.disk_bytes(file);
+  ledger_.set(generation,
+              SpaceLedger::space_of(*sealed, parts_.table.index().usage(generation), bytes));
+}
+
+Result<bool> GenerationKeeper::delete_dead() {
+  update_ledger();
+  std::vector<Generation> dead;
+  for (auto rank = ledger_.after({}); rank && rank->first == 0 && dead.size() < kGenerationsPerStep;
+       rank = ledger_.after(*rank))
+    dead.push_back(rank->second);
+  const Status forgotten = forget(dead);
+  ANDYX_TRY(delete_dead_segments());
+  ANDYX_TRY(forgotten);
+  return dead.size() == kGenerationsPerStep;
+}
+
+// Deletes the rows of the generations, and queues their files for deletion.
+Status GenerationKeeper::forget(const std::vector<Generation>& generations) {
+  const auto batch = std::make_shared<RoundBatch>();
+  RowWriter rows(parts_.database, *batch);
+  Status checked;
+  for (const Generation generation : generations) {
+    ledger_.remove(generation);
+    punched_at_.erase(generation);
+    // Data is never deleted on the word of a counter alone.
+    const auto left = parts_.database.runs_of(generation);
+    if (!left) checked = std::unexpected(left.error());
+    if (!left || std::ranges::any_of(
+                     *left, [this](const RunRow& row) { return is_live(parts_.table, row); }))
+      continue;
+    for (const auto& [log, run] : *left) rows.delete_index_row(run_key(generation, log, run.first));
+    rows.delete_sealed(generation);
+    batch->index.forgotten.push_back(generation);
+    const Sealed sealed = *parts_.table.generation(generation);
+    for (const auto& [file, bytes] :
+         parts_.database.segments().kept(sealed.first_file, sealed.last_file))
+      maybe_dead_.insert(file);
+    tables_.forgotten(generation);
+  }
+  if (batch->index.empty()) return checked;
+  ANDYX_TRY(parts_.writer.call([parts = parts_, batch]() -> Status {
+    ANDYX_TRY(parts.writer.commit_task(*batch, {}));
+    parts.table.forget_generations(batch->index.forgotten);
+    return {};
+  }));
+  return checked;
+}
+
+Status GenerationKeeper::delete_dead_segments() {
+  Segments& segments = parts_.database.segments();
+  maybe_dead_.merge(segments.take_newly_kept());
+  const FileNumber settled = segments.settled_below();
+  while (!maybe_dead_.empty() && *maybe_dead_.begin() < settled) {
+    const FileNumber file = *maybe_dead_.begin();
+    for (bool done = parts_.table.generations_in(file) > 0; !done;) {
+      ANDYX_TRY(rest_());
+      const auto removed = segments.remove_some(file, Segments::kFreeStepBytes);
+      ANDYX_TRY(removed);
+      done = *removed;
+    }
+    maybe_dead_.erase(file);
+  }
+  return {};
+}
+
+Result<bool> GenerationKeeper::shrink_wasteful() {
+  while (!replaced_in_.empty() && *replaced_in_.begin() <= flushed_through_) {
+    const Generation generation = replaced_in_.extract(replaced_in_.begin()).value();
+    if (ledger_.has(generation)) ANDYX_TRY(punch(generation));
+  }
+  std::vector<Generation> sources;
+  std::uint64_t freed_bytes = 0, copied_bytes = 0;
+  std::size_t punched = 0;
+  for (auto rank = ledger_.after({0, UINT32_MAX});
+       rank && rank->first < 1 && punched + sources.size() < kGenerationsPerStep &&
+       copied_bytes < kCopiedBytesPerStep;
+       rank = ledger_.after(*rank)) {
+    const Generation generation = rank->second;
+    if (!ledger_.is_wasteful(generation, freed_bytes) && !parts_.health.disk_full()) break;
+    const auto shrank = punch(generation);
+    ANDYX_TRY(shrank);
+    if (*shrank) {  // the loop meets it again, at its new rank
+      ++punched;
+    } else if (parts_.health.room_to_copy() && ledger_.is_wasteful(generation, freed_bytes)) {
+      sources.push_back(generation);
+      freed_bytes += ledger_.at(generation).dead_bytes();
+      copied_bytes += ledger_.at(generation).needed_bytes;
+    }
+  }
+  // In this order, the runs of a log merge. A source that cannot be emptied is tried again only
+  // after it has changed.
+  std::ranges::sort(sources);
+  const auto [first, last] = std::ranges::unique(sources);
+  sources.erase(first, last);
+  ANDYX_TRY(Copier(parts_, rest_).empty(sources));
+  for (const Generation generation : sources) ledger_.remove(generation);
+  return punched > 0 || !sources.empty();
+}
+
+// Returns whether any space was freed.
+Result<bool> GenerationKeeper::punch(Generation generation) {
+  const SpaceLedger::Space space = ledger_.at(generation);
+  const auto last = punched_at_.find(generation);
+  const std::uint64_t before = last == punched_at_.end() ? space.file_bytes : last->second;
+  if (before < space.needed_bytes + kWorthPunchingBytes) return false;
+  punched_at_[generation] = space.needed_bytes;
+  ANDYX_TRY(rest_());
+  const auto places = live_places(parts_, generation);
+  if (!places && places.error().code == ErrorCode::kCorrupt) return false;
+  ANDYX_TRY(places);
+  LiveBlocks live;
+  for (const Place& place : *places) live.add(place);
+  Segments& segments = parts_.database.segments();
+  const Sealed sealed = *parts_.table.generation(generation);
+  const FileNumber settled = segments.settled_below();
+  const std::uint64_t least =
+      parts_.health.room_to_copy() ? kLeastHoleBytes : LiveBlocks::kBlockBytes;
+  std::uint64_t since_rest = 0;
+  for (const auto& [file, length] : segments.kept(sealed.first_file, sealed.last_file)) {
+    if (file >= settled || parts_.table.generations_in(file) > 1) continue;
+    for (auto [from, to] : live.dead(file, length, least)) {
+      for (; from < to; from += Segments::kFreeStepBytes) {
+        const auto freed =
+            segments.punch(file, from, std::min(to, from + Segments::kFreeStepBytes));
+        ANDYX_TRY(freed);
+        if ((since_rest += freed->value_or(0)) < Segments::kFreeStepBytes) continue;
+        since_rest = 0;
+        ANDYX_TRY(rest_());
+      }
+    }
+  }
+  measure(generation);
+  return ledger_.at(generation).file_bytes < space.file_bytes;
+}
+
+}  // namespace andyx::storage

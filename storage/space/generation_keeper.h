@@ -1,0 +1,51 @@
+// Frees the space of dead batches: it deletes dead generations, punches holes in partly dead ones,
+// and empties those for which holes are not enough. It looks only at generations that have changed
+// or are wasteful. See "Space" in docs/internals/storage.md. Runs on the reclaimer's thread.
+#pragma once
+
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "storage/shard_parts.h"
+#include "storage/space/space_ledger.h"
+#include "storage/space/table_keeper.h"
+
+namespace andyx::storage {
+
+class GenerationKeeper {
+ public:
+  GenerationKeeper(const ShardParts& parts, Rest rest, TableKeeper& tables,
+                   std::size_t generation_bytes)
+      : parts_(parts), rest_(std::move(rest)), tables_(tables), ledger_(generation_bytes) {}
+
+  // Holes are punched in these even if little is dead.
+  void replaced_in(std::set<Generation> generations) { replaced_in_.merge(generations); }
+
+  // These do a bounded amount of work, and return whether more is waiting.
+  Result<bool> delete_dead();
+  Result<bool> shrink_wasteful();
+
+  // RocksDB is done with the WAL files of this generation and all earlier ones.
+  Generation flushed_through() const { return flushed_through_; }
+
+ private:
+  void update_ledger();
+  void measure(Generation generation);
+  Result<bool> punch(Generation generation);
+  Status forget(const std::vector<Generation>& generations);
+  Status delete_dead_segments();
+
+  const ShardParts parts_;
+  const Rest rest_;
+  TableKeeper& tables_;
+  SpaceLedger ledger_;
+  Generation flushed_through_ = 0;
+  // These have at most one entry per generation or segment.
+  std::set<Generation> replaced_in_;
+  std::map<Generation, std::uint64_t> punched_at_;  // the bytes that it needed then
+  std::set<FileNumber> maybe_dead_;
+};
+
+}  // namespace andyx::storage

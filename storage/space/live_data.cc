@@ -1,0 +1,36 @@
+#include "storage/space/live_data.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "protocol/base/try.h"
+
+namespace andyx::storage {
+
+bool is_live(const LogTable& table, const RunRow& row) {
+  const auto state = table.state(row.log);
+  return state && row.run.end > state->start_offset && row.run.first < state->end_offset;
+}
+
+Result<std::vector<Place>> live_places(const ShardParts& parts, Generation generation) {
+  auto rows = parts.database.runs_of(generation);
+  ANDYX_TRY(rows);
+  if (std::erase_if(*rows, [&](const RunRow& row) { return !is_live(parts.table, row); }) > 0) {
+    // These have not been swept yet, so the new start or the drop may not have been synced.
+    ANDYX_TRY(parts.writer.call([&writer = parts.writer] {
+      RoundBatch nothing;
+      return writer.commit_task(nothing, {});
+    }));
+  }
+  std::vector<Place> places;
+  for (const auto& [log, run] : *rows) {
+    ANDYX_TRY(parts.database.visit_places(log, run, [&](Offset, const std::optional<Place>& place) {
+      if (place) places.push_back(*place);
+    }));
+  }
+  std::ranges::sort(
+      places, {}, [](const Place& place) { return std::tie(place.file, place.record, place.at); });
+  return places;
+}
+
+}  // namespace andyx::storage
