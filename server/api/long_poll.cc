@@ -23,7 +23,12 @@ constexpr std::size_t kMinLoopBytes = limits::kMiB;
 constexpr std::uint64_t kStorageGraceMs = 1'000;
 // A read from storage returns at least one batch, however little room it has reserved. This limit
 // for each loop therefore bounds how far a poll can exceed its budget.
-constexpr std::size_t kMaxStorageReads = 8;
+constexpr std::size_t kMaxStorageReads = 32;
+// A loop divides its budget among the partitions that it reads from storage, but not into smaller
+// parts than this.
+constexpr std::size_t kMinStorageReadBytes = 128 * limits::kKiB;
+// Until a loop has read a batch, it expects the largest that Kafka producers send by default.
+constexpr std::size_t kExpectedBatchBytes = limits::kMiB;
 
 bool is_filler_batch(const SharedBytes& stored) {
   return batch::read_header(stored.span())->is_filler();
@@ -93,6 +98,13 @@ class LongPoll::LoopReader final : public CommitWatcher,
   }
 
  private:
+  // The partitions that had to be read from storage when the first such read began.
+  struct Backlog {
+    std::size_t partitions = 0;
+    double room_per_offset = 0;
+    bool fits = false;  // each of them gets a part of the budget
+  };
+
   Report& report_on(const Target& target) {
     reports_.push_back({.slot = target.slot});
     return reports_.back();
@@ -139,31 +151,79 @@ class LongPoll::LoopReader final : public CommitWatcher,
     if (partition == nullptr) return;
     const Offset end = readable_end(report.polled);
     const std::size_t room = std::min(target.room, room_);
-    if (target.offset < end && (room > 0 || !has_read_)) {
-      has_read_ = true;
-      LogRun run = partition->reader().cached_stored(target.offset, room, isolation_);
-      if (run.batches.empty()) return read_storage(index, *partition, room, report);
-      ++loop_.counters().cached_reads;
-      take(target, *partition, std::move(run), report);
+    if (target.offset < end) {
+      LogRun run;
+      if (room > 0 || !has_read_)
+        run = partition->reader().cached_stored(target.offset, room, isolation_);
+      if (!run.batches.empty()) {
+        has_read_ = true;
+        ++loop_.counters().cached_reads;
+        take(target, *partition, std::move(run), report);
+      } else if (must_postpone()) {
+        report.storage_read_began = true;
+        return postponed_.push_back(index);
+      } else if (!has_read_ || (room > 0 && room_ >= largest_batch_bytes_)) {
+        return read_storage(index, *partition, report);
+      }
     }
     report.has_more = target.offset < end;
     if (!report.has_more && bytes_ < wanted_bytes_)
       partition->reader().watch(weak_from_this(), index);
   }
 
-  void read_storage(std::uint32_t index, Partition& partition, std::size_t room, Report& report) {
+  // Returns whether the reads in progress may fill the response, so that another would be wasted.
+  bool must_postpone() const {
+    if (storage_reads_ == 0) return false;
+    const std::size_t batch_bytes =
+        largest_batch_bytes_ > 0 ? largest_batch_bytes_ : kExpectedBatchBytes;
+    return storage_reads_ == kMaxStorageReads ||
+           room_ < std::max(kMinStorageReadBytes, largest_batch_bytes_) ||
+           (storage_reads_ + 1) * batch_bytes > room_ + reserved_bytes_;
+  }
+
+  Backlog measure_backlog() {
+    std::size_t partitions = 0;
+    double offsets = 0;
+    for (const Target& target : targets_) {
+      PolledPartition polled;
+      Partition* const partition = open(target, polled);
+      if (partition == nullptr || target.offset >= readable_end(polled) ||
+          partition->reader().cached(target.offset) != nullptr)
+        continue;
+      ++partitions;
+      offsets += static_cast<double>(readable_end(polled) - target.offset);
+    }
+    return {.partitions = std::max<std::size_t>(partitions, 1),
+            .room_per_offset = static_cast<double>(room_) / std::max(offsets, 1.0),
+            .fits = partitions <= 1 || partitions * kMinStorageReadBytes <= room_};
+  }
+
+  // Each partition gets room in proportion to its lag, so that they are read concurrently. If they
+  // do not all fit, the client may not return to this one soon, so reading ahead waits until it
+  // has.
+  void read_storage(std::uint32_t index, Partition& partition, Report& report) {
+    if (backlog_.partitions == 0) backlog_ = measure_backlog();
+    const Target& target = targets_[index];
+    const Offset end = readable_end(report.polled);
+    const double share = std::max<double>(
+        backlog_.room_per_offset * static_cast<double>(end - target.offset), kMinStorageReadBytes);
+    const auto room = static_cast<std::size_t>(
+        std::min(share, static_cast<double>(std::min(target.room, room_))));
     report.storage_read_began = true;
-    if (storage_reads_ == kMaxStorageReads) return postponed_.push_back(index);
+    has_read_ = true;
     ++storage_reads_;
     ++loop_.counters().stored_reads;
     room_ -= room;
-    partition.reader().read_stored(targets_[index].offset, std::max<std::size_t>(room, 1),
-                                   isolation_,
-                                   [weak = weak_from_this(), index, room,
-                                    end = readable_end(report.polled)](Result<LogRun> run) {
+    reserved_bytes_ += room;
+    const ReadAheadOptions ahead{.ahead_bytes = kMaxAheadBytes / backlog_.partitions,
+                                 .eager = backlog_.fits,
+                                 .may_repeat = true};
+    partition.reader().read_stored(target.offset, std::max<std::size_t>(room, 1), isolation_, ahead,
+                                   [weak = weak_from_this(), index, room, end](Result<LogRun> run) {
                                      const auto self = weak.lock();
                                      if (!self) return;
                                      self->room_ += room;
+                                     self->reserved_bytes_ -= room;
                                      --self->storage_reads_;
                                      self->storage_read_ended(index, end, std::move(run));
                                      self->read_postponed();
@@ -172,7 +232,7 @@ class LongPoll::LoopReader final : public CommitWatcher,
   }
 
   void read_postponed() {
-    while (storage_reads_ < kMaxStorageReads && next_postponed_ < postponed_.size()) {
+    while (next_postponed_ < postponed_.size() && !must_postpone()) {
       const std::uint32_t index = postponed_[next_postponed_++];
       report_on(targets_[index]).storage_read_ended = true;  // read() reports what happens instead
       read(index);
@@ -199,6 +259,8 @@ class LongPoll::LoopReader final : public CommitWatcher,
         return read(index);
       }
     }
+    for (const SharedBytes& stored : run->batches)
+      largest_batch_bytes_ = std::max(largest_batch_bytes_, stored.size());
     if (!run->batches.empty()) take(target, *partition, std::move(*run), report);
     report.has_more = target.offset < end;
     if (!report.has_more && bytes_ < wanted_bytes_) read(index);
@@ -231,6 +293,9 @@ class LongPoll::LoopReader final : public CommitWatcher,
   std::vector<std::uint32_t> changed_;    // indexes into targets_
   std::vector<std::uint32_t> postponed_;  // from next_postponed_ on, they wait to read from storage
   std::size_t next_postponed_ = 0, storage_reads_ = 0;
+  std::size_t reserved_bytes_ = 0;       // taken from room_ for the reads in progress
+  std::size_t largest_batch_bytes_ = 0;  // of those from storage
+  Backlog backlog_;
   std::vector<Report> reports_;
   std::size_t room_ = 0, bytes_ = 0, wanted_bytes_ = 0;
   bool has_read_ = false, has_reported_ = false;
@@ -268,8 +333,10 @@ void LongPoll::add(const Admitted<Action::kFetch>& admitted, const Wanted& wante
 void LongPoll::start(const Limits& limits, Finished finished) {
   const auto keep = shared_from_this();
   MemoryGovernor& governor = *home_.node().governor;
-  const std::size_t budget = std::min(
-      limits.max_bytes, governor.limits_read_ahead() ? kShortOfMemoryPollBytes : kMaxPollBytes);
+  const std::size_t guaranteed = silent_readers_ * kMinLoopBytes;
+  const std::size_t budget = std::min(limits.max_bytes, governor.limits_read_ahead()
+                                                            ? kShortOfMemoryPollBytes
+                                                            : std::max(kMaxPollBytes, guaranteed));
   result_.max_bytes = budget;
   result_.memory = governor.gate(Share::kSend).charge(0);
   finished_ = std::move(finished);
@@ -278,8 +345,9 @@ void LongPoll::start(const Limits& limits, Finished finished) {
 
   const std::size_t partitions = result_.partitions.size();
   const std::size_t wanted_bytes = wait_over_ ? 0 : min_bytes_;
+  const std::size_t divided = budget - std::min(budget, guaranteed);
   const auto start_reader = [&](LoopReader& reader) {
-    reader.start(std::max(budget * reader.size() / partitions, std::min(budget, kMinLoopBytes)),
+    reader.start(std::min(budget, kMinLoopBytes) + divided * reader.size() / partitions,
                  wanted_bytes);
   };
   // The other loops get their tasks first, so that they read while this one does.

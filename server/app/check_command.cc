@@ -15,6 +15,7 @@
 #include "server/app/held_metadata.h"
 #include "server/app/stopped_node.h"
 #include "server/app/temporary_directory.h"
+#include "server/broker/partition/log_source.h"
 #include "storage/rocksdb_shard.h"
 #include "storage/shadow_directory.h"
 
@@ -174,7 +175,7 @@ class DirectoryCheck {
       const bool has_messages = log == data_log(log >> 1);
       partitions_ += has_messages ? 1 : 0;
       for (Offset at = state.start_offset; at < state.end_offset;) {
-        const auto batches = shard.read(log, at, kCheckReadBytes);
+        const auto batches = LogSource(shard, log).read(at, kCheckReadBytes);
         if (!batches && batches.error().go_on_at > at) {
           at = batches.error().go_on_at;
           continue;

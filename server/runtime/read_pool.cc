@@ -2,11 +2,22 @@
 
 #include <pthread.h>
 
+#include <algorithm>
+
 namespace andyx::server {
 
-ReadPool::ReadPool(unsigned threads, std::size_t max_queued) : max_queued_(max_queued) {
+unsigned ReadPool::default_threads(unsigned cores, std::uint64_t memory_limit_bytes) {
+  constexpr std::uint64_t kMemoryPerThreadBytes = std::uint64_t{128} << 20;
+  const unsigned wanted = std::clamp(4 * cores, 16U, 64U);
+  return static_cast<unsigned>(
+      std::clamp<std::uint64_t>(memory_limit_bytes / kMemoryPerThreadBytes, 4, wanted));
+}
+
+ReadPool::ReadPool(unsigned threads, std::size_t max_queued)
+    : wakes_(threads), max_background_(std::max(threads / 4, 1U)), max_queued_(max_queued) {
+  idle_.reserve(threads);
   for (unsigned i = 0; i < threads; ++i) {
-    threads_.emplace_back([this] { work(); });
+    threads_.emplace_back([this, i] { work(wakes_[i]); });
     pthread_setname_np(threads_.back().native_handle(), "andyx-read");
   }
 }
@@ -16,32 +27,64 @@ void ReadPool::stop() {
     std::lock_guard lock(mutex_);
     stopping_ = true;
   }
-  wake_.notify_all();
+  for (auto& wake : wakes_) wake.notify_one();
   for (auto& thread : threads_)
     if (thread.joinable()) thread.join();
 }
 
-bool ReadPool::submit(Job&& job) {
-  {
-    std::lock_guard lock(mutex_);
-    if (stopping_ || jobs_.size() >= max_queued_) return false;
-    jobs_.push_back(std::move(job));
-  }
-  wake_.notify_one();
+bool ReadPool::submit(Job&& job) { return push(foreground_, std::move(job)); }
+
+bool ReadPool::submit_background(Job&& job) { return push(background_, std::move(job)); }
+
+bool ReadPool::is_busy() const {
+  const std::lock_guard lock(mutex_);
+  return foreground_.running > 0 || !foreground_.jobs.empty();
+}
+
+bool ReadPool::push(Queue& queue, Job&& job) {
+  std::unique_lock lock(mutex_);
+  if (stopping_ || queue.jobs.size() >= max_queued_) return false;
+  queue.jobs.push_back(std::move(job));
+  const bool must_wait =
+      &queue == &background_ && queue.running + queue.jobs.size() > max_background_;
+  if (idle_.empty() || must_wait) return true;
+  std::condition_variable* const wake = idle_.back();
+  idle_.pop_back();
+  lock.unlock();
+  wake->notify_one();
   return true;
 }
 
-void ReadPool::work() {
+// Returns null if no job may start now. The caller holds the mutex.
+ReadPool::Queue* ReadPool::next_queue() {
+  if (!background_.jobs.empty() && background_.running < max_background_) {
+    if (foreground_.jobs.empty() || overtakes_ == kMaxOvertakes) {
+      overtakes_ = 0;
+      return &background_;
+    }
+    ++overtakes_;
+  }
+  return foreground_.jobs.empty() ? nullptr : &foreground_;
+}
+
+void ReadPool::work(std::condition_variable& wake) {
   std::unique_lock lock(mutex_);
   for (;;) {
-    wake_.wait(lock, [this] { return stopping_ || !jobs_.empty(); });
-    if (jobs_.empty()) return;
-    Job job = std::move(jobs_.front());
-    jobs_.pop_front();
+    Queue* const queue = next_queue();
+    if (queue == nullptr) {
+      if (stopping_) return;
+      idle_.push_back(&wake);
+      wake.wait(lock, [&] { return stopping_ || std::ranges::find(idle_, &wake) == idle_.end(); });
+      continue;
+    }
+    Job job = std::move(queue->jobs.front());
+    queue->jobs.pop_front();
+    ++queue->running;
     lock.unlock();
     job();
     job = nullptr;
     lock.lock();
+    --queue->running;
   }
 }
 

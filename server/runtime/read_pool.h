@@ -1,7 +1,8 @@
-// The few threads that read from the disk, so that no loop ever waits for it. Owned by the server.
+// The threads that read from the disk, so that no loop ever waits for it. Owned by the server.
 #pragma once
 
 #include <condition_variable>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <mutex>
@@ -14,20 +15,41 @@ class ReadPool {
  public:
   using Job = std::move_only_function<void()>;
 
-  // `max_queued`: jobs waiting at once; more are refused.
+  // Returns the size of a node's pool. A disk needs many reads in flight, even with few cores, but
+  // each thread can hold a decompressed batch that the memory governor does not know yet.
+  static unsigned default_threads(unsigned cores, std::uint64_t memory_limit_bytes);
+
+  // `max_queued`: jobs of each priority waiting at once; more are refused.
   ReadPool(unsigned threads, std::size_t max_queued);
   ~ReadPool() { stop(); }
   void stop();  // runs what is queued, then joins; nothing more is taken
 
   // Any thread. False when the queue is full or the pool stops: `job` is then still the caller's.
   bool submit(Job&& job);
+  // The same for work that no client waits for. It gets at most a quarter of the threads, and
+  // while other jobs are queued, one turn after every kMaxOvertakes of them.
+  bool submit_background(Job&& job);
+  static constexpr unsigned kMaxOvertakes = 16;
+
+  // Returns whether a job from submit() is queued or running.
+  bool is_busy() const;
 
  private:
-  void work();
+  struct Queue {
+    std::deque<Job> jobs;
+    unsigned running = 0;
+  };
 
-  std::mutex mutex_;
-  std::condition_variable wake_;
-  std::deque<Job> jobs_;
+  bool push(Queue& queue, Job&& job);
+  Queue* next_queue();
+  void work(std::condition_variable& wake);
+
+  mutable std::mutex mutex_;
+  std::vector<std::condition_variable> wakes_;  // one for each thread
+  // The last thread to become idle is woken first, so a light load uses few stacks and heaps.
+  std::vector<std::condition_variable*> idle_;
+  Queue foreground_, background_;
+  unsigned max_background_, overtakes_ = 0;
   std::size_t max_queued_;
   bool stopping_ = false;
   std::vector<std::thread> threads_;

@@ -392,13 +392,16 @@ def test_small_fetches_of_a_growing_topic_deliver_every_partition_in_order(cold_
         assert [message.value() for message in messages if message.partition() == partition] == values
 
 
-def test_a_fetch_reads_more_partitions_from_storage_than_it_may_read_at_once(cold_node: Node, topic: str) -> None:
-    partitions = range(40)
+@pytest.mark.parametrize("partition_max_bytes", [1000, MEGABYTE])
+def test_a_fetch_reads_more_partitions_from_storage_than_it_may_read_at_once(
+    cold_node: Node, topic: str, partition_max_bytes: int
+) -> None:
+    partitions = range(120)
     cold_node.create_topic(topic, len(partitions))
     for partition in partitions:
         assert produce(cold_node, topic, record_batch([b"%d" % partition]), partition).error_code == 0
     evict(cold_node)
-    request = fetch_request(topic, dict.fromkeys(partitions, 0), partition_max_bytes=1000)
+    request = fetch_request(topic, dict.fromkeys(partitions, 0), partition_max_bytes=partition_max_bytes)
     results = fetched(cold_node.request(request, FETCH_VERSION))
     assert [values_of(each) for each in results] == [[b"%d" % partition] for partition in partitions]
 

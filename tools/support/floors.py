@@ -61,6 +61,11 @@ BROKER_PARTS = ["server/broker/activity", "server/broker/compaction", "server/br
 EMBEDDED_CLIENT_USERS = ["dead_letters", "fetch", "gateway", "live_messages", "positions", "publish", "search", "subscribed", "taken_messages", "topic_tail"]
 EMBEDDED_CLIENT = re.compile(r'\b(InnerClient|Caller|client::(Client|Admin|Producer|Consumer))\b|\bby_(\w+_)?client<')
 
+# The server reads logs only through LogSource. A shard is recognized by its name, or by a declaration in the file.
+LOG_SOURCE = "server/broker/partition/log_source.h"
+LOG_READS = "read|find_time|producer_times|find_size|bytes_from|bytes_below"
+SHARD_DECLARATION = re.compile(r"\bStorageShard[>&*]+ (\w+)|\bauto[&*] (\w+) = [^;,]*\bshard;")
+
 INCLUDE = re.compile(r'^\s*#\s*include "([^"]+)"', re.MULTILINE)
 
 
@@ -95,6 +100,17 @@ def client_faults_of(path: pathlib.Path) -> list[str]:
     return [f"{path}: uses {use}, but must call server/api instead (see tools/support/floors.py)" for use in uses]
 
 
+def read_faults_of(path: pathlib.Path) -> list[str]:
+    if path.parts[0] != "server" or str(path) == LOG_SOURCE:
+        return []
+    text = path.read_text(encoding="utf-8")
+    shards = "|".join(["shard_?", *(rf"\b{typed or deduced}" for typed, deduced in SHARD_DECLARATION.findall(text))])
+    return [
+        f"{path}: calls StorageShard::{call}, but must use {LOG_SOURCE} instead"
+        for call in re.findall(rf"(?:{shards})\(?\)?\s*(?:\.|->)({LOG_READS})\(", text)
+    ]
+
+
 def main() -> int:
     depfile, stamp = pathlib.Path(sys.argv[2]).absolute(), pathlib.Path(sys.argv[3])
     target = f"{stamp}: "
@@ -109,7 +125,7 @@ def main() -> int:
                 if path.suffix not in (".h", ".cc"):
                     continue
                 seen.append(str(path))
-                faults += faults_of(path, tower) + client_faults_of(path)
+                faults += faults_of(path, tower) + client_faults_of(path) + read_faults_of(path)
     if faults:
         print("\n".join(dict.fromkeys(faults)), file=sys.stderr)
         return 1

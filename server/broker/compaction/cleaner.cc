@@ -18,19 +18,20 @@ constexpr std::size_t kLargeKeyBytes = 88 << 20;  // 10.09 million keys
 constexpr std::size_t kSmallKeyBytes = 2 << 20;
 constexpr std::chrono::milliseconds kOverloadedPause{5};
 
-// Pauses a pass in proportion to how busy producers keep storage. If they keep it busy all the
-// time, the pass runs for a sixth of the time, and if they write nothing, it does not pause.
+// Pauses a pass in proportion to how busy producers and readers keep storage. If they keep it busy
+// all the time, the pass runs for a sixth of the time, and if they are idle, it does not pause.
 class PassThrottle {
  public:
-  explicit PassThrottle(const storage::StorageShard& shard)
-      : shard_(shard), appending_us_(shard.status().appending_us) {}
+  PassThrottle(const storage::StorageShard& shard, const ReadPool* reads)
+      : shard_(shard), reads_(reads), appending_us_(shard.status().appending_us) {}
 
   void pause_if_due() {
     const auto now = Clock::now();
     if (now - resumed_ < kSlice) return;
     const std::uint64_t appending_us = shard_.status().appending_us;
     const Micros appending(appending_us - std::exchange(appending_us_, appending_us));
-    const double busy = std::min(1.0, appending / Micros(now - std::exchange(sampled_, now)));
+    const double writing = appending / Micros(now - std::exchange(sampled_, now));
+    const double busy = reads_ != nullptr && reads_->is_busy() ? 1.0 : std::min(1.0, writing);
     std::this_thread::sleep_for(std::min<Micros>((now - resumed_) * busy * kPauseRatio, kMaxPause));
     resumed_ = Clock::now();
   }
@@ -42,6 +43,7 @@ class PassThrottle {
   static constexpr double kPauseRatio = 5;
 
   const storage::StorageShard& shard_;
+  const ReadPool* reads_;
   std::uint64_t appending_us_;
   Clock::time_point sampled_ = Clock::now(), resumed_ = sampled_;
 };
@@ -52,8 +54,10 @@ std::unexpected<Error> pass_abandoned() {
 
 }  // namespace
 
-Cleaner::Cleaner(storage::StorageShard& shard, std::uint64_t memory_limit_bytes)
+Cleaner::Cleaner(storage::StorageShard& shard, std::uint64_t memory_limit_bytes,
+                 const ReadPool* reads)
     : shard_(shard),
+      reads_(reads),
       large_key_bytes_(
           std::clamp<std::uint64_t>(memory_limit_bytes / 12, kSmallKeyBytes, kLargeKeyBytes)) {
   for (ReadPool* pool : {&small_, &large_})
@@ -93,7 +97,7 @@ Result<PassOutcome> Cleaner::run_pass(PartitionId partition, PassPlan plan, std:
   CompactionPass pass(log, std::move(plan),
                       {.max_keys = KeyWindow::keys_in(key_bytes),
                        .seed = std::uint64_t{random()} << 32 | random()});
-  PassThrottle throttle(shard_);
+  PassThrottle throttle(shard_, reads_);
   while (!pass.done()) {
     if (stopping_ || control.cancelled) return pass_abandoned();
     const PassCounters before = pass.counters();

@@ -37,7 +37,9 @@ class Cleaner {
   using Measured = std::move_only_function<void(Result<LogMeasure>)>;
   using Finished = std::move_only_function<void(Result<PassOutcome>)>;
 
-  Cleaner(storage::StorageShard& shard, std::uint64_t memory_limit_bytes);
+  // Passes slow down while `reads` is busy. It must outlive the cleaner.
+  Cleaner(storage::StorageShard& shard, std::uint64_t memory_limit_bytes,
+          const ReadPool* reads = nullptr);
   ~Cleaner();  // abandons the passes
 
   void measure(PartitionId partition, const MeasureRequest& request, Measured done);
@@ -52,6 +54,7 @@ class Cleaner {
                                PassControl& control);
 
   storage::StorageShard& shard_;
+  const ReadPool* reads_;
   const std::size_t large_key_bytes_;
   CleanerCounters counters_;
   std::atomic<bool> stopping_{false};

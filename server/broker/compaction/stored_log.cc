@@ -3,24 +3,27 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/try.h"
 #include "server/broker/partition/abort_index.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/log_source.h"
 
 namespace andyx::server {
 
 Result<LogMeasure> measure_log(storage::StorageShard& shard, PartitionId partition,
                                const MeasureRequest& request) {
   const storage::LogId log = data_log(partition);
-  const storage::LogState state = shard.log_state(log).value_or(storage::LogState{});
+  const LogSource source(shard, log);
+  const storage::LogState state = source.state();
   LogMeasure measure{.limit = request.to, .log_bytes = state.bytes};
   if (request.appended_before_us && state.last_append_time_us >= *request.appended_before_us) {
-    const auto young = shard.find_time(log, *request.appended_before_us);
+    const auto young = source.find_time(*request.appended_before_us);
     if (!young) return std::unexpected(young.error());
     measure.limit = std::min(measure.limit, *young);
   }
   const Offset from = std::max(request.from, state.start_offset);
   if (from < state.end_offset) {
-    const auto first = shard.read(log, from, 1);
+    const auto first = source.read(from, 1);
     if (!first) return std::unexpected(first.error());
     if (!first->empty())
       measure.oldest_dirty_us = batch::read_header(first->front().span())->append_time_us;
@@ -32,7 +35,7 @@ Result<LogMeasure> measure_log(storage::StorageShard& shard, PartitionId partiti
   for (const auto& [to, bytes] :
        {std::pair(from, &measure.clean_bytes), std::pair(measure.limit, &measure.dirty_bytes),
         std::pair(state.end_offset, &measure.backlog_bytes)}) {
-    const auto below = shard.bytes_below(log, to);
+    const auto below = source.bytes_below(to);
     if (!below) return std::unexpected(below.error());
     *bytes = *below - std::min(*below, measure.clean_bytes);
   }
@@ -43,17 +46,28 @@ Offset StoredLog::start() {
   return shard_.log_state(data_log(partition_)).value_or(storage::LogState{}).start_offset;
 }
 
-Result<std::vector<CompactedLog::Extent>> StoredLog::extents() {
-  const auto runs = shard_.producer_times(data_log(partition_), 0, kNoOffset);
-  if (!runs) return std::unexpected(runs.error());
+Result<std::vector<CompactedLog::Extent>> StoredLog::extents(Offset from, Offset to) {
+  const LogSource source(shard_, data_log(partition_));
+  auto pending = source.producer_times(0, to);
+  ANDYX_TRY(pending);
+  std::ranges::reverse(*pending);
   std::vector<Extent> result;
-  result.reserve(runs->size());
-  for (const storage::TimedStretch& run : *runs) result.push_back({run.from, run.to, run.bytes});
+  while (!pending->empty()) {
+    const storage::TimedStretch next = pending->back();
+    pending->pop_back();
+    if (next.is_summary && next.to > from) {
+      const auto parts = source.refine(next);
+      ANDYX_TRY(parts);
+      pending->insert(pending->end(), parts->rbegin(), parts->rend());
+    } else if (result.empty() || next.to > result.back().to) {  // storage may merge runs meanwhile
+      result.push_back({next.from, next.to, next.bytes});
+    }
+  }
   return result;
 }
 
 Result<std::vector<SharedBytes>> StoredLog::read(Offset from, std::size_t max_bytes) {
-  return shard_.read(data_log(partition_), from, max_bytes);
+  return LogSource(shard_, data_log(partition_)).read(from, max_bytes);
 }
 
 Result<AbortedTransactions> StoredLog::aborted(Offset from, Offset to) {

@@ -20,7 +20,7 @@ class StoredLog final : public CompactedLog {
       : shard_(shard), partition_(partition), cancelled_(cancelled) {}
 
   Offset start() override;
-  Result<std::vector<Extent>> extents() override;
+  Result<std::vector<Extent>> extents(Offset from, Offset to) override;
   Result<std::vector<SharedBytes>> read(Offset from, std::size_t max_bytes) override;
   Result<AbortedTransactions> aborted(Offset from, Offset to) override;
   Status replace(const std::vector<SharedBytes>& batches,

@@ -67,11 +67,13 @@ void ClientReads::proceed(Reading reading) {
     if (run->batches.empty()) return give({}, reader_.stable_offset(), std::move(reading.done));
     respond(std::move(reading), std::move(run->batches));
   };
+  if (!reader_.is_only_on_disk(next, LogView::kNative))
+    return reader_.read_native(next, request.max_bytes, std::move(read));
   // A client that needs consecutive offsets may get only one message per response, so read ahead
   // for its next requests.
-  if (request.consecutive && has_gaps_ && reader_.cached(next) == nullptr)
-    return reader_.read_ahead().read(next, request.max_bytes, LogView::kNative, std::move(read));
-  reader_.read_native(next, request.max_bytes, std::move(read));
+  const bool in_pieces = request.consecutive && has_gaps_;
+  reader_.read_ahead().read(next, request.max_bytes, LogView::kNative,
+                            {.eager = in_pieces, .consecutive = in_pieces}, std::move(read));
 }
 
 void ClientReads::wait_for_messages(Reading reading) {

@@ -186,7 +186,7 @@ bool DueIndex::read_in_background(std::optional<DueKey> after, std::optional<Due
                 {{"partition", partition_.describe()}, {"error", chunk.error().message}});
     });
   };
-  reading_ = loop_.node().read_pool->submit(std::move(job));
+  reading_ = loop_.node().read_pool->submit_background(std::move(job));
   return reading_;
 }
 
@@ -291,7 +291,7 @@ bool DueIndex::every_second_of_replica(Offset internal_committed, std::size_t& r
                 {{"partition", partition_.describe()}, {"error", chunk.error().message}});
     });
   };
-  reading_ = loop_.node().read_pool->submit(std::move(job));
+  reading_ = loop_.node().read_pool->submit_background(std::move(job));
   return true;
 }
 

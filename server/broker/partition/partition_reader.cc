@@ -9,6 +9,7 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/log_source.h"
 #include "server/broker/partition/partition.h"
 #include "server/core/batch/gaps_and_markers.h"
 
@@ -128,7 +129,8 @@ std::vector<SharedBytes> PartitionReader::cached_native_run(Offset offset, std::
 
 bool PartitionReader::is_only_on_disk(Offset offset, LogView view) const {
   const Offset end = view == LogView::kCommitted ? core_.committed_offset() : core_.stable_offset();
-  return offset < end && cached(offset) == nullptr && partition_.serving();
+  return offset >= core_.start_offset() && offset < end && cached(offset) == nullptr &&
+         partition_.serving();
 }
 
 // ---- For subscriptions ----
@@ -149,6 +151,8 @@ void PartitionReader::fetch(Offset offset, std::size_t max_bytes, Fetched fetche
       return read_again(offset, max_bytes, std::move(fetched), view);
     fetched(batches_in(std::move(read)));
   };
+  if (is_only_on_disk(offset, view))
+    return read_ahead_.read(offset, max_bytes, view, {}, std::move(go_on));
   if (view == LogView::kNative) return read_native(offset, max_bytes, std::move(go_on));
   read_log(offset, max_bytes, view, std::move(go_on));
 }
@@ -206,17 +210,22 @@ void PartitionReader::convert_cached(const CachedBatch& cached, RunRead done) {
 
 // ---- The log ----
 
+LogSource PartitionReader::source() const {
+  return {*loop_.node().shard, data_log(partition_.id())};
+}
+
 void PartitionReader::read_stored(Offset offset, std::size_t max_bytes, Isolation isolation,
-                                  RunRead done) {
+                                  const ReadAheadOptions& options, RunRead done) {
   read_stored_until(offset, max_bytes,
                     isolation == Isolation::kReadCommitted ? LogView::kStable : LogView::kCommitted,
-                    loop_.net_loop().now_ms() + kReadHealsWithinMs, std::move(done));
+                    options, loop_.net_loop().now_ms() + kReadHealsWithinMs, std::move(done));
 }
 
 void PartitionReader::read_stored_until(Offset offset, std::size_t max_bytes, LogView view,
+                                        const ReadAheadOptions& options,
                                         std::uint64_t heal_until_ms, RunRead done) {
-  read_ahead_.read(offset, max_bytes, view,
-                   [this, offset, max_bytes, view, heal_until_ms,
+  read_ahead_.read(offset, max_bytes, view, options,
+                   [this, offset, max_bytes, view, options, heal_until_ms,
                     done = std::move(done)](Result<LogRun> read) mutable {
                      if (read || read.error().go_on_at <= offset || !partition_.serving() ||
                          loop_.net_loop().now_ms() >= heal_until_ms)
@@ -224,8 +233,8 @@ void PartitionReader::read_stored_until(Offset offset, std::size_t max_bytes, Lo
                      loop_.healing().wait(
                          data_log(partition_.id()), offset, heal_until_ms,
                          [this, keep = partition_.shared_from_this(), offset, max_bytes, view,
-                          heal_until_ms, done = std::move(done)]() mutable {
-                           read_stored_until(offset, max_bytes, view, heal_until_ms,
+                          options, heal_until_ms, done = std::move(done)]() mutable {
+                           read_stored_until(offset, max_bytes, view, options, heal_until_ms,
                                              std::move(done));
                          });
                    });
@@ -295,9 +304,8 @@ Result<LogRun> PartitionReader::read_run(LogRead& read) const {
   storage::StorageShard& shard = *loop_.node().shard;
   // Without the division, most of a well compressed read would be dropped and read again.
   const std::size_t stored_bytes = std::max<std::size_t>(read.max_bytes / read.expansion, 1);
-  auto batches = read.cached.empty()
-                     ? shard.read(data_log(partition_.id()), read.offset, stored_bytes)
-                     : Result<std::vector<SharedBytes>>(std::vector{read.cached});
+  auto batches = read.cached.empty() ? source().read(read.offset, stored_bytes)
+                                     : Result<std::vector<SharedBytes>>(std::vector{read.cached});
   if (!batches) return std::unexpected(std::move(batches.error()));
   LogRun run{.batches = std::move(*batches)};
   if (read.view == LogView::kCommitted) return run;
@@ -345,7 +353,7 @@ void PartitionReader::resolve(protocol::StartKind kind, std::int64_t value,
   if (core_.end_offset() == 0) return found(Offset{0});
   loop_.off_loop([this, keep = partition_.shared_from_this(), value, found = std::move(found),
                   clamp]() mutable {
-    auto offset = loop_.node().shard->find_time(data_log(partition_.id()), value);
+    auto offset = source().find_time(value);
     loop_.net_loop().post([keep = std::move(keep), offset = std::move(offset),
                            found = std::move(found),
                            clamp] { found(offset ? Result<Offset>(clamp(*offset)) : offset); });
@@ -369,7 +377,7 @@ void PartitionReader::peek(Offset offset, std::size_t max_bytes, Fetched fetched
 void PartitionReader::bytes_from(Offset offset, std::function<void(Result<std::uint64_t>)> found) {
   loop_.off_loop(
       [this, keep = partition_.shared_from_this(), offset, found = std::move(found)]() mutable {
-        auto bytes = loop_.node().shard->bytes_from(data_log(partition_.id()), offset);
+        auto bytes = source().bytes_from(offset);
         loop_.net_loop().post([keep = std::move(keep), bytes = std::move(bytes),
                                found = std::move(found)] { found(bytes); });
       });

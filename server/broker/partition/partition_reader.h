@@ -29,6 +29,7 @@
 namespace andyx::server {
 
 class CoreLoop;
+class LogSource;
 class Partition;
 class PartitionCore;
 
@@ -97,7 +98,11 @@ class PartitionReader {
   LogRun cached_stored(Offset offset, std::size_t max_bytes, Isolation isolation) const;
   // Reads from storage and ahead of the caller, and waits a moment for a repair if the first batch
   // is corrupt. Calls `done` on this loop, but never immediately.
-  void read_stored(Offset offset, std::size_t max_bytes, Isolation isolation, RunRead done);
+  void read_stored(Offset offset, std::size_t max_bytes, Isolation isolation,
+                   const ReadAheadOptions& options, RunRead done);
+  ReadAhead& read_ahead() { return read_ahead_; }
+  // Returns whether the view has a batch at `offset` that is not in memory.
+  bool is_only_on_disk(Offset offset, LogView view) const;
   // Calls `watcher` once, when the committed offset advances or the partition stops serving.
   void watch(std::weak_ptr<CommitWatcher> watcher, std::uint32_t tag) {
     watches_.add(std::move(watcher), tag);
@@ -121,9 +126,7 @@ class PartitionReader {
     bool met_transaction = false;
   };
 
-  ReadAhead& read_ahead() { return read_ahead_; }
-  // Returns whether the view has a batch at `offset` that is not in memory.
-  bool is_only_on_disk(Offset offset, LogView view) const;
+  LogSource source() const;
   std::vector<SharedBytes> cached_batches(Offset offset, std::size_t max_bytes, Offset end) const;
   // Returns nothing if storage must be read to tell.
   std::optional<bool> is_aborted(const SharedBytes& stored);
@@ -134,7 +137,8 @@ class PartitionReader {
   void read_native(Offset offset, std::size_t max_bytes, RunRead done);
   void convert_cached(const CachedBatch& cached, RunRead done);
   void read_stored_until(Offset offset, std::size_t max_bytes, LogView view,
-                         std::uint64_t heal_until_ms, RunRead done);
+                         const ReadAheadOptions& options, std::uint64_t heal_until_ms,
+                         RunRead done);
   void read_again(Offset offset, std::size_t max_bytes, Fetched fetched, LogView view);
   // These call `done` on this loop, but never immediately, and keep the partition until then.
   void read_log(Offset offset, std::size_t max_bytes, LogView view, RunRead done,

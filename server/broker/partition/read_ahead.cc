@@ -1,6 +1,7 @@
 #include "server/broker/partition/read_ahead.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "protocol/batch/batch_reader.h"
@@ -19,17 +20,27 @@ Offset end_offset_of(const SharedBytes& stored) {
   return batch::read_header(stored.span())->end_offset();
 }
 
+// Returns the first batch that ends after `offset`. It parses only a few headers, each of which is
+// a likely cache miss.
+auto first_batch_after(const std::deque<SharedBytes>& batches, Offset offset) {
+  return std::ranges::upper_bound(batches, offset, {}, end_offset_of);
+}
+
 }  // namespace
 
-void ReadAhead::read(Offset offset, std::size_t max_bytes, LogView view, RunRead done) {
+void ReadAhead::read(Offset offset, std::size_t max_bytes, LogView view,
+                     const ReadAheadOptions& options, RunRead done) {
   const WindowPtr window = find_or_open(offset, max_bytes, view);
   if (!window) return reader_.read_log(offset, max_bytes, view, std::move(done));
-  window->used_ms = loop_.net_loop().now_ms();
+  if (offset >= window->next || offset > window->begin) window->used_ms = loop_.net_loop().now_ms();
   if (window->waiting.empty()) drop_below(*window, offset);
-  if (offset == window->end && !window->loading) load(window, max_bytes);
-  Wanted wanted{offset, max_bytes, std::move(done)};
-  if (window->loading && (offset == window->end || window->bytes < max_bytes))
+  const bool needs_more = offset == window->end || (window->bytes < max_bytes / 2 &&
+                                                    reader_.is_only_on_disk(window->end, view));
+  Wanted wanted{offset, max_bytes, options, std::move(done)};
+  if (needs_more) {
+    if (!window->loading) load(window, max_bytes);
     return window->waiting.push_back(std::move(wanted));
+  }
   serve(window, std::move(wanted));
 }
 
@@ -38,15 +49,31 @@ void ReadAhead::clear() {
   timer_.reset();
 }
 
+// A window that has read nothing ahead gives way, so that single reads cannot occupy all slots.
+bool ReadAhead::make_slot() {
+  if (windows_.size() < kMaxWindows) return true;
+  const auto unused = std::ranges::find_if(windows_, [](const WindowPtr& window) {
+    return !window->loading && (window->target_bytes == 0 || window->ahead_bytes == 0);
+  });
+  if (unused == windows_.end()) return false;
+  windows_.erase(unused);
+  return true;
+}
+
 ReadAhead::WindowPtr ReadAhead::find_or_open(Offset offset, std::size_t max_bytes, LogView view) {
+  WindowPtr covering;
   for (const WindowPtr& window : windows_) {
-    if (window->view == view && window->begin <= offset && offset <= window->end) return window;
+    if (window->view != view || offset < window->begin || offset > window->end) continue;
+    if (offset == window->next) return window;  // readers that are close keep their own windows
+    covering = window;
   }
-  if (windows_.size() == kMaxWindows || !has_room(max_bytes)) return nullptr;
+  if (covering) return covering;
+  if (!has_room(max_bytes) || !make_slot()) return nullptr;
   windows_.push_back(std::make_shared<Window>(
       Window{.view = view,
              .begin = offset,
              .end = offset,
+             .next = offset,
              .memory = loop_.node().governor->gate(Share::kSend).charge(0)}));
   expire_later();
   return windows_.back();
@@ -60,10 +87,12 @@ bool ReadAhead::has_room(std::size_t bytes) const {
 }
 
 void ReadAhead::drop_below(Window& window, Offset offset) {
-  while (!window.batches.empty() && end_offset_of(window.batches.front()) <= offset) {
-    window.bytes -= window.batches.front().size();
-    window.batches.pop_front();
+  const auto kept = first_batch_after(window.batches, offset);
+  for (auto dropped = window.batches.cbegin(); dropped != kept; ++dropped) {
+    window.bytes -= dropped->size();
+    window.consumed_bytes += dropped->size();
   }
+  window.batches.erase(window.batches.cbegin(), kept);
   std::erase_if(window.aborted,
                 [offset](const AbortedTransaction& one) { return one.marker_offset < offset; });
   window.begin = offset;
@@ -80,7 +109,14 @@ void ReadAhead::load(const WindowPtr& window, std::size_t max_bytes) {
 void ReadAhead::loaded(const WindowPtr& window, Result<LogRun> run) {
   window->loading = false;
   std::vector<Wanted> waiting = std::exchange(window->waiting, {});
-  if (!run || run->batches.empty() || std::ranges::find(windows_, window) == windows_.end()) {
+  // Compaction can merge the batches on both sides of the window's end into one gap.
+  const bool continues =
+      run && !run->batches.empty() &&
+      (window->batches.empty() ||
+       batch::read_header(run->batches.front().span())->base_offset == window->end);
+  if (!continues || std::ranges::find(windows_, window) == windows_.end()) {
+    // The batches before a corrupt range are still useful.
+    if (waiting.empty()) return window->memory.resize(window->bytes);
     // Each reader gets the error, if there is one, for its own offset.
     std::erase(windows_, window);
     for (Wanted& wanted : waiting)
@@ -90,40 +126,63 @@ void ReadAhead::loaded(const WindowPtr& window, Result<LogRun> run) {
   window->end = end_offset_of(run->batches.back());
   for (SharedBytes& stored : run->batches) {
     window->bytes += stored.size();
+    window->ahead_bytes += stored.size();
     window->batches.push_back(std::move(stored));
   }
   window->aborted.insert(window->aborted.end(), run->aborted.begin(), run->aborted.end());
   window->aborted = AbortedTransactions(std::move(window->aborted)).list();
   window->memory.resize(window->bytes);
-  for (Wanted& wanted : waiting) serve(window, std::move(wanted));
+  if (waiting.empty()) return load_ahead(window);
+  for (Wanted& wanted : waiting) {
+    // The batches of one response must stay for the other readers.
+    if (waiting.size() > 1) wanted.options.may_repeat = true;
+    serve(window, std::move(wanted));
+  }
+}
+
+void ReadAhead::load_ahead(const WindowPtr& window) {
+  if (!window->loading && window->ahead_bytes < window->target_bytes &&
+      has_room(window->step_bytes) && reader_.is_only_on_disk(window->end, window->view))
+    load(window, window->step_bytes);
+}
+
+// Returns a response, and notes in the window where it ends.
+LogRun ReadAhead::next_run(Window& window, const Wanted& wanted) {
+  const auto first = first_batch_after(window.batches, wanted.offset);
+  auto last = first;
+  for (std::size_t bytes = 0; last != window.batches.cend();) {
+    const bool is_gap = window.view == LogView::kNative && !is_native_batch(*last);
+    if (!is_gap && bytes > 0 && bytes + last->size() > wanted.max_bytes) break;
+    if (!is_gap) bytes += last->size();
+    ++last;
+    if (is_gap && bytes > 0 && wanted.options.consecutive) break;
+  }
+  assert(first != last);
+  LogRun run{.batches = {first, last}};
+  window.next = end_offset_of(run.batches.back());
+  window.ahead_bytes = window.bytes;
+  for (auto passed = window.batches.cbegin(); passed != last; ++passed)
+    window.ahead_bytes -= passed->size();
+  for (const AbortedTransaction& one : window.aborted) {
+    if (one.first_offset < window.next && one.marker_offset >= wanted.offset)
+      run.aborted.push_back(one);
+  }
+  return run;
 }
 
 void ReadAhead::serve(const WindowPtr& window, Wanted wanted) {
-  LogRun run;
-  std::size_t bytes = 0, passed_bytes = 0;
-  for (const SharedBytes& stored : window->batches) {
-    if (run.batches.empty() && end_offset_of(stored) <= wanted.offset) {
-      passed_bytes += stored.size();
-      continue;
-    }
-    if (!run.batches.empty() && bytes + stored.size() > wanted.max_bytes) break;
-    const bool ends_run = window->view == LogView::kNative && !is_native_batch(stored) &&
-                          !run.batches.empty() && is_native_batch(run.batches.back());
-    bytes += stored.size();
-    run.batches.push_back(stored);
-    if (ends_run) break;
+  LogRun run = next_run(*window, wanted);
+  if (wanted.options.eager || window->consumed_bytes > 0) {
+    window->target_bytes = std::max(
+        wanted.max_bytes / 2, std::min(window->consumed_bytes / 2, wanted.options.ahead_bytes));
+    window->step_bytes = std::max(wanted.max_bytes, window->target_bytes / 2);
+    load_ahead(window);
+  } else if (!wanted.options.may_repeat && window->waiting.empty()) {
+    drop_below(*window, window->next);
   }
-  const Offset end = end_offset_of(run.batches.back());
-  for (const AbortedTransaction& one : window->aborted) {
-    if (one.first_offset < end && one.marker_offset >= wanted.offset) run.aborted.push_back(one);
-  }
-  const std::size_t ahead_bytes = window->bytes - passed_bytes - bytes;
-  if (!window->loading && ahead_bytes < wanted.max_bytes) {
-    if (reader_.is_only_on_disk(window->end, window->view) && has_room(wanted.max_bytes))
-      load(window, wanted.max_bytes);
-    else if (ahead_bytes == 0)
-      std::erase(windows_, window);
-  }
+  if (!window->loading && window->ahead_bytes == 0 &&
+      !reader_.is_only_on_disk(window->end, window->view))
+    std::erase(windows_, window);
   reader_.post_result(std::move(run), std::move(wanted.done));
 }
 

@@ -1,9 +1,10 @@
-// Reads a partition's log ahead of clients that fetch by offset, so that the disk works while a
-// response is sent. Storage reads a backlog with direct I/O, so the kernel does not do this.
+// Reads a partition's log ahead of consumers, searches and replicas, so that the disk works while a
+// response is sent. The kernel cannot do this, because all logs share the same files.
 //
-// Each sequential reader gets a window, which holds the batches of its last response and about as
-// many bytes beyond them. A partition has at most four windows. They are charged to the memory for
-// responses, grow only while that is nearly unused, and are dropped after five idle seconds.
+// Each sequential reader gets a window, which holds the batches of its last response and, up to a
+// limit, half as many bytes beyond them as it has consumed. A partition has at most four windows.
+// They are charged to the memory for responses, grow only while that is nearly unused, and are
+// dropped after five seconds without progress.
 //
 // Thread: the partition's loop. Owned by PartitionReader.
 #pragma once
@@ -16,6 +17,7 @@
 #include <vector>
 
 #include "protocol/base/error.h"
+#include "protocol/base/limits.h"
 #include "protocol/base/shared_bytes.h"
 #include "server/base/memory_budget.h"
 #include "server/core/partition/aborted_transactions.h"
@@ -39,13 +41,25 @@ struct LogRun {
 };
 using RunRead = std::move_only_function<void(Result<LogRun>)>;
 
+inline constexpr std::size_t kMaxAheadBytes = 4 * limits::kMiB;
+
+struct ReadAheadOptions {
+  // No further read starts once the window is this far ahead, and has half of the next response.
+  std::size_t ahead_bytes = kMaxAheadBytes;
+  bool eager = false;       // reads ahead from the first request on, instead of the second
+  bool may_repeat = false;  // even the first response is kept, because only a part may be used
+  // A run of LogView::kNative ends with its first gap after a batch, for clients that accept only
+  // consecutive offsets.
+  bool consecutive = false;
+};
+
 class ReadAhead {
  public:
   ReadAhead(CoreLoop& loop, PartitionReader& reader) : loop_(loop), reader_(reader) {}
 
-  // Works like PartitionReader::read_log(). A run of LogView::kNative ends with its first gap after
-  // a batch, because this view is used for clients that accept only consecutive offsets.
-  void read(Offset offset, std::size_t max_bytes, LogView view, RunRead done);
+  // Works like PartitionReader::read_log().
+  void read(Offset offset, std::size_t max_bytes, LogView view, const ReadAheadOptions& options,
+            RunRead done);
   // Drops all windows, because the log may be truncated.
   void clear();
 
@@ -53,6 +67,7 @@ class ReadAhead {
   struct Wanted {
     Offset offset = 0;
     std::size_t max_bytes = 0;
+    ReadAheadOptions options;
     RunRead done;
   };
   struct Window {
@@ -61,6 +76,10 @@ class ReadAhead {
     std::deque<SharedBytes> batches{};
     std::vector<AbortedTransaction> aborted{};
     std::size_t bytes = 0;
+    Offset next = 0;                               // the end of the last response
+    std::size_t ahead_bytes = 0;                   // from `next` on
+    std::size_t consumed_bytes = 0;                // below `begin`
+    std::size_t target_bytes = 0, step_bytes = 0;  // how far to read ahead, and in which steps
     MemoryCharge memory{};
     std::uint64_t used_ms = 0;
     bool loading = false;
@@ -68,11 +87,14 @@ class ReadAhead {
   };
   using WindowPtr = std::shared_ptr<Window>;
 
+  bool make_slot();
   WindowPtr find_or_open(Offset offset, std::size_t max_bytes, LogView view);
   bool has_room(std::size_t bytes) const;
   static void drop_below(Window& window, Offset offset);
   void load(const WindowPtr& window, std::size_t max_bytes);
   void loaded(const WindowPtr& window, Result<LogRun> run);
+  void load_ahead(const WindowPtr& window);
+  static LogRun next_run(Window& window, const Wanted& wanted);
   void serve(const WindowPtr& window, Wanted wanted);
   void expire_later();
 

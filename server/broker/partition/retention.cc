@@ -8,6 +8,7 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/group/group_lag.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/log_source.h"
 #include "server/broker/partition/partition.h"
 #include "server/core/subscription/offset_set.h"
 
@@ -17,12 +18,11 @@ namespace {
 constexpr std::uint64_t kLogDeadLettersEveryMs = 60'000;
 
 // On the read pool.
-Result<RetentionCore::TimeFound> find_time(storage::StorageShard& shard, PartitionId id,
-                                           TimeUs time_us) {
-  auto offset = shard.find_time(data_log(id), time_us);
+Result<RetentionCore::TimeFound> find_time(const LogSource& source, TimeUs time_us) {
+  auto offset = source.find_time(time_us);
   if (!offset) return std::unexpected(offset.error());
   RetentionCore::TimeFound found{.offset = *offset, .append_time_us = std::nullopt};
-  auto batches = shard.read(data_log(id), *offset, 1);
+  auto batches = source.read(*offset, 1);
   if (!batches && batches.error().go_on_at > *offset) return found;  // damaged: asked again
   if (!batches) return std::unexpected(batches.error());
   if (!batches->empty()) {
@@ -31,18 +31,17 @@ Result<RetentionCore::TimeFound> find_time(storage::StorageShard& shard, Partiti
   return found;
 }
 
-Result<RetentionCore::Found> find_all(storage::StorageShard& shard, PartitionId id,
-                                      const RetentionCore::Look& look) {
+Result<RetentionCore::Found> find_all(const LogSource& source, const RetentionCore::Look& look) {
   RetentionCore::Found found;
   for (auto [before_us, answer] :
        {std::pair(look.soft_before_us, &found.soft), std::pair(look.hard_before_us, &found.hard)}) {
     if (!before_us) continue;
-    auto at = find_time(shard, id, *before_us);
+    auto at = find_time(source, *before_us);
     if (!at) return std::unexpected(at.error());
     *answer = *at;
   }
   if (look.max_bytes) {
-    auto sized = shard.find_size(data_log(id), *look.max_bytes);
+    auto sized = source.find_size(*look.max_bytes);
     if (!sized) return std::unexpected(sized.error());
     found.size = {.offset = sized->from, .bytes = sized->bytes};
   }
@@ -64,7 +63,7 @@ void Retention::every_second(TimeUs now_us, std::size_t& reads_left) {
 
 void Retention::look_up(const RetentionCore::Look& look) {
   auto job = [this, keep = partition_.shared_from_this(), look, life = life_]() mutable {
-    auto found = find_all(*loop_.node().shard, partition_.id(), look);
+    auto found = find_all(LogSource(*loop_.node().shard, data_log(partition_.id())), look);
     auto& loop = loop_.net_loop();
     loop.post([this, keep = std::move(keep), look, life, found = std::move(found)] {
       if (life != life_) return;
@@ -79,7 +78,7 @@ void Retention::look_up(const RetentionCore::Look& look) {
     });
   };
   // A read pool that is full is asked again in a second.
-  looking_ = loop_.node().read_pool->submit(std::move(job));
+  looking_ = loop_.node().read_pool->submit_background(std::move(job));
 }
 
 // Returns the first offset that soft retention may not delete now.

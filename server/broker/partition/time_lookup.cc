@@ -3,35 +3,53 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/try.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/log_source.h"
 #include "server/broker/partition/partition.h"
 #include "server/core/batch/kafka_batch.h"
 
 namespace andyx::server {
 namespace {
 
-// Calls `visit(batch, header)` for the batches of `range` within `stretch`, until it returns false.
-// Skips batches that have no records, are lost, or are deleted by retention during the scan.
-template <typename Visit>
-Status visit_stretch(const LogRange& range, const storage::TimedStretch& stretch, Visit visit) {
-  constexpr std::size_t kReadBytes = limits::kMiB;
-  const Offset to = std::min(range.to, stretch.to);
-  for (Offset next = std::max(range.from, stretch.from); next < to;) {
-    const auto batches = range.shard.read(range.log, next, kReadBytes);
-    if (!batches) {
-      const Offset start =
-          range.shard.log_state(range.log).value_or(storage::LogState{}).start_offset;
-      const Offset readable = std::max(start, batches.error().go_on_at);
-      if (readable <= next) return std::unexpected(batches.error());
-      next = readable;
+// Visits the batches of `range` within `stretch` that have records.
+Status visit_stretch(const LogRange& range, const storage::TimedStretch& stretch,
+                     const LogSource::Visit& visit) {
+  constexpr std::size_t kMinStepBytes = 4 * limits::kKiB, kMaxStepBytes = 256 * limits::kKiB;
+  const LogScan scan{
+      .from = std::max(range.from, stretch.from),
+      .to = std::min(range.to, stretch.to),
+      .read_bytes = std::clamp<std::size_t>(stretch.bytes, kMinStepBytes, kMaxStepBytes)};
+  return LogSource(range.shard, range.log)
+      .scan(scan, [&](const SharedBytes& bytes, const batch::Header& header) {
+        return header.records() == 0 ? Result<bool>(true) : visit(bytes, header);
+      });
+}
+
+// Visits stretches in ascending order of `rank(stretch)`. It skips those for which
+// `may_match(stretch)` is false when their turn comes, so that their summaries are never refined.
+template <typename Rank, typename MayMatch>
+Status search_stretches(const LogRange& range, Rank rank, MayMatch may_match,
+                        const LogSource::Visit& visit) {
+  const LogSource source(range.shard, range.log);
+  auto heap = source.producer_times(range.from, range.to);
+  ANDYX_TRY(heap);
+  std::ranges::make_heap(*heap, std::greater(), rank);
+  while (!heap->empty()) {
+    std::ranges::pop_heap(*heap, std::greater(), rank);
+    const storage::TimedStretch stretch = heap->back();
+    heap->pop_back();
+    if (!may_match(stretch)) continue;
+    if (!stretch.is_summary) {
+      ANDYX_TRY(visit_stretch(range, stretch, visit));
       continue;
     }
-    if (batches->empty()) break;
-    for (const SharedBytes& bytes : *batches) {
-      const batch::Header header = *batch::read_header(bytes.span());
-      if (header.base_offset >= to || (header.records() > 0 && !visit(bytes, header))) return {};
-      next = header.end_offset();
+    const auto parts = source.refine(stretch);
+    ANDYX_TRY(parts);
+    for (const storage::TimedStretch& part : *parts) {
+      heap->push_back(part);
+      std::ranges::push_heap(*heap, std::greater(), rank);
     }
   }
   return {};
@@ -61,27 +79,22 @@ void search_off_loop(Partition& partition, Isolation isolation, Search search,
 }  // namespace
 
 TimeLookupResult search_timestamp(const LogRange& range, std::int64_t timestamp_ms) {
-  const auto stretches = range.shard.producer_times(range.log, range.from, range.to);
-  if (!stretches) return std::unexpected(stretches.error());
-  TimeLookupResult found(std::nullopt);
-  for (const storage::TimedStretch& stretch : *stretches) {
-    if (stretch.max_time_us < batch::time_of_timestamp(timestamp_ms)) continue;
-    const Status visited =
-        visit_stretch(range, stretch, [&](const SharedBytes& bytes, const batch::Header&) {
-          found = batch::first_at_or_after(bytes.span(), range.from, timestamp_ms);
-          return found && !*found;
-        });
-    if (!visited) return std::unexpected(visited.error());
-    if (!found || *found) break;
-  }
+  std::optional<batch::TimestampedOffset> found;
+  const auto may_match = [&](const storage::TimedStretch& stretch) {
+    return !found && stretch.max_time_us >= batch::time_of_timestamp(timestamp_ms);
+  };
+  const auto consider = [&](const SharedBytes& bytes, const batch::Header&) -> Result<bool> {
+    const auto first = batch::first_at_or_after(bytes.span(), range.from, timestamp_ms);
+    ANDYX_TRY(first);
+    found = *first;
+    return !found;
+  };
+  ANDYX_TRY(search_stretches(range, &storage::TimedStretch::from, may_match, consider));
   return found;
 }
 
 // Visits the stretches with the highest bounds first, so that usually only one is read.
 TimeLookupResult search_max_timestamp(const LogRange& range) {
-  auto stretches = range.shard.producer_times(range.log, range.from, range.to);
-  if (!stretches) return std::unexpected(stretches.error());
-  std::ranges::stable_sort(*stretches, std::greater(), &storage::TimedStretch::max_time_us);
   SharedBytes best;
   Offset best_offset = 0;
   std::int64_t best_ms = 0;
@@ -89,12 +102,11 @@ TimeLookupResult search_max_timestamp(const LogRange& range) {
     return best.empty() || timestamp_ms > best_ms ||
            (timestamp_ms == best_ms && offset < best_offset);
   };
-  TimeLookupResult partial(std::nullopt);
-  const auto consider = [&](const SharedBytes& bytes, const batch::Header& header) {
+  const auto consider = [&](const SharedBytes& bytes, const batch::Header& header) -> Result<bool> {
     std::int64_t timestamp_ms = batch::timestamp_of_time(header.last_time_us);
     if (header.base_offset < range.from) {  // its maximum may belong to a deleted message
-      partial = batch::first_with_max_timestamp(bytes.span(), range.from);
-      if (!partial) return false;
+      const auto partial = batch::first_with_max_timestamp(bytes.span(), range.from);
+      ANDYX_TRY(partial);
       if (!*partial) return true;  // compaction has removed the others
       timestamp_ms = (*partial)->timestamp_ms;
     }
@@ -105,12 +117,13 @@ TimeLookupResult search_max_timestamp(const LogRange& range) {
     }
     return true;
   };
-  for (const storage::TimedStretch& stretch : *stretches) {
-    if (!is_better(batch::timestamp_of_time(stretch.max_time_us), stretch.from)) continue;
-    if (Status visited = visit_stretch(range, stretch, consider); !visited)
-      return std::unexpected(visited.error());
-    if (!partial) return partial;
-  }
+  const auto rank = [](const storage::TimedStretch& stretch) {
+    return std::pair(-batch::timestamp_of_time(stretch.max_time_us), stretch.from);
+  };
+  const auto may_match = [&](const storage::TimedStretch& stretch) {
+    return is_better(batch::timestamp_of_time(stretch.max_time_us), stretch.from);
+  };
+  ANDYX_TRY(search_stretches(range, rank, may_match, consider));
   if (best.empty()) return TimeLookupResult(std::nullopt);
   return batch::first_with_max_timestamp(best.span(), range.from);
 }

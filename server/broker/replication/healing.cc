@@ -10,6 +10,7 @@
 #include "server/broker/over_mains.h"
 #include "server/broker/partition/abort_repair.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/log_source.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/replication/replication_control.h"
 #include "server/core/batch/batch_editor.h"
@@ -409,7 +410,10 @@ void Healing::restored(const storage::LostStretch& stretch, const Patch& patch,
                  {"offsets", range_text(first->base_offset, last->end_offset())},
                  {"from_node", patch.from == kMemory ? loop_.node().config.node_id : patch.from}});
     }
-    if (!is_internal(stretch.log)) copy->restored(patch.batches);
+    if (!is_internal(stretch.log)) {
+      copy->reader().read_ahead().clear();  // a repair can change which batches are aborted
+      copy->restored(patch.batches);
+    }
   }
   look();
 }
@@ -418,24 +422,16 @@ void Healing::restored(const storage::LostStretch& stretch, const Patch& patch,
 
 Result<std::vector<SharedBytes>> Healing::read_copy(storage::StorageShard& shard,
                                                     storage::LogId log, Offset from, Offset to) {
-  const auto state = shard.log_state(log).value_or(storage::LogState{});
-  from = std::max(from, state.start_offset);
+  const LogSource source(shard, log);
+  const storage::LogState state = source.state();
   to = std::min(to, state.end_offset);
-  while (from < to) {
-    auto read = shard.read(log, from, kReadBytes);
-    if (!read && read.error().go_on_at > from) {
-      from = read.error().go_on_at;
-      continue;
-    }
-    if (!read && read.error().code == ErrorCode::kOffsetOutOfRange) break;  // retention took it
-    if (read) {
-      std::erase_if(*read, [to](const SharedBytes& bytes) {
-        return batch::read_header(bytes.span())->base_offset >= to;
-      });
-    }
-    return read;
-  }
-  return std::vector<SharedBytes>{};
+  auto read = source.read_intact(
+      {.from = std::max(from, state.start_offset), .to = to, .read_bytes = kReadBytes});
+  // The log may have been truncated or dropped meanwhile.
+  if (!read &&
+      (read.error().code == ErrorCode::kOffsetOutOfRange || source.state().end_offset < to))
+    return std::vector<SharedBytes>{};
+  return read;
 }
 
 Result<CopyRange> Healing::read_range(storage::StorageShard& shard, storage::LogId log, Offset from,
@@ -444,8 +440,15 @@ Result<CopyRange> Healing::read_range(storage::StorageShard& shard, storage::Log
     if (is_internal(log)) return CompactionMarks{};
     return ReplicatedLog::read_marks(shard, partition_of(log));
   };
-  const auto before = read_marks();
+  auto before = read_marks();
   if (!before) return std::unexpected(before.error());
+  // An empty range is a poll, whose result can become the caller's horizon. A repair can lower the
+  // clean offset to the first corrupt one, and could not continue with a horizon above that.
+  if (from == to) {
+    for (const storage::LostStretch& lost : shard.lost()) {
+      if (lost.log == log) before->clean = std::min(before->clean, lost.from);
+    }
+  }
   auto batches = read_copy(shard, log, from, to);
   if (!batches) return std::unexpected(batches.error());
   const auto after = read_marks();

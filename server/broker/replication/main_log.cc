@@ -5,6 +5,9 @@
 #include "frame_generated.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/memory/memory_governor.h"
+#include "server/broker/partition/log_source.h"
+#include "server/broker/partition/partition.h"
 #include "server/broker/replication/replicated_log.h"
 #include "server/broker/replication/replication_control.h"
 #include "server/core/batch/batch_editor.h"
@@ -19,7 +22,7 @@ constexpr std::uint64_t kPullHealsWithinMs = 1'000;
 // a batch, and the replica's log can end inside a gap. It then gets only the rest of that batch.
 Result<std::vector<SharedBytes>> read_for_replica(storage::StorageShard& shard, storage::LogId log,
                                                   Offset from, std::size_t max_bytes) {
-  auto batches = shard.read(log, from, max_bytes);
+  auto batches = LogSource(shard, log).read(from, max_bytes);
   if (!batches || batches->empty()) return batches;
   const batch::Header header = *batch::read_header(batches->front().span());
   if (header.base_offset == from) return batches;
@@ -187,24 +190,19 @@ void MainLog::read_for(const AnswerFetch& action, Puller& known) {
   const Puller puller = known;
   auto begin = [this, keep = log_.owner_.keep(), action, puller, grown](
                    std::size_t max_bytes, PullSessions::ReadEnded ended) mutable {
-    auto job = [this, keep, action, puller, grown, max_bytes, ended = std::move(ended)]() mutable {
-      auto read = read_for_replica(*loop_.node().shard, log_.id(), action.answer.from,
-                                   std::min(max_bytes, puller.max_bytes));
-      auto& loop = loop_.net_loop();
-      loop.post([this, keep = std::move(keep), action, puller, grown, read = std::move(read),
-                 ended = std::move(ended)]() mutable {
-        std::size_t bytes = 0;
-        Offset records = 0;
-        for (std::size_t i = 0; read && i < read->size(); ++i) {
-          bytes += (*read)[i].size();
-          records += batch::read_header((*read)[i].span())->records();
-        }
-        log_.grew(grown, bytes, records);
-        ended(bytes);
-        answer_read(action, puller, std::move(read));
-      });
+    auto done = [this, keep, action, puller, grown,
+                 ended = std::move(ended)](Result<std::vector<SharedBytes>> read) mutable {
+      std::size_t bytes = 0;
+      Offset records = 0;
+      for (std::size_t i = 0; read && i < read->size(); ++i) {
+        bytes += (*read)[i].size();
+        records += batch::read_header((*read)[i].span())->records();
+      }
+      log_.grew(grown, bytes, records);
+      ended(bytes);
+      answer_read(action, puller, std::move(read));
     };
-    loop_.off_loop(std::move(job));
+    read_backlog(action, std::min(max_bytes, puller.max_bytes), std::move(done));
   };
   auto give_up = [this, keep = log_.owner_.keep(), action, puller] {
     answer_read(action, puller, std::vector<SharedBytes>{});
@@ -215,6 +213,35 @@ void MainLog::read_for(const AnswerFetch& action, Puller& known) {
                             .max_bytes = puller.max_bytes,
                             .begin = std::move(begin),
                             .give_up = std::move(give_up)});
+}
+
+// A replica that catches up shares the consumers' read-ahead, with two exceptions. Commits must not
+// wait for the consumers' memory, and batches must not be older than the compaction marks that are
+// sent with them.
+void MainLog::read_backlog(const AnswerFetch& action, std::size_t max_bytes, BatchesDone done) {
+  const Offset from = action.answer.from;
+  Partition* const partition = log_.internal_ ? nullptr : loop_.find_partition(log_.partition_);
+  if (partition == nullptr || !core_ || core_->waits_for(action.replica) ||
+      action.answer.marks != CompactionMarks{} || loop_.node().governor->limits_read_ahead() ||
+      !partition->reader().is_only_on_disk(from, LogView::kCommitted))
+    return read_directly(from, max_bytes, std::move(done));
+  partition->reader().read_ahead().read(
+      from, max_bytes, LogView::kCommitted, {},
+      [this, from, max_bytes, done = std::move(done)](Result<LogRun> run) mutable {
+        if (run && !run->batches.empty() &&
+            batch::read_header(run->batches.front().span())->base_offset == from)
+          return done(std::move(run->batches));
+        read_directly(from, max_bytes, std::move(done));
+      });
+}
+
+// `done` keeps this log alive.
+void MainLog::read_directly(Offset from, std::size_t max_bytes, BatchesDone done) {
+  loop_.off_loop([this, from, max_bytes, done = std::move(done)]() mutable {
+    auto read = read_for_replica(*loop_.node().shard, log_.id(), from, max_bytes);
+    loop_.net_loop().post(
+        [read = std::move(read), done = std::move(done)]() mutable { done(std::move(read)); });
+  });
 }
 
 // With nothing: the replica asks again.

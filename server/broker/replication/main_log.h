@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -62,6 +63,9 @@ class MainLog {
   void answer_fetch(const AnswerFetch& action);
   std::vector<SharedBytes> in_memory(Offset from, Offset to, std::size_t max_bytes);
   void read_for(const AnswerFetch& action, Puller& puller);
+  using BatchesDone = std::move_only_function<void(Result<std::vector<SharedBytes>>)>;
+  void read_backlog(const AnswerFetch& action, std::size_t max_bytes, BatchesDone done);
+  void read_directly(Offset from, std::size_t max_bytes, BatchesDone done);
   void answer_read(const AnswerFetch& action, const Puller& puller,
                    Result<std::vector<SharedBytes>> read);
   void send_answer(const Puller& puller, const FetchAnswer& answer,

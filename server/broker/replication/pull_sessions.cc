@@ -162,6 +162,8 @@ bool PullSessions::start_read(const std::shared_ptr<ReplicaLink>& link, Reads& r
   const bool awaited = !reads.waiting.empty();
   auto& queue = awaited ? reads.waiting : reads.paced;
   if (queue.empty()) return false;
+  // A catch-up read may wait for memory, so one slot is left for the reads that commits wait for.
+  if (!awaited && reads.under_way + 1 >= kReadsAtOnce) return false;
   const std::size_t requested = queue.front().max_bytes;
   const std::size_t bytes = awaited ? requested : pace.share(queue.size(), requested);
   if (!awaited && !pace.take(bytes)) return false;

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <cassert>
 
+#include "protocol/base/try.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/log_source.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
@@ -102,19 +104,14 @@ storage::StatePut ReplicatedLog::marks_row(CompactionRow row, const CompactionMa
 // A log from before there was a row: epochs rise with the offsets, so that each begins where a
 // search by halves finds it.
 Status ReplicatedLog::search_epochs() {
-  auto& shard = *loop_.node().shard;
+  const LogSource source(*loop_.node().shard, id());
   // Of the batch that holds `offset`; where that is damaged, of the next whole one, if there is
   // any.
   const auto header_at = [&](Offset offset) -> Result<std::optional<batch::Header>> {
-    while (offset < copy_.end) {
-      const auto batches = shard.read(id(), offset, 1);
-      if (batches && batches->empty())
-        return fail(ErrorCode::kCorrupt, "the log ends before its recorded end offset");
-      if (batches) return *batch::read_header(batches->front().span());
-      if (batches.error().go_on_at <= offset) return std::unexpected(batches.error());
-      offset = batches.error().go_on_at;
-    }
-    return std::nullopt;
+    const auto batches = source.read_intact({.from = offset, .to = copy_.end, .read_bytes = 1});
+    ANDYX_TRY(batches);
+    if (batches->empty()) return std::nullopt;
+    return *batch::read_header(batches->front().span());
   };
   for (Offset at = copy_.start; at < copy_.end;) {
     const auto first = header_at(at);

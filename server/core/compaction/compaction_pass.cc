@@ -79,7 +79,7 @@ Status CompactionPass::begin_round() {
     return {};
   }
   start_ = log_.start();
-  const auto extents = log_.extents();
+  const auto extents = log_.extents(ranges_.back().from, ranges_.back().to);
   if (!extents) return std::unexpected(extents.error());
   range_ = ranges_.back();
   ranges_.pop_back();

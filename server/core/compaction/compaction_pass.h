@@ -31,8 +31,9 @@ class CompactedLog {
   };
 
   virtual Offset start() = 0;
-  // Returns ranges of at most a few MiB that cover the log, in order.
-  virtual Result<std::vector<Extent>> extents() = 0;
+  // Returns ranges that cover the log up to `to`, in order. Those that end after `from` have at
+  // most a few MiB.
+  virtual Result<std::vector<Extent>> extents(Offset from, Offset to) = 0;
   virtual Result<std::vector<SharedBytes>> read(Offset from, std::size_t max_bytes) = 0;
   virtual Result<AbortedTransactions> aborted(Offset from, Offset to) = 0;
   // Replaces the batches with the same offsets, and removes the abort index rows of these markers.

@@ -56,7 +56,7 @@ class ModelLog final : public CompactedLog {
   }
 
   Offset start() override { return first; }
-  Result<std::vector<Extent>> extents() override {
+  Result<std::vector<Extent>> extents(Offset /*from*/, Offset /*to*/) override {
     std::vector<Extent> result;
     for (const ModelBatch& batch : batches)
       result.push_back({batch.from(), batch.to(), batch.bytes.size()});

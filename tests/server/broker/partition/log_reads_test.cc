@@ -1,0 +1,177 @@
+// Checks how much the readers of a log take from storage.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <atomic>
+
+#include "server/broker/compaction/stored_log.h"
+#include "server/broker/memory/memory_governor.h"
+#include "server/broker/partition/log_source.h"
+#include "server/broker/partition/time_lookup.h"
+#include "tests/server/broker/forwarding_shard.h"
+#include "tests/server/broker/partition_harness.h"
+#include "tests/server/core/batch/kafka_samples.h"
+#include "tests/storage/support/test_batches.h"
+
+namespace andyx::server {
+namespace {
+
+// Holds one message per batch, counts what is read, and summarizes a range in four stretches.
+class MeteredShard final : public testing::ForwardingShard {
+ public:
+  static constexpr Offset kBatches = 1'024;
+  static std::int64_t timestamp_at(Offset offset) {
+    return static_cast<std::int64_t>(offset % 700 + offset * 7 % 13);
+  }
+
+  explicit MeteredShard(std::size_t value_bytes) {
+    storage::WriteGroup group;
+    for (Offset offset = 0; offset < kBatches; ++offset) {
+      SharedBytes bytes = andyx::test::stored_kafka_batch(
+          {{.timestamp_ms = timestamp_at(offset), .value = std::string(value_bytes, 'v')}},
+          {.base_offset = offset, .leader_epoch = 1});
+      batch_bytes = bytes.size();
+      group.appends.push_back({data_log(kPartition), std::move(bytes)});
+    }
+    REQUIRE(storage::test::write(*inner_, std::move(group)) == ErrorCode::kOk);
+  }
+
+  Result<std::vector<SharedBytes>> read(storage::LogId log, Offset from,
+                                        std::size_t max_bytes) override {
+    if (from == lost_offset)
+      return std::unexpected(Error{.code = ErrorCode::kCorrupt, .go_on_at = from + 1});
+    auto batches = inner_->read(log, from, max_bytes);
+    if (batches) read_batches += batches->size();
+    return batches;
+  }
+
+  Result<std::vector<storage::TimedStretch>> producer_times(storage::LogId log, Offset from,
+                                                            Offset to) override {
+    ++listings;
+    const auto all = inner_->producer_times(log, from, to).value();
+    std::vector<storage::TimedStretch> merged;
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      if (i % ((all.size() + 3) / 4) == 0) {
+        merged.push_back(all[i]);
+        continue;
+      }
+      storage::TimedStretch& last = merged.back();
+      last = {last.from, all[i].to, std::max(last.max_time_us, all[i].max_time_us),
+              last.bytes + all[i].bytes, true};
+    }
+    return merged;
+  }
+
+  std::size_t batch_bytes = 0;
+  Offset lost_offset = kNoOffset;
+  std::atomic<std::size_t> read_batches = 0, listings = 0;
+
+ private:
+  storage::StorageShard& disk() const override { return *inner_; }
+
+  std::unique_ptr<storage::StorageShard> inner_ = storage::open_memory_shard({});
+};
+
+TEST_CASE("a scan skips lost ranges and follows a moving start") {
+  MeteredShard shard(1);
+  shard.lost_offset = 1;
+  const LogSource source(shard, data_log(kPartition));
+  std::vector<Offset> visited, lost;
+  const auto visit = [&](const SharedBytes&, const batch::Header& header) {
+    visited.push_back(header.base_offset);
+    if (header.base_offset == 2) REQUIRE(shard.advance_start(data_log(kPartition), 6));
+    return true;
+  };
+  CHECK(source.scan({.to = 8, .read_bytes = 1, .on_lost = [&](Offset at) { lost.push_back(at); }},
+                    visit));
+  CHECK(visited == std::vector<Offset>{0, 2, 6, 7});
+  CHECK(lost == std::vector<Offset>{1});
+  CHECK(source.read_intact({.to = 8}).value().size() == 2);
+  CHECK(source.scan({}, visit));
+  CHECK_FALSE(source.scan({.to = MeteredShard::kBatches + 1}, visit));
+}
+
+TEST_CASE("a look-up by timestamp refines only the summaries that lead to the answer") {
+  MeteredShard shard(5'000);
+  for (Offset from = 0; from < 900; from += 37) {
+    const LogRange range{shard, data_log(kPartition), from, MeteredShard::kBatches};
+    const std::int64_t wanted_ms = MeteredShard::timestamp_at(from + 100);
+    Offset first = from, largest = from;
+    while (MeteredShard::timestamp_at(first) < wanted_ms) ++first;
+    for (Offset offset = from; offset < range.to; ++offset) {
+      if (MeteredShard::timestamp_at(offset) > MeteredShard::timestamp_at(largest))
+        largest = offset;
+    }
+    CHECK(search_timestamp(range, wanted_ms).value()->offset == first);
+    CHECK(search_max_timestamp(range).value()->offset == largest);
+    CHECK(shard.listings.exchange(0) <= 10);  // five levels, twice
+    CHECK(shard.read_batches.exchange(0) == 2);
+  }
+}
+
+TEST_CASE("compaction gets short extents for its range, and only summaries below it") {
+  MeteredShard shard(1);
+  const std::atomic<bool> cancelled = false;
+  const auto extents = StoredLog(shard, kPartition, cancelled).extents(900, 910).value();
+  Offset next = 0;
+  for (const CompactedLog::Extent& extent : extents) {
+    CHECK(extent.from == next);
+    CHECK(extent.bytes == (extent.to - extent.from) * shard.batch_bytes);
+    if (extent.to > 900) CHECK(extent.to == extent.from + 1);
+    next = extent.to;
+  }
+  CHECK(next == 910);
+  CHECK(extents.size() < 30);
+}
+
+// A partition with 16 MB that are not in its cache.
+struct ColdBacklog {
+  ColdBacklog() {
+    harness.open();
+    REQUIRE(harness.until([&] { return harness.partition().serving(); }));
+    shard.read_batches = 0;
+  }
+
+  // Reads like a subscription, waits for the read-ahead, and returns the next offset.
+  Offset fetch(Offset offset) {
+    std::promise<Result<std::vector<SharedBytes>>> fetched;
+    harness.run([&] {
+      harness.partition().reader().fetch(offset, 256 * limits::kKiB,
+                                         [&](auto read) { fetched.set_value(std::move(read)); });
+    });
+    const auto batches = fetched.get_future().get().value();
+    REQUIRE(!batches.empty());
+    for (const SharedBytes& bytes : batches)
+      REQUIRE(batch::read_header(bytes.span())->base_offset == offset++);
+    REQUIRE(harness.until([&] { return !harness.loop().node().read_pool->is_busy(); }));
+    return offset;
+  }
+
+  PartitionHarness harness{std::make_unique<MeteredShard>(16'000)};
+  MeteredShard& shard = dynamic_cast<MeteredShard&>(harness.shard());
+};
+
+TEST_CASE_FIXTURE(ColdBacklog, "read-ahead grows to several MiB, and reads every batch once") {
+  Offset next = fetch(0);
+  CHECK(shard.read_batches.load() == next);
+  std::size_t ahead_bytes = 0;
+  while (next < MeteredShard::kBatches) {
+    next = fetch(next);
+    ahead_bytes = std::max(ahead_bytes, (shard.read_batches - next) * shard.batch_bytes);
+  }
+  CHECK(ahead_bytes >= kMaxAheadBytes);
+  CHECK(ahead_bytes <= 2 * kMaxAheadBytes);
+  CHECK(shard.read_batches.load() == MeteredShard::kBatches);
+  CHECK(harness.loop().node().memory.used_bytes(MemoryKind::kReads) == 0);
+}
+
+TEST_CASE_FIXTURE(ColdBacklog, "nothing is read ahead while memory is short") {
+  MemoryGate& gate = harness.loop().node().governor->gate(Share::kSend);
+  Offset next = fetch(0);
+  const MemoryCharge others = gate.charge(gate.limit_bytes() / 8);
+  for (int i = 0; i < 5; ++i) next = fetch(next);
+  CHECK(shard.read_batches.load() == next);
+}
+
+}  // namespace
+}  // namespace andyx::server
