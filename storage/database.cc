@@ -4,6 +4,7 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/listener.h>
+#include <rocksdb/sst_file_reader.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -98,12 +99,42 @@ std::uint64_t table_held_twice(const rocksdb::Status& status) {
   return other_first <= first && last <= other_last ? one : 0;
 }
 
+bool names_table(const rocksdb::Status& status) { return status.ToString().contains(".sst"); }
+
+// Undoes one DisableFileDeletions(). RocksDB 9 has removed the parameter.
+template <typename Db>
+void enable_file_deletions(Db& db) {
+  if constexpr (requires { db.EnableFileDeletions(false); })
+    db.EnableFileDeletions(false).PermitUncheckedError();
+  else
+    db.EnableFileDeletions().PermitUncheckedError();
+}
+
+// The repair would put the tables of all levels on one, in the wrong order.
+Status delete_index_tables(rocksdb::Env& env, const std::string& directory) {
+  std::vector<std::string> names;
+  auto status = env.GetChildren(directory, &names);
+  rocksdb::Options options;
+  options.env = &env;
+  for (std::string& path : names) {
+    path.insert(0, directory + "/");
+    rocksdb::SstFileReader table(options);
+    if (status.ok() && path.ends_with(".sst") && table.Open(path).ok() &&
+        table.GetTableProperties()->column_family_name == kIndexFamilyName)
+      status = env.DeleteFile(path);
+  }
+  if (!status.ok()) return rocksdb_error(status, "delete the index in " + directory);
+  return {};
+}
+
 std::shared_ptr<files::TwinFiles> twin_files_of(std::shared_ptr<rocksdb::FileSystem> fs,
                                                 const DatabaseOptions& options) {
-  return std::make_shared<files::TwinFiles>(std::move(fs),
-                                            files::TwinPlace{.directory = options.path,
-                                                             .copy = files::copy_path(options.path),
-                                                             .compared_tables = kComparedTables});
+  return std::make_shared<files::TwinFiles>(
+      std::move(fs),
+      files::TwinPlace{
+          .directory = options.path,
+          .copy = files::copy_path(options.path),
+          .compared_tables = options.compares_all_tables ? SIZE_MAX : kComparedTables});
 }
 
 }  // namespace
@@ -139,7 +170,9 @@ Result<std::unique_ptr<Database>> Database::open(std::shared_ptr<rocksdb::FileSy
                            family_descriptors(options, database->cache_, database->filter_.get()),
                            &database->families_);
     // heal() has not read the older tables.
-    const auto repaired = status.ok() ? files::Mended() : files->mend(true, status.ToString());
+    const auto repaired = status.IsCorruption() || names_table(status)
+                              ? files->mend(true, status.ToString())
+                              : files::Mended();
     database->mended_.insert(database->mended_.end(), repaired.begin(), repaired.end());
     again = !repaired.empty();
   }
@@ -154,6 +187,8 @@ Status Database::salvage(std::shared_ptr<rocksdb::FileSystem> fs, const Database
   const auto segments = Segments::open(files, options.path, options.segments_path, [] {});
   if (!segments) return std::unexpected(segments.error());
   const auto env = rocksdb::NewCompositeEnv(*segments);
+  if (options.format >= std::to_underlying(Format::kLogIndex))
+    ANDYX_TRY(delete_index_tables(*env, options.path));
   auto settings = database_options(options, env.get(), nullptr);
   settings.listeners.clear();
   const auto repair = [&] {
@@ -352,9 +387,12 @@ Status Database::visit_sizes(LogId log, const Run& run,
 }
 
 Status Database::visit_batches_from(Generation generation, const AnyBatchVisit& visit) {
+  FileNumber prefetched = 0;
   return visit_rows_from(Family::kLog, encode_key({generation, 0, 0}),
                          [&](std::string_view key, std::string_view row) {
                            const auto place = decode_place(row);
+                           if (place && place->file > prefetched)
+                             segments_->prefetch_all(prefetched = place->file);
                            return visit(key, place,
                                         place ? segments_->read(*place) : batch_in_row(row));
                          });
@@ -454,21 +492,22 @@ Status Database::merge_log_files(std::span<const LogFile> files,
   filter_->keep_only(files.front().lowest, files.back().highest, living);
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kNoCompression;
+  // If the MANIFEST cannot be written, RocksDB 7 deletes the new table, although one copy of the
+  // MANIFEST may already name it. The shard must then stop without deleting anything.
+  db_->DisableFileDeletions().PermitUncheckedError();
   const auto status = db_->CompactFiles(options, family(Family::kLog), names, 1);
-  tables_changed_ = true;
-  // RocksDB reports a failure of the disk to the listener. Anything else can be tried again.
-  if (!status.ok())
-    return fail(ErrorCode::kOverloaded, "cannot merge tables: " + status.ToString());
-  return {};
+  if (status.IsIOError() && !names_table(status)) return rocksdb_error(status, "merge tables");
+  enable_file_deletions(*db_);
+  if (status.ok()) return {};
+  return fail(ErrorCode::kOverloaded, "cannot merge tables: " + status.ToString());
 }
 
 // If this fails, the next start has the same effect.
 void Database::use_all_levels() {
   if (!has_format(Format::kLogIndex) || std::exchange(uses_all_levels_, true)) return;
-  for (const Family each : {Family::kIndex, Family::kHead, Family::kCursor}) {
-    db_->SetOptions(family(each), {{"max_bytes_for_level_base", std::to_string(kFirstLevelBytes)}})
-        .PermitUncheckedError();
-  }
+  db_->SetOptions(family(Family::kIndex),
+                  {{"max_bytes_for_level_base", std::to_string(kFirstLevelBytes)}})
+      .PermitUncheckedError();
 }
 
 void Database::cancel_compactions() { rocksdb::CancelAllBackgroundWork(db_.get(), false); }

@@ -36,6 +36,7 @@ struct DatabaseOptions {
   bool direct_io = false;
   int format = 0;
   std::size_t cache_bytes = 0;
+  bool compares_all_tables = false;  // with their mirrors, and not only the newest
 };
 
 struct DatabaseEvents {

@@ -21,11 +21,7 @@ rocksdb::ColumnFamilyOptions common_options(const DatabaseOptions& options,
   family.write_buffer_size = std::max<std::size_t>(2 * options.generation_bytes, 8 << 20);
   family.max_write_buffer_number = 16;  // never a stall of RocksDB's; ours comes first
   family.arena_block_size = 1 << 20;
-  family.level_compaction_dynamic_level_bytes = false;  // it would start with the last level
-  family.max_bytes_for_level_base =
-      options.format >= std::to_underlying(Format::kLogIndex) ? kFirstLevelBytes : 1ULL << 40;
-  family.target_file_size_base = kFirstLevelBytes / 2;
-  family.target_file_size_multiplier = 3;
+  family.num_levels = 2;  // a salvage cannot tell the order of tables on more levels
   family.level0_slowdown_writes_trigger = 64;
   family.level0_stop_writes_trigger = 128;
   family.soft_pending_compaction_bytes_limit = 0;
@@ -37,7 +33,7 @@ rocksdb::ColumnFamilyOptions common_options(const DatabaseOptions& options,
   table.format_version = 5;    // newer libraries write 6 by default, which RocksDB 7 cannot read
   table.block_size = 4 << 10;  // a log has few rows in each generation
   table.checksum = rocksdb::kXXH3;
-  // Opening a table then reads little, and its index counts toward the cache.
+  // The index of a table counts toward the cache, and a miss reads only a part of it.
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.cache_index_and_filter_blocks = true;
   table.block_cache = cache;
@@ -55,11 +51,22 @@ rocksdb::ColumnFamilyOptions with_insert_hints(rocksdb::ColumnFamilyOptions fami
   return family;
 }
 
+// The index is too large to be rewritten as a whole. A salvage discards it.
+rocksdb::ColumnFamilyOptions index_options(rocksdb::ColumnFamilyOptions family,
+                                           const DatabaseOptions& options) {
+  family.num_levels = 7;
+  family.level_compaction_dynamic_level_bytes = false;  // it would start with the last level
+  family.max_bytes_for_level_base =
+      options.format >= std::to_underlying(Format::kLogIndex) ? kFirstLevelBytes : 1ULL << 40;
+  family.target_file_size_base = kFirstLevelBytes / 2;
+  family.target_file_size_multiplier = 3;
+  return family;
+}
+
 // Files of whole generations with ranges of their own: moved down at once, and rewritten only
 // by the TableKeeper.
 rocksdb::ColumnFamilyOptions log_options(rocksdb::ColumnFamilyOptions family,
                                          const rocksdb::CompactionFilter* filter) {
-  family.num_levels = 2;
   family.compaction_filter = filter;
   family.level0_file_num_compaction_trigger = 1;
   family.target_file_size_base = std::numeric_limits<std::int64_t>::max() / 4;
@@ -84,6 +91,7 @@ rocksdb::DBOptions database_options(const DatabaseOptions& options, rocksdb::Env
   db.max_total_wal_size = 64 * options.generation_bytes + (256 << 20);  // WALs end with our flushes
   db.bytes_per_sync = 1 << 20;
   db.max_open_files = 256;
+  db.table_cache_numshardbits = 0;  // or tables would be closed long before that limit
   db.skip_stats_update_on_db_open = true;
   // A start reads the whole MANIFEST. A new one lists all tables, and must be well below the limit.
   std::vector<std::string> files;
@@ -110,7 +118,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> family_descriptors(
   const rocksdb::ColumnFamilyOptions common = common_options(options, cache);
   return {{rocksdb::kDefaultColumnFamilyName,
            with_insert_hints(log_options(common, log_filter), kLogPrefixBytes)},
-          {"index", common},
+          {kIndexFamilyName, index_options(common, options)},
           {"head", with_insert_hints(common, kHeadPrefixBytes)},
           {"meta", common},
           {"cursor", common}};

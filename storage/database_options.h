@@ -10,7 +10,8 @@
 
 namespace andyx::storage {
 
-// Every fourth flush rewrites the first level, so that must be small. Older versions accept no
+inline constexpr const char* kIndexFamilyName = "index";
+// Every fourth flush rewrites its first level, so that must be small. Older versions accept no
 // tables on further levels, so it is unlimited before Format::kLogIndex.
 inline constexpr std::uint64_t kFirstLevelBytes = 4 << 20;
 

@@ -44,7 +44,7 @@ void extend_runs(RunList& runs, Generation generation, const AppendInfo& batch) 
     const bool same = before.generation == generation && before.bytes < kMaxRunBytes;
     if (same && before.end == batch.base) {
       before.end = batch.end;
-      before.last_append_time_us = batch.append_time_us;
+      before.last_append_time_us = std::max(before.last_append_time_us, batch.append_time_us);
       before.bytes += batch.size_bytes;
       before.max_time_us = std::max(before.max_time_us, batch.max_time_us);
       return;

@@ -78,6 +78,11 @@ SharedBytes read_pages(const rocksdb::FSRandomAccessFile& file, std::uint64_t be
                                                                    : SharedBytes();
 }
 
+void prefetch_range(rocksdb::FSRandomAccessFile& file, std::uint64_t from, std::uint64_t to) {
+  for (; from < to; from += kLongReadBytes)  // not every file system supports it
+    file.Prefetch(from, std::min(to - from, kLongReadBytes), {}, nullptr).PermitUncheckedError();
+}
+
 SharedBytes read_cached(const rocksdb::FSRandomAccessFile& file, std::uint64_t begin,
                         std::size_t size) {
   SharedBytes bytes = SharedBytes::allocate(size);
@@ -367,18 +372,14 @@ void Segments::prefetch(LogId log, rocksdb::FSRandomAccessFile& file,
   lock.unlock();
   const std::uint64_t unit = widens ? kLongReadBytes : LiveBlocks::kBlockBytes;
   std::uint64_t from = 0, to = 0;
-  const auto request = [&] {
-    for (; from < to; from += kLongReadBytes)  // not every file system supports it
-      file.Prefetch(from, std::min(to - from, kLongReadBytes), {}, nullptr).PermitUncheckedError();
-  };
   for (const Extent& extent : extents.subspan(widens ? 0 : 1)) {
     if (const std::uint64_t begin = extent.begin / unit * unit; begin > to || begin < from) {
-      request();
+      prefetch_range(file, from, to);
       from = begin;
     }
     to = (extent.end + unit - 1) / unit * unit;
   }
-  request();
+  prefetch_range(file, from, to);
 }
 
 bool Segments::head_is_whole(const Place& place) {
@@ -392,6 +393,10 @@ bool Segments::head_is_whole(const Place& place) {
       (*file)->Read(fragment, bytes.size(), rocksdb::IOOptions(), &got, bytes.data(), nullptr);
   return !status.ok() || files::begins_whole_fragment(got.ToStringView()) ||
          may_have_hole(got.ToStringView(), fragment);
+}
+
+void Segments::prefetch_all(FileNumber file) {
+  if (const auto found = reader(file)) prefetch_range(**found, 0, file_bytes(file));
 }
 
 void Segments::forget_cached(FileNumber file) {

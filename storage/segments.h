@@ -61,6 +61,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   // whose rows have none. A place that cannot be read counts as whole: read() says it. So does one
   // beside a hole, which that checksum may cover.
   bool head_is_whole(const Place& place);
+  void prefetch_all(FileNumber file);
   void forget_cached(FileNumber file);  // the next read comes from the disk
 
   // --- space

@@ -144,7 +144,9 @@ DatabaseOptions ShardCore::database_options() const {
           .generation_bytes = options_.generation_bytes,
           .direct_io = options_.direct_io,
           .format = directory_->format(),
-          .cache_bytes = options_.index_cache_bytes};
+          .cache_bytes = options_.index_cache_bytes,
+          // A shard that frees nothing has been opened to be checked.
+          .compares_all_tables = !options_.reclaims_space};
 }
 
 Status ShardCore::open_rocksdb(std::shared_ptr<rocksdb::FileSystem> fs,

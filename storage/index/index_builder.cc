@@ -27,10 +27,16 @@ Status IndexBuilder::load() {
   if (!parts_.database.has_format(Format::kLogIndex)) return add_generations_after(0);
   const auto through = read_indexed_through(parts_.database);
   ANDYX_TRY(through);
-  index_.set_stored_through(*through);
-  const Generation missing = parts_.table.open_generation() - 1 - *through;
-  if (missing > limits::kMaxUnflushedGenerations && parts_.health.disk_full())
+  std::size_t missing = 0;
+  for (Generation last = *through; const auto next = parts_.table.generation_after(last); ++missing)
+    last = next->first;
+  if (missing > limits::kMaxUnflushedGenerations && parts_.health.disk_full()) {
+    RoundBatch batch;  // the rows on disk are not kept current from now on
+    RowWriter(parts_.database, batch).delete_index_row(indexed_through_key());
+    ANDYX_TRY(parts_.writer.commit_task(batch, {}));
     return add_generations_after(0);
+  }
+  index_.set_stored_through(*through);
   for (bool more = *through == 0; more;) {
     RoundBatch batch;
     const auto listed = list_invalid_rows(batch);

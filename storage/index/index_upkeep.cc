@@ -128,11 +128,12 @@ Result<bool> IndexUpkeep::list_dead_runs(LogId log, Offset& from, IndexEdit& edi
   if (!state) parts_.table.index().forget_log(log);
   if (start == 0) return false;
   bool more = false;
+  Status trimmed;
   ANDYX_TRY(parts_.table.index().visit(log, 0, from, [&](const Run& run) {
     if (run.first >= start) return false;
     if (run.generation >= open) return true;  // its rollover will ask for a sweep
     if (run.end > start) {
-      trim(log, run, start, edit);
+      trimmed = trim(log, run, start, edit);
       return false;
     }
     edit.removed.push_back({log, 0, run});
@@ -140,20 +141,22 @@ Result<bool> IndexUpkeep::list_dead_runs(LogId log, Offset& from, IndexEdit& edi
     more = edit.removed.size() >= kUpkeepStepNodes;
     return !more;
   }));
+  ANDYX_TRY(trimmed);
   return more;
 }
 
-// Removes the whole batches below `start` from a run. If rows are unreadable, fewer are removed.
-void IndexUpkeep::trim(LogId log, const Run& run, Offset start, IndexEdit& edit) const {
+// Removes the whole batches below `start` from a run.
+Status IndexUpkeep::trim(LogId log, const Run& run, Offset start, IndexEdit& edit) const {
   Run dead = run, rest = run;
   dead.end = start;
-  (void)parts_.database.visit_sizes(log, dead, [&](Offset last, std::size_t bytes) {
+  ANDYX_TRY(parts_.database.visit_sizes(log, dead, [&](Offset last, std::size_t bytes) {
     rest.first = last + 1;
     rest.bytes = rest.bytes > bytes ? rest.bytes - bytes : 1;
-  });
-  if (rest.first == run.first) return;
+  }));
+  if (rest.first == run.first) return {};
   edit.removed.push_back({log, 0, run});
   edit.added.push_back({log, 0, rest});
+  return {};
 }
 
 // When the start advances, the size of the log is only estimated, because that must not block.

@@ -26,7 +26,7 @@ class IndexUpkeep {
  private:
   Status sweep_step();
   Result<bool> list_dead_runs(LogId log, Offset& from, IndexEdit& edit);
-  void trim(LogId log, const Run& run, Offset start, IndexEdit& edit) const;
+  Status trim(LogId log, const Run& run, Offset start, IndexEdit& edit) const;
   Status correct_size(LogId log) const;
   Result<bool> list_summaries(LogId log, IndexEdit& edit) const;
   Status commit(IndexEdit edit) const;

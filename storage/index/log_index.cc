@@ -111,6 +111,7 @@ std::map<Generation, Usage> LogIndex::usage_after(const IndexEdit& edit) const {
     if (node.level != 0) continue;
     Usage& sums = of(node.run.generation);
     sums.live_bytes -= std::min(sums.live_bytes, node.run.bytes);
+    sums.erased_at = Usage().erased_at;
     sums.runs -= std::min<std::uint64_t>(sums.runs, 1);
   }
   for (const auto& [generation, bytes] : edit.erased_at) of(generation).erased_at = bytes;

@@ -59,7 +59,8 @@ Result<Offset> LogLookup::find_time(TimeUs time_us) {
   return keeps_changing(log_);
 }
 
-// Bisects the run, in which append times never fall. Returns its end if all batches are older.
+// Bisects the run, in which append times never fall, except for the estimated times of lost
+// batches. Returns its end if all batches are older.
 Result<Offset> LogLookup::find_time_in(const Run& run, std::uint64_t version, TimeUs time_us) {
   LogReader reader(database_, table_);
   Offset found = run.end;
@@ -69,8 +70,10 @@ Result<Offset> LogLookup::find_time_in(const Run& run, std::uint64_t version, Ti
     std::optional<batch::Header> header;
     ANDYX_TRY(reader.visit_whole(log_, version, run, probe, 0,
                                  [&](const BatchKey&, const SharedBytes& bytes) {
-                                   header = *batch::read_header(bytes.span());
-                                   return false;
+                                   const batch::Header next = *batch::read_header(bytes.span());
+                                   if (!next.lost() || next.append_time_us >= time_us)
+                                     header = next;
+                                   return !header;
                                  }));
     if (header && header->append_time_us < time_us) {
       low = header->end_offset();

@@ -154,6 +154,8 @@ Status Eraser::erase(Generation generation, const Sealed& sealed, std::uint64_t 
   const auto is_shared = [this](const auto& file) {
     return parts_.table.generations_in(file.first) > 1;
   };
+  // Only an unacknowledged tail could be left there, which is not worth a copy unless requested.
+  if (is_old_format && live_bytes == sealed.bytes && !is_requested_) return {};
   if (is_old_format || std::ranges::any_of(files, is_shared)) return copy(generation);
   for (const auto& [file, bytes] : files) {
     const auto live = std::ranges::equal_range(*places, file, {}, &Place::file);

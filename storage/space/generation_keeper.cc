@@ -106,6 +106,8 @@ Status GenerationKeeper::delete_dead_segments() {
 }
 
 Result<bool> GenerationKeeper::shrink_wasteful() {
+  // Smaller holes are worthwhile from now on.
+  if (std::exchange(had_room_, parts_.health.room_to_copy()) && !had_room_) punched_at_.clear();
   while (!replaced_in_.empty() && *replaced_in_.begin() <= flushed_through_) {
     const Generation generation = replaced_in_.extract(replaced_in_.begin()).value();
     if (ledger_.has(generation)) ANDYX_TRY(punch(generation));
@@ -119,9 +121,9 @@ Result<bool> GenerationKeeper::shrink_wasteful() {
        rank = ledger_.after(*rank)) {
     const Generation generation = rank->second;
     if (!ledger_.is_wasteful(generation, freed_bytes) && !parts_.health.disk_full()) break;
-    const auto shrank = punch(generation);
-    ANDYX_TRY(shrank);
-    if (*shrank) {  // the loop meets it again, at its new rank
+    const auto tried = punch(generation);
+    ANDYX_TRY(tried);
+    if (*tried) {  // if that was not enough, it is copied next time
       ++punched;
     } else if (parts_.health.room_to_copy() && ledger_.is_wasteful(generation, freed_bytes)) {
       sources.push_back(generation);
@@ -139,7 +141,7 @@ Result<bool> GenerationKeeper::shrink_wasteful() {
   return punched > 0 || !sources.empty();
 }
 
-// Returns whether any space was freed.
+// Returns false if too little has died since the last attempt.
 Result<bool> GenerationKeeper::punch(Generation generation) {
   const SpaceLedger::Space space = ledger_.at(generation);
   const auto last = punched_at_.find(generation);
@@ -148,7 +150,7 @@ Result<bool> GenerationKeeper::punch(Generation generation) {
   punched_at_[generation] = space.needed_bytes;
   ANDYX_TRY(rest_());
   const auto places = live_places(parts_, generation);
-  if (!places && places.error().code == ErrorCode::kCorrupt) return false;
+  if (!places && places.error().code == ErrorCode::kCorrupt) return true;
   ANDYX_TRY(places);
   LiveBlocks live;
   for (const Place& place : *places) live.add(place);
@@ -172,7 +174,7 @@ Result<bool> GenerationKeeper::punch(Generation generation) {
     }
   }
   measure(generation);
-  return ledger_.at(generation).file_bytes < space.file_bytes;
+  return true;
 }
 
 }  // namespace andyx::storage

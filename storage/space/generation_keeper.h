@@ -42,6 +42,7 @@ class GenerationKeeper {
   TableKeeper& tables_;
   SpaceLedger ledger_;
   Generation flushed_through_ = 0;
+  bool had_room_ = true;
   // These have at most one entry per generation or segment.
   std::set<Generation> replaced_in_;
   std::map<Generation, std::uint64_t> punched_at_;  // the bytes that it needed then

@@ -24,7 +24,7 @@ Reclaimer::Reclaimer(const ShardParts& parts, const ShardOptions& options)
       generation_bytes_(options.generation_bytes),
       builder_(parts),
       upkeep_(parts, rest_),
-      tables_(parts),
+      tables_(parts, rest_),
       generations_(parts, rest_, tables_, options.generation_bytes),
       eraser_(parts, rest_, options.erase_within_ms) {}
 

@@ -113,9 +113,12 @@ Status erase_gaps(Segments& segments, FileNumber file, std::span<const LiveBlock
   GapEraser eraser(segments, file, *opened, rest, status);
   Status erased;
   for (const auto& [from, to] : gaps) {
-    if (erased) erased = eraser.erase(from, to);
+    Status done = eraser.erase(from, to);
+    if (done) continue;
+    ANDYX_TRY(rest());
+    erased = std::move(done);  // a bad sector must not keep the other gaps from being erased
   }
-  if (erased) erased = eraser.sync();
+  if (Status synced = eraser.sync(); !synced) erased = std::move(synced);
   // After a failed write, the page cache may have zeros that the disk does not have.
   if (!erased) segments.forget_cached(file);
   return erased;

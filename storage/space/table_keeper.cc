@@ -41,7 +41,7 @@ Result<bool> TableKeeper::tidy() {
   ANDYX_TRY(parts_.database.delete_log_files(dead));
   oldest_ = living.empty() ? open : living.front().lowest;
   const Files chosen = sparse.empty() ? choose_merge(living) : Files(sparse).first(1);
-  next_look_ = open + static_cast<Generation>(kMergedTables);
+  if (!parts_.health.disk_full()) next_look_ = open + static_cast<Generation>(kMergedTables);
   if (chosen.empty()) return !forgotten_.empty();
   ANDYX_TRY(rewrite(chosen));
   next_look_ = 0;
@@ -69,6 +69,12 @@ bool TableKeeper::can_rewrite(const Database::LogFile& file) const {
          parts_.database.has_format(Format::kLogIndex);
 }
 
+// Format 2 has the batches in its tables, which erasure must be able to delete.
+bool TableKeeper::holds_batches(const Database::LogFile& file) const {
+  const auto first = parts_.table.generation_after(file.lowest - 1);
+  return first && first->second.first_file == 0 && first->second.batches > 0;
+}
+
 // Chooses the neighbors that cost the fewest bytes for each table that is saved.
 TableKeeper::Files TableKeeper::choose_merge(Files files) const {
   if (files.size() <= kUnmergedTables) return {};
@@ -78,7 +84,7 @@ TableKeeper::Files TableKeeper::choose_merge(Files files) const {
     std::size_t count = 0;
     std::uint64_t bytes = 0, largest = 0;
     for (const Database::LogFile& file : files.first(std::min(files.size(), kMergedTables))) {
-      if (bytes + file.bytes > kMaxMergedBytes || !can_rewrite(file)) break;
+      if (bytes + file.bytes > kMaxMergedBytes || !can_rewrite(file) || holds_batches(file)) break;
       ++count;
       bytes += file.bytes;
       largest = std::max(largest, file.bytes);
@@ -94,6 +100,7 @@ TableKeeper::Files TableKeeper::choose_merge(Files files) const {
 Status TableKeeper::rewrite(Files files) {
   // RocksDB stops if a compaction meets corruption, so that must be repaired first.
   for (const Database::LogFile& file : files) {
+    ANDYX_TRY(rest_());
     if (parts_.database.twin_files().verify_table(file.name)) continue;
     unreadable_.insert(file.name);
     return {};

@@ -6,6 +6,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "storage/shard_parts.h"
@@ -17,7 +18,7 @@ class TableKeeper {
   // Below this number, rows are never written twice.
   static constexpr std::size_t kUnmergedTables = 128;
 
-  explicit TableKeeper(const ShardParts& parts) : parts_(parts) {}
+  TableKeeper(const ShardParts& parts, Rest rest) : parts_(parts), rest_(std::move(rest)) {}
 
   void forgotten(Generation generation) { forgotten_.insert(generation); }
   // Rewrites at most one table. Returns whether work is left.
@@ -32,9 +33,11 @@ class TableKeeper {
   std::set<Generation> living_in(Files files, std::uint64_t* row_bytes = nullptr) const;
   Files choose_merge(Files files) const;
   bool can_rewrite(const Database::LogFile& file) const;
+  bool holds_batches(const Database::LogFile& file) const;
   Status rewrite(Files files);
 
   const ShardParts parts_;
+  const Rest rest_;
   std::set<Generation> forgotten_;    // whose tables have not been dealt with
   std::set<std::string> unreadable_;  // at most one entry per table
   Generation oldest_ = 0, next_look_ = 0;

@@ -18,7 +18,8 @@ std::string format_line_of(const TempDir& directory) {
 
 TEST_CASE("the format rises with the first write that needs it, and the index then has times") {
   const TempDir directory(TempDir::kMemory);
-  const ShardOptions options{.directory = directory.path(), .min_free_bytes = 1};
+  const ShardOptions options{
+      .directory = directory.path(), .min_free_bytes = 1, .reclaims_space = false};
   auto shard = open_unmigrated(options);
   REQUIRE(append(*shard, 1, 0) == ErrorCode::kOk);
   shard.reset();
@@ -42,8 +43,8 @@ TEST_CASE("the format rises with the first write that needs it, and the index th
   copy_as_killed(directory.path(), killed.path());
   shard.reset();
   for (const TempDir* each : {&directory, &killed}) {
-    const auto stretches =
-        open_unmigrated({.directory = each->path()})->producer_times(1, 0, kNoOffset);
+    const auto stretches = open_unmigrated({.directory = each->path(), .reclaims_space = false})
+                               ->producer_times(1, 0, kNoOffset);
     REQUIRE(stretches);
     REQUIRE(stretches->size() == 2);
     CHECK(stretches->front().max_time_us == kUnknownMaxTime);

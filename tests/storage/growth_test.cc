@@ -7,6 +7,7 @@
 
 #include "storage/space/table_keeper.h"
 #include "tests/storage/files/support/damage.h"
+#include "tests/storage/support/fault_fs.h"
 #include "tests/storage/support/open.h"
 #include "tests/storage/support/read_hook.h"
 
@@ -83,7 +84,9 @@ TEST_CASE("with over a thousand generations, lookups, retention and starts read 
   store.settle();
   CHECK(new_rows() <= 600);
   CHECK(shard.log_state(1)->bytes == (kGenerations - 10) * batch_bytes);
-  CHECK(files_in(store.directory.path() + "/segments", ".log").size() == kGenerations - 10);
+  CHECK(andyx::test::wait_until([&] {
+    return files_in(store.directory.path() + "/segments", ".log").size() == kGenerations - 10;
+  }));
 
   // A start does not compare old tables, so they are repaired when they are needed.
   store.shard.reset();
@@ -95,6 +98,26 @@ TEST_CASE("with over a thousand generations, lookups, retention and starts read 
 
   for (const LogId log : {1, 2}) REQUIRE(store.shard->drop_log(log));
   CHECK(andyx::test::wait_until([&] { return store.tables().size() <= 16; }, patience));
+}
+
+TEST_CASE("a merge of tables whose MANIFEST record fails leaves a directory that opens") {
+  constexpr Offset kGenerations = TableKeeper::kUnmergedTables + 2;
+  CountedShard store(3'000);
+  store.options.reclaims_space = false;
+  store.restart();
+  store.fill(2, 0, kGenerations, 3'000);
+  store.shard.reset();
+  store.options.reclaims_space = true;
+  const auto disk = std::make_shared<FaultFileSystem>(store.directory.path() + "/grave");
+  disk->set_free_bytes(0);  // postpones the merge
+  store.shard = open_or_fail(store.options, disk);
+  store.settle();
+  disk->fail_syncs(FileKind::kManifest, true);
+  disk->set_free_bytes(std::nullopt);
+  REQUIRE(andyx::test::wait_until(
+      [&] { return store.shard->status().error == ErrorCode::kStorageFailed; }));
+  store.restart();
+  CHECK(read_all(*store.shard, 1, 0, 3'000) == kGenerations);
 }
 
 TEST_CASE("tiny batches are not copied while all of them are live") {
@@ -109,11 +132,12 @@ TEST_CASE("tiny batches are not copied while all of them are live") {
 TEST_CASE("replaying one of 200 logs requests only the pages of its own batches") {
   CountedShard store(2 << 20);
   store.fill(200, 0, 30, 1'000);
-  store.restart();
+  store.shard.reset();
   // Slow reads count as misses of the page cache, which start the prefetching.
   store.disk->on_read = [](const std::string&) {
     std::this_thread::sleep_for(std::chrono::microseconds(200));
   };
+  store.restart();
   REQUIRE(store.shard->read(77, 0, 1 << 20)->size() == 30);
   const std::uint64_t prefetched_bytes = store.segment_bytes - store.shard->log_state(77)->bytes;
   CHECK(prefetched_bytes > 20 * 4'096);

@@ -3,6 +3,7 @@
 
 #include <random>
 
+#include "protocol/batch/lost_batch.h"
 #include "tests/seed.h"
 #include "tests/storage/support/fault_fs.h"
 #include "tests/storage/support/open.h"
@@ -137,6 +138,19 @@ TEST_CASE("lookups match a model through retention, truncation, compaction and t
   }
   CHECK(shard.real->status().index_on_disk);
   CHECK(shard.summaries > 0);
+}
+
+TEST_CASE("the estimated time of a lost batch does not hide the batches before it") {
+  const TempDir directory(TempDir::kMemory);
+  const auto shard = open_or_fail({.directory = directory.path()});
+  REQUIRE(append(*shard, 1, 0, {.append_time_us = 100}) == ErrorCode::kOk);
+  REQUIRE(append(*shard, 1, 1, {.append_time_us = 200}) == ErrorCode::kOk);
+  REQUIRE(write(*shard, {.appends = {{1, batch::make_lost_batches(2, 12, 1, 100).front()}}}) ==
+          ErrorCode::kOk);
+  CHECK(shard->find_time(1, 150) == 1);
+  REQUIRE(append(*shard, 1, 12, {.append_time_us = 300}) == ErrorCode::kOk);
+  CHECK(shard->find_time(1, 150) == 1);
+  CHECK(shard->find_time(1, 250) == 12);
 }
 
 // A directory of format 4 that needs two steps to migrate.

@@ -52,9 +52,10 @@ storage_tests = executable('storage_tests',
   ),
   override_options: test_options,
   dependencies: [storage_dep, fault_fs_dep, doctest])
-# Three processes, so that the slow files run side by side.
+# Several processes, so that the slow files run side by side.
 storage_parts = {
   'storage-damage': '*/damage_test.cc',
+  'storage-power': '*/power_failure_test.cc,*/replacement_test.cc',
   'storage-growth': '*/erasure_test.cc,*/growth_test.cc,*/log_index_test.cc',
 }
 storage_part_files = []

@@ -193,7 +193,7 @@ TEST_CASE("all that was acknowledged is there after kill -9 at random moments") 
 TEST_CASE("a directory in use, of a newer format, or with a damaged format file is refused") {
   const TempDir directory;
   const ShardOptions options{.directory = directory.path() + "/a/b"};
-  auto shard = open_or_fail(options);
+  auto shard = open_unmigrated(options);
   CHECK(open_error(options) == ErrorCode::kDataDirLocked);
   REQUIRE(shard->close());
   CHECK(open_error(options) == ErrorCode::kOk);  // closed is enough
@@ -218,7 +218,7 @@ TEST_CASE("a directory in use, of a newer format, or with a damaged format file 
     CHECK(open_error(options) == ErrorCode::kCorrupt);
   }
   // The second line is the XXH3-64 of the first.
-  std::ofstream(format) << "andyx storage format 6\n" << "a8eb0d60fa1c39c2\nanything else";
+  std::ofstream(format) << "andyx storage format 7\n" << "a6e9999856c6b3e0\nanything else";
   CHECK(open_error(options) == ErrorCode::kDataDirVersion);
   std::ofstream(format) << "andyx storage format 1\n" << "4d78f4e2f019bcb3\n";
   CHECK(open_error(options) == ErrorCode::kDataDirVersion);

@@ -137,8 +137,8 @@ TEST_CASE("the hung sync of an overlapping round fences the shard, and all are a
   CHECK(hung.shard->log_state(1)->end_offset == 1);
 }
 
-TEST_CASE("a round that could be overlapping is watched while a reader hangs in opening a file") {
-  Overlap hung(1'000);
+TEST_CASE("a reader that hangs in opening a file does not hold up the writer") {
+  Overlap hung;
   hung.disk->release();
   hung.recorder.wait(1);
   hung.disk->hang_opens(FileKind::kWal);
@@ -147,7 +147,7 @@ TEST_CASE("a round that could be overlapping is watched while a reader hangs in 
   hung.submit(2);
   CHECK(andyx::test::wait_until([&] { return hung.recorder.results().size() == 2; }));
   hung.disk->release();
-  CHECK(hung.recorder.wait(2).back().error == ErrorCode::kStorageFailed);
+  CHECK(hung.recorder.wait(2).back().error == ErrorCode::kOk);
 }
 
 }  // namespace

@@ -42,7 +42,7 @@ inline std::unique_ptr<StorageShard> open_or_fail(const ShardOptions& options,
                                                   std::shared_ptr<rocksdb::FileSystem> fs = nullptr,
                                                   RecoveryReport* report = nullptr) {
   auto shard = open_unmigrated(options, std::move(fs), report);
-  migrate(*shard);
+  if (options.reclaims_space) migrate(*shard);
   return shard;
 }
 
