@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base/try.h"
 #include "protocol/net/loop.h"
 #include "server/app/applied_metadata.h"
 #include "server/base/log.h"
@@ -18,6 +19,7 @@
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/log_owner.h"
 #include "server/broker/partition/partition_rows.h"
+#include "server/broker/partition/producer_snapshot.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
@@ -111,6 +113,9 @@ Status forget_partitions(storage::StorageShard& shard, const Image& image, const
       if (auto emptied = empty_partition(shard, id); !emptied) return emptied;
     }
     std::ranges::move(rows_to_delete(id), std::back_inserter(rows));
+    auto deltas = ProducerSnapshot::delta_deletions(shard, id);
+    ANDYX_TRY(deltas);
+    std::ranges::move(*deltas, std::back_inserter(rows));
   }
   return rows.empty() ? Status{} : write_durably(shard, std::move(rows));
 }

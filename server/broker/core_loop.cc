@@ -173,12 +173,22 @@ void CoreLoop::every_second() {
   healing_.look();
   groups_.every_second();
   tend_watched();
-  // Producer snapshots follow storage's generations: what recovery replays stays within a few of
-  // them.
-  auto generation = node_.shard->status().generation;
-  if (std::exchange(seen_generation_, generation) != generation) {
-    for (auto& [id, partition] : partitions_) partition->snapshot_producers();
-  }
+}
+
+// The loops share half a generation, or a whole one without deltas, which bounds the replay of the
+// node. Only batches count, so snapshots never cause more snapshots.
+void CoreLoop::batch_stored(std::size_t bytes) {
+  constexpr std::size_t kRowBytesPerBatch = 96;  // which also count toward a generation
+  const std::uint64_t shares =
+      (image_->feature_level >= FeatureLevel::kLongRunning ? 2ULL : 1ULL) * node_.config.cores;
+  bytes_since_snapshots_ += bytes + kRowBytesPerBatch;
+  if (bytes_since_snapshots_ * shares < node_.config.generation_bytes) return;
+  bytes_since_snapshots_ = 0;
+  loop_->at_end_of_turn([this] { snapshot_producers(); });
+}
+
+void CoreLoop::snapshot_producers() {
+  for (auto& [id, partition] : partitions_) partition->snapshot_producers();
 }
 
 // Delayed messages are due by the wall clock and waited for by the steady one: after a jump
@@ -216,7 +226,7 @@ void CoreLoop::drain(net::Task drained) {
 void CoreLoop::check_drained() {
   if (!drained_ || !writes_.idle() || !cursor_writes_.idle()) return;
   if (!std::exchange(final_snapshots_, true)) {
-    for (auto& [id, partition] : partitions_) partition->snapshot_producers();
+    snapshot_producers();
     if (!writes_.idle()) return;
   }
   if (hand_overs_.idle()) std::exchange(drained_, {})();
@@ -261,8 +271,16 @@ void CoreLoop::check_access() {
     for_each_session([](Session& session) { session.access_changed(); });
 }
 
+// An image holds only committed metadata, so a downgrade is impossible once it has this level.
+// Every loop calls this before it writes anything at that level.
+void CoreLoop::upgrade_storage_format() {
+  if (image_->feature_level >= FeatureLevel::kLongRunning)
+    node_.shard->upgrade_format(storage::Format::kLogIndex);
+}
+
 Status CoreLoop::open_partitions(std::shared_ptr<const Image> image) {
   image_ = std::move(image);
+  upgrade_storage_format();
   access_.image_moved(*image_);
   if (auto* links = pulls_.links()) links->image_moved(*image_);
   for (auto topic = image_->topics.begin(); topic != image_->topics.end(); ++topic) {
@@ -327,6 +345,7 @@ bool CoreLoop::open_partition(const std::shared_ptr<const Topic>& topic,
 void CoreLoop::apply_image(std::shared_ptr<const Image> image) {
   if (image->position < image_->position) return;
   const auto old = std::exchange(image_, std::move(image));
+  if (image_->feature_level != old->feature_level) upgrade_storage_format();
   if (auto* links = pulls_.links()) links->image_moved(*image_);
   nodes_changed(*old);
   check_access();

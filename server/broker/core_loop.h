@@ -144,6 +144,8 @@ class CoreLoop {
   void add_parked(PartitionId partition) { parked_.insert(partition); }
   // A partition that wants its every_second; until it says that it needs no more.
   void watch(PartitionId partition) { watched_.push_back(partition); }
+  // Counts a batch that recovery would replay, and requests producer snapshots if there are enough.
+  void batch_stored(std::size_t bytes);
   // To the read pool; while that is full, once more at each turn of the loop.
   void off_loop(ReadPool::Job job);
 
@@ -155,6 +157,8 @@ class CoreLoop {
   void end_coordinators(TopicId topic, const Topic* present);
   std::optional<Error> end_of(const Coordinator& coordinator, const Topic* present) const;
   void every_second();
+  void snapshot_producers();
+  void upgrade_storage_format();
   void tend_watched();
   void watch_clock();
   void check_drained();
@@ -196,7 +200,7 @@ class CoreLoop {
   std::vector<std::unique_ptr<Door>> doors_;
   std::unique_ptr<net::Loop::Timer> second_timer_, short_timer_;
   TimeUs clock_difference_us_ = 0;  // wall less steady clock, when it was last looked at closely
-  std::uint32_t seen_generation_ = 0;
+  std::uint64_t bytes_since_snapshots_ = 0;
   std::atomic<std::uint64_t> turned_ms_{0};
   LoopLoad load_{*this};
   net::Task drained_, closed_;

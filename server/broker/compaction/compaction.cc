@@ -12,30 +12,11 @@
 #include "server/broker/over_mains.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/partition.h"
-#include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
 namespace {
 
 constexpr std::uint32_t kCleanPollTimeoutMs = 5'000;
-
-// Stores a snapshot of the producer table at the committed offset. It is written even if no batch
-// has been appended since the last one, which may cover less. It shares the queue of the batches,
-// so that it overtakes neither them nor an older snapshot.
-void store_producer_snapshot(Partition& partition, std::function<void(ErrorCode)> done) {
-  const PartitionCore& core = partition.core();
-  const std::vector<std::uint8_t> bytes = core.producers().encode(core.committed_offset());
-  partition.write_begins();
-  partition.loop().writes().add(
-      {},
-      {{storage::Table::kCursor, producer_snapshot_key(partition.id()),
-        std::string(bytes.begin(), bytes.end())}},
-      [keep = partition.shared_from_this(), done = std::move(done)](ErrorCode error) {
-        keep->write_ended();
-        done(error);
-      },
-      Awaited::kNo);
-}
 
 }  // namespace
 
@@ -152,8 +133,8 @@ void Compaction::measured(const Result<LogMeasure>& measure) {
     run(std::move(plan), bytes);
   };
   if (!expires) return save(std::move(start));
-  store_producer_snapshot(
-      partition_, [this, control = control_, start = std::move(start)](ErrorCode error) mutable {
+  partition_.producer_snapshot().cover_committed(
+      [this, control = control_, start = std::move(start)](ErrorCode error) mutable {
         if (control->cancelled || error != ErrorCode::kOk) return start(error);
         save(std::move(start));
       });
@@ -165,6 +146,7 @@ void Compaction::run(PassPlan plan, std::uint64_t bytes) {
 }
 
 void Compaction::finished(const Result<PassOutcome>& outcome) {
+  partition_.reader().read_ahead().clear();  // even a failed pass may have removed records
   if (!outcome) return failed(outcome.error());
   const TimeUs now_us = net::wall_time_us();
   if (core_.pending() || control_->done_bytes > CompactionCore::kSmallLogBytes) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "server/broker/core_loop.h"
+#include "server/broker/partition/log_source.h"
 #include "server/broker/partition/partition.h"
 #include "server/runtime/durable_rows.h"
 
@@ -43,7 +44,7 @@ Status correct_abort_rows(storage::StorageShard& shard, PartitionId id,
   std::vector<storage::StatePut> puts;
   for (Offset from = 0; !open.empty() && from < to;) {
     const auto batches = repaired.empty()
-                             ? shard.read(data_log(id), from, limits::kMaxReadBytes)
+                             ? LogSource(shard, data_log(id)).read(from, limits::kMaxReadBytes)
                              : Result<std::vector<SharedBytes>>(std::exchange(repaired, {}));
     if (!batches && batches.error().go_on_at > from) {
       from = batches.error().go_on_at;

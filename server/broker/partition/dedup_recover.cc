@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "protocol/base/limits.h"
+#include "protocol/base/try.h"
+#include "server/broker/partition/log_source.h"
 
 namespace andyx::server {
 
@@ -20,28 +22,18 @@ Result<DedupWindow> recover_dedup(storage::StorageShard& shard, storage::LogId l
   window.set_window(window_ms);
   const auto state = shard.log_state(log);
   if (!window.on() || !state || state->start_offset == state->end_offset) return window;
-  const auto begin = shard.find_time(log, now_us - TimeUs{window_ms} * 1'000);
+  const LogSource source(shard, log);
+  const auto begin = source.find_time(now_us - TimeUs{window_ms} * 1'000);
   if (!begin) return std::unexpected(begin.error());
   const Offset end = state->end_offset;
   Offset from = std::max(*begin, state->start_offset);
   if (end - std::min(from, end) > limits::kMaxDedupIdsPerPartition)
     from = end - limits::kMaxDedupIdsPerPartition;
-  while (from < end) {
-    const auto batches = shard.read(log, from, limits::kMaxReadBytes);
-    if (!batches && batches.error().go_on_at > from) {  // lost, perhaps here only
-      from = batches.error().go_on_at;
-      continue;
-    }
-    if (!batches) return std::unexpected(batches.error());
-    if (batches->empty()) break;
-    for (const SharedBytes& bytes : *batches) {
-      const auto header = batch::read_header(bytes.span());
-      if (!header) return std::unexpected(header.error());
-      window.record(message_ids(bytes.span(), *header), header->base_offset,
-                    header->append_time_us);
-      from = header->end_offset();
-    }
-  }
+  const auto record = [&](const SharedBytes& bytes, const batch::Header& header) {
+    window.record(message_ids(bytes.span(), header), header.base_offset, header.append_time_us);
+    return true;
+  };
+  ANDYX_TRY(source.scan({.from = from, .to = end}, record));
   window.expire(now_us);
   return window;
 }

@@ -19,23 +19,27 @@
 namespace andyx::server {
 namespace {
 
+struct RecoveredPartition {
+  PartitionCore::Recovered core;
+  ProducerSnapshot::Stored snapshot;
+};
+
 // `empty_at`: where a log that storage does not know begins.
-Result<PartitionCore::Recovered> recover_core(storage::StorageShard& shard, PartitionId id,
-                                              std::uint32_t dedup_window_ms, Offset empty_at = 0) {
+Result<RecoveredPartition> recover_core(storage::StorageShard& shard, PartitionId id,
+                                        std::uint32_t dedup_window_ms, Offset empty_at = 0) {
   PartitionCore::Recovered recovered;
   auto state = shard.log_state(data_log(id));
-  if (!state && empty_at == 0) return recovered;
   if (!state) state = storage::LogState{.start_offset = empty_at, .end_offset = empty_at};
   recovered.start_offset = state->start_offset;
   recovered.end_offset = state->end_offset;
   recovered.last_append_time_us = state->last_append_time_us;
   auto producers = ProducerSnapshot::recover(shard, id, *state);
   if (!producers) return std::unexpected(producers.error());
-  recovered.producers = std::move(*producers);
+  recovered.producers = std::move(producers->table);
   auto dedup = recover_dedup(shard, data_log(id), dedup_window_ms, net::wall_time_us());
   if (!dedup) return std::unexpected(dedup.error());
   recovered.dedup = std::move(*dedup);
-  return recovered;
+  return RecoveredPartition{std::move(recovered), producers->stored};
 }
 
 Result<LostMessages> read_lost_messages(const storage::StorageShard& shard, PartitionId id) {
@@ -87,7 +91,7 @@ Result<std::shared_ptr<Partition>> Partition::open(CoreLoop& loop,
   const auto aborts = AbortIndex::recover(shard, record.partition_id);
   if (!aborts) return std::unexpected(aborts.error());
   auto partition = std::make_shared<Partition>(
-      loop, topic, record, PartitionCore(record.main_epoch, std::move(*recovered)));
+      loop, topic, record, PartitionCore(record.main_epoch, std::move(recovered->core)));
   partition->lost_messages_ = std::move(*lost);
   partition->aborts_.reset(*aborts);
   if (auto status = partition->log_.recover(); !status) return std::unexpected(status.error());
@@ -109,6 +113,7 @@ Result<std::shared_ptr<Partition>> Partition::open(CoreLoop& loop,
     partition->due_.suspend();  // counted when it becomes main
   }
   partition->adopt(replication);
+  partition->producer_snapshot_.reset(recovered->snapshot);
   return partition;
 }
 
@@ -208,6 +213,7 @@ void Partition::written(const Writing& batch, ErrorCode error) {
   --writes_under_way_;
   if (error == ErrorCode::kOk) {
     core_.durable(batch.to);
+    loop_.batch_stored(batch.size_bytes);
     due_.added(batch.due);
     if (batch.aborted) aborts_.added(*batch.aborted);
     retention_.appended(batch.to, batch.append_time_us, batch.size_bytes);
@@ -222,6 +228,7 @@ void Partition::written(const Writing& batch, ErrorCode error) {
     from = core_.committed_offset();
   } else {
     core_.append_refused(from, batch.to);
+    producer_snapshot_.rolled_back(from);
   }
   cache_.truncate(from);
   produce_queue_.refused(from, error);
@@ -231,6 +238,7 @@ void Partition::written(const Writing& batch, ErrorCode error) {
 
 void Partition::committed_moved(Offset committed) {
   core_.committed(committed);
+  producer_snapshot_.committed_moved();
   if (!is_main()) return;
   produce_queue_.committed();
   reader_.committed_moved();
@@ -240,13 +248,6 @@ void Partition::committed_moved(Offset committed) {
 SharedBytes Partition::remembered(Offset offset) {
   const CachedBatch* found = cache_.find(offset);
   return found != nullptr && found->base_offset == offset ? found->bytes : SharedBytes{};
-}
-
-// The replay may have skipped a corrupt range. A snapshot would hide that from the next replay, and
-// the repair would then ignore the transactions that begin in the range.
-void Partition::snapshot_producers() {
-  if (transactions_.log_has_corrupt_range()) return;
-  producer_snapshot_.write(loop_.writes(), id_, core_);
 }
 
 // ---- What becomes of messages as time goes ----
@@ -286,6 +287,7 @@ void Partition::start_moved(Offset start) {
 }
 
 bool Partition::shorten_log(Offset start) {
+  producer_snapshot_.start_advanced(start);
   const auto advanced = loop_.node().shard->advance_start(data_log(id_), start);
   if (!advanced)
     log::warn("could not advance the start of a log",
@@ -566,6 +568,7 @@ ReplicatedLog::CutWork Partition::cut_work(const CutLog& cut, ByteSpan state) {
     if (!state.empty()) producers.emplace(state.begin(), state.end());
     work.reset_puts.push_back(
         {storage::Table::kCursor, producer_snapshot_key(id_), std::move(producers)});
+    producer_snapshot_.add_delta_deletions(work.reset_puts);
   }
   work.after = [self = shared_from_this(), &shard, id = id_, empty_at = cut.restart_at.value_or(0),
                 window_ms = topic_->effective.dedup_window_ms]() -> Result<net::Task> {
@@ -580,7 +583,8 @@ ReplicatedLog::CutWork Partition::cut_work(const CutLog& cut, ByteSpan state) {
                       aborts = *aborts]() mutable {
       self->aborts_.reset(aborts);
       self->lost_messages_ = std::move(lost);
-      self->core_.recovered(std::move(recovered));
+      self->core_.recovered(std::move(recovered.core));
+      self->producer_snapshot_.reset(recovered.snapshot);
       self->core_.dedup().set_window(self->topic_->effective.dedup_window_ms);
     });
   };
@@ -606,6 +610,7 @@ void Partition::close(const Error& gone) {
   fail_everybody(gone, gone);
   log_.stand_down();
   compaction_.cancel();
+  producer_snapshot_.close();
   cursor_log_.close(gone);
   due_.close();
   cache_.clear();
@@ -625,6 +630,12 @@ void Partition::write_ended() {
   if (removed_) free_copy();
 }
 
+std::vector<storage::StatePut> Partition::row_deletions() const {
+  std::vector<storage::StatePut> rows = rows_to_delete(id_);
+  producer_snapshot_.add_delta_deletions(rows);
+  return rows;
+}
+
 void Partition::free_space() {
   auto& shard = *loop_.node().shard;
   for (auto log : {data_log(id_), internal_log(id_)}) {
@@ -634,7 +645,7 @@ void Partition::free_space() {
                 {{"partition", describe()}, {"error", dropped.error().message}});
     }
   }
-  loop_.writes().add({}, rows_to_delete(id_), [](ErrorCode) {}, Awaited::kNo);
+  loop_.writes().add({}, row_deletions(), [](ErrorCode) {}, Awaited::kNo);
   due_.remove_all();
   aborts_.remove_all();
 }
@@ -643,9 +654,9 @@ void Partition::free_space() {
 void Partition::free_copy() {
   const bool idle = writes_under_way_ == 0 && !log_.cutting() && !cursor_log_.log().cutting();
   if (!idle || std::exchange(freed_, true)) return;
-  loop_.off_loop([self = shared_from_this()]() mutable {
+  loop_.off_loop([self = shared_from_this(), rows = row_deletions()]() mutable {
     auto& shard = *self->loop_.node().shard;
-    Status freed = shard.reset_log(data_log(self->id_), 0, rows_to_delete(self->id_));
+    Status freed = shard.reset_log(data_log(self->id_), 0, std::move(rows));
     if (freed) freed = shard.reset_log(internal_log(self->id_), 0, {});
     if (freed) freed = drop_due_rows(shard, self->id_);
     if (freed) freed = drop_abort_rows(shard, self->id_);

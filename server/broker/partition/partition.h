@@ -68,6 +68,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   PartitionTransactions& transactions() { return transactions_; }
   const AbortIndex& aborts() const { return aborts_; }
   Compaction& compaction() { return compaction_; }
+  ProducerSnapshot& producer_snapshot() { return producer_snapshot_; }
   DiscardWatch& discards() { return discards_; }
   PartitionReader& reader() { return reader_; }
   PartitionSubscriptions& subscriptions() { return subscriptions_; }
@@ -100,7 +101,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   bool every_second(TimeUs now_us, std::size_t& reads_left);
   // The topic is gone: answers everybody, frees the space.
   void close_deleted();
-  void snapshot_producers();
+  void snapshot_producers() { producer_snapshot_.request(); }
   void drop_cached_below(Offset offset) { cache_.drop_below(offset); }
 
   // Of the produce queue: a batch with its place in the log, to storage and to the other copies.
@@ -150,6 +151,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   bool shorten_log(Offset start);
   void close(const Error& gone);
   void fail_everybody(const Error& waiters, const Error& others);
+  std::vector<storage::StatePut> row_deletions() const;
   void free_space();
   void free_copy();
 
@@ -204,7 +206,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   DueIndex due_;
   Retention retention_;
   Compaction compaction_{*this, log_.marks()};
-  ProducerSnapshot producer_snapshot_;
+  ProducerSnapshot producer_snapshot_{*this, core_};
   LostMessages lost_messages_;
   bool format_upgraded_ = false;
   bool watched_ = false;

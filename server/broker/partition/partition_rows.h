@@ -7,7 +7,7 @@
 
 namespace andyx::server {
 
-// Returns the deletions of all its rows, except those of its due index and its abort index.
+// Returns the deletions of all its rows, except its due index, abort index and producer deltas.
 std::vector<storage::StatePut> rows_to_delete(PartitionId id);
 
 }  // namespace andyx::server

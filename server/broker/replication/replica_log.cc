@@ -210,9 +210,12 @@ void ReplicaLog::retry_soon() {
 
 void ReplicaLog::cut(const CutLog& cut) {
   cutting_ = true;
+  Partition* const copy = log_.internal_ ? nullptr : loop_.find_copy(log_.partition_);
+  // A snapshot of the old log must not be stored after the truncation has checked the rows.
+  if (copy != nullptr && copy->producer_snapshot().writing()) return cut_later(cut, 1);
   ReplicatedLog::CutWork cut_work = log_.owner_.cut_work(cut, arrived_state_);
   if (!log_.internal_) {
-    if (Partition* const copy = loop_.find_copy(log_.partition_)) copy->compaction().cancel();
+    if (copy != nullptr) copy->compaction().cancel();
     if (cut.restart_at && log_.marks_version_ != 0)
       cut_work.reset_puts.push_back(log_.marks_row(CompactionRow::kMarksWithLog, {}));
   }
@@ -229,15 +232,18 @@ void ReplicaLog::cut(const CutLog& cut) {
   loop_.off_loop(std::move(job));
 }
 
+void ReplicaLog::cut_later(const CutLog& cut, std::uint64_t delay_ms) {
+  loop_.deadlines().add(loop_.net_loop().now_ms() + delay_ms, std::weak_ptr<bool>(alive_),
+                        [this, cut] { this->cut(cut); });
+}
+
 void ReplicaLog::cut_ended(CutLog cut, Result<net::Task> outcome) {
   if (!outcome) {
     log::error("could not truncate a log",
                {{"log", log_.owner_.describe()}, {"error", outcome.error().message}});
     // Nothing is fetched meanwhile. A shard that has failed stays so until it is opened anew.
     if (outcome.error().code == ErrorCode::kStorageFailed) return;
-    loop_.deadlines().add(loop_.net_loop().now_ms() + kCutRetryMs, std::weak_ptr<bool>(alive_),
-                          [this, cut] { this->cut(cut); });
-    return;
+    return cut_later(cut, kCutRetryMs);
   }
   cutting_ = false;
   if (cut.restart_at) log_.copy_.marks = {};

@@ -49,6 +49,7 @@ class ReplicaLog {
   void see_distance(const protocol::ReplicaAnswer& body);
   void store(const StoreBatches& action);
   void cut(const CutLog& cut);
+  void cut_later(const CutLog& cut, std::uint64_t delay_ms);
   void cut_ended(CutLog cut, Result<net::Task> outcome);
   void retry_soon();
 

@@ -5,19 +5,23 @@
 #include <utility>
 
 #include "common_generated.h"
+#include "protocol/base/try.h"
 #include "protocol/batch/batch_builder.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/mains.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/log_source.h"
 #include "server/broker/partition/partition.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
 namespace {
 
-constexpr std::size_t kRecordBytes = 4 * limits::kMiB;         // changes in one record, about
-constexpr std::size_t kSnapshotAfterBytes = 1 * limits::kMiB;  // of records, at least
+constexpr std::size_t kRecordBytes = 4 * limits::kMiB;  // changes in one record, about
+// Limits for a log's share of the records that a node reads when it starts.
+constexpr std::size_t kMinCursorShareBytes = 4 * limits::kKiB;
+constexpr std::size_t kMaxCursorShareBytes = limits::kMiB;
 
 constexpr std::uint64_t kHealCursorsMs = 5'000;
 constexpr std::uint64_t kWatchRoundEveryMs = 1'000;
@@ -71,35 +75,28 @@ Result<CursorLog::Content> CursorLog::read(storage::StorageShard& shard, Partiti
     changes = std::move(record->changes);
     from = std::max(from, record->covered);
   }
-  while (from < state.end_offset) {
-    auto batches = shard.read(internal_log(id), from, limits::kMaxReadBytes);
-    if (!batches && batches.error().go_on_at > from) {
-      if (!content.heals_at) content.heals_at = from;
+  const auto skip = [&](Offset lost) {
+    if (!content.heals_at) content.heals_at = lost;
+    content.lost = true;
+  };
+  const auto add = [&](const SharedBytes& bytes, const batch::Header& header) -> Result<bool> {
+    content.bytes += bytes.size();
+    if (header.lost()) {
       content.lost = true;
-      from = batches.error().go_on_at;
-      continue;
+      return true;
     }
-    if (!batches) return std::unexpected(batches.error());
-    if (batches->empty())
-      return fail(ErrorCode::kCorrupt,
-                  "the log of subscription positions is missing its last records");
-    for (const SharedBytes& bytes : *batches) {
-      const auto header = batch::read_header(bytes.span());
-      from = header->end_offset();
-      if (header->lost()) {
-        content.lost = true;
-        continue;
-      }
-      auto record = record_of(bytes);
-      if (!record) return std::unexpected(record.error());
-      if (record->covered != 0) content.snapshot = record->covered;
-      content.expired_dead_letters =
-          std::max(content.expired_dead_letters, record->expired_dead_letters);
-      content.log_start = std::max(content.log_start, record->log_start);
-      changes.insert(changes.end(), std::make_move_iterator(record->changes.begin()),
-                     std::make_move_iterator(record->changes.end()));
-    }
-  }
+    auto record = record_of(bytes);
+    if (!record) return std::unexpected(record.error());
+    if (record->covered != 0) content.snapshot = record->covered;
+    content.expired_dead_letters =
+        std::max(content.expired_dead_letters, record->expired_dead_letters);
+    content.log_start = std::max(content.log_start, record->log_start);
+    changes.insert(changes.end(), std::make_move_iterator(record->changes.begin()),
+                   std::make_move_iterator(record->changes.end()));
+    return true;
+  };
+  const LogSource source(shard, internal_log(id));
+  ANDYX_TRY(source.scan({.from = from, .to = state.end_offset, .on_lost = skip}, add));
   return content;
 }
 
@@ -142,7 +139,7 @@ Result<DueKey> CursorLog::read_due_removed(storage::StorageShard& shard, Partiti
   const auto state = shard.log_state(internal_log(id)).value_or(storage::LogState{});
   const Offset end = std::min(committed, state.end_offset);
   if (end <= state.start_offset) return DueKey{};
-  const auto batches = shard.read(internal_log(id), end - 1, 1);
+  const auto batches = LogSource(shard, internal_log(id)).read(end - 1, 1);
   if (!batches) return std::unexpected(batches.error());
   if (batches->empty() || batch::read_header(batches->front().span())->lost()) return DueKey{};
   const auto record = record_of(batches->front());
@@ -171,7 +168,7 @@ void CursorLog::stand_down(const Error& reason) {
     lost(reason, round);
   }
   content_.reset();
-  snapshot_due_ = record_due_ = false;
+  snapshot_due_ = record_due_ = shrinking_ = false;
   told_due_ = {};
   dirty_.clear();
   deleted_.clear();
@@ -181,6 +178,9 @@ void CursorLog::stand_down(const Error& reason) {
 void CursorLog::serving_begins_here(std::optional<Offset> snapshot) {
   last_snapshot_ = snapshot;
   snapshot_due_ = old_snapshot_;
+  // The interval depends on the other partitions, which may be opened later in this turn.
+  if (loaded_bytes_ > kMinCursorShareBytes)
+    loop_.net_loop().at_end_of_turn([this, keep = keep()] { shrink_if_oversized(); });
   // After an unclean election, later epochs may have reused deleted offsets for new messages.
   const LocalCopy& messages = partition_.replicated_log(false).copy();
   partition_.advance_start(
@@ -322,10 +322,36 @@ void CursorLog::gather(Round& round) {
   round.confirmed = std::exchange(waiting_, {});
 }
 
+// A log holds up to two intervals, so a node's logs together hold about half a generation.
+std::size_t CursorLog::snapshot_interval_bytes() const {
+  const Config& config = loop_.node().config;
+  const std::size_t logs = std::max<std::size_t>(loop_.partitions().size() * config.cores, 1);
+  const std::size_t share = config.generation_bytes / 4 / logs;
+  return std::max(std::clamp(share, kMinCursorShareBytes, kMaxCursorShareBytes),
+                  4 * snapshot_bytes_);
+}
+
+// A log that was written with a longer interval would be read at every start while it is idle. It
+// takes two snapshots to trim it.
+void CursorLog::shrink_if_oversized() {
+  if (!partition_.serving()) return;
+  snapshot_bytes_ = 0;
+  for (const CursorChange& state : states()) snapshot_bytes_ += change_bytes(state);
+  if (loaded_bytes_ <= 3 * snapshot_interval_bytes()) return;
+  snapshot_due_ = record_due_ = shrinking_ = true;
+  schedule();
+}
+
 bool CursorLog::wants_snapshot(const Round& round) const {
   std::size_t bytes = bytes_since_snapshot_;
   for (const CursorChange& change : round.changes) bytes += change_bytes(change);
-  return snapshot_due_ || bytes > std::max(kSnapshotAfterBytes, 4 * snapshot_bytes_);
+  // Frequent trimming could reset a follower again and again before it has caught up.
+  const ReplicationRecord& record = partition_.replication();
+  const bool has_lagging = std::ranges::any_of(record.replicas, [&](const ReplicaMember& member) {
+    return member.alive && !member.observer && !record.is_in_sync(member.node);
+  });
+  return snapshot_due_ ||
+         bytes > std::max(snapshot_interval_bytes(), has_lagging ? kMaxCursorShareBytes : 0);
 }
 
 void CursorLog::write_round() {
@@ -459,6 +485,7 @@ void CursorLog::finish(ErrorCode error) {
     if (round.snapshot) {
       snapshot_bytes_ = bytes_since_snapshot_ = round.snapshot_bytes;
       snapshot_due_ = old_snapshot_ = false;
+      if (std::exchange(shrinking_, false)) snapshot_due_ = record_due_ = true;
       if (const auto before = std::exchange(last_snapshot_, round.snapshot)) {
         trim(*before);
         log_.start_advanced(*before);

@@ -45,6 +45,7 @@ class CursorLog final : private ReplicatedLog::Owner {
     std::optional<Offset> heals_at;     // the first that another copy may have
     ExpiredDeadLetters expired_dead_letters{};
     RecordedLogStart log_start{};
+    std::size_t bytes = 0;  // of the records
   };
   // What it says. Any thread, blocks.
   static Result<Content> read(storage::StorageShard& shard, PartitionId id);
@@ -56,6 +57,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   Content take_content() {
     expired_dead_letters_ = content_->expired_dead_letters;
     log_start_ = content_->log_start;
+    loaded_bytes_ = content_->bytes;
     return *std::exchange(content_, std::nullopt);
   }
 
@@ -126,6 +128,8 @@ class CursorLog final : private ReplicatedLog::Owner {
   void watch_round();
   void fail_waiting(const Error& error);
   void gather(Round& round);
+  std::size_t snapshot_interval_bytes() const;
+  void shrink_if_oversized();
   bool wants_snapshot(const Round& round) const;
   void append_records(std::span<const CursorChange> changes, bool last,
                       std::vector<storage::LogAppend>& appends,
@@ -169,6 +173,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   std::uint64_t life_ = 0;  // another one each time its partition becomes main
   std::size_t bytes_since_snapshot_ = 0;
   std::size_t snapshot_bytes_ = 0;
+  std::size_t loaded_bytes_ = 0;
   std::optional<Offset> last_snapshot_;  // where it begins
   std::unordered_set<SubscriptionId> dirty_;
   std::vector<SubscriptionId> deleted_;
@@ -177,6 +182,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   std::uint64_t next_token_ = 1;
   bool old_snapshot_ = false;
   bool snapshot_due_ = false;
+  bool shrinking_ = false;   // another snapshot follows the next one
   DueKey told_due_;          // by the last record that was appended here
   bool record_due_ = false;  // also without a change
   bool scheduled_ = false;

@@ -5,6 +5,7 @@
 
 #include "protocol/base/injected_fault.h"
 #include "protocol/base/limits.h"
+#include "protocol/base/try.h"
 #include "server/core/partition/snapshot_numbers.h"
 
 namespace andyx::server {
@@ -31,6 +32,11 @@ const OpenTransaction* open_at(const ParticipantProducer* producer, Offset offse
   const bool found =
       producer != nullptr && producer->open && producer->open->first_offset == offset;
   return found ? &*producer->open : nullptr;
+}
+
+std::uint64_t encoded_parts(const ParticipantProducer& producer, Offset covered) {
+  return (producer.marker && producer.marker->offset < covered ? kEncodedMarker : 0) |
+         (producer.open && producer.open->first_offset < covered ? kEncodedOpen : 0);
 }
 
 }  // namespace
@@ -270,36 +276,52 @@ void Participant::encode(Offset covered, std::vector<std::uint8_t>& out) const {
   Participant then = *this;
   then.rollback(covered);
   for (const auto& [producer_id, producer] : then.producers_) {
-    const bool has_marker = producer.marker && producer.marker->offset < covered;
-    const bool has_open = producer.open && producer.open->first_offset < covered;
-    if (!has_marker && !has_open) continue;
-    put_number(out, producer_id);
-    put_number(out, producer.epoch);
-    put_number(out, (has_marker ? kEncodedMarker : 0) | (has_open ? kEncodedOpen : 0));
-    if (has_marker) {
-      put_number(out, producer.marker->number);
-      put_number(out, producer.marker->offset);
-      put_number(out, batch::zigzag(producer.marker->append_time_us));
-    }
-    if (has_open) {
-      put_number(out, producer.open->transaction.epoch);
-      put_number(out, producer.open->transaction.number);
-      put_number(out, producer.open->first_offset);
-      put_number(out, batch::zigzag(producer.open->began_us));
-    }
+    if (encoded_parts(producer, covered) != 0) then.encode_producer(producer_id, covered, out);
+  }
+}
+
+void Participant::encode_producer(ProducerId producer_id, Offset end,
+                                  std::vector<std::uint8_t>& out) const {
+  const ParticipantProducer* const known = find(producer_id);
+  static constexpr ParticipantProducer kUnknown;
+  const ParticipantProducer& producer = known != nullptr ? *known : kUnknown;
+  const std::uint64_t parts = encoded_parts(producer, end);
+  put_number(out, producer_id);
+  put_number(out, producer.epoch);
+  put_number(out, parts);
+  if ((parts & kEncodedMarker) != 0) {
+    put_number(out, producer.marker->number);
+    put_number(out, producer.marker->offset);
+    put_number(out, batch::zigzag(producer.marker->append_time_us));
+  }
+  if ((parts & kEncodedOpen) != 0) {
+    put_number(out, producer.open->transaction.epoch);
+    put_number(out, producer.open->transaction.number);
+    put_number(out, producer.open->first_offset);
+    put_number(out, batch::zigzag(producer.open->began_us));
   }
 }
 
 Result<Participant> Participant::decode(ByteSpan bytes, Offset covered) {
   Participant participant;
+  ANDYX_TRY(participant.read_producers(bytes, covered, false));
+  return participant;
+}
+
+Status Participant::apply(ByteSpan bytes, Offset covered) {
+  return read_producers(bytes, covered, true);
+}
+
+Status Participant::read_producers(ByteSpan bytes, Offset covered, bool may_replace) {
   SnapshotNumbers in{.at = bytes.data(), .end = bytes.data() + bytes.size()};
   while (in.at != in.end) {
     const ProducerId producer_id = in.next();
-    const auto [entry, added] = participant.producers_.try_emplace(producer_id);
+    const auto [entry, added] = producers_.try_emplace(producer_id);
     ParticipantProducer& producer = entry->second;
-    producer.epoch = static_cast<std::uint32_t>(in.next());
+    if (producer.open) discard_open(producer);
+    producer = {.epoch = static_cast<std::uint32_t>(in.next())};
     const std::uint64_t parts = in.next();
-    bool valid = added && parts != 0 && parts <= (kEncodedMarker | kEncodedOpen);
+    bool valid = (may_replace || (added && parts != 0)) && parts <= (kEncodedMarker | kEncodedOpen);
     if ((parts & kEncodedMarker) != 0) {
       producer.marker =
           ParticipantProducer::LastMarker{.number = static_cast<std::uint32_t>(in.next()),
@@ -313,14 +335,14 @@ Result<Participant> Participant::decode(ByteSpan bytes, Offset covered) {
                                                  .number = static_cast<std::uint32_t>(in.next())},
                                  .first_offset = in.next(),
                                  .began_us = batch::unzigzag(in.next())};
-      valid = valid && open.first_offset < covered &&
-              !participant.unstable_.contains(open.first_offset);
-      participant.open(producer, open);
+      valid = valid && open.first_offset < covered && !unstable_.contains(open.first_offset);
+      this->open(producer, open);
     }
     if (!in.ok || !valid)
       return fail(ErrorCode::kCorrupt, "invalid producer snapshot: a transaction is malformed");
+    if (parts == 0) producers_.erase(entry);
   }
-  return participant;
+  return {};
 }
 
 }  // namespace andyx::server

@@ -145,6 +145,10 @@ class Participant {
   // replay from `covered` supplies as far as they concern that part of the log.
   void encode(Offset covered, std::vector<std::uint8_t>& out) const;
   static Result<Participant> decode(ByteSpan bytes, Offset covered);  // kCorrupt
+  // Appends the present state of one producer, which may be unknown, in a log that ends at `end`.
+  void encode_producer(ProducerId producer_id, Offset end, std::vector<std::uint8_t>& out) const;
+  // Replaces the producers that encode() or encode_producer() has written. Fails with kCorrupt.
+  Status apply(ByteSpan bytes, Offset covered);
 
  private:
   // How to undo a batch or a marker that is not known to be committed.
@@ -161,6 +165,7 @@ class Participant {
   void open(ParticipantProducer& producer, const OpenTransaction& transaction);
   Offset first_open_offset(Offset otherwise) const;
   void evict_excess();
+  Status read_producers(ByteSpan bytes, Offset covered, bool may_replace);
 
   std::unordered_map<ProducerId, ParticipantProducer> producers_;
   // The first offsets of the transactions without a committed marker.

@@ -32,10 +32,6 @@ std::uint32_t content_of(const batch::Header& header) {
   return std::max(static_cast<std::uint32_t>(header.checksum), 1u);
 }
 
-// The table widens Kafka's sequences so that they keep rising when they wrap around. They begin
-// here, which no native producer reaches, so a sequence also tells the protocol of its producer.
-constexpr std::uint64_t kFirstKafkaSequence = std::uint64_t{1} << 62;
-
 bool is_kafka_sequence(ProducerId id, std::uint64_t sequence) {
   return id < kInternalProducers && sequence >= kFirstKafkaSequence;
 }
@@ -191,18 +187,29 @@ ProducerTable::Producer& ProducerTable::touch(ProducerId id) {
     // Far fewer transactions can be open than producers are remembered.
     const auto oldest = std::ranges::find_if(
         by_use_, [this](ProducerId other) { return !transactions_.is_open(other); });
-    if (oldest != by_use_.end()) {
-      producers_.erase(*oldest);
-      by_use_.erase(oldest);
-    }
+    if (oldest != by_use_.end()) forget(oldest);
   }
   Producer& producer = producers_[id];
   producer.position = by_use_.insert(by_use_.end(), id);
   return producer;
 }
 
+void ProducerTable::forget(std::list<ProducerId>::iterator position) {
+  if (changes_) {
+    changes_->forgotten.push_back(*position);
+    if (changes_->forgotten.size() > limits::kMaxProducersPerPartition) discard_changes();
+  }
+  producers_.erase(*position);
+  by_use_.erase(position);
+}
+
 void ProducerTable::record(const batch::Header& header) {
   if (!is_idempotent_producer(header.producer_id)) return;
+  changed_to_ = header.end_offset();
+  if (changes_ && (header.is_marker() || header.is_transactional())) {
+    changes_->transactional.insert(header.producer_id);
+    if (changes_->transactional.size() > limits::kMaxProducersPerPartition) discard_changes();
+  }
   if (header.is_marker()) {
     last_abort_row_ = transactions_.record_marker(transaction_marker_of(header), header.base_offset,
                                                   header.append_time_us);
@@ -248,6 +255,8 @@ void ProducerTable::replay(const batch::Header& header) {
 
 void ProducerTable::restored(const batch::Header& header) {
   if (!is_idempotent_producer(header.producer_id)) return;
+  changed_to_ = std::max(changed_to_, header.end_offset());
+  discard_changes();
   if (header.is_marker())
     return transactions_.restore_marker(transaction_marker_of(header), header.base_offset,
                                         header.append_time_us);
@@ -288,6 +297,8 @@ void ProducerTable::durable(Offset end) { durable_ = std::max(durable_, end); }
 
 bool ProducerTable::rollback(Offset from) {
   transactions_.rollback(from);
+  changed_to_ = std::min(changed_to_, from);
+  if (changes_ && from < changes_->from) discard_changes();
   bool exact = true;
   // Whoever recorded before a producer that ends at or below `from` ends there, too.
   for (auto id = by_use_.rbegin(); id != by_use_.rend(); ++id) {
@@ -316,8 +327,7 @@ std::size_t ProducerTable::evict_idle(TimeUs now_us) {
       ++id;
       continue;
     }
-    producers_.erase(oldest);
-    id = by_use_.erase(id);
+    forget(id++);
     ++evicted;
   }
   transactions_.evict_idle(now_us);
@@ -367,7 +377,7 @@ Result<ProducerTable::Snapshot> ProducerTable::decode(ByteSpan bytes) {
   const std::uint64_t producers = in.next();
   if (producers > limits::kMaxProducersPerPartition) return corrupt("too many producers");
   ProducerTable& table = snapshot.table;
-  table.durable_ = snapshot.covered;
+  table.durable_ = table.changed_to_ = snapshot.covered;
   for (std::uint64_t i = 0; i < producers && in.ok; ++i) {
     const ProducerId id = in.next();
     if (id == 0 || table.producers_.contains(id))

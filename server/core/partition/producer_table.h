@@ -12,6 +12,7 @@
 #include <list>
 #include <optional>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "protocol/base/error.h"
@@ -25,6 +26,10 @@ namespace andyx::server {
 // Ids from here on are the server's own (dead letters): such a producer may begin at any sequence
 // and leave gaps; what is not above its last sequence is a duplicate.
 inline constexpr ProducerId kInternalProducers = ProducerId{1} << 63;
+
+// The table widens Kafka's sequences so that they keep rising when they wrap around. They begin
+// here, which no native producer reaches, so a sequence also tells the protocol of its producer.
+inline constexpr std::uint64_t kFirstKafkaSequence = std::uint64_t{1} << 62;
 
 // One remembered batch.
 struct ProducerBatch {
@@ -118,6 +123,26 @@ class ProducerTable {
   struct Snapshot;
   static Result<Snapshot> decode(ByteSpan bytes);  // kCorrupt
 
+  // ---- Deltas, which need FeatureLevel::kLongRunning.
+
+  // A delta turns the state at `from` into the state at any offset in [changed_to, to].
+  struct DeltaRange {
+    Offset from = 0, to = 0, changed_to = 0;
+  };
+
+  // Returns an offset from which no batch has changed the table.
+  Offset changed_to() const { return changed_to_; }
+  // Starts a delta at `end`, the end of the log. Tracking stops if a delta cannot express a change.
+  void track_changes(Offset end) { changes_ = Changes{.from = end}; }
+  bool tracks_changes() const { return changes_.has_value(); }
+  void discard_changes() { changes_.reset(); }
+  // Encodes the changes if they are tracked, and otherwise the whole table. Starts the next delta.
+  std::vector<std::uint8_t> take_delta(Offset end);
+  // Returns nothing if the bytes do not begin like a delta.
+  static std::optional<DeltaRange> delta_range(ByteSpan bytes);
+  // Applies the next delta of a log that ends at `end`. After kCorrupt, the table is unusable.
+  Status apply_delta(ByteSpan bytes, Offset end);
+
  private:
   struct Producer {
     std::uint32_t epoch = 0;
@@ -129,15 +154,26 @@ class ProducerTable {
     std::list<ProducerId>::iterator position;
   };
 
+  // What the order of use does not reveal. Each has at most limits::kMaxProducersPerPartition ids.
+  struct Changes {
+    Offset from = 0;
+    std::vector<ProducerId> forgotten{};
+    std::unordered_set<ProducerId> transactional{};
+  };
+  struct DeltaCodec;
+
   static Result<Verdict> check_kafka(const batch::Header& header, const Producer& producer);
   Status check_transactions(const batch::Header& header) const;
   void record_sequence(const batch::Header& header);
   Producer& touch(ProducerId id);
+  void forget(std::list<ProducerId>::iterator position);
   void trim(Producer& producer) const;
 
   std::unordered_map<ProducerId, Producer> producers_;
   std::list<ProducerId> by_use_;  // least recently used first
   Offset durable_ = 0;
+  Offset changed_to_ = 0;
+  std::optional<Changes> changes_;
   Participant transactions_;
   std::optional<AbortRow> last_abort_row_;
 };

@@ -19,6 +19,12 @@ inline PartitionId partition_of_state_key(std::string_view key) {
   return id;
 }
 inline std::string producer_snapshot_key(PartitionId id) { return state_key('p', id); }
+// The deltas follow the snapshot in the order of their numbers, which start at 0.
+inline std::string producer_delta_key(PartitionId id, std::uint32_t number) {
+  std::string key = producer_snapshot_key(id);
+  for (int shift = 24; shift >= 0; shift -= 8) key += static_cast<char>(number >> shift);
+  return key;
+}
 // Of logs with their main epochs (server/core/replication/epoch_table.h).
 inline std::string epochs_row_key(PartitionId id, bool internal) {
   return state_key(internal ? 'E' : 'e', id);

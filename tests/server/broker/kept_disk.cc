@@ -40,6 +40,8 @@ class KeptDisk::Face {
       ++refused_;
       return fail(ErrorCode::kDiskFull, "the test's disk is full");
     }
+    for (const auto& put : group.puts)
+      counts.row_bytes += put.key.size() + (put.value ? put.value->size() : 0);
     if (!held_) return shard_.submit(std::move(group), *relay);
     waiting_.emplace_back(std::move(group), relay);
     return {};
@@ -76,6 +78,7 @@ class KeptDisk::Face {
   }
 
   storage::StorageShard& shard_;
+  Counts counts;
 
  private:
   // Nobody is left to tell of a refusal: to its writer the group was taken.
@@ -105,7 +108,11 @@ class OpenDisk final : public storage::StorageShard {
   }
   Result<std::vector<SharedBytes>> read(storage::LogId log, Offset from,
                                         std::size_t max_bytes) override {
-    return disk().read(log, from, max_bytes);
+    auto batches = disk().read(log, from, max_bytes);
+    if (batches) {
+      for (const SharedBytes& bytes : *batches) face_->counts.read_bytes += bytes.size();
+    }
+    return batches;
   }
   Result<Offset> find_time(storage::LogId log, TimeUs time_us) override {
     return disk().find_time(log, time_us);
@@ -157,6 +164,10 @@ class OpenDisk final : public storage::StorageShard {
       const std::function<bool(std::string_view, std::string_view)>& visit) const override {
     return disk().scan_from(table, prefix, first, visit);
   }
+  void upgrade_format(storage::Format format) override {
+    if (format == storage::Format::kLogIndex) face_->counts.has_log_index = true;
+    disk().upgrade_format(format);
+  }
   storage::ShardStatus status() const override { return disk().status(); }
   Status close() override {
     face_->end();
@@ -202,6 +213,8 @@ void KeptDisk::damage(storage::LogId log, Offset offset) {
 void KeptDisk::fill(bool full) { face_->fill(full); }
 
 std::size_t KeptDisk::refused() { return face_->refused(); }
+
+const KeptDisk::Counts& KeptDisk::counts() const { return face_->counts; }
 
 void KeptDisk::hold() { face_->hold(); }
 

@@ -3,6 +3,7 @@
 // lost when its node is killed.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -18,6 +19,13 @@ enum class DiskKind : std::uint8_t { kMemory, kRocksDb };
 
 class KeptDisk {
  public:
+  // What the node has done since it opened the disk.
+  struct Counts {
+    std::atomic<std::size_t> read_bytes = 0;  // of batches
+    std::atomic<std::size_t> row_bytes = 0;   // of the submitted keys and values
+    std::atomic<bool> has_log_index = false;  // it has allowed Format::kLogIndex
+  };
+
   explicit KeptDisk(DiskKind kind);
 
   std::unique_ptr<storage::StorageShard> open();
@@ -31,6 +39,7 @@ class KeptDisk {
   // Changes a byte of the batch that holds `offset`; in memory only.
   void damage(storage::LogId log, Offset offset);
   std::size_t refused();  // groups, since it was opened
+  const Counts& counts() const;
   storage::StorageShard& shard() { return *shard_; }
 
  private:

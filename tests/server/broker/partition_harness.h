@@ -51,6 +51,7 @@ class PartitionHarness {
   CoreLoop& loop() { return *node_.loops.front(); }
   storage::StorageShard& shard() { return *node_.shard; }
   Topic& topic() { return topic_; }  // then open() or publish()
+  void set_feature_level(FeatureLevel level) { feature_level_ = level; }
   void subscribe(protocol::StartKind from = protocol::StartKind::earliest,
                  protocol::SubscriptionMode mode = SubscriptionRecord().mode) {
     SubscriptionRecord record;
@@ -129,6 +130,7 @@ class PartitionHarness {
   std::shared_ptr<const Image> image(bool exists) {
     auto image = std::make_shared<Image>();
     image->position = ++position_;
+    image->feature_level = feature_level_;
     if (exists) {
       auto topic = std::make_shared<const Topic>(topic_);
       image->topics.put(topic);
@@ -140,6 +142,7 @@ class PartitionHarness {
   Node node_;
   Topic topic_;
   Position position_ = 0;
+  FeatureLevel feature_level_ = Image().feature_level;
   std::thread thread_;
 };
 

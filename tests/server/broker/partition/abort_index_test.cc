@@ -118,15 +118,18 @@ TEST_CASE("a transaction does not reopen if its marker was deleted after the las
   partition.abort(7, 1);
   partition.write(8, 1);
   REQUIRE(partition.harness.until([&] { return partition.harness.end() == 3; }));
-  partition.harness.run([&] { partition.harness.partition().advance_start(3); });
-
-  storage::StorageShard& shard = partition.harness.shard();
-  const storage::LogState log = *shard.log_state(data_log(kPartition));
-  CHECK(log.start_offset == 2);
-  const auto recovered = ProducerSnapshot::recover(shard, kPartition, log);
+  Result<ProducerSnapshot::Recovered> recovered;
+  // The snapshot that the deletion requests is not written before the end of this turn.
+  partition.harness.run([&] {
+    partition.harness.partition().advance_start(3);
+    storage::StorageShard& shard = partition.harness.shard();
+    const storage::LogState log = *shard.log_state(data_log(kPartition));
+    CHECK(log.start_offset == 2);
+    recovered = ProducerSnapshot::recover(shard, kPartition, log);
+  });
   REQUIRE(recovered);
-  CHECK_FALSE(recovered->transactions().is_open(7));
-  CHECK(recovered->transactions().is_open(8));
+  CHECK_FALSE(recovered->table.transactions().is_open(7));
+  CHECK(recovered->table.transactions().is_open(8));
 }
 
 }  // namespace

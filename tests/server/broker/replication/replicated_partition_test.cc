@@ -190,6 +190,41 @@ TEST_CASE_TEMPLATE("below min-in-sync a quorum write is refused before anything 
   CHECK(cluster.produce(1, 4));
 }
 
+TEST_CASE("a truncation and a follower's start replay little, and keep the sequences exact") {
+  constexpr std::size_t kGeneration = 16 * limits::kKiB;
+  TestCluster cluster(3, three(), DiskKind::kMemory);
+  REQUIRE(cluster.until_serving(1));
+  for (const NodeId id : {1, 3})
+    cluster.run(id, [](CoreLoop& loop) { loop.node().config.generation_bytes = kGeneration; });
+  for (std::uint64_t sequence = 0; sequence < 100; ++sequence)
+    REQUIRE(cluster.produce(1, sequence, 1'000));
+  cluster.cut(1, 2);
+  cluster.cut(1, 3);
+  // More batches than a producer remembers are uncommitted when a snapshot becomes due.
+  for (std::uint64_t sequence = 100; sequence < 200; ++sequence)
+    cluster.produce_lightly(1, sequence);
+  REQUIRE(cluster.until(1, [](Partition& p) { return p.core().durable_offset() == 200; }));
+  cluster.lose(1);
+  REQUIRE(cluster.until_serving(2));
+  const std::size_t before = cluster.disk(1).counts().read_bytes;
+  cluster.heal();
+  REQUIRE(cluster.until(1, [](Partition& p) { return p.core().end_offset() == 100; }));
+  CHECK(cluster.disk(1).counts().read_bytes - before < kGeneration);
+  cluster.kill(3);
+  cluster.start(3);
+  for (const NodeId id : {1, 3}) {
+    cluster.run(id, [](CoreLoop& loop) {
+      const ProducerTable& table = loop.find_copy(kPartition)->core().producers();
+      for (const std::uint64_t sequence : {99, 100}) {
+        const auto verdict =
+            table.check(*batch::read_header(TestCluster::batch(sequence, 1'000).span()));
+        CHECK((verdict && verdict->duplicate == (sequence == 99)));
+      }
+    });
+  }
+  CHECK(cluster.disk(3).counts().read_bytes < kGeneration);
+}
+
 TEST_CASE_TEMPLATE("a tail that only a deposed main has is cut when it comes back", Disk,
                    ANDYX_DISKS) {
   TestCluster cluster(3, three(), Disk::kKind);
