@@ -27,6 +27,11 @@ std::string topic_stats_json(const std::vector<TopicStats>& topics);
 std::string compaction_table(const client::CompactionStatus& status, bool wide);
 std::string compaction_json(const client::CompactionStatus& status);
 
+// Returns the progress of the node's unfinished pass, from 0 to 99.
+std::uint64_t erasure_percent(const client::NodeErasure& node);
+std::string erasure_table(const client::ErasureStatus& status, bool wide);
+std::string erasure_json(const client::ErasureStatus& status);
+
 // Returns false if the partition's main could not report its counts, which are then all 0.
 bool is_reported(const client::SubscriptionPartitionInfo& partition);
 std::string subscription_table(const client::SubscriptionInfo& subscription, bool wide);

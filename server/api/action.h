@@ -86,6 +86,8 @@ enum class Action : std::uint8_t {
   kTransactionDescribe,
   kTransactionAbort,
   kTransactionList,
+  kClusterErase,
+  kErasureStatus,
   kNodeRequest,
 };
 
@@ -188,6 +190,8 @@ inline constexpr auto kActionRules = std::to_array<ActionRule>({
     {Action::kTransactionDescribe, "transaction describe", Right::kDescribe, Target::kTransaction},
     {Action::kTransactionAbort, "transaction abort", Right::kAdminister, Target::kTransaction},
     {Action::kTransactionList, "transaction list", Right::kDescribe, Target::kNothing},
+    {Action::kClusterErase, "cluster erase", Right::kOperate, Target::kCluster},
+    {Action::kErasureStatus, "erasure status", Right::kDescribe, Target::kNothing},
     {Action::kNodeRequest, "node request", Right::kNode, Target::kNothing, false},
 });
 

@@ -37,7 +37,6 @@ constexpr auto kLookTime = std::chrono::milliseconds(20);
 constexpr auto kSayAgain = std::chrono::seconds(10);
 constexpr auto kAloneAfter = std::chrono::milliseconds(limits::kControllerSilentMs);
 constexpr std::uint64_t kDevReserveBytes = limits::kMiB;
-constexpr unsigned kReadThreads = 4;
 constexpr std::size_t kMaxQueuedReads = 100'000;
 
 // Runs `work` on a loop and waits for it.
@@ -172,6 +171,8 @@ Status Server::open_storage(const std::shared_ptr<storage::DiskReserve>& disk) {
       .queue_bytes = 2 * limits::kStorageQueueBytes,
       .min_free_bytes = config.min_free_bytes,
       .busy_poll_us = config.busy_poll_us,
+      .erase_within_ms = config.erase_within_ms,
+      .index_cache_bytes = index_cache_bytes(config),
       .direct_io = config.direct_io && storage::suits_direct_io(config.data_dir)};
   storage::RecoveryReport report;
   auto shard = storage::open_rocksdb_shard(options, disk, &report, disk.get());
@@ -206,8 +207,11 @@ Status Server::open_storage(const std::shared_ptr<storage::DiskReserve>& disk) {
         "messages may be missing from the ends of logs; the replicas on this "
         "node stay out of the in-sync sets until they have caught up");
   }
-  node_.read_pool = std::make_unique<ReadPool>(kReadThreads, kMaxQueuedReads);
-  node_.cleaner = std::make_shared<Cleaner>(*node_.shard, memory_limit_bytes(node_.config));
+  node_.read_pool = std::make_unique<ReadPool>(
+      ReadPool::default_threads(node_.config.cores, memory_limit_bytes(node_.config)),
+      kMaxQueuedReads);
+  node_.cleaner = std::make_shared<Cleaner>(*node_.shard, memory_limit_bytes(node_.config),
+                                            node_.read_pool.get());
   return {};
 }
 

@@ -27,6 +27,7 @@ class StorageWatch {
   void look();
   void say(const StorageTrouble& trouble);
   void say_mended(std::uint64_t files);
+  void report_erasure(const storage::ErasureStatus& erasure);
 
   net::Loop& loop_;
   const storage::StorageShard& shard_;
@@ -36,6 +37,8 @@ class StorageWatch {
   bool metadata_failed_ = false;
   StorageTrouble said_;
   std::uint64_t mended_files_ = 0;
+  std::uint64_t erasure_passes_ = 0;  // that had ended at the last warning
+  std::uint64_t next_erasure_warning_ms_ = 0;
   std::uint64_t troubled_ms_ = 0;  // when there last was trouble
   std::unique_ptr<DiskTrial> trial_;
   std::uint64_t try_at_ms_ = 0;

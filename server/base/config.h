@@ -94,6 +94,7 @@ struct Config {
   std::uint64_t memory_limit_bytes = 0;  // 0: derived from the cgroup's limit or the machine
   std::uint64_t generation_bytes = limits::kGenerationBytes;
   std::uint64_t min_free_bytes = 0;  // 0: storage's default
+  std::uint64_t erase_within_ms = 30ULL * 24 * 3'600 * 1'000;
   std::uint32_t idle_timeout_ms = limits::kIdleTimeoutMs;
   FailureTimeout failure_timeout;
   MetadataStoreConfig metadata_store;

@@ -459,6 +459,10 @@ void add_storage_options(CLI::App& app, Config& config) {
                "Free disk space below which new messages are rejected with disk_full. The value 0 "
                "means 512 MiB or twice --generation-bytes, whichever is larger.",
                &kInBytes);
+  group.number("--erase-within", config.erase_within_ms, 1'000, limits::kMaxRetentionMs,
+               "Time within which deleted, expired and compacted messages are erased from this "
+               "node's files. The default is 30 days.",
+               &kInMilliseconds);
 }
 
 }  // namespace

@@ -14,11 +14,17 @@ std::uint64_t memory_limit_bytes(const Config& config) {
   return std::max(limit, kMinMemoryLimitBytes);
 }
 
+std::size_t index_cache_bytes(const Config& config) {
+  return std::clamp<std::uint64_t>(memory_limit_bytes(config) / 32, 4 * limits::kMiB,
+                                   1'024 * limits::kMiB);
+}
+
 // Each event loop keeps one buffer in which it decompresses batches to verify them. A third of what
 // remains is for the metadata, the storage engine and the allocator.
 std::size_t client_memory_bytes(const Config& config) {
   const std::uint64_t limit = memory_limit_bytes(config);
-  const std::uint64_t fixed = config.tail_cache_bytes + config.cores * limits::kMaxBatchBytes;
+  const std::uint64_t fixed =
+      config.tail_cache_bytes + index_cache_bytes(config) + config.cores * limits::kMaxBatchBytes;
   return std::max((limit - std::min(fixed, limit)) / 3 * 2, limit / 4);
 }
 

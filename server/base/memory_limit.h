@@ -14,6 +14,9 @@ inline constexpr std::uint64_t kMinMemoryLimitBytes = 128'000'000;
 // quarters of the cgroup's limit, whichever is less, but at least kMinMemoryLimitBytes.
 std::uint64_t memory_limit_bytes(const Config& config);
 
+// Returns how much of the limit the cache of the storage index may take.
+std::size_t index_cache_bytes(const Config& config);
+
 // Returns how much of the limit the requests and responses of clients may take.
 std::size_t client_memory_bytes(const Config& config);
 

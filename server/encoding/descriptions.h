@@ -11,6 +11,7 @@
 
 namespace andyx::server {
 
+struct ClusterErasureState;
 struct ClusterOverview;
 struct NodeOverview;
 struct SubscriptionDescription;
@@ -34,6 +35,8 @@ Made<protocol::NodeStatusReply> make_info(flatbuffers::FlatBufferBuilder& builde
                                           const NodeOverview& view);
 Made<protocol::CompactionReply> make_info(flatbuffers::FlatBufferBuilder& builder,
                                           const TopicCompactionState& state);
+Made<protocol::ErasureReply> make_info(flatbuffers::FlatBufferBuilder& builder,
+                                       const ClusterErasureState& state);
 
 // These encode all partitions, or `only` some.
 Made<protocol::TopicInfo> make_info(flatbuffers::FlatBufferBuilder& builder,

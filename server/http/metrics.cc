@@ -29,6 +29,25 @@ using enum MetricText::Type;
 double seconds(std::uint64_t ms) { return static_cast<double>(ms) / 1e3; }
 double number(std::uint64_t value) { return static_cast<double>(value); }
 
+void write_erasure(MetricText& text, const storage::ErasureStatus& erasure) {
+  text.family("andyx_storage_erasure_passes", kCounter,
+              "Number of erasure passes that have ended.");
+  text.add(number(erasure.ended_passes));
+  text.family("andyx_storage_erasure_running", kGauge,
+              "1 while an erasure pass is running, otherwise 0.");
+  text.add(erasure.ended_passes < erasure.started_passes ? 1 : 0);
+  text.family("andyx_storage_erasure_failed", kGauge,
+              "1 if the last erasure pass was incomplete, otherwise 0.");
+  text.add(erasure.error.empty() ? 0 : 1);
+  text.family("andyx_storage_erasure_freed_bytes", kCounter, "Disk space freed by erasure.");
+  text.add(number(erasure.freed_bytes));
+  text.family("andyx_storage_erasure_written_bytes", kCounter, "Bytes written by erasure.");
+  text.add(number(erasure.written_bytes));
+  text.family("andyx_storage_erasure_success_timestamp_seconds", kGauge,
+              "Unix time at which the last successful erasure pass started, or 0.");
+  text.add(static_cast<double>(erasure.erased_until_us) / 1e6);
+}
+
 void write_node(MetricText& text, const Node& node) {
   const storage::ShardStatus storage = node.shard->status();
   text.family("andyx_build_info", kGauge,
@@ -76,6 +95,18 @@ void write_node(MetricText& text, const Node& node) {
   text.family("andyx_storage_damaged_stretches", kGauge,
               "Number of corrupt ranges of stored data that have not been repaired.");
   text.add(storage.lost_stretches);
+  text.family("andyx_storage_sealed_generations", kGauge,
+              "Number of closed log files (generations) that this node stores.");
+  text.add(storage.sealed_generations);
+  text.family("andyx_storage_index_on_disk", kGauge,
+              "1 if the index of storage format 6 is complete, otherwise 0.");
+  text.add(storage.index_on_disk ? 1 : 0);
+  text.family("andyx_storage_index_reads", kCounter, "Number of rows read from the storage index.");
+  text.add(number(storage.index_reads));
+  text.family("andyx_storage_index_cache_bytes", kGauge,
+              "Memory used by the cache of the storage index.");
+  text.add(number(storage.index_cache_bytes));
+  write_erasure(text, storage.erasure);
 }
 
 void write_cluster(MetricText& text, const Node& node, const Image& image) {

@@ -7,6 +7,7 @@
 #include "clients/text/show.h"
 #include "clients/text/show_text.h"
 #include "server/api/cluster_overview.h"
+#include "server/api/erasure.h"
 #include "server/api/node_overview.h"
 #include "server/api/operate.h"
 #include "server/broker/over_mains.h"
@@ -122,6 +123,22 @@ void change_balancing(AdminCall& call) {
   call.run(pause_balancing, then_continue(show_cluster), *paused);
 }
 
+std::string erasure_text(const ClusterErasureState& state) {
+  return cli::erasure_json(client_value(client::erasure_status_of, state));
+}
+
+void show_erasure(AdminCall& call) {
+  if (call.failed(Input::query(call.request).finish())) return;
+  call.run(describe_erasure, then_show(erasure_text), NodeId{0});
+}
+
+void start_erasure(AdminCall& call) {
+  Input body = Input::body(call.request);
+  const auto node = body.number("node", 1, ~std::uint32_t{0});
+  if (call.failed(body.finish())) return;
+  call.run(erase_deleted, then_show(erasure_text), static_cast<NodeId>(node.value_or(0)));
+}
+
 void move_partition(AdminCall& call) {
   const auto partition = number_in(call.request, "index");
   if (!partition) return call.respond(no_number("the partition number"));
@@ -159,6 +176,10 @@ void add_operations(std::vector<Route>& routes) {
         "Check whether it is safe to stop the node", "", "", "stop_advice"},
        {"PUT", "/api/v3/clusters/balancing", by_api<change_balancing>,
         "Pause or resume automatic balancing", "", "balancing", "cluster"},
+       {"GET", "/api/v3/clusters/erasure", by_api<show_erasure>,
+        "Show the state of erasure on every node", "", "", "erasure"},
+       {"POST", "/api/v3/clusters/erasure", by_api<start_erasure>,
+        "Start erasing deleted messages, without waiting for it", "", "new_erasure", "erasure"},
        {"POST", below(kTopic, "/partitions/{index}/move"), by_api<move_partition>,
         "Move a replica to another node", "", "move", "topic"}});
 }

@@ -3,6 +3,7 @@
 
 #include "protocol/frame/protocol_version.h"
 #include "protocol/net/certified.h"
+#include "server/api/erasure.h"
 #include "server/broker/activity/activity_report.h"
 #include "server/broker/core_loop.h"
 #include "server/native/client_connection.h"
@@ -146,7 +147,7 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
         limits::kMaxFrameBytes, static_cast<std::uint32_t>(node.config.max_message_bytes),
         node.config.idle_timeout_ms, relayed,
         kReadsCopies | kKnowsIdentities | kGivesTails | kTellsLagging | kAnswersProbes |
-            kKnowsQueues | kReportsActivity | takes_secret);
+            kKnowsQueues | kReportsActivity | kSupportsErasure | takes_secret);
   });
 }
 

@@ -154,6 +154,8 @@ constexpr std::array kRequests{
     request<protocol::PartitionMove, Action::kPartitionMove>(),
     request<protocol::PartitionElect, Action::kPartitionElect>(),
     request<protocol::MetadataBackup, Action::kMetadataBackup>(),
+    request<protocol::ClusterErase, Action::kClusterErase>(),
+    request<protocol::ErasureStatus, Action::kErasureStatus>(),
 
     node_request<protocol::NodeJoin>("node join"),
     node_request<protocol::NodeProbe>("node probe"),
@@ -171,6 +173,8 @@ constexpr std::array kRequests{
     node_request<protocol::ReplicaFetch>("replica fetch"),
     node_request<protocol::ReplicaRead>("replica read"),
     node_request<protocol::ReplicaCompaction>("replica compaction"),
+    node_request<protocol::ReplicaStarts>("replica starts"),
+    node_request<protocol::NodeErase>("node erase"),
     node_request<protocol::SubscriptionRevoke>("subscription revoke"),
     node_request<protocol::SubscriptionReady>("subscription ready"),
 };

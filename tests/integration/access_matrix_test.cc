@@ -113,6 +113,8 @@ constexpr Row kRows[] = {
     {Action::kTransactionDescribe, kInTenant},
     {Action::kTransactionAbort, kAdmins},
     {Action::kTransactionList, kKnown},
+    {Action::kClusterErase, kAdmin, R"(POST /api/v3/clusters/erasure {"node":9})"},
+    {Action::kErasureStatus, kKnown, "GET /api/v3/clusters/erasure"},
     {Action::kNodeRequest, 0},
 };
 // Authentication precedes every identity, and credit has no response. Diagnostics are a variant of

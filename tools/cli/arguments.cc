@@ -401,13 +401,14 @@ void add_global_options(CLI::App& app, GlobalOptions& global) {
 // Adds --yes to every command that asks for confirmation (confirmation.h).
 void add_yes_flags(CLI::App& app, bool& yes) {
   constexpr std::pair<const char*, const char*> kDestructive[] = {
-      {"topic", "delete"},       {"topic", "purge"},     {"subscription", "delete"},
-      {"subscription", "reset"}, {"retention", "set"},   {"retention", "delete"},
-      {"tenant", "delete"},      {"product", "delete"},  {"component", "delete"},
-      {"producer", "delete"},    {"user", "delete"},     {"token", "revoke"},
-      {"cluster", "remove"},     {"cluster", "elect"},   {"topic", "alter"},
-      {"topic", "settings"},     {"tenant", "settings"}, {"product", "settings"},
-      {"component", "settings"}, {"cluster", "replace"}, {"transaction", "abort"}};
+      {"topic", "delete"},       {"topic", "purge"},        {"subscription", "delete"},
+      {"subscription", "reset"}, {"retention", "set"},      {"retention", "delete"},
+      {"tenant", "delete"},      {"product", "delete"},     {"component", "delete"},
+      {"producer", "delete"},    {"user", "delete"},        {"token", "revoke"},
+      {"cluster", "remove"},     {"cluster", "elect"},      {"cluster", "erase"},
+      {"topic", "alter"},        {"topic", "settings"},     {"tenant", "settings"},
+      {"product", "settings"},   {"component", "settings"}, {"cluster", "replace"},
+      {"transaction", "abort"}};
   for (const auto& [group, command] : kDestructive) {
     app.get_subcommand(group)->get_subcommand(command)->add_flag("-y,--yes", yes,
                                                                  "Do not ask for confirmation");

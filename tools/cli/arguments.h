@@ -153,7 +153,8 @@ using Command =
                  ScopeList, ScopeDescribe, ScopeDelete, SettingsCommand, TopicAlter, RetentionSet,
                  RetentionShow, RetentionDelete, ClusterStatusCommand, ClusterNodes, ClusterRemove,
                  ClusterAdd, ClusterDrain, ClusterReplace, ClusterBalance, ClusterSafeToStop,
-                 ClusterMove, ClusterElect, MetadataBackup, MetadataRestore, MetadataForceRecover>;
+                 ClusterMove, ClusterElect, ClusterErase, MetadataBackup, MetadataRestore,
+                 MetadataForceRecover>;
 
 struct Arguments {
   GlobalOptions global;

@@ -55,5 +55,10 @@ struct ClusterElect {
   NodeId to = 0;
   bool accept_data_loss = false;
 };
+struct ClusterErase {
+  NodeId node = 0;  // 0: all nodes
+  bool status = false, no_wait = false;
+  std::optional<std::uint32_t> wait_timeout_ms{};
+};
 
 }  // namespace andyx::cli

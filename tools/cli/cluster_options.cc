@@ -61,6 +61,27 @@ void add_node_commands(CLI::App& group, ClusterValues& values, Chosen& chosen) {
   add_waiting(safe_to_stop, values.safe_to_stop.waiting, "the node can stop safely");
 }
 
+void add_erase_command(CLI::App& group, ClusterErase& erase, Chosen& chosen) {
+  CLI::App& app = add_command(
+      group, "erase", "Erase deleted messages from the files of all nodes now", chosen, erase);
+  tools::add_number<NodeId>(app, "--node", erase.node, "NODE",
+                            "Erase only on this node (default: all)", 1);
+  CLI::Option* status = app.add_flag("--status", erase.status,
+                                     "Show the state of erasure instead of starting a pass");
+  CLI::Option* no_wait =
+      app.add_flag("--no-wait", erase.no_wait, "Start the pass, but do not wait for it")
+          ->excludes(status);
+  tools::add_duration<std::uint32_t>(
+      app, "--wait-timeout", erase.wait_timeout_ms,
+      "Exit with status 4 if the pass takes longer than this (default: no limit)", 1)
+      ->excludes(status)
+      ->excludes(no_wait);
+  app.footer(
+      "Messages that you can still read are not affected. The files in cut/ are deleted.\n"
+      "The pass continues if you stop this command. If it fails, or if a node is unavailable,\n"
+      "has not applied all deletions or restarts, the exit status is 3.");
+}
+
 }  // namespace
 
 void add_cluster_commands(CLI::App& app, ClusterValues& values, Chosen& chosen) {
@@ -90,6 +111,8 @@ void add_cluster_commands(CLI::App& app, ClusterValues& values, Chosen& chosen) 
   add_placement(elect, values.elect, "Node that becomes the main");
   elect.add_flag("--accept-data-loss", values.elect.accept_data_loss,
                  "Elect the node even if its replica may lack acknowledged messages");
+
+  add_erase_command(group, values.erase, chosen);
 }
 
 }  // namespace andyx::cli

@@ -18,6 +18,7 @@ struct ClusterValues {
   ClusterSafeToStop safe_to_stop;
   ClusterMove move;
   ClusterElect elect;
+  ClusterErase erase;
 };
 
 void add_cluster_commands(CLI::App& app, ClusterValues& values, Chosen& chosen);

@@ -71,6 +71,7 @@ Outcome run_command(Session& session, const ClusterBalance& command);
 Outcome run_command(Session& session, const ClusterSafeToStop& command);
 Outcome run_command(Session& session, const ClusterMove& command);
 Outcome run_command(Session& session, const ClusterElect& command);
+Outcome run_command(Session& session, const ClusterErase& command);
 Outcome run_command(Session& session, const MetadataBackup& command);
 
 // What needs no connection, and goes on as another program.

@@ -1,5 +1,5 @@
-// Finds out whether the server supports what 0.3.0 added to subscriptions. Older servers ignore the
-// fields that they do not know, so a client has to check first. The client's thread only.
+// Finds out whether the server supports what 0.3.0 and later versions added. Older servers ignore
+// the fields that they do not know, so a client has to check first. The client's thread only.
 #pragma once
 
 #include <functional>
@@ -11,16 +11,24 @@
 
 namespace andyx::client {
 
+inline constexpr std::uint64_t kErasureAbility = 1U << 8U;
+
+// Calls `done` once, with true if the server has this bit of HelloReply::abilities.
+inline void ask_has_ability(ClientImpl& client, std::uint64_t ability,
+                            std::function<void(Result<bool>)> done) {
+  client.cluster().call(0, request(protocol::CreatePing), Cluster::Repeat::kYes,
+                        [ability, done = std::move(done)](const Reply& reply) {
+                          if (!reply) return done(std::unexpected(Error(reply.error())));
+                          const auto* hello = answered_by(*reply)->hello();
+                          done(hello != nullptr && (hello->abilities() & ability) != 0);
+                        });
+}
+
 // Calls `done` once, with true if the server supports queues, delivery settings, SubscriptionAlter
 // and DeadLetterResolve. Such a server also supports compaction.
 inline void ask_supports_queues(ClientImpl& client, std::function<void(Result<bool>)> done) {
   constexpr std::uint64_t kQueuesAbility = 1U << 6U;
-  client.cluster().call(0, request(protocol::CreatePing), Cluster::Repeat::kYes,
-                        [done = std::move(done)](const Reply& reply) {
-                          if (!reply) return done(std::unexpected(Error(reply.error())));
-                          const auto* hello = answered_by(*reply)->hello();
-                          done(hello != nullptr && (hello->abilities() & kQueuesAbility) != 0);
-                        });
+  ask_has_ability(client, kQueuesAbility, std::move(done));
 }
 
 // Does the same on any other thread, and waits. Fails with kUnsupportedVersion, whose message
@@ -31,6 +39,16 @@ inline Status require_queue_support(ClientImpl& client, const std::string& featu
   if (!supported) return std::unexpected(supported.error());
   if (!*supported) return server_too_old(feature);
   return {};
+}
+
+// Fails with kUnsupportedVersion if the server is too old for erasure. Not on the client's thread.
+inline Status require_erasure_support(ClientImpl& client) {
+  const auto supported = client.wait<bool>(
+      [&client](auto done) { ask_has_ability(client, kErasureAbility, std::move(done)); });
+  if (!supported) return std::unexpected(supported.error());
+  if (*supported) return {};
+  return fail(ErrorCode::kUnsupportedVersion, "the server does not support erasure",
+              "Upgrade all nodes of the cluster to version 0.4.0 or later.");
 }
 
 }  // namespace andyx::client

@@ -152,6 +152,12 @@ Result<CompactionStatus> compaction_status_in(const ReplyFrame& reply) {
   return compaction_status_of(*in);
 }
 
+Result<ErasureStatus> erasure_status_in(const ReplyFrame& reply) {
+  const auto* in = reply.frame->body_as_ErasureReply();
+  if (in == nullptr) return unexpected_response("an erasure request");
+  return erasure_status_of(*in);
+}
+
 Result<StopAdvice> advice_of(const ReplyFrame& reply) {
   const auto* in = reply.frame->body_as_SafeToStopReply();
   if (in == nullptr) return unexpected_response("a safe-to-stop request");
@@ -466,6 +472,18 @@ Status Admin::node_replace(NodeId node, bool accept_data_loss) {
 
 Status Admin::balance_pause(bool paused) {
   return ask_done(*impl_, request(protocol::CreateBalancePause, paused), Repeat::kYes);
+}
+
+Result<ErasureStatus> Admin::erase_deleted(NodeId node) {
+  if (auto able = require_erasure_support(*impl_); !able) return std::unexpected(able.error());
+  return ask<ErasureStatus>(*impl_, 0, request(protocol::CreateClusterErase, node), Repeat::kYes,
+                            erasure_status_in);
+}
+
+Result<ErasureStatus> Admin::erasure_status(NodeId node) {
+  if (auto able = require_erasure_support(*impl_); !able) return std::unexpected(able.error());
+  return ask<ErasureStatus>(*impl_, 0, request(protocol::CreateErasureStatus, node), Repeat::kYes,
+                            erasure_status_in);
 }
 
 Result<StopAdvice> Admin::safe_to_stop(NodeId node) {

@@ -164,6 +164,24 @@ CompactionStatus compaction_status_of(const protocol::CompactionReply& in) {
           .replicas = values(in.replicas(), replica)};
 }
 
+ErasureStatus erasure_status_of(const protocol::ErasureReply& in) {
+  const auto node = [](const protocol::ErasureInfo& one) {
+    return NodeErasure{.node_id = one.node_id(),
+                       .note = text(one.note()),
+                       .incarnation = one.incarnation(),
+                       .requested_pass = one.requested_pass(),
+                       .started_passes = one.started_passes(),
+                       .ended_passes = one.ended_passes(),
+                       .done_generations = one.done_generations(),
+                       .total_generations = one.total_generations(),
+                       .freed_bytes = one.freed_bytes(),
+                       .written_bytes = one.written_bytes(),
+                       .erased_until_us = one.erased_until_us(),
+                       .error = text(one.error())};
+  };
+  return {.nodes = values(in.nodes(), node)};
+}
+
 DeliverySettings delivery_settings(const protocol::DeliverySettings* in) {
   // Servers before 0.3.0 report none, and have all of them off.
   const auto value = [in](std::int64_t (protocol::DeliverySettings::*field)() const) {

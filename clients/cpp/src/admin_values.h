@@ -29,6 +29,7 @@ SubscriptionInfo subscription_info(const protocol::SubscriptionInfo& in);
 ProducerInfo producer_info(const protocol::ProducerInfo& in);
 NodeStatus node_status_of(const protocol::NodeStatusReply& in);
 ClusterStatus cluster_status_of(const protocol::ClusterStatusReply& in);
+ErasureStatus erasure_status_of(const protocol::ErasureReply& in);
 ScopeInfo scope_info(const protocol::ScopeInfo& in);
 protocol::Start start_of(const Start& start);
 

@@ -191,6 +191,10 @@ inline std::map<Body, client::Fill> make_examples() {
   add(Body::PartitionElect,
       request(protocol::CreatePartitionElect, placed, std::uint32_t{0}, std::uint32_t{9}));
   add(Body::MetadataBackup, request(protocol::CreateMetadataBackup));
+  add(Body::ClusterErase, request(protocol::CreateClusterErase, std::uint32_t{9}));
+  add(Body::ErasureStatus, request(protocol::CreateErasureStatus));
+  add(Body::NodeErase, request(protocol::CreateNodeErase));
+  add(Body::ReplicaStarts, request(protocol::CreateReplicaStarts));
   add(Body::NodeJoin, request(protocol::CreateNodeJoin, std::uint32_t{9}, std::string("disk"),
                               std::uint64_t{1}, std::string("host")));
   add(Body::NodeHeartbeat, request(protocol::CreateNodeHeartbeat, std::uint32_t{9}));

@@ -278,6 +278,11 @@ class Admin {
   Status node_replace(NodeId node, bool accept_data_loss = false);
   Status balance_pause(bool paused);
   Result<StopAdvice> safe_to_stop(NodeId node);
+  // Starts erasing deleted messages from the files of one node, or of all (0), without waiting. A
+  // pass is over when erasure_status() reports, with the same incarnation, that ended_passes has
+  // reached the requested_pass of this result. Requires servers of version 0.4.0 or later.
+  Result<ErasureStatus> erase_deleted(NodeId node = 0);
+  Result<ErasureStatus> erasure_status(NodeId node = 0);
   // The metadata as a backup file (docs/protocol.md), not older than what the controller had when
   // it was asked; without a controller, what a node has.
   Result<std::vector<std::uint8_t>> metadata_backup();

@@ -78,6 +78,25 @@ struct ClusterStatus {
   bool healthy = false;
 };
 
+// The state of erasure on one node. Passes and bytes are counted from the start of the node.
+struct NodeErasure {
+  NodeId node_id = 0;
+  std::string note{};             // why the node is unavailable, or why its pass may miss something
+  std::uint64_t incarnation = 0;  // changes when the node restarts; 0: it is unavailable
+  std::uint64_t requested_pass = 0;  // set by Admin::erase_deleted()
+  std::uint64_t started_passes = 0, ended_passes = 0;
+  std::uint32_t done_generations = 0, total_generations = 0;  // of the latest pass
+  std::uint64_t freed_bytes = 0, written_bytes = 0;
+  TimeUs erased_until_us = 0;  // when the last successful pass started; 0: there was none
+  std::string error{};         // why the last pass that ended is incomplete
+
+  bool pending() const { return ended_passes < requested_pass; }
+};
+
+struct ErasureStatus {
+  std::vector<NodeErasure> nodes;
+};
+
 struct StopAdvice {
   bool safe = false;
   std::string why;         // where it is not: what would be lost, or would stop

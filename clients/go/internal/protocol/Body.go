@@ -132,6 +132,12 @@ const (
 	BodyCoordinatorReply       Body = 122
 	BodyActivityRequest        Body = 123
 	BodyActivityReply          Body = 124
+	BodyClusterErase           Body = 125
+	BodyErasureStatus          Body = 126
+	BodyNodeErase              Body = 127
+	BodyErasureReply           Body = 128
+	BodyReplicaStarts          Body = 129
+	BodyReplicaStartsReply     Body = 130
 )
 
 var EnumNamesBody = map[Body]string{
@@ -260,6 +266,12 @@ var EnumNamesBody = map[Body]string{
 	BodyCoordinatorReply:       "CoordinatorReply",
 	BodyActivityRequest:        "ActivityRequest",
 	BodyActivityReply:          "ActivityReply",
+	BodyClusterErase:           "ClusterErase",
+	BodyErasureStatus:          "ErasureStatus",
+	BodyNodeErase:              "NodeErase",
+	BodyErasureReply:           "ErasureReply",
+	BodyReplicaStarts:          "ReplicaStarts",
+	BodyReplicaStartsReply:     "ReplicaStartsReply",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -388,6 +400,12 @@ var EnumValuesBody = map[string]Body{
 	"CoordinatorReply":       BodyCoordinatorReply,
 	"ActivityRequest":        BodyActivityRequest,
 	"ActivityReply":          BodyActivityReply,
+	"ClusterErase":           BodyClusterErase,
+	"ErasureStatus":          BodyErasureStatus,
+	"NodeErase":              BodyNodeErase,
+	"ErasureReply":           BodyErasureReply,
+	"ReplicaStarts":          BodyReplicaStarts,
+	"ReplicaStartsReply":     BodyReplicaStartsReply,
 }
 
 func (v Body) String() string {

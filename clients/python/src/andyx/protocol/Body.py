@@ -128,3 +128,9 @@ class Body(object):
     CoordinatorReply = 122
     ActivityRequest = 123
     ActivityReply = 124
+    ClusterErase = 125
+    ErasureStatus = 126
+    NodeErase = 127
+    ErasureReply = 128
+    ReplicaStarts = 129
+    ReplicaStartsReply = 130

@@ -1,0 +1,106 @@
+#include "server/api/applied_deletions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <limits>
+#include <unordered_set>
+#include <utility>
+
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/partition.h"
+
+namespace andyx::server {
+namespace {
+
+// Passes from one loop to the next, and then back to `home`.
+struct DeletionSurvey {
+  CoreLoop* home = nullptr;
+  Done<AppliedDeletions> done;
+  AppliedDeletions applied{.version = std::numeric_limits<Position>::max()};
+};
+
+// Counts the logs of replicas that are being deleted or could not be opened. Kept logs count too,
+// because they may belong to deleted topics.
+std::uint32_t count_closed_logs(const Node& node, const AppliedDeletions& applied) {
+  std::unordered_set<storage::LogId> needed;
+  for (const AppliedDeletions::Replica& replica : applied.replicas)
+    needed.insert({data_log(replica.partition), internal_log(replica.partition)});
+  std::uint32_t count = 0;
+  for (const storage::LogId id : node.shard->logs()) {
+    if (needed.contains(id)) continue;
+    const auto state = node.shard->log_state(id);
+    if (state && state->start_offset < state->end_offset) ++count;
+  }
+  return count;
+}
+
+void add_open_replicas(const CoreLoop& loop, AppliedDeletions& applied) {
+  applied.version = std::min(applied.version, loop.image().position);
+  for (const auto& [id, replica] : loop.partitions()) {
+    if (replica->removed()) continue;
+    applied.replicas.push_back(
+        {id, replica->replicated_log(false).copy().start, replica->serving()});
+  }
+}
+
+void survey_deletions_from(std::size_t index, const std::shared_ptr<DeletionSurvey>& survey) {
+  const Node& node = survey->home->node();
+  if (index == node.loops.size()) {
+    survey->applied.closed_logs = count_closed_logs(node, survey->applied);
+    survey->home->net_loop().post([survey] { survey->done(std::move(survey->applied)); });
+    return;
+  }
+  CoreLoop& loop = *node.loops[index];
+  loop.net_loop().post([&loop, index, survey] {
+    add_open_replicas(loop, survey->applied);
+    // The log of a deleted partition may look empty until its last write has ended.
+    loop.writes().add(
+        {}, {}, [index, survey](ErrorCode) { survey_deletions_from(index + 1, survey); },
+        Awaited::kNo);
+  });
+}
+
+std::string name_of_partition_id(const Image& image, PartitionId id) {
+  for (const Topic& topic : image.topics) {
+    for (const PartitionRecord& record : topic.partitions()) {
+      if (record.partition_id == id)
+        return fmt::format("{} partition {}", topic.name.path(), record.index);
+    }
+  }
+  return "a partition";
+}
+
+}  // namespace
+
+void collect_applied_deletions(CoreLoop& here, Done<AppliedDeletions> done) {
+  survey_deletions_from(
+      0, std::make_shared<DeletionSurvey>(DeletionSurvey{.home = &here, .done = std::move(done)}));
+}
+
+void RequiredDeletions::add(NodeId node, const AppliedDeletions& applied) {
+  versions_.try_emplace(node, applied.version);
+  for (const AppliedDeletions::Replica& replica : applied.replicas) {
+    if (replica.serving) starts_.try_emplace(replica.partition, replica.start_offset);
+  }
+}
+
+std::string RequiredDeletions::missing(const AppliedDeletions& applied, const Image& image) const {
+  for (const auto& [node, version] : versions_) {
+    if (applied.version < version) return "its metadata is out of date";
+  }
+  if (applied.closed_logs > 0) {
+    return "it stores messages that belong to no open replica; if this persists, restart the node "
+           "and check its log";
+  }
+  for (const AppliedDeletions::Replica& replica : applied.replicas) {
+    const auto start = starts_.find(replica.partition);
+    if (start != starts_.end() && replica.start_offset >= start->second) continue;
+    const std::string name = name_of_partition_id(image, replica.partition);
+    return start == starts_.end() ? fmt::format("the main of {} is unavailable", name)
+                                  : fmt::format("its replica of {} is behind the main", name);
+  }
+  return "";
+}
+
+}  // namespace andyx::server
