@@ -1,5 +1,7 @@
 // Copies with damage on their disks: each change of a byte costs a batch of that copy until another
 // one has given it back.
+#include "server/broker/replication/healing.h"
+
 #include "server/broker/partition/log_ids.h"
 #include "tests/server/broker/test_cluster.h"
 
@@ -151,6 +153,44 @@ TEST_CASE("a replica that lacks what is damaged at its main gets it all the same
   CHECK(damaged.whole(3));
   CHECK(cluster.log(3, kHealedLog) == messages());
   CHECK(andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; }));
+}
+
+TEST_CASE("a corrupt replica does not report a clean offset that would block its repair") {
+  KeptDisk disk(DiskKind::kMemory);
+  storage::StorageShard& shard = disk.shard();
+  const storage::LogId other_log = internal_log(kPartition);
+  const auto batch_at = [](Offset offset) { return storage::test::make_batch(kHealedLog, offset); };
+  CompactionMarks marks{.clean = 8, .reach = 8};
+  storage::WriteGroup group{
+      .appends = {{other_log, batch_at(0)}},
+      .puts = {{storage::Table::kCursor, compaction_row_key(kPartition, CompactionRow::kMarksAlone),
+                StoredMarks{1, marks}.encode()}}};
+  for (Offset at = 0; at < 10; ++at) group.appends.push_back({kHealedLog, batch_at(at)});
+  REQUIRE(storage::test::write(shard, std::move(group)) == ErrorCode::kOk);
+  const auto corrupt = [&](storage::LogId log, Offset offset) {
+    disk.damage(log, offset);
+    REQUIRE(!shard.read(log, offset, 1));
+  };
+  const auto polled = [&] {
+    return Healing::read_range(shard, kHealedLog, 0, 0).value().marks.clean;
+  };
+
+  corrupt(other_log, 0);
+  corrupt(kHealedLog, 9);
+  CHECK(polled() == 8);
+  for (const Offset offset : {3, 5}) corrupt(kHealedLog, offset);
+  CHECK(polled() == 3);
+
+  // The first batch comes from a less compacted replica, the second after the horizon has risen.
+  const CompactionMarks later{.clean = 8, .horizon = polled(), .reach = 8};
+  marks.take(3, {.clean = 2, .reach = 2});
+  CHECK(marks.may_restore(5, false, later));
+
+  // The replica is still a clean source for the repair of others.
+  CHECK(Healing::read_range(shard, kHealedLog, 0, 2).value().marks.clean == 8);
+
+  for (const Offset offset : {3, 5}) REQUIRE(shard.restore(kHealedLog, {batch_at(offset)}));
+  CHECK(polled() == 8);
 }
 
 }  // namespace andyx::server::testing

@@ -266,6 +266,10 @@ class SimCluster {
       if (!other.is_up()) continue;
       other.compaction->wanted(one.copy.marks.clean, false);
       responses.back() = other.log.batches.empty() ? 0 : other.stored_marks.clean;
+      // As in Healing::read_range(), a copy reports only what a repair cannot lower.
+      const auto corrupt = std::ranges::find_if(other.log.batches, &ModelBatch::corrupt);
+      if (corrupt != other.log.batches.end())
+        responses.back() = std::min(*responses.back(), corrupt->from());
       other.highest_clean = std::max(other.highest_clean, other.stored_marks.clean);
     }
     one.highest_clean = std::max(one.highest_clean, one.copy.marks.clean);
