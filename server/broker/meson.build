@@ -11,6 +11,7 @@ broker_sources = files(
   'loop_load.cc',
   'mains.cc',
   'over_mains.cc',
+  'partition/log_source.cc',
   'routing.cc',
   'session.cc',
   'topic_counters.cc',

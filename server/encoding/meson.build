@@ -1,6 +1,7 @@
 encoding_sources = files(
   'cluster_info.cc',
   'compaction_info.cc',
+  'erasure_info.cc',
   'level_info.cc',
   'node_info.cc',
   'subscription_info.cc',

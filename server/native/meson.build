@@ -3,6 +3,7 @@ native_sources = files(
   'authenticate.cc',
   'client_connection.cc',
   'cluster_admin.cc',
+  'cluster_erasure.cc',
   'cluster_status.cc',
   'consume.cc',
   'controller_propose.cc',

@@ -6,6 +6,7 @@ partition_core_sources = files(
   'lost_messages.cc',
   'participant.cc',
   'partition_core.cc',
+  'producer_deltas.cc',
   'producer_table.cc',
   'retention_core.cc',
   'tail_cache.cc',
