@@ -55,6 +55,7 @@ SERVER = [
 CLIENT = [*ANSWERS, *PROTOCOL]
 # These folders and server/broker call each other, so they form one layer.
 BROKER_PARTS = ["server/broker/activity", "server/broker/compaction", "server/broker/group", "server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/subscription", "server/broker/transaction"]
+STORAGE_PARTS = ["storage/index", "storage/space"]  # likewise, with storage
 
 # The only server files that may use the embedded client, which is how HTTP reaches the messages on other nodes.
 # Everything else calls server/api, and may use only the client's values and their text.
@@ -70,7 +71,7 @@ INCLUDE = re.compile(r'^\s*#\s*include "([^"]+)"', re.MULTILINE)
 
 
 def floor_of(folder: str) -> str:
-    return "server/broker" if folder in BROKER_PARTS else folder
+    return folder.rpartition("/")[0] if folder in BROKER_PARTS + STORAGE_PARTS else folder
 
 
 def folder_of(include: str) -> str:
@@ -119,7 +120,7 @@ def main() -> int:
     seen: list[str] = []
     faults: list[str] = []
     for tower in (SERVER, CLIENT):
-        for folder in dict.fromkeys(tower + BROKER_PARTS if tower is SERVER else tower):
+        for folder in dict.fromkeys(tower + BROKER_PARTS + STORAGE_PARTS if tower is SERVER else tower):
             seen.append(folder)  # a new file changes its folder
             for path in sorted(pathlib.Path(folder).glob("*.*")):
                 if path.suffix not in (".h", ".cc"):
