@@ -98,7 +98,7 @@ def test_the_command_erases_what_was_deleted_just_before(start_cluster: Callable
     for node in cluster:
         node.kill()
     for node in cluster:
-        subprocess.run([SERVER, "check", "--data-dir", node.data], check=True, timeout=PATIENCE_S, env=ENVIRONMENT)
+        subprocess.run([SERVER, "check", node.data], check=True, timeout=PATIENCE_S, env=ENVIRONMENT)
 
 
 def test_erase_within_needs_no_command(start_cluster: Callable[..., Cluster]) -> None:
