@@ -8,7 +8,7 @@ namespace {
 constexpr std::uint64_t kLeastRoundBytes = 256 << 10;
 constexpr std::uint64_t kLeastReadBytes = 8 << 10;  // of a batch that is worth a read from the disk
 constexpr std::uint64_t kMostWantedBytes = 8 << 20;
-constexpr std::size_t kMostFiles = 1'024;  // older ones would have left any cache
+constexpr std::uint64_t kFastReadBytesPerUs = 300;
 
 }  // namespace
 
@@ -19,29 +19,13 @@ bool CacheBypass::takes_round(std::uint64_t bytes, std::size_t batches) {
   return takes;
 }
 
-void CacheBypass::wrote(FileNumber file, std::uint64_t from, std::uint64_t to) {
-  Uncached& uncached = files_[file];
-  uncached.written_bytes += to - from;
-  const auto before = uncached.begins.extract(from);
-  uncached.begins[to] = before ? before.mapped() : from;
-  if (files_.size() > kMostFiles) files_.erase(files_.begin());
+void CacheBypass::followed(std::uint64_t bytes) {
+  wanted_bytes_ = std::min(wanted_bytes_ + bytes, kMostWantedBytes);
 }
 
-bool CacheBypass::holds(const Place& place) const {
-  const auto file = files_.find(place.file);
-  if (file == files_.end() || place.size < kLeastReadBytes) return false;
-  const Uncached& uncached = file->second;
-  // What is read for the second time may be read often. Reads of one consumer overlap a little.
-  if (uncached.read_bytes >= uncached.written_bytes + uncached.written_bytes / 4) return false;
-  const auto stretch = uncached.begins.upper_bound(place.record);
-  return stretch != uncached.begins.end() && stretch->second <= place.record;
-}
-
-bool CacheBypass::takes_read(const Place& place) {
-  wanted_bytes_ = std::min(wanted_bytes_ + place.size, kMostWantedBytes);
-  if (!holds(place)) return false;
-  files_[place.file].read_bytes += place.size;
-  return true;
+// The reads of one consumer overlap a little.
+bool is_worth_caching(std::uint64_t file_bytes, std::uint64_t read_bytes, std::uint64_t read_us) {
+  return read_bytes >= file_bytes + file_bytes / 4 && read_bytes < read_us * kFastReadBytesPerUs;
 }
 
 }  // namespace andyx::storage

@@ -59,7 +59,7 @@ Result<LogLayout> LogReader::load_layout(LogId log, Offset from, Offset to,
   LogView view(database_, table_, log);
   const LogSnapshot& head = view.head();
   ANDYX_TRY(check_range(log, head, from));
-  LogLayout layout{.end = head.end, .version = head.version};
+  LogLayout layout{.end = head.end, .version = head.version, .is_growing = !head.open_runs.empty()};
   std::uint64_t bytes = 0;
   ANDYX_TRY(view.each_run(from, [&](const Run& run) {
     if (run.first >= from) bytes += run.bytes;
@@ -189,6 +189,7 @@ Result<std::vector<SharedBytes>> LogReader::read_once(LogId log, Offset from, st
     if (!read) return std::unexpected(read.error());
     if (of_first_run == 0) of_first_run = out.size();
   }
+  if (where->is_growing) database_.segments().followed(bytes);
   // Each run is read as it was at one moment. Between two, the log may have been cut and gone on.
   if (out.size() > of_first_run && table_.rewritten_since(log, version)) out.resize(of_first_run);
   if (!out.empty() || from >= where->end) return out;

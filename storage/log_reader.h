@@ -16,6 +16,7 @@ namespace andyx::storage {
 struct LogLayout {
   Offset end = 0;
   std::uint64_t version = 0;  // see LogSnapshot
+  bool is_growing = false;    // the log has batches in the open generation
   RunList runs{};
 };
 

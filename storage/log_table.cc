@@ -112,6 +112,7 @@ void LogTable::restore_lost(const LostStretch& stretch) {
 Status LogTable::reserve(const QueuedGroup& queued) {
   const auto& appends = queued.group.appends;
   const std::lock_guard lock(mutex_);
+  ++reservations_;
   for (std::size_t i = 0; i < appends.size(); ++i) {
     const LogId log = appends[i].log;
     const AppendInfo& info = queued.infos[i];
@@ -121,7 +122,10 @@ Status LogTable::reserve(const QueuedGroup& queued) {
     Offset expected = info.base;
     const auto known = logs_.find(log);
     if (known != logs_.end()) expected = known->second.submitted_end;
-    for (std::size_t before = i; before-- > 0;) {
+    // Only a log that is new or occurs repeatedly needs the search, which is quadratic.
+    const bool is_first = known != logs_.end() &&
+                          std::exchange(known->second.reservation, reservations_) != reservations_;
+    for (std::size_t before = i; !is_first && before-- > 0;) {
       if (appends[before].log != log) continue;
       expected = queued.infos[before].end;
       break;

@@ -172,7 +172,8 @@ class LogTable {
   struct Entry {
     LogState state;
     Offset submitted_end = 0;
-    bool exists = false;  // its first append is durable
+    std::uint64_t reservation = 0;  // the last call of reserve() that had the log
+    bool exists = false;            // its first append is durable
     std::uint64_t version = 0, rewritten_version = 0, edits = 0;
     RunList open_runs;
 
@@ -203,6 +204,7 @@ class LogTable {
   LostStretches lost_;
   std::unordered_set<LogId> lost_changes_;
   std::function<void()> told_ = [] {};
+  std::uint64_t reservations_ = 0;
   std::unique_ptr<LogIndex> index_;
   std::map<LogId, Offset> unswept_;
   std::uint64_t next_version_ =

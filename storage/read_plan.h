@@ -21,6 +21,8 @@ inline std::uint64_t end_of(const Place& place) {
 struct Extent {
   std::span<const Place> places;
   std::uint64_t begin = 0, end = 0;
+
+  std::size_t size() const { return end - begin; }
 };
 
 // Merges batches that are neighbors in a file. They then share one buffer, so a gap between them

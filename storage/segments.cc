@@ -25,7 +25,8 @@ constexpr std::size_t kMostReaders = 64;  // files that are held open to be read
 constexpr std::string_view kSuffix = ".log";
 constexpr int kReadAgain = 3;  // what the disk did not read
 constexpr std::chrono::milliseconds kReadPause{50};
-constexpr std::uint64_t kLongReadBytes = 128 << 10;  // also what the kernel prefetches per call
+constexpr std::uint64_t kLongReadBytes = 128 << 10;  // what the kernel prefetches per call
+constexpr std::uint64_t kDirectReadBytes = 96 << 10;
 // A read from the page cache is faster than this, and one from a disk is slower.
 constexpr std::int64_t kCachedReadUs = 25, kCachedBytesPerUs = 2'000;
 
@@ -66,30 +67,42 @@ std::unexpected<Error> unreadable(rocksdb::FSRandomAccessFile& file, std::uint64
   return reads_others ? fail(ErrorCode::kCorrupt, error.error().message) : error;
 }
 
-// Empty where it fails: an ordinary read tells why.
-SharedBytes read_pages(const rocksdb::FSRandomAccessFile& file, std::uint64_t begin,
-                       std::size_t size) {
-  const std::size_t before = begin % SharedBytes::kPageBytes;
-  SharedBytes pages = SharedBytes::allocate_pages(before + size);
-  char* const data = reinterpret_cast<char*>(pages.mutable_data());
-  rocksdb::Slice got;
-  const bool read = file.Read(begin - before, pages.size(), {}, &got, data, nullptr).ok();
-  return read && got.data() == data && got.size() >= before + size ? pages.slice(before, size)
-                                                                   : SharedBytes();
-}
-
 void prefetch_range(rocksdb::FSRandomAccessFile& file, std::uint64_t from, std::uint64_t to) {
   for (; from < to; from += kLongReadBytes)  // not every file system supports it
     file.Prefetch(from, std::min(to - from, kLongReadBytes), {}, nullptr).PermitUncheckedError();
 }
 
-SharedBytes read_cached(const rocksdb::FSRandomAccessFile& file, std::uint64_t begin,
-                        std::size_t size) {
-  SharedBytes bytes = SharedBytes::allocate(size);
+// Hands out the buffers for a list of reads. Short ones share an allocation.
+class ReadBuffers {
+ public:
+  SharedBytes take(std::span<const Extent> left) {
+    constexpr std::size_t kSharedBytes = 64 << 10;
+    const std::size_t size = left.front().size();
+    if (used_ + size > shared_.size()) {
+      std::size_t bytes = size;
+      for (const Extent& next : left.subspan(1)) {
+        if (bytes + next.size() > kSharedBytes) break;
+        bytes += next.size();
+      }
+      shared_ = SharedBytes::allocate(bytes);
+      used_ = 0;
+    }
+    return shared_.slice(std::exchange(used_, used_ + size), size);
+  }
+
+ private:
+  SharedBytes shared_;
+  std::size_t used_ = 0;
+};
+
+SharedBytes read_into(SharedBytes bytes, const rocksdb::FSRandomAccessFile& file,
+                      std::uint64_t begin) {
+  static const rocksdb::IOOptions options;
   char* const data = reinterpret_cast<char*>(bytes.mutable_data());
   rocksdb::Slice got;
-  const bool read = file.Read(begin, size, {}, &got, data, nullptr).ok();
-  return read && got.data() == data && got.size() == size ? bytes : SharedBytes();
+  const bool read = file.Read(begin, bytes.size(), options, &got, data, nullptr).ok();
+  if (!read || got.data() != data || got.size() != bytes.size()) return {};
+  return bytes;
 }
 
 // `bytes`: those of a segment from `begin` on.
@@ -220,9 +233,12 @@ void Segments::begin_record(const Tail& end, std::size_t batches) {
   const std::uint64_t from = files_[end.file].bytes;
   const bool direct = bypass_.takes_round(end.bytes - from, batches);
   lock.unlock();
-  if (!syncer_.begin_record(direct ? std::optional(end.bytes) : std::nullopt)) return;
-  lock.lock();
-  bypass_.wrote(end.file, from, end.bytes);
+  syncer_.begin_record(direct ? std::optional(end.bytes) : std::nullopt);
+}
+
+void Segments::followed(std::uint64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  bypass_.followed(bytes);
 }
 
 void Segments::appended(FileNumber file, std::uint64_t bytes) {
@@ -287,28 +303,22 @@ void Segments::close_least_used() {
 }
 
 // For one who holds reader(), with which it is closed. Null: the batches are read by that one.
-std::shared_ptr<rocksdb::FSRandomAccessFile> Segments::direct_reader(
-    std::span<const Extent> extents) {
-  Place place = extents.front().places.front();
-  place.size = 0;
-  for (const Extent& extent : extents)
-    place.size += static_cast<std::uint32_t>(extent.end - extent.begin);
+std::shared_ptr<DirectReader> Segments::direct_reader(std::span<const Extent> extents) {
+  std::size_t bytes = 0;
+  for (const Extent& extent : extents) bytes += extent.size();
   // Direct reads wait for each other, so many short ones would be slow.
-  const bool are_long = extents.size() == 1 || place.size / extents.size() >= kLongReadBytes;
-  const std::lock_guard lock(mutex_);
-  const auto found = open_.find(place.file);
-  if (!bypass_.takes_read(place) || !are_long || found == open_.end()) return nullptr;
-  OpenFile& file = found->second;
-  if (file.direct_reader) return file.direct_reader;
-  rocksdb::FileOptions options;
-  options.use_direct_reads = true;
-  std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
-  if (target()
-          ->NewRandomAccessFile(path_of(place.file, files_.at(place.file)), options, &opened,
-                                nullptr)
-          .ok())
-    file.direct_reader = std::move(opened);
-  return file.direct_reader;
+  if (!direct_io_ || bytes / extents.size() < kDirectReadBytes) return nullptr;
+  const FileNumber number = extents.front().places.front().file;
+  std::unique_lock lock(mutex_);
+  const auto found = open_.find(number);
+  if (found == open_.end()) return nullptr;
+  const File file = files_.at(number);
+  if (!found->second.direct_reader)
+    found->second.direct_reader = std::make_shared<DirectReader>(path_of(number, file));
+  const auto direct = found->second.direct_reader;
+  lock.unlock();
+  const Extent& middle = extents[extents.size() / 2];
+  return direct->suits(middle.begin + middle.size() / 2, file.bytes) ? direct : nullptr;
 }
 
 Result<SharedBytes> Segments::read(const Place& place) {
@@ -339,16 +349,17 @@ std::vector<SharedBytes> Segments::read_all(LogId log, std::span<const Place> pl
   const std::vector<Extent> extents = merge_reads(places);
   const auto direct = direct_reader(extents);
   bool may_prefetch = direct == nullptr;
+  ReadBuffers buffers;
+  std::int64_t now_us = steady_us();
   for (std::span<const Extent> left = extents; !left.empty(); left = left.subspan(1)) {
     const Extent& extent = left.front();
-    const std::size_t size = extent.end - extent.begin;
-    const std::int64_t started_us = steady_us();
-    const SharedBytes bytes =
-        direct ? read_pages(*direct, extent.begin, size) : read_cached(**file, extent.begin, size);
+    const SharedBytes bytes = direct ? direct->read(extent.begin, extent.size())
+                                     : read_into(buffers.take(left), **file, extent.begin);
     if (bytes.empty()) break;
     // Prefetching costs as much as a read from the cache, so it begins only after a miss.
+    const std::int64_t started_us = std::exchange(now_us, steady_us());
     if (may_prefetch &&
-        steady_us() - started_us > kCachedReadUs + std::ssize(bytes) / kCachedBytesPerUs) {
+        now_us - started_us > kCachedReadUs + std::ssize(bytes) / kCachedBytesPerUs) {
       may_prefetch = false;
       prefetch(log, **file, left);
     }
@@ -425,11 +436,13 @@ std::uint64_t Segments::bytes() const {
 }
 
 void Segments::set_file(FileNumber number, const std::optional<File>& file) {
+  const std::uint64_t used_bytes = disk_bytes_;
   if (const auto before = files_.extract(number)) disk_bytes_ -= before.mapped().disk_bytes();
   if (file)
     disk_bytes_ += (files_[number] = *file).disk_bytes();
   else
     open_.erase(number);
+  freed_bytes_ += used_bytes - std::min(used_bytes, disk_bytes_);
 }
 
 bool Segments::is_live_wal(FileNumber first, FileNumber last) const {
@@ -484,7 +497,6 @@ Result<bool> Segments::remove_some(FileNumber file, std::uint64_t bytes) {
     // Cut, it would fail one who is reading it; deleted, it is there until that one has done.
     const auto open = open_.extract(file);
     const bool being_read = open && open.mapped().reader.use_count() > 1;
-    bypass_.forget(file);
     if (!being_read && segment.bytes > bytes) left = segment.bytes -= bytes;
     set_file(file, left == 0 ? std::nullopt : std::optional(segment));
   }

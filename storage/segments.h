@@ -24,6 +24,7 @@
 #include "protocol/base/error.h"
 #include "protocol/base/shared_bytes.h"
 #include "storage/cache_bypass.h"
+#include "storage/direct_reader.h"
 #include "storage/keys.h"
 #include "storage/read_plan.h"
 #include "storage/wal_syncer.h"
@@ -51,6 +52,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   void allow_direct_io() { direct_io_ = true; }
   // Writer thread: a record with so many batches follows, up to `end`, and is synced at once.
   void begin_record(const Tail& end, std::size_t batches);
+  void followed(std::uint64_t bytes);  // see CacheBypass
 
   // The batch at `place`. kCorrupt: the file is missing or too short. kIo.
   Result<SharedBytes> read(const Place& place);
@@ -71,6 +73,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   bool has(FileNumber file, std::uint64_t bytes) const;  // at least so long
   std::uint64_t file_bytes(FileNumber file) const;
   std::uint64_t bytes() const;                                // that all of them take of the disk
+  std::uint64_t freed_bytes() const { return freed_bytes_; }  // since they were opened
   bool is_live_wal(FileNumber first, FileNumber last) const;  // any of those in [first, last]
   std::set<FileNumber> take_newly_kept();  // the first call also returns the older ones
   std::string kept_path(FileNumber file) const;
@@ -112,7 +115,8 @@ class Segments final : public rocksdb::FileSystemWrapper {
     std::uint64_t disk_bytes() const { return bytes - std::min(bytes, hole_bytes); }
   };
   struct OpenFile {
-    std::shared_ptr<rocksdb::FSRandomAccessFile> reader, direct_reader{};
+    std::shared_ptr<rocksdb::FSRandomAccessFile> reader;
+    std::shared_ptr<DirectReader> direct_reader{};
     std::uint64_t last_use = 0;
     ScatteredReads scattered{};
   };
@@ -130,7 +134,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus shrink(const std::string& path, std::uint64_t bytes);
   FileNumber wal_number(const std::string& path) const;  // 0: it is none
   Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> reader(FileNumber file);
-  std::shared_ptr<rocksdb::FSRandomAccessFile> direct_reader(std::span<const Extent> extents);
+  std::shared_ptr<DirectReader> direct_reader(std::span<const Extent> extents);
   std::string path_of(FileNumber number, const File& file) const;
 
   const std::string database_, kept_;
@@ -141,6 +145,7 @@ class Segments final : public rocksdb::FileSystemWrapper {
   mutable std::mutex mutex_;
   std::map<FileNumber, File> files_;
   std::uint64_t disk_bytes_ = 0;  // of all of them
+  std::atomic<std::uint64_t> freed_bytes_{0};
   std::set<FileNumber> newly_kept_;
   std::map<FileNumber, OpenFile> open_;  // a thread that is reading keeps its file open itself
   std::uint64_t uses_ = 0;

@@ -27,6 +27,7 @@ constexpr std::size_t kEarlyCutBytes = 1 << 20;
 // Less is written in a moment: it is better synced together with what comes until then.
 constexpr std::size_t kOverlapBytes = 512 << 10;
 constexpr int kPlaceAttempts = 3;
+constexpr std::chrono::milliseconds kChangesPause{20};
 constexpr std::chrono::milliseconds kRetryPause{20};
 constexpr std::chrono::milliseconds kAbandonedCheck{50};
 
@@ -182,10 +183,14 @@ bool ShardWriter::take(std::vector<QueuedGroup>& groups,
   poll_for_work();
   std::unique_lock lock(queue_mutex_);
   work_came_ = false;
-  wake_.wait(lock, [this] {
+  const auto is_awaited = [this] {
     const bool enough = syncer_.busy() ? queued_bytes_ >= kOverlapBytes : !queue_.empty();
-    return stopping_ || enough || !tasks_.empty() || changes_noted_;
-  });
+    return stopping_ || enough || !tasks_.empty();
+  };
+  wake_.wait(lock, [&] { return is_awaited() || changes_noted_; });
+  // Retention and deletions change thousands of logs in a row, which must not cost a sync each.
+  if (!wake_.wait_until(lock, next_changes_, is_awaited))
+    next_changes_ = std::chrono::steady_clock::now() + kChangesPause;
   if (queue_.empty() && tasks_.empty() && !changes_noted_) return false;
   changes_noted_ = false;
   std::size_t bytes = 0;
@@ -233,7 +238,7 @@ std::uint64_t ShardWriter::put_groups(const std::vector<QueuedGroup>& groups) {
       const AppendInfo& info = queued.infos[i];
       if (info.size_bytes == 0) continue;
       const LogAppend& append = queued.group.appends[i];
-      rows.put_batch({round_.generation, append.log, info.last()}, append.batch.span());
+      sorted_.push_back({{round_.generation, append.log, info.last()}, append.batch.span()});
       ends_.moved(append.log, info.end, round_.number + 1);
       written += info.size_bytes;
       ++round_.generation_batches;
@@ -242,6 +247,12 @@ std::uint64_t ShardWriter::put_groups(const std::vector<QueuedGroup>& groups) {
     for (const StatePut& put : queued.group.puts) rows.put_state(put);
     open_bytes_ += queued.charged_bytes;
   }
+  // The batches of a log become neighbors, which one read or one hole can cover.
+  std::ranges::sort(sorted_, {}, [](const auto& batch) {
+    return std::pair(batch.first.log, batch.first.last_offset);
+  });
+  for (const auto& [key, bytes] : sorted_) rows.put_batch(key, bytes);
+  sorted_.clear();
   small_round_ = written != 0 && written <= kBusyPollBytes &&
                  round_.total_batches - batches_before <= kBusyPollBatches;
   round_.generation_bytes += written;

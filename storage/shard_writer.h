@@ -12,6 +12,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <deque>
 #include <functional>
@@ -151,7 +152,8 @@ class ShardWriter {
   std::atomic<int> wanted_format_;
 
   // The writer thread's own.
-  bool small_round_ = false;  // the one just written
+  bool small_round_ = false;                            // the one just written
+  std::chrono::steady_clock::time_point next_changes_;  // may be written without anything else
   Round round_;
   RecentEnds ends_;
   std::size_t open_bytes_ = 0;      // of the WAL that the open generation takes
@@ -159,6 +161,7 @@ class ShardWriter {
   // That hold the open generation, and how long the last one is at least; 0: it is empty.
   FileNumber first_file_ = 0, last_file_ = 0;
   std::uint64_t last_file_bytes_ = 0;
+  std::vector<std::pair<BatchKey, ByteSpan>> sorted_;  // keeps its capacity between rounds
   RoundBatch batch_;
 };
 

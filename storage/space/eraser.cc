@@ -64,6 +64,8 @@ std::optional<milliseconds> Eraser::step(const Reclaimed& reclaimed) {
   lock.unlock();
   const auto pause = continue_pass(reclaimed);
   if (!pause) end_pass(std::unexpected(pause.error()));
+  const std::uint64_t freed_bytes = parts_.database.segments().freed_bytes();
+  status_.freed_bytes += freed_bytes - std::exchange(counted_freed_bytes_, freed_bytes);
   lock.lock();
   published_ = status_;
   return pause.value_or(kErasurePoll);
@@ -85,6 +87,7 @@ void Eraser::begin_pass(bool requested) {
   started_us_ = wall_time_us();
   resume_us_ = 0;
   done_through_ = 0;
+  counted_freed_bytes_ = parts_.database.segments().freed_bytes();
   first_error_ = {};
   ++status_.started_passes;
   status_.done_generations = 0;
@@ -159,7 +162,7 @@ Status Eraser::erase(Generation generation, const Sealed& sealed, std::uint64_t 
   if (is_old_format || std::ranges::any_of(files, is_shared)) return copy(generation);
   for (const auto& [file, bytes] : files) {
     const auto live = std::ranges::equal_range(*places, file, {}, &Place::file);
-    ANDYX_TRY(erase_gaps(segments, file, gaps_to_erase(live, bytes), rest_, status_));
+    ANDYX_TRY(erase_gaps(segments, file, gaps_to_erase(live, bytes), rest_, status_.written_bytes));
   }
   return parts_.writer.call([&writer = parts_.writer, generation, live_bytes] {
     RoundBatch batch;

@@ -20,8 +20,12 @@ constexpr std::uint64_t kBetweenRecordsBytes = 49 + 14 + wal::kHeadBytes + 12;
 class GapEraser {
  public:
   GapEraser(Segments& segments, FileNumber number, rocksdb::FSRandomRWFile& file, const Rest& rest,
-            ErasureStatus& status)
-      : segments_(segments), number_(number), file_(file), rest_(rest), status_(status) {}
+            std::uint64_t& written_bytes)
+      : segments_(segments),
+        number_(number),
+        file_(file),
+        rest_(rest),
+        written_bytes_(written_bytes) {}
 
   Status erase(std::uint64_t from, std::uint64_t to) {
     while (from < to) {
@@ -32,7 +36,6 @@ class GapEraser {
                              : segments_.punch(number_, from, from + whole_bytes);
       ANDYX_TRY(freed);
       if (*freed) {
-        status_.freed_bytes += **freed;
         unsynced_bytes_ += **freed;
         from += whole_bytes;
       } else {
@@ -69,7 +72,7 @@ class GapEraser {
     ANDYX_TRY(checked(file_.Read(from, zeros.size(), {}, &found, buffer.data(), nullptr)));
     if (found == zeros) return {};
     if (std::exchange(last_block_, from / kBlock) != from / kBlock) {
-      status_.written_bytes += kBlock;
+      written_bytes_ += kBlock;
       unsynced_bytes_ += kBlock;
     }
     return checked(file_.Write(from, zeros, {}, nullptr));
@@ -79,7 +82,7 @@ class GapEraser {
   const FileNumber number_;
   rocksdb::FSRandomRWFile& file_;
   const Rest& rest_;
-  ErasureStatus& status_;
+  std::uint64_t& written_bytes_;
   bool has_holes_ = true;
   std::uint64_t last_block_ = UINT64_MAX, unsynced_bytes_ = 0;
 };
@@ -105,12 +108,12 @@ std::vector<LiveBlocks::Stretch> gaps_to_erase(std::span<const Place> live,
 }
 
 Status erase_gaps(Segments& segments, FileNumber file, std::span<const LiveBlocks::Stretch> gaps,
-                  const Rest& rest, ErasureStatus& status) {
+                  const Rest& rest, std::uint64_t& written_bytes) {
   const std::string path = segments.kept_path(file);
   std::unique_ptr<rocksdb::FSRandomRWFile> opened;
   if (const auto result = segments.NewRandomRWFile(path, {}, &opened, nullptr); !result.ok())
     return rocksdb_error(result, "open " + path);
-  GapEraser eraser(segments, file, *opened, rest, status);
+  GapEraser eraser(segments, file, *opened, rest, written_bytes);
   Status erased;
   for (const auto& [from, to] : gaps) {
     Status done = eraser.erase(from, to);

@@ -16,9 +16,9 @@ namespace andyx::storage {
 std::vector<LiveBlocks::Stretch> gaps_to_erase(std::span<const Place> live,
                                                std::uint64_t file_bytes);
 
-// Punches holes in whole blocks, overwrites the rest with zeros, and syncs. Adds to the byte counts
-// of `status`.
+// Punches holes in whole blocks, overwrites the rest with zeros, and syncs. Adds the pages that it
+// changes to `written_bytes`.
 Status erase_gaps(Segments& segments, FileNumber file, std::span<const LiveBlocks::Stretch> gaps,
-                  const Rest& rest, ErasureStatus& status);
+                  const Rest& rest, std::uint64_t& written_bytes);
 
 }  // namespace andyx::storage

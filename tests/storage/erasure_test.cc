@@ -23,7 +23,7 @@ struct Secrets {
     for (Offset offset = 0; offset < kNeighbors; ++offset) {
       WriteGroup group{.appends = {{2, make_batch(2, offset, {.payload_bytes = kNeighborBytes})}}};
       if (offset % 20 == 10) group.appends.push_back({1, make_batch(1, offset / 20)});
-      if (offset % 40 == 10) std::ranges::reverse(group.appends);
+      if (offset % 40 == 10) group.appends.push_back({0, make_batch(0, offset / 40)});
       REQUIRE(write(*shard, std::move(group)) == ErrorCode::kOk);
     }
     REQUIRE(are_stored());

@@ -146,7 +146,15 @@ TEST_CASE("replaying one of 200 logs requests only the pages of its own batches"
 
 TEST_CASE("neighboring batches take one read") {
   CountedShard store(2 << 20);
-  store.fill(1, 0, 500, 1'000);
+  SUBCASE("from many group commits") { store.fill(1, 0, 500, 1'000); }
+  SUBCASE("from one that alternates between logs") {
+    WriteGroup group;
+    for (Offset offset = 0; offset < 500; ++offset) {
+      for (const LogId log : {1, 2})
+        group.appends.push_back({log, make_batch(log, offset, {.payload_bytes = 1'000})});
+    }
+    REQUIRE(write(*store.shard, std::move(group)) == ErrorCode::kOk);
+  }
   store.restart();
   REQUIRE(store.shard->read(1, 0, 1 << 20)->size() == 500);
   CHECK(store.segment_reads == 1);
@@ -160,8 +168,8 @@ TEST_CASE("the short runs between expired batches are kept with two syncs per Mi
     for (LogId log = 2; log <= 501; ++log) {
       group.appends.push_back({1, make_batch(1, dying++, {.payload_bytes = 2'000})});
       group.appends.push_back({log, make_batch(log, offset, {.payload_bytes = 1'000})});
+      if (log % 10 == 1) REQUIRE(write(*store.shard, std::exchange(group, {})) == ErrorCode::kOk);
     }
-    REQUIRE(write(*store.shard, std::move(group)) == ErrorCode::kOk);
   }
   store.restart();
   REQUIRE(store.shard->drop_log(1));

@@ -1,0 +1,44 @@
+#include "storage/direct_reader.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <utility>
+
+#include "storage/cache_bypass.h"
+#include "storage/steady_time.h"
+
+namespace andyx::storage {
+
+DirectReader::DirectReader(const std::string& path)
+    : fd_(::open(path.c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC)) {}
+
+DirectReader::~DirectReader() {
+  if (fd_ >= 0) ::close(fd_);
+}
+
+bool DirectReader::suits(std::uint64_t position, std::uint64_t file_bytes) const {
+  if (is_worth_caching(file_bytes, read_bytes_, read_us_)) return false;
+  const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+  void* const mapped =
+      ::mmap(nullptr, page, PROT_READ, MAP_SHARED, fd_, static_cast<off_t>(position / page * page));
+  if (mapped == MAP_FAILED) return false;
+  unsigned char state = 0;
+  const bool is_missing = ::mincore(mapped, page, &state) == 0 && (state & 1U) == 0;
+  ::munmap(mapped, page);
+  return is_missing;
+}
+
+SharedBytes DirectReader::read(std::uint64_t begin, std::size_t size) {
+  const std::size_t before = begin % SharedBytes::kPageBytes;
+  SharedBytes pages = SharedBytes::allocate_pages(before + size);
+  const std::int64_t started_us = steady_us();
+  const ssize_t got =
+      ::pread(fd_, pages.mutable_data(), pages.size(), static_cast<off_t>(begin - before));
+  read_us_ += static_cast<std::uint64_t>(steady_us() - started_us);
+  read_bytes_ += size;
+  return std::cmp_less(got, before + size) ? SharedBytes() : pages.slice(before, size);
+}
+
+}  // namespace andyx::storage

@@ -1,0 +1,30 @@
+// Reads long ranges of a segment past the page cache, which takes far less CPU time than filling
+// the cache and copying from it. Linux; any thread.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <string>
+
+#include "protocol/base/shared_bytes.h"
+
+namespace andyx::storage {
+
+class DirectReader {
+ public:
+  explicit DirectReader(const std::string& path);  // if it cannot be opened, nothing is suitable
+  ~DirectReader();
+  DirectReader(const DirectReader&) = delete;
+  DirectReader& operator=(const DirectReader&) = delete;
+
+  // Returns false if the page at `position` is cached, or if the cache is the better way.
+  bool suits(std::uint64_t position, std::uint64_t file_bytes) const;
+  // Returns nothing if it fails. An ordinary read can then tell why.
+  SharedBytes read(std::uint64_t begin, std::size_t size);
+
+ private:
+  const int fd_;
+  std::atomic<std::uint64_t> read_bytes_{0}, read_us_{0};
+};
+
+}  // namespace andyx::storage
