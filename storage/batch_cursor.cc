@@ -36,8 +36,9 @@ std::optional<Place> BatchCursor::place() const {
 }
 
 Result<SharedBytes> BatchCursor::read() {
-  if (at_ == 0 && !places_.empty()) batches_ = segments_.read_all(keys_.front()->log, places_);
-  if (at_ < batches_.size()) return std::move(batches_[at_]);
+  if (places_.empty()) return std::move(batches_.front());
+  if (at_ == 0) batches_ = segments_.read_all(keys_.front()->log, places_);
+  if (at_ < batches_.size()) return without_heads(std::move(batches_[at_]), begin_of(places_[at_]));
   return segments_.read(places_[at_]);
 }
 

@@ -194,7 +194,7 @@ Status RocksdbShard::scan_from(
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
   const Family family = table == Table::kMeta ? Family::kMeta : Family::kCursor;
-  return core_->database().visit_rows_from(family, first, visit, prefix);
+  return core_->database().visit_rows_from(family, first, visit, prefix, Caching::kOn);
 }
 
 void RocksdbShard::upgrade_format(Format format) {

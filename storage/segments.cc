@@ -116,12 +116,12 @@ bool may_have_hole(std::string_view bytes, std::uint64_t begin) {
   return false;
 }
 
+}  // namespace
+
 SharedBytes without_heads(SharedBytes bytes, std::uint64_t begin) {
   char* const data = reinterpret_cast<char*>(bytes.mutable_data());
   return bytes.slice(0, wal::strip_heads(data, bytes.size(), begin));
 }
-
-}  // namespace
 
 Segments::Segments(std::shared_ptr<rocksdb::FileSystem> fs, std::string database, std::string kept,
                    std::function<void()> on_kept)
@@ -365,8 +365,7 @@ std::vector<SharedBytes> Segments::read_all(LogId log, std::span<const Place> pl
     }
     for (const Place& place : extent.places) {
       const std::uint64_t begin = begin_of(place);
-      batches.push_back(
-          without_heads(bytes.slice(begin - extent.begin, end_of(place) - begin), begin));
+      batches.push_back(bytes.slice(begin - extent.begin, end_of(place) - begin));
     }
   }
   return batches;

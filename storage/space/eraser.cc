@@ -20,6 +20,8 @@ constexpr TimeUs kErasurePeriods = 3;
 constexpr TimeUs kMaxErasurePauseUs = 10'000'000;  // after each generation
 constexpr TimeUs kErasureRetryUs = 3'600'000'000;
 constexpr TimeUs kErasureStepUs = 200'000;  // space is not reclaimed meanwhile
+// After a long stop, retention must first delete what has expired meanwhile.
+constexpr TimeUs kFirstErasureDelayUs = 15'000'000;
 constexpr milliseconds kErasurePoll{20};
 
 milliseconds rounded_up(TimeUs us) {
@@ -33,7 +35,8 @@ Eraser::Eraser(const ShardParts& parts, Rest rest, std::uint64_t erase_within_ms
       rest_(std::move(rest)),
       period_us_(static_cast<TimeUs>(std::min<std::uint64_t>(erase_within_ms, 1ULL << 50)) * 1'000 /
                  kErasurePeriods),
-      row_{.period_start_us = wall_time_us()} {
+      row_{.period_start_us = wall_time_us()},
+      resume_us_(steady_us() + std::min(period_us_, kFirstErasureDelayUs)) {
   (void)parts.database.visit_rows(  // recovery has already read it
       Family::kHead, tagged_key(kErasureTag, 0),
       [this](std::string_view, std::string_view row) { return is_saved_ = decode_row(row, row_); });

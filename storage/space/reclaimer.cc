@@ -16,6 +16,7 @@ constexpr std::chrono::seconds kCutRetryPause{1};
 constexpr std::chrono::milliseconds kRest{2};
 constexpr std::chrono::milliseconds kBusyPause{10};  // between passes that have work left
 constexpr std::chrono::seconds kErrorPause{10};
+constexpr int kTidySteps = 8;
 
 }  // namespace
 
@@ -166,7 +167,10 @@ Eraser::Reclaimed Reclaimer::pass() {
     if (shrunk == true) deleted = generations_.delete_dead();
   }
   const Status freed = note(deleted);
-  (void)note(tables_.tidy());
+  auto untidy = tables_.tidy();
+  // Merges must keep up with the flushes even if the other parts take long.
+  for (int step = 1; untidy == true && step < kTidySteps; ++step) untidy = tables_.tidy();
+  (void)note(untidy);
   (void)note(no_more(forget_dropped_logs()));
   if (parts_.writer.may_use(Format::kLogIndex) && !parts_.health.disk_full()) {
     (void)note(no_more(eraser_.save_schedule()));
