@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "storage/rocksdb_shard.h"
+#include "tests/server/broker/forwarding_shard.h"
 
 namespace andyx::server::testing {
 
@@ -98,7 +99,7 @@ class KeptDisk::Face {
 namespace {
 
 template <typename Face>
-class OpenDisk final : public storage::StorageShard {
+class OpenDisk final : public ForwardingShard {
  public:
   explicit OpenDisk(std::shared_ptr<Face> face) : face_(std::move(face)) {}
   ~OpenDisk() override { face_->end(); }
@@ -114,68 +115,17 @@ class OpenDisk final : public storage::StorageShard {
     }
     return batches;
   }
-  Result<Offset> find_time(storage::LogId log, TimeUs time_us) override {
-    return disk().find_time(log, time_us);
-  }
-  Result<Sized> find_size(storage::LogId log, std::uint64_t max_bytes) override {
-    return disk().find_size(log, max_bytes);
-  }
-  Result<std::uint64_t> bytes_from(storage::LogId log, Offset from) override {
-    return disk().bytes_from(log, from);
-  }
-  Result<std::vector<storage::TimedStretch>> producer_times(storage::LogId log, Offset from,
-                                                            Offset to) override {
-    return disk().producer_times(log, from, to);
-  }
-  std::vector<storage::LostStretch> lost() const override { return disk().lost(); }
-  Status restore(storage::LogId log, std::vector<SharedBytes> batches) override {
-    return disk().restore(log, std::move(batches));
-  }
-  Status replace(storage::Replacement replacement, const std::atomic<bool>& cancelled) override {
-    return disk().replace(std::move(replacement), cancelled);
-  }
-  Result<std::uint64_t> bytes_below(storage::LogId log, Offset to) override {
-    return disk().bytes_below(log, to);
-  }
-  std::optional<storage::LogState> log_state(storage::LogId log) const override {
-    return disk().log_state(log);
-  }
-  std::vector<storage::LogId> logs() const override { return disk().logs(); }
-  Status advance_start(storage::LogId log, Offset new_start) override {
-    return disk().advance_start(log, new_start);
-  }
-  Status drop_log(storage::LogId log) override { return disk().drop_log(log); }
-  Result<storage::CutTail> truncate(storage::LogId log, Offset from) override {
-    return disk().truncate(log, from);
-  }
-  Status reset_log(storage::LogId log, Offset start, std::vector<storage::StatePut> puts) override {
-    return disk().reset_log(log, start, std::move(puts));
-  }
-  Result<std::optional<std::string>> get(storage::Table table,
-                                         std::string_view key) const override {
-    return disk().get(table, key);
-  }
-  Status scan(storage::Table table, std::string_view prefix,
-              const std::function<bool(std::string_view, std::string_view)>& visit) const override {
-    return disk().scan(table, prefix, visit);
-  }
-  Status scan_from(
-      storage::Table table, std::string_view prefix, std::string_view first,
-      const std::function<bool(std::string_view, std::string_view)>& visit) const override {
-    return disk().scan_from(table, prefix, first, visit);
-  }
   void upgrade_format(storage::Format format) override {
     if (format == storage::Format::kLogIndex) face_->counts.has_log_index = true;
     disk().upgrade_format(format);
   }
-  storage::ShardStatus status() const override { return disk().status(); }
   Status close() override {
     face_->end();
     return {};
   }
 
  private:
-  storage::StorageShard& disk() const { return face_->shard_; }
+  storage::StorageShard& disk() const override { return face_->shard_; }
 
   std::shared_ptr<Face> face_;
 };
