@@ -543,7 +543,7 @@ std::pair<std::size_t, std::uint64_t> LogTable::lost_count() const {
   return {lost_.size(), lost_.changes()};
 }
 
-Status LogTable::advance_start(LogId log, Offset new_start) {
+Result<std::uint64_t> LogTable::advance_start(LogId log, Offset new_start) {
   const std::lock_guard lock(mutex_);
   const auto found = logs_.find(log);
   const Offset end = found == logs_.end() ? 0 : found->second.state.end_offset;
@@ -552,14 +552,19 @@ Status LogTable::advance_start(LogId log, Offset new_start) {
                                                   std::to_string(end) + ", so it cannot start at " +
                                                   std::to_string(new_start));
   }
-  if (found == logs_.end() || new_start <= found->second.state.start_offset) return {};
+  if (found == logs_.end() || new_start <= found->second.state.start_offset) return 0;
   Entry& entry = found->second;
+  std::uint64_t open_bytes = 0;
+  for (const Run& run : entry.open_runs) {
+    open_bytes += rest_of(run, std::min(run.end, entry.state.start_offset)) -
+                  rest_of(run, std::min(run.end, new_start));
+  }
   add_unswept(log, entry.state.start_offset);
   entry.state.bytes = live_bytes(entry, new_start);
   entry.state.start_offset = new_start;
   no_longer_lost(log, 0, new_start);
   changes_.push_back({.log = log, .start = new_start});
-  return {};
+  return open_bytes;
 }
 
 void LogTable::drop(LogId log) {

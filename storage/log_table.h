@@ -159,7 +159,8 @@ class LogTable {
   std::pair<std::size_t, std::uint64_t> lost_count() const;  // and how often it has changed
 
   // --- heads
-  Status advance_start(LogId log, Offset new_start);
+  // Returns an estimate of the bytes that this deletes in the open generation.
+  Result<std::uint64_t> advance_start(LogId log, Offset new_start);
   void drop(LogId log);
   // Replaces the estimate in `snapshot` with the size that the log really had then.
   void correct_size(LogId log, const LogSnapshot& snapshot, std::uint64_t bytes);

@@ -149,9 +149,10 @@ Status RocksdbShard::restore(LogId log, std::vector<SharedBytes> batches) {
 Status RocksdbShard::advance_start(LogId log, Offset new_start) {
   const auto in_use = use();
   if (!in_use) return std::unexpected(in_use.error());
-  if (Status advanced = core_->table().advance_start(log, new_start); !advanced) return advanced;
+  const auto open_bytes = core_->table().advance_start(log, new_start);
+  if (!open_bytes) return std::unexpected(open_bytes.error());
   core_->writer().wake();
-  core_->reclaimer().something_died();
+  core_->reclaimer().expired(*open_bytes);
   return {};
 }
 

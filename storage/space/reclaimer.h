@@ -38,6 +38,8 @@ class Reclaimer {
     std::uint64_t written_bytes = 0;        // of the new batches
   };
   void replaced(const Replaced& replaced);
+  // Reports a new start, which has deleted `open_bytes` of the open generation. Any thread.
+  void expired(std::uint64_t open_bytes) { replaced({.open_bytes = open_bytes}); }
   // Returns true if replacements have written more than half a generation since the start of the
   // last complete pass. Any thread.
   bool is_behind();
@@ -78,7 +80,7 @@ class Reclaimer {
   std::set<Generation> replaced_in_;
   std::uint64_t replacement_bytes_ = 0;  // written since the start of the last complete pass
   Generation dead_open_generation_ = 0;
-  std::uint64_t dead_open_bytes_ = 0;  // replaced in that generation while it was open
+  std::uint64_t dead_open_bytes_ = 0;  // deleted in that generation while it was open
 };
 
 }  // namespace andyx::storage

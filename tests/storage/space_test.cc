@@ -115,14 +115,15 @@ TEST_CASE("the space of a dropped log comes back, though it lies between the bat
   CHECK(read_all(*shard, 2, 0, kPayload) == kEnd + 1);
 }
 
-TEST_CASE("a dropped log leaves the disk although its generation is far from full") {
+TEST_CASE("a dropped or expired log leaves the disk although its generation is far from full") {
   const TempDir directory;
   constexpr std::size_t kPayload = 8'000;
-  auto shard = open_or_fail({.directory = directory.path(), .generation_bytes = 128 << 20});
+  auto shard = open_or_fail({.directory = directory.path(), .generation_bytes = 32 << 20});
   const std::uint64_t bytes = append_many(*shard, 1, 0, 1'000, kPayload);
   REQUIRE(append(*shard, 2, 0, {.payload_bytes = kPayload}) == ErrorCode::kOk);
   REQUIRE(bytes_on_disk(directory.path()) >= bytes);
-  REQUIRE(shard->drop_log(1));
+  SUBCASE("dropped") { REQUIRE(shard->drop_log(1)); }
+  SUBCASE("expired") { REQUIRE(shard->advance_start(1, 1'000)); }
   CHECK(andyx::test::wait_until([&] { return bytes_on_disk(directory.path()) < bytes / 4; },
                                 andyx::test::Millis(60'000)));
   CHECK(read_all(*shard, 2, 0, kPayload) == 1);
