@@ -101,11 +101,13 @@ TEST_CASE("with over a thousand generations, lookups, retention and starts read 
 }
 
 TEST_CASE("a merge of tables whose MANIFEST record fails leaves a directory that opens") {
-  constexpr Offset kGenerations = TableKeeper::kUnmergedTables + 2;
   CountedShard store(3'000);
   store.options.reclaims_space = false;
   store.restart();
-  store.fill(2, 0, kGenerations, 3'000);
+  // One flush can cover several generations, and the other column families have tables too.
+  Offset end = 0;
+  for (; store.tables().size() < 2 * TableKeeper::kUnmergedTables; end += 10)
+    store.fill(2, end, end + 10, 3'000);
   store.shard.reset();
   store.options.reclaims_space = true;
   const auto disk = std::make_shared<FaultFileSystem>(store.directory.path() + "/grave");
@@ -117,7 +119,7 @@ TEST_CASE("a merge of tables whose MANIFEST record fails leaves a directory that
   REQUIRE(andyx::test::wait_until(
       [&] { return store.shard->status().error == ErrorCode::kStorageFailed; }));
   store.restart();
-  CHECK(read_all(*store.shard, 1, 0, 3'000) == kGenerations);
+  CHECK(read_all(*store.shard, 1, 0, 3'000) == end);
 }
 
 TEST_CASE("tiny batches are not copied while all of them are live") {
