@@ -1,7 +1,7 @@
 // What goes past the page cache. At hundreds of MB/s the cache costs more than the disk: a new page
 // for every 4 KiB, a copy, and a write-back of scattered pages. It pays only for what is read
 // later, and consumers that keep up are served from the tail cache. So large rounds go past it,
-// unless somebody follows a growing log in storage.
+// unless a reader follows a growing log in storage.
 //
 // Pure; one thread at a time.
 #pragma once

@@ -4,7 +4,6 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/listener.h>
-#include <rocksdb/sst_file_reader.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -77,28 +76,6 @@ Result<batch::Header> check_batch(const BatchKey& key, const std::optional<Place
   return header;
 }
 
-std::string table_name(std::uint64_t number) {
-  char name[32];
-  std::snprintf(name, sizeof name, "/%06llu.sst", static_cast<unsigned long long>(number));
-  return name;
-}
-
-// The repair makes a table of each WAL file. Where one had been flushed before, two tables have its
-// rows, and a RocksDB with assertions (Debian's) refuses them, in these words. The number of the
-// one whose rows are all in the other; 0: it is something else.
-std::uint64_t table_held_twice(const rocksdb::Status& status) {
-  const std::string said = status.ToString();
-  const std::size_t at = said.find("L0 file #");
-  unsigned long long one, first, last, other, other_first, other_last;
-  if (at == said.npos ||
-      std::sscanf(said.c_str() + at,
-                  "L0 file #%llu with seqno %llu %llu vs. file #%llu with seqno %llu %llu", &one,
-                  &first, &last, &other, &other_first, &other_last) != 6)
-    return 0;
-  if (first <= other_first && other_last <= last) return other;
-  return other_first <= first && last <= other_last ? one : 0;
-}
-
 bool names_table(const rocksdb::Status& status) { return status.ToString().contains(".sst"); }
 
 // Undoes one DisableFileDeletions(). RocksDB 9 has removed the parameter.
@@ -110,25 +87,16 @@ void enable_file_deletions(Db& db) {
     db.EnableFileDeletions().PermitUncheckedError();
 }
 
-// The repair would put the tables of all levels on one, in the wrong order.
-Status delete_index_tables(rocksdb::Env& env, const std::string& directory) {
-  std::vector<std::string> names;
-  auto status = env.GetChildren(directory, &names);
-  rocksdb::Options options;
-  options.env = &env;
-  for (std::string& path : names) {
-    path.insert(0, directory + "/");
-    rocksdb::SstFileReader table(options);
-    if (status.ok() && path.ends_with(".sst") && table.Open(path).ok() &&
-        table.GetTableProperties()->column_family_name == kIndexFamilyName)
-      status = env.DeleteFile(path);
-  }
-  if (!status.ok()) return rocksdb_error(status, "delete the index in " + directory);
-  return {};
+}  // namespace
+
+std::string Database::table_name(std::uint64_t number) {
+  char name[32];
+  std::snprintf(name, sizeof name, "/%06llu.sst", static_cast<unsigned long long>(number));
+  return name;
 }
 
-std::shared_ptr<files::TwinFiles> twin_files_of(std::shared_ptr<rocksdb::FileSystem> fs,
-                                                const DatabaseOptions& options) {
+std::shared_ptr<files::TwinFiles> Database::twin_files_of(std::shared_ptr<rocksdb::FileSystem> fs,
+                                                          const DatabaseOptions& options) {
   return std::make_shared<files::TwinFiles>(
       std::move(fs),
       files::TwinPlace{
@@ -136,8 +104,6 @@ std::shared_ptr<files::TwinFiles> twin_files_of(std::shared_ptr<rocksdb::FileSys
           .copy = files::copy_path(options.path),
           .compared_tables = options.compares_all_tables ? SIZE_MAX : kComparedTables});
 }
-
-}  // namespace
 
 Result<std::unique_ptr<Database>> Database::open(std::shared_ptr<rocksdb::FileSystem> fs,
                                                  const DatabaseOptions& options,
@@ -178,33 +144,6 @@ Result<std::unique_ptr<Database>> Database::open(std::shared_ptr<rocksdb::FileSy
   }
   if (!status.ok()) return rocksdb_error(status, "open " + options.path);
   return database;
-}
-
-Status Database::salvage(std::shared_ptr<rocksdb::FileSystem> fs, const DatabaseOptions& options) {
-  const auto files = twin_files_of(std::move(fs), options);
-  const auto healed = files->heal(true);
-  if (!healed && healed.error().code != ErrorCode::kCorrupt) return std::unexpected(healed.error());
-  const auto segments = Segments::open(files, options.path, options.segments_path, [] {});
-  if (!segments) return std::unexpected(segments.error());
-  const auto env = rocksdb::NewCompositeEnv(*segments);
-  if (options.format >= std::to_underlying(Format::kLogIndex))
-    ANDYX_TRY(delete_index_tables(*env, options.path));
-  auto settings = database_options(options, env.get(), nullptr);
-  settings.listeners.clear();
-  const auto repair = [&] {
-    return rocksdb::RepairDB(options.path, settings, family_descriptors(options, nullptr, nullptr));
-  };
-  auto status = repair();
-  for (auto twice = table_held_twice(status); twice != 0; twice = table_held_twice(status)) {
-    const std::string name = table_name(twice), lost = options.path + "/lost";
-    const rocksdb::IOOptions io;
-    auto moved = (*segments)->CreateDirIfMissing(lost, io, nullptr);
-    if (moved.ok()) moved = (*segments)->RenameFile(options.path + name, lost + name, io, nullptr);
-    if (!moved.ok()) return rocksdb_error(moved, "set aside " + options.path + name);
-    status = repair();
-  }
-  if (!status.ok()) return rocksdb_error(status, "repair " + options.path);
-  return {};
 }
 
 Database::~Database() { (void)close(); }

@@ -143,12 +143,16 @@ class Database {
   // One thread.
   void use_all_levels();
 
-  void cancel_compactions();  // for good; it does not wait
+  void cancel_compactions();  // permanently; it does not wait
   // Stops background work and closes; RocksDB's own error when it has one.
   Status close();
 
  private:
   Database() = default;
+
+  static std::string table_name(std::uint64_t number);  // with a leading slash
+  static std::shared_ptr<files::TwinFiles> twin_files_of(std::shared_ptr<rocksdb::FileSystem> fs,
+                                                         const DatabaseOptions& options);
 
   Status visit_batch_rows(LogId log, const Run& run,
                           const std::function<void(Offset last, std::string_view row)>& visit);

@@ -31,6 +31,8 @@
 
 namespace andyx::storage {
 
+std::string name_of(FileNumber file);
+
 // Removes the WAL's fragment headers from bytes that were read at `begin`, in place.
 SharedBytes without_heads(SharedBytes bytes, std::uint64_t begin);
 

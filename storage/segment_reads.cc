@@ -1,0 +1,252 @@
+// The part of Segments that opens files and reads batches from them.
+#include <algorithm>
+#include <chrono>
+#include <cstring>
+#include <thread>
+#include <utility>
+
+#include "storage/files/record_file.h"
+#include "storage/files/wal_layout.h"
+#include "storage/live_blocks.h"
+#include "storage/rocksdb_error.h"
+#include "storage/segments.h"
+#include "storage/steady_time.h"
+
+namespace andyx::storage {
+namespace {
+
+constexpr std::size_t kMostReaders = 64;  // files that are held open to be read
+constexpr int kReadAgain = 3;             // what the disk did not read
+constexpr std::chrono::milliseconds kReadPause{50};
+constexpr std::uint64_t kLongReadBytes = 128 << 10;  // what the kernel prefetches per call
+constexpr std::uint64_t kDirectReadBytes = 96 << 10;
+// A read from the page cache is faster than this, and one from a disk is slower.
+constexpr std::int64_t kCachedReadUs = 25, kCachedBytesPerUs = 2'000;
+
+std::unexpected<Error> too_short(const Place& place) {
+  return fail(ErrorCode::kCorrupt, "segment " + name_of(place.file) + " is too short to contain " +
+                                       std::to_string(place.size) + " bytes at position " +
+                                       std::to_string(wal::position(place.record, place.at)));
+}
+
+// A sector that the disk cannot read is damage there; a disk that reads neither end of the file has
+// failed, perhaps for a moment.
+std::unexpected<Error> unreadable(rocksdb::FSRandomAccessFile& file, std::uint64_t file_bytes,
+                                  const Place& place, const rocksdb::IOStatus& status) {
+  const rocksdb::IOOptions io;
+  file.InvalidateCache(0, 0).PermitUncheckedError();  // memory says nothing of the disk
+  const auto reads = [&](std::uint64_t at) {
+    char byte;
+    rocksdb::Slice got;
+    return file.Read(at, 1, io, &got, &byte, nullptr).ok() && got.size() == 1;
+  };
+  const bool reads_others = reads(0) || (file_bytes > 0 && reads(file_bytes - 1));
+  const auto error = rocksdb_error(status, "read segment " + name_of(place.file));
+  return reads_others ? fail(ErrorCode::kCorrupt, error.error().message) : error;
+}
+
+void prefetch_range(rocksdb::FSRandomAccessFile& file, std::uint64_t from, std::uint64_t to) {
+  for (; from < to; from += kLongReadBytes)  // not every file system supports it
+    file.Prefetch(from, std::min(to - from, kLongReadBytes), {}, nullptr).PermitUncheckedError();
+}
+
+// Hands out the buffers for a list of reads. Short ones share an allocation.
+class ReadBuffers {
+ public:
+  SharedBytes take(std::span<const Extent> left) {
+    constexpr std::size_t kSharedBytes = 64 << 10;
+    const std::size_t size = left.front().size();
+    if (used_ + size > shared_.size()) {
+      std::size_t bytes = size;
+      for (const Extent& next : left.subspan(1)) {
+        if (bytes + next.size() > kSharedBytes) break;
+        bytes += next.size();
+      }
+      shared_ = SharedBytes::allocate(bytes);
+      used_ = 0;
+    }
+    return shared_.slice(std::exchange(used_, used_ + size), size);
+  }
+
+ private:
+  SharedBytes shared_;
+  std::size_t used_ = 0;
+};
+
+SharedBytes read_into(SharedBytes bytes, const rocksdb::FSRandomAccessFile& file,
+                      std::uint64_t begin) {
+  static const rocksdb::IOOptions options;
+  char* const data = reinterpret_cast<char*>(bytes.mutable_data());
+  rocksdb::Slice got;
+  const bool read = file.Read(begin, bytes.size(), options, &got, data, nullptr).ok();
+  if (!read || got.data() != data || got.size() != bytes.size()) return {};
+  return bytes;
+}
+
+// `bytes`: those of a segment from `begin` on.
+bool may_have_hole(std::string_view bytes, std::uint64_t begin) {
+  for (std::size_t at = 0; at < bytes.size();) {
+    const auto block =
+        bytes.substr(at, LiveBlocks::kBlockBytes - (begin + at) % LiveBlocks::kBlockBytes);
+    if (block.find_first_not_of('\0') == block.npos) return true;
+    at += block.size();
+  }
+  return false;
+}
+
+}  // namespace
+
+SharedBytes without_heads(SharedBytes bytes, std::uint64_t begin) {
+  char* const data = reinterpret_cast<char*>(bytes.mutable_data());
+  return bytes.slice(0, wal::strip_heads(data, bytes.size(), begin));
+}
+
+// The writer needs the mutex too, so it is not held while the file is opened.
+Result<std::shared_ptr<rocksdb::FSRandomAccessFile>> Segments::reader(FileNumber file) {
+  std::unique_lock lock(mutex_);
+  std::string tried;
+  while (!open_.contains(file)) {
+    const auto found = files_.find(file);
+    if (found == files_.end() || path_of(file, found->second) == tried)
+      return fail(ErrorCode::kCorrupt, "segment " + name_of(file) + " is missing");
+    tried = path_of(file, found->second);
+    lock.unlock();
+    std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
+    const auto status = target()->NewRandomAccessFile(tried, {}, &opened, nullptr);
+    // The kernel would otherwise read ahead into the batches of other logs.
+    if (status.ok()) opened->Hint(rocksdb::FSRandomAccessFile::kRandom);
+    lock.lock();
+    if (status.IsNotFound() || status.IsPathNotFound() || !files_.contains(file)) continue;
+    if (!status.ok()) return rocksdb_error(status, "open " + tried);
+    if (open_.size() >= kMostReaders) close_least_used();
+    open_.try_emplace(file, OpenFile{.reader = std::move(opened)});
+  }
+  OpenFile& open = open_.at(file);
+  open.last_use = ++uses_;
+  return open.reader;
+}
+
+// A file that is being read stays, so that remove_some() knows about the read.
+void Segments::close_least_used() {
+  const auto least = std::ranges::min_element(open_, {}, [](const auto& each) {
+    return std::pair(each.second.reader.use_count() > 1, each.second.last_use);
+  });
+  if (least->second.reader.use_count() == 1) open_.erase(least);
+}
+
+// For one who holds reader(), with which it is closed. Null: the batches are read by that one.
+std::shared_ptr<DirectReader> Segments::direct_reader(std::span<const Extent> extents) {
+  std::size_t bytes = 0;
+  for (const Extent& extent : extents) bytes += extent.size();
+  // Direct reads wait for each other, so many short ones would be slow.
+  if (!direct_io_ || bytes / extents.size() < kDirectReadBytes) return nullptr;
+  const FileNumber number = extents.front().places.front().file;
+  std::unique_lock lock(mutex_);
+  const auto found = open_.find(number);
+  if (found == open_.end()) return nullptr;
+  const File file = files_.at(number);
+  if (!found->second.direct_reader)
+    found->second.direct_reader = std::make_shared<DirectReader>(path_of(number, file));
+  const auto direct = found->second.direct_reader;
+  lock.unlock();
+  const Extent& middle = extents[extents.size() / 2];
+  return direct->suits(middle.begin + middle.size() / 2, file.bytes) ? direct : nullptr;
+}
+
+Result<SharedBytes> Segments::read(const Place& place) {
+  if (place.size == 0) return too_short(place);
+  const auto file = reader(place.file);
+  if (!file) return std::unexpected(file.error());
+  const std::uint64_t begin = begin_of(place);
+  const std::size_t size = end_of(place) - begin;
+  SharedBytes bytes = SharedBytes::allocate(size);
+  char* const data = reinterpret_cast<char*>(bytes.mutable_data());
+  rocksdb::Slice got;
+  auto status = (*file)->Read(begin, size, rocksdb::IOOptions(), &got, data, nullptr);
+  for (int again = 0; again < kReadAgain && !status.ok(); ++again) {
+    std::this_thread::sleep_for(kReadPause);
+    status = (*file)->Read(begin, size, rocksdb::IOOptions(), &got, data, nullptr);
+  }
+  if (!status.ok()) return unreadable(**file, file_bytes(place.file), place, status);
+  if (got.size() != size) return too_short(place);
+  if (got.data() != data) std::memmove(data, got.data(), size);
+  return without_heads(std::move(bytes), begin);
+}
+
+std::vector<SharedBytes> Segments::read_all(LogId log, std::span<const Place> places) {
+  std::vector<SharedBytes> batches;
+  const auto file = reader(places.front().file);
+  if (!file) return batches;
+  batches.reserve(places.size());
+  const std::vector<Extent> extents = merge_reads(places);
+  const auto direct = direct_reader(extents);
+  bool may_prefetch = direct == nullptr;
+  ReadBuffers buffers;
+  std::int64_t now_us = steady_us();
+  for (std::span<const Extent> left = extents; !left.empty(); left = left.subspan(1)) {
+    const Extent& extent = left.front();
+    const SharedBytes bytes = direct ? direct->read(extent.begin, extent.size())
+                                     : read_into(buffers.take(left), **file, extent.begin);
+    if (bytes.empty()) break;
+    // Prefetching costs as much as a read from the cache, so it begins only after a miss.
+    const std::int64_t started_us = std::exchange(now_us, steady_us());
+    if (may_prefetch &&
+        now_us - started_us > kCachedReadUs + std::ssize(bytes) / kCachedBytesPerUs) {
+      may_prefetch = false;
+      prefetch(log, **file, left);
+    }
+    for (const Place& place : extent.places) {
+      const std::uint64_t begin = begin_of(place);
+      batches.push_back(bytes.slice(begin - extent.begin, end_of(place) - begin));
+    }
+  }
+  return batches;
+}
+
+void Segments::prefetch(LogId log, rocksdb::FSRandomAccessFile& file,
+                        std::span<const Extent> extents) {
+  const FileNumber number = extents.front().places.front().file;
+  std::unique_lock lock(mutex_);
+  const auto open = open_.find(number);
+  const bool widens =
+      open != open_.end() &&
+      open->second.scattered.add(log, extents.size(), files_.at(number).bytes, steady_us());
+  lock.unlock();
+  const std::uint64_t unit = widens ? kLongReadBytes : LiveBlocks::kBlockBytes;
+  std::uint64_t from = 0, to = 0;
+  for (const Extent& extent : extents.subspan(widens ? 0 : 1)) {
+    if (const std::uint64_t begin = extent.begin / unit * unit; begin > to || begin < from) {
+      prefetch_range(file, from, to);
+      from = begin;
+    }
+    to = (extent.end + unit - 1) / unit * unit;
+  }
+  prefetch_range(file, from, to);
+}
+
+bool Segments::head_is_whole(const Place& place) {
+  const auto file = reader(place.file);
+  if (!file) return true;
+  const std::uint64_t at = wal::position(place.record, place.at);
+  const std::uint64_t fragment = std::max(place.record, at / wal::kBlockBytes * wal::kBlockBytes);
+  std::string bytes(wal::kBlockBytes - fragment % wal::kBlockBytes, '\0');
+  rocksdb::Slice got;
+  const auto status =
+      (*file)->Read(fragment, bytes.size(), rocksdb::IOOptions(), &got, bytes.data(), nullptr);
+  return !status.ok() || files::begins_whole_fragment(got.ToStringView()) ||
+         may_have_hole(got.ToStringView(), fragment);
+}
+
+void Segments::prefetch_all(FileNumber file) {
+  if (const auto found = reader(file)) prefetch_range(**found, 0, file_bytes(file));
+}
+
+void Segments::forget_cached(FileNumber file) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (!files_.contains(file)) return;
+  }
+  if (const auto found = reader(file)) (*found)->InvalidateCache(0, 0).PermitUncheckedError();
+}
+
+}  // namespace andyx::storage
