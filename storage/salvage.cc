@@ -20,6 +20,7 @@ std::uint64_t table_held_twice(const rocksdb::Status& status) {
   const std::size_t at = said.find("L0 file #");
   unsigned long long one, first, last, other, other_first, other_last;
   if (at == said.npos ||
+      // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): they have 64 bits
       std::sscanf(said.c_str() + at,
                   "L0 file #%llu with seqno %llu %llu vs. file #%llu with seqno %llu %llu", &one,
                   &first, &last, &other, &other_first, &other_last) != 6)
