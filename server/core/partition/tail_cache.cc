@@ -52,6 +52,12 @@ const CachedBatch* TailCache::find(Offset offset) const {
 }
 
 TailCacheBudget::Entry* TailCache::find_entry(Offset offset) const {
+  if (empty()) return nullptr;
+  const Offset begin = index_.front()->batch.base_offset, end = index_.back()->batch.end_offset;
+  if (offset < begin || offset >= end) return nullptr;
+  // Each step of the search is a likely cache miss. Batches of equal length need none.
+  auto& guess = *index_[(offset - begin) * index_.size() / (end - begin)];
+  if (guess.batch.base_offset <= offset && offset < guess.batch.end_offset) return &guess;
   const auto found = std::partition_point(index_.begin(), index_.end(), [&](const auto& entry) {
     return entry->batch.end_offset <= offset;
   });

@@ -26,6 +26,14 @@ constexpr std::size_t kMaxConvertedBytesOnLoop = 64 * limits::kKiB;
 
 std::size_t byte_limit(std::int32_t bytes) { return static_cast<std::size_t>(std::max(bytes, 0)); }
 
+// Another core has read the batches, so parsing each header would otherwise wait for memory.
+constexpr std::size_t kPrefetchedHeaders = 8;
+void prefetch_header(const SharedBytes& stored) {
+  __builtin_prefetch(stored.data());
+  __builtin_prefetch(stored.data() + batch::kHeaderBytes / 2);
+  __builtin_prefetch(stored.data() + batch::kHeaderBytes - 1);
+}
+
 // Lists the aborted transactions that have a batch in the response, in the order of their first
 // offsets, which some clients rely on. A consumer discards a listed producer's batches until it
 // sees an abort marker, so a transaction whose marker compaction has removed must not be listed.
@@ -119,6 +127,7 @@ TrafficCounts FetchCall::select(std::vector<SharedBytes>& batches, std::size_t r
   TrafficCounts selected;
   std::size_t kept = 0;
   for (std::size_t i = 0; i < batches.size(); ++i) {
+    if (i + kPrefetchedHeaders < batches.size()) prefetch_header(batches[i + kPrefetchedHeaders]);
     const batch::Header header = *batch::read_header(batches[i].span());
     if (header.is_filler() && i + 1 < batches.size()) continue;
     const std::size_t bytes = batch::kafka_view_bytes(header);
