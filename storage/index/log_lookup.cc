@@ -5,6 +5,7 @@
 
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
+#include "protocol/batch/byte_order.h"
 #include "storage/log_reader.h"
 
 namespace andyx::storage {
@@ -16,6 +17,36 @@ Run part_of(Run run, Offset from, Offset to) {
   run.first = std::max(run.first, from);
   run.end = std::min(run.end, to);
   return run;
+}
+
+struct TimedBatch {
+  Offset first = 0, end = 0;
+  TimeUs append_time_us = 0;
+};
+
+// Reads only the header of the batch at `offset`, and verifies it with the checksum in its row.
+// Returns nothing if that fails or if it may be a lost batch; reading the whole batch explains why.
+std::optional<TimedBatch> peek_batch(Database& database, LogId log, const Run& run, Offset offset) {
+  std::optional<BatchKey> key;
+  std::optional<Place> place;
+  const Status found = database.visit_rows_from(
+      Family::kLog, encode_key({run.generation, log, offset}),
+      [&](std::string_view row_key, std::string_view row) {
+        key = decode_batch_key(row_key);
+        place = decode_place(row);
+        return false;
+      },
+      run_prefix(run.generation, log), Caching::kOn);
+  if (!found || !key || !place || place->head_check == 0 || place->size <= batch::kHeaderBytes)
+    return std::nullopt;
+  place->size = batch::kHeaderBytes;
+  const auto header = database.segments().read(*place);
+  if (!header || !head_is_whole(*place, header->span())) return std::nullopt;
+  const TimedBatch peeked{batch::load<Offset>(header->data() + batch::at::kBaseOffset),
+                          key->last_offset + 1,
+                          batch::load<TimeUs>(header->data() + batch::at::kAppendTime)};
+  if (peeked.first > offset || peeked.end > run.end) return std::nullopt;
+  return peeked;
 }
 
 }  // namespace
@@ -67,19 +98,21 @@ Result<Offset> LogLookup::find_time_in(const Run& run, std::uint64_t version, Ti
   // Retention usually finds that the first batch has not expired, so that one is tried first.
   for (Offset low = run.first, high = run.end, probe = low; low < high;
        probe = low + (high - low) / 2) {
-    std::optional<batch::Header> header;
-    ANDYX_TRY(reader.visit_whole(log_, version, run, probe, 0,
-                                 [&](const BatchKey&, const SharedBytes& bytes) {
-                                   const batch::Header next = *batch::read_header(bytes.span());
-                                   if (!next.lost() || next.append_time_us >= time_us)
-                                     header = next;
-                                   return !header;
-                                 }));
+    std::optional<TimedBatch> header;
+    if (const auto lost = table_.next_lost(log_, probe); !lost || lost->from > probe)
+      header = peek_batch(database_, log_, run, probe);
+    const auto visit = [&](const BatchKey&, const SharedBytes& bytes) {
+      const batch::Header next = *batch::read_header(bytes.span());
+      if (!next.lost() || next.append_time_us >= time_us)
+        header = TimedBatch{next.base_offset, next.end_offset(), next.append_time_us};
+      return !header;
+    };
+    if (!header) ANDYX_TRY(reader.visit_whole(log_, version, run, probe, 0, visit));
     if (header && header->append_time_us < time_us) {
-      low = header->end_offset();
+      low = header->end;
       continue;
     }
-    if (header) found = std::max(header->base_offset, run.first);
+    if (header) found = std::max(header->first, run.first);
     high = std::min(probe, found);
   }
   return found;

@@ -122,6 +122,27 @@ TEST_CASE("a merge of tables whose MANIFEST record fails leaves a directory that
   CHECK(read_all(*store.shard, 1, 0, 3'000) == end);
 }
 
+TEST_CASE("a lookup by time reads only headers, and does not trust a corrupt one") {
+  CountedShard store(16 << 20);
+  store.fill(1, 0, 16, 100'000);
+  const SharedBytes first = store.shard->read(1, 0, 1)->front();
+  store.restart();
+  store.segment_bytes = 0;
+  for (Offset offset = 0; offset <= 16; ++offset)
+    CHECK(store.shard->find_time(1, static_cast<TimeUs>(offset)) == offset);
+  CHECK(store.segment_bytes < 10'000);
+
+  store.shard.reset();
+  const std::string header(first.data(), first.data() + batch::kHeaderBytes);
+  for (const std::string& path : files_in(store.directory.path(), ".log")) {
+    if (const auto at = files::test::read(path).find(header); at != std::string::npos)
+      files::test::overwrite(path, at + batch::at::kAppendTime, "late");
+  }
+  store.restart();
+  CHECK(store.shard->find_time(1, 5) == 5);
+  CHECK(store.shard->lost().size() == 1);
+}
+
 TEST_CASE("tiny batches are not copied while all of them are live") {
   CountedShard store(100'000);
   SUBCASE("one in each group commit") { store.fill(1, 0, 2'000, 0); }

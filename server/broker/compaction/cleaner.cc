@@ -66,10 +66,11 @@ Cleaner::Cleaner(storage::StorageShard& shard, std::uint64_t memory_limit_bytes,
 
 Cleaner::~Cleaner() { stopping_ = true; }
 
-void Cleaner::measure(PartitionId partition, const MeasureRequest& request, Measured done) {
-  small_.submit([this, partition, request, done = std::move(done)]() mutable {
+void Cleaner::measure(PartitionId partition, const MeasureRequest& request,
+                      std::optional<TimeUs> overdue_before_us, Measured done) {
+  small_.submit([this, partition, request, overdue_before_us, done = std::move(done)]() mutable {
     if (stopping_) return done(pass_abandoned());
-    done(measure_log(shard_, partition, request));
+    done(measure_log(shard_, partition, request, overdue_before_us));
   });
 }
 

@@ -42,7 +42,8 @@ class Cleaner {
           const ReadPool* reads = nullptr);
   ~Cleaner();  // abandons the passes
 
-  void measure(PartitionId partition, const MeasureRequest& request, Measured done);
+  void measure(PartitionId partition, const MeasureRequest& request,
+               std::optional<TimeUs> overdue_before_us, Measured done);
   // `bytes` is the size of the part of the log that the pass covers.
   void run(PartitionId partition, PassPlan plan, std::uint64_t bytes,
            std::shared_ptr<PassControl> control, Finished done);

@@ -107,7 +107,11 @@ bool Compaction::look(TimeUs now_us) {
   const auto request = core_.look(facts(), now_us);
   if (!request) return false;
   control_ = std::make_shared<PassControl>();
-  loop.node().cleaner->measure(partition_.id(), *request, on_loop(&Compaction::measured));
+  const std::int64_t max_lag_ms = partition_.topic().effective.compaction.max_lag_ms;
+  std::optional<TimeUs> overdue_before_us;
+  if (max_lag_ms != kNotSet) overdue_before_us = now_us - max_lag_ms * 1'000;
+  loop.node().cleaner->measure(partition_.id(), *request, overdue_before_us,
+                               on_loop(&Compaction::measured));
   return true;
 }
 

@@ -9,9 +9,26 @@
 #include "server/broker/partition/log_source.h"
 
 namespace andyx::server {
+namespace {
+
+// Returns a lower bound for the append time at `from`. The thresholds are in descending order.
+Result<TimeUs> oldest_dirty_bound(const LogSource& source, Offset from,
+                                  std::initializer_list<std::optional<TimeUs>> thresholds_us) {
+  constexpr TimeUs kLongAgoUs = 1;  // 0 would mean that there is no batch
+  for (const std::optional<TimeUs>& time_us : thresholds_us) {
+    if (!time_us) continue;
+    const auto first = source.find_time(*time_us);
+    ANDYX_TRY(first);
+    if (*first <= from) return source.append_time_bound(from, std::max(*time_us, kLongAgoUs));
+  }
+  return kLongAgoUs;
+}
+
+}  // namespace
 
 Result<LogMeasure> measure_log(storage::StorageShard& shard, PartitionId partition,
-                               const MeasureRequest& request) {
+                               const MeasureRequest& request,
+                               std::optional<TimeUs> overdue_before_us) {
   const storage::LogId log = data_log(partition);
   const LogSource source(shard, log);
   const storage::LogState state = source.state();
@@ -23,14 +40,18 @@ Result<LogMeasure> measure_log(storage::StorageShard& shard, PartitionId partiti
   }
   const Offset from = std::max(request.from, state.start_offset);
   if (from < state.end_offset) {
-    const auto first = source.read(from, 1);
-    if (!first) return std::unexpected(first.error());
-    if (!first->empty())
-      measure.oldest_dirty_us = batch::read_header(first->front().span())->append_time_us;
+    const auto oldest_us =
+        oldest_dirty_bound(source, from, {request.appended_before_us, overdue_before_us});
+    ANDYX_TRY(oldest_us);
+    measure.oldest_dirty_us = *oldest_us;
   }
   // The intact part is compacted, because the repair of another replica may be waiting for that.
   for (const storage::LostStretch& lost : shard.lost()) {
-    if (lost.log == log && lost.from > from) measure.limit = std::min(measure.limit, lost.from);
+    if (lost.log != log || lost.to <= from) continue;
+    if (lost.from > from)
+      measure.limit = std::min(measure.limit, lost.from);
+    else
+      ANDYX_TRY(source.read(from, 1));  // reports the corruption
   }
   for (const auto& [to, bytes] :
        {std::pair(from, &measure.clean_bytes), std::pair(measure.limit, &measure.dirty_bytes),

@@ -10,8 +10,11 @@
 
 namespace andyx::server {
 
+// Reads no batches, so `oldest_dirty_us` is only a lower bound. It is on the same side as the exact
+// time of both `request.appended_before_us` and `overdue_before_us` (now minus the maximum lag).
 Result<LogMeasure> measure_log(storage::StorageShard& shard, PartitionId partition,
-                               const MeasureRequest& request);
+                               const MeasureRequest& request,
+                               std::optional<TimeUs> overdue_before_us);
 
 class StoredLog final : public CompactedLog {
  public:

@@ -62,4 +62,16 @@ Result<std::vector<storage::TimedStretch>> LogSource::refine(
   return parts;
 }
 
+Result<TimeUs> LogSource::append_time_bound(Offset offset, TimeUs known_us) const {
+  constexpr TimeUs kMinStepUs = 1'000'000, kMaxStepUs = 4'096 * kMinStepUs;
+  TimeUs bound_us = known_us;
+  for (TimeUs step_us = kMinStepUs; step_us <= kMaxStepUs; step_us *= 4) {
+    const auto first = find_time(known_us + step_us);
+    ANDYX_TRY(first);
+    if (*first > offset) break;
+    bound_us = known_us + step_us;
+  }
+  return bound_us;
+}
+
 }  // namespace andyx::server

@@ -40,6 +40,10 @@ class LogSource {
   Result<std::vector<SharedBytes>> read_intact(const LogScan& range) const;
   // Returns the shorter stretches of which a summary from producer_times() consists.
   Result<std::vector<storage::TimedStretch>> refine(const storage::TimedStretch& summary) const;
+  // Returns a lower bound for the append time at `offset`, which must be `known_us` or later,
+  // without reading the batch. The bound covers at least a quarter of a difference between one
+  // second and four hours, so a caller that waits for it and calls again needs few calls.
+  Result<TimeUs> append_time_bound(Offset offset, TimeUs known_us) const;
 
   // The rest works as described in StorageShard. The batches of one read may share their memory,
   // so copy a batch that is kept much longer than the others.

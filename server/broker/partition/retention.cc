@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/auth/dead_letter_topic.h"
+#include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/group/group_lag.h"
@@ -22,12 +23,11 @@ Result<RetentionCore::TimeFound> find_time(const LogSource& source, TimeUs time_
   auto offset = source.find_time(time_us);
   if (!offset) return std::unexpected(offset.error());
   RetentionCore::TimeFound found{.offset = *offset, .append_time_us = std::nullopt};
-  auto batches = source.read(*offset, 1);
-  if (!batches && batches.error().go_on_at > *offset) return found;  // damaged: asked again
-  if (!batches) return std::unexpected(batches.error());
-  if (!batches->empty()) {
-    found.append_time_us = batch::read_header(batches->front().span())->append_time_us;
-  }
+  if (*offset >= source.state().end_offset) return found;
+  // The time only schedules the next check, so a lower bound deletes nothing early or late.
+  const auto bound_us = source.append_time_bound(*offset, time_us);
+  ANDYX_TRY(bound_us);
+  found.append_time_us = *bound_us;
   return found;
 }
 

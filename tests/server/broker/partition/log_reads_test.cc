@@ -28,8 +28,8 @@ class MeteredShard final : public testing::ForwardingShard {
     storage::WriteGroup group;
     for (Offset offset = 0; offset < kBatches; ++offset) {
       SharedBytes bytes = andyx::test::stored_kafka_batch(
-          {{.timestamp_ms = timestamp_at(offset), .value = std::string(value_bytes, 'v')}},
-          {.base_offset = offset, .leader_epoch = 1});
+          {{.timestamp_ms = timestamp_at(offset), .value = std::string(value_bytes, 'v')}});
+      batch::patch_server_fields(bytes.mutable_data(), 1, offset, 1);  // appended long ago
       batch_bytes = bytes.size();
       group.appends.push_back({data_log(kPartition), std::move(bytes)});
     }
@@ -122,6 +122,46 @@ TEST_CASE("compaction gets short extents for its range, and only summaries below
   }
   CHECK(next == 910);
   CHECK(extents.size() < 30);
+}
+
+TEST_CASE("compaction approaches the time of its oldest batch in a few steps without reading it") {
+  constexpr TimeUs kSecondUs = 1'000'000, kAppendedUs = 2'000'000'000 * kSecondUs;
+  constexpr Offset kFrom = MeteredShard::kBatches;
+  MeteredShard shard(1);
+  const storage::LogId log = data_log(kPartition);
+  storage::WriteGroup group;
+  group.appends.push_back(
+      {log, storage::test::make_batch(log, kFrom, {.append_time_us = kAppendedUs})});
+  REQUIRE(storage::test::write(shard, std::move(group)) == ErrorCode::kOk);
+  const auto oldest_us = [&](TimeUs young_us, std::optional<TimeUs> overdue_us) {
+    return measure_log(shard, kPartition, {kFrom, kFrom + 1, young_us}, overdue_us)
+        .value()
+        .oldest_dirty_us;
+  };
+  CHECK(oldest_us(kAppendedUs, std::nullopt) == kAppendedUs);
+  CHECK(oldest_us(kAppendedUs + 1, std::nullopt) > 0);
+  CHECK(oldest_us(kAppendedUs + 2, kAppendedUs + 1) <= kAppendedUs);
+  TimeUs bound_us = kAppendedUs - 10'000 * kSecondUs;
+  for (int step = 0; step < 10; ++step) bound_us = oldest_us(kAppendedUs + 1, bound_us);
+  CHECK(bound_us == kAppendedUs);
+  CHECK(shard.read_batches.load() == 0);
+}
+
+TEST_CASE("retention by time does not read the oldest batch that it keeps") {
+  PartitionHarness harness{std::make_unique<MeteredShard>(1)};
+  auto& shard = dynamic_cast<MeteredShard&>(harness.shard());
+  SharedBytes recent = andyx::test::stored_kafka_batch({{.value = "recent"}}, {});
+  batch::patch_server_fields(recent.mutable_data(), 1, MeteredShard::kBatches, net::wall_time_us());
+  REQUIRE(storage::test::write(shard, {.appends = {{data_log(kPartition), recent}}}) ==
+          ErrorCode::kOk);
+  harness.open();
+  REQUIRE(harness.until([&] { return harness.partition().serving(); }));
+  shard.read_batches = 0;
+  harness.topic().effective.retention.hard_ms = 86'400'000;
+  harness.publish();
+  REQUIRE(harness.until(
+      [&] { return harness.partition().core().start_offset() == MeteredShard::kBatches; }));
+  CHECK(shard.read_batches.load() == 0);
 }
 
 // A partition with 16 MB that are not in its cache.
