@@ -97,6 +97,8 @@ std::string RequiredDeletions::missing(const AppliedDeletions& applied, const Im
     const auto start = starts_.find(replica.partition);
     if (start != starts_.end() && replica.start_offset >= start->second) continue;
     const std::string name = name_of_partition_id(image, replica.partition);
+    if (start == starts_.end() && has_outdated_node_)
+      return fmt::format("{} has no available main that runs version 0.4.0 or later", name);
     return start == starts_.end() ? fmt::format("the main of {} is unavailable", name)
                                   : fmt::format("its replica of {} is behind the main", name);
   }

@@ -137,6 +137,7 @@ class ErasureRequest : public std::enable_shared_from_this<ErasureRequest> {
       required_.add(node, *applied);
       if (state_.nodes.contains(node)) reports_.emplace(node, std::move(*applied));
     } else {
+      if (applied.error().code == ErrorCode::kUnsupportedVersion) required_.add_outdated_node();
       set_unavailable(node, applied.error());
     }
     if (--awaited_ == 0) check_deletions();
