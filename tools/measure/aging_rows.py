@@ -13,6 +13,7 @@ from aging_report import CLEAN_START, FILES, KILLED_START, MEMORY, UNSUPPORTED, 
 from servers import Failed
 
 IDLE_S = 3
+CATCH_UP_S = 15
 MIN_PROBED_BATCHES = 8  # so that both retention checks have something to delete
 RECLAIM_WITHIN_S = 20
 REPLAY_PARTITIONS = 200
@@ -54,6 +55,9 @@ class Rows:
         yield MEMORY, node.server.rss_bytes() / 1e6
 
     def idle(self) -> Figures:
+        # After a start, retention catches up, and the reclaimer follows only once it has checked every log.
+        # settle() would mistake the pause between them for the end.
+        time.sleep(CATCH_UP_S / self.divisor)
         yield from idle_costs(self.node, "idle")
 
     def lookups(self) -> Figures:
