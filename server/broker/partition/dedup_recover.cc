@@ -17,16 +17,20 @@ std::vector<std::uint64_t> message_ids(ByteSpan batch, const batch::Header& head
 }
 
 Result<DedupWindow> recover_dedup(storage::StorageShard& shard, storage::LogId log,
-                                  std::uint32_t window_ms, TimeUs now_us) {
-  DedupWindow window;
+                                  std::uint32_t window_ms, TimeUs now_us, DedupWindow window,
+                                  Offset covered) {
   window.set_window(window_ms);
   const auto state = shard.log_state(log);
-  if (!window.on() || !state || state->start_offset == state->end_offset) return window;
+  if (!window.on() || !state || std::max(state->start_offset, covered) >= state->end_offset)
+    return window;
   const LogSource source(shard, log);
-  const auto begin = source.find_time(now_us - TimeUs{window_ms} * 1'000);
-  if (!begin) return std::unexpected(begin.error());
   const Offset end = state->end_offset;
-  Offset from = std::max(*begin, state->start_offset);
+  Offset from = std::max(covered, state->start_offset);
+  if (covered == 0) {
+    const auto begin = source.find_time(now_us - TimeUs{window_ms} * 1'000);
+    ANDYX_TRY(begin);
+    from = std::max(from, *begin);
+  }
   if (end - std::min(from, end) > limits::kMaxDedupIdsPerPartition)
     from = end - limits::kMaxDedupIdsPerPartition;
   const auto record = [&](const SharedBytes& bytes, const batch::Header& header) {

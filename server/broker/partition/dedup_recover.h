@@ -13,8 +13,10 @@ namespace andyx::server {
 std::vector<std::uint64_t> message_ids(ByteSpan batch, const batch::Header& header);
 
 // Reads the part of the log that was appended within the window before `now_us`, at most its last
-// limits::kMaxDedupIdsPerPartition messages. Blocks on the disk.
+// limits::kMaxDedupIdsPerPartition messages. `window` already has the ids below `covered`. Blocks
+// on the disk.
 Result<DedupWindow> recover_dedup(storage::StorageShard& shard, storage::LogId log,
-                                  std::uint32_t window_ms, TimeUs now_us);
+                                  std::uint32_t window_ms, TimeUs now_us, DedupWindow window = {},
+                                  Offset covered = 0);
 
 }  // namespace andyx::server

@@ -33,12 +33,10 @@ Result<RecoveredPartition> recover_core(storage::StorageShard& shard, PartitionI
   recovered.start_offset = state->start_offset;
   recovered.end_offset = state->end_offset;
   recovered.last_append_time_us = state->last_append_time_us;
-  auto producers = ProducerSnapshot::recover(shard, id, *state);
+  auto producers = ProducerSnapshot::recover(shard, id, *state, dedup_window_ms);
   if (!producers) return std::unexpected(producers.error());
   recovered.producers = std::move(producers->table);
-  auto dedup = recover_dedup(shard, data_log(id), dedup_window_ms, net::wall_time_us());
-  if (!dedup) return std::unexpected(dedup.error());
-  recovered.dedup = std::move(*dedup);
+  recovered.dedup = std::move(producers->dedup);
   return RecoveredPartition{std::move(recovered), producers->stored};
 }
 
@@ -214,6 +212,7 @@ void Partition::written(const Writing& batch, ErrorCode error) {
   if (error == ErrorCode::kOk) {
     core_.durable(batch.to);
     loop_.batch_stored(batch.size_bytes);
+    producer_snapshot_.appended(batch.size_bytes);
     due_.added(batch.due);
     if (batch.aborted) aborts_.added(*batch.aborted);
     retention_.appended(batch.to, batch.append_time_us, batch.size_bytes);
@@ -273,7 +272,8 @@ bool Partition::every_second(TimeUs now_us, std::size_t& reads_left) {
 
 void Partition::advance_start(Offset to, bool asked) {
   to = std::min(to, core_.stable_offset());
-  if (to <= core_.start_offset() || !serving_ || core_.failed() || !shorten_log(to)) return;
+  if (to <= core_.start_offset() || !serving_ || core_.failed()) return;
+  if (!producer_snapshot_.delete_below(to)) return;
   log_.start_advanced(to);
   core_.start_advanced(to);
   cache_.drop_below(to);
@@ -282,12 +282,11 @@ void Partition::advance_start(Offset to, bool asked) {
 
 // As replica.
 void Partition::start_moved(Offset start) {
-  shorten_log(start);
+  producer_snapshot_.delete_below(start);
   core_.start_advanced(start);
 }
 
 bool Partition::shorten_log(Offset start) {
-  producer_snapshot_.start_advanced(start);
   const auto advanced = loop_.node().shard->advance_start(data_log(id_), start);
   if (!advanced)
     log::warn("could not advance the start of a log",
@@ -570,7 +569,10 @@ ReplicatedLog::CutWork Partition::cut_work(const CutLog& cut, ByteSpan state) {
         {storage::Table::kCursor, producer_snapshot_key(id_), std::move(producers)});
     producer_snapshot_.add_delta_deletions(work.reset_puts);
   }
-  work.after = [self = shared_from_this(), &shard, id = id_, empty_at = cut.restart_at.value_or(0),
+  // Storage may still have batches below the start, if their deletion waits for a snapshot.
+  const Offset start = cut.restart_at ? 0 : std::min(core_.start_offset(), cut.from);
+  work.after = [self = shared_from_this(), &shard, id = id_, start,
+                empty_at = cut.restart_at.value_or(0),
                 window_ms = topic_->effective.dedup_window_ms]() -> Result<net::Task> {
     if (auto whole = finish_cut(shard, id); !whole) return std::unexpected(whole.error());
     auto recovered = recover_core(shard, id, window_ms, empty_at);
@@ -579,12 +581,13 @@ ReplicatedLog::CutWork Partition::cut_work(const CutLog& cut, ByteSpan state) {
     if (!lost) return std::unexpected(lost.error());
     const auto aborts = AbortIndex::recover(shard, id);
     if (!aborts) return std::unexpected(aborts.error());
-    return net::Task([self, recovered = std::move(*recovered), lost = std::move(*lost),
+    return net::Task([self, start, recovered = std::move(*recovered), lost = std::move(*lost),
                       aborts = *aborts]() mutable {
       self->aborts_.reset(aborts);
       self->lost_messages_ = std::move(lost);
       self->core_.recovered(std::move(recovered.core));
       self->producer_snapshot_.reset(recovered.snapshot);
+      if (start > self->core_.start_offset()) self->start_moved(start);
       self->core_.dedup().set_window(self->topic_->effective.dedup_window_ms);
     });
   };

@@ -110,6 +110,8 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   // Messages below `to` are gone, by retention unless somebody `asked` for it. Never back, never
   // past the stable offset.
   void advance_start(Offset to, bool asked = false);
+  // Advances the start in storage. Only ProducerSnapshot::delete_below() knows when that is safe.
+  bool shorten_log(Offset start);
 
   // ---- Damage on the disk: what is gone for good is counted, and passed.
   const LostMessages& lost_messages() const { return lost_messages_; }
@@ -148,7 +150,6 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   void consider_growth();
   void send_proposal(const SetProposal& proposal);
   void watch();
-  bool shorten_log(Offset start);
   void close(const Error& gone);
   void fail_everybody(const Error& waiters, const Error& others);
   std::vector<storage::StatePut> row_deletions() const;

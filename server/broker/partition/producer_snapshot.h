@@ -3,7 +3,8 @@
 //
 // The state is captured at the end of the log, where it is exact, and is written once that offset
 // is committed, so that a failover does not invalidate it. Below FeatureLevel::kLongRunning, every
-// snapshot is a full one in the older encoding.
+// snapshot is a full one in the older encoding. From that level on, the same write also stores the
+// new message ids, and sometimes a checkpoint.
 //
 // Thread: the partition's loop. Owned by Partition. The static functions block, on any thread.
 #pragma once
@@ -16,6 +17,8 @@
 #include <string>
 #include <vector>
 
+#include "server/broker/partition/dedup_rows.h"
+#include "server/broker/partition/producer_checkpoints.h"
 #include "server/core/partition/partition_core.h"
 #include "storage/storage_shard.h"
 
@@ -25,23 +28,34 @@ class Partition;
 
 class ProducerSnapshot {
  public:
+  struct Skipped {
+    Offset from = 0, to = 0;
+  };
   struct Stored {
     Offset covered = 0;  // where the replay begins
     std::uint32_t deltas = 0;
     std::size_t full_bytes = 0, delta_bytes = 0;
+    DedupRows ids{};
+    ProducerCheckpoints checkpoints{};
+    std::uint64_t bytes_since_checkpoint = 0;  // of batches below `covered`; an estimate
+    // The corrupt ranges that a replay has skipped. Every recovery reads them again, until a
+    // snapshot of the repaired log is stored.
+    std::vector<Skipped> skipped{};
+    bool has_skipped_row = false;
 
     // Accounts for a row that covers the log below `to`.
     void add(Offset to, bool is_full, std::size_t bytes);
   };
   struct Recovered {
     ProducerTable table;
+    DedupWindow dedup;
     Stored stored;
   };
 
-  // Rebuilds the table at the end of `log`, and deletes the rows that do not match that log.
+  // Rebuilds the state at the end of `log`, and deletes the rows that do not match that log.
   static Result<Recovered> recover(storage::StorageShard& shard, PartitionId id,
-                                   const storage::LogState& log);
-  // Returns the deletions of the deltas of a partition that is not open.
+                                   const storage::LogState& log, std::uint32_t dedup_window_ms = 0);
+  // Returns the deletions of all rows but the full snapshot, for a partition that is not open.
   static Result<std::vector<storage::StatePut>> delta_deletions(const storage::StorageShard& shard,
                                                                 PartitionId id);
 
@@ -56,11 +70,15 @@ class ProducerSnapshot {
   // now, or after a failure. Another call, reset() and close() discard the previous callback.
   void cover_committed(std::function<void(ErrorCode)> done);
   void close();
+  // Deletes the batches below `start` from storage. Those that recovery would need for the
+  // producers stay until a snapshot is durable, but at most for a few seconds. Returns false if
+  // storage fails.
+  bool delete_below(Offset start);
 
   // Events of the log.
   void changed() { changed_ = true; }
   void committed_moved();
-  void start_advanced(Offset start);
+  void appended(std::size_t bytes) { appended_bytes_ += bytes; }
   void rolled_back(Offset from);
 
   // Returns whether a write is in flight. The log must not be truncated or reset meanwhile.
@@ -69,9 +87,8 @@ class ProducerSnapshot {
 
  private:
   struct Captured {
-    Offset covered = 0;
-    bool is_full = false;
-    std::string row;
+    Stored next;
+    std::vector<storage::StatePut> puts{};
   };
 
   bool may_write_deltas() const;
@@ -79,7 +96,8 @@ class ProducerSnapshot {
   void advance();
   void advance_soon();
   void retry_later(ErrorCode error);
-  Captured capture();
+  bool is_checkpoint_due(const Stored& next) const;
+  Captured capture(bool is_corrupt);
   void write(const Captured& captured);
 
   Partition& partition_;
@@ -89,6 +107,9 @@ class ProducerSnapshot {
   std::function<void(ErrorCode)> waiter_;
   Offset awaited_offset_ = 0;
   std::shared_ptr<bool> retry_;  // keeps the deadline of retry_later() alive
+  Offset pending_start_ = 0;     // of a deletion that waits for a snapshot, or 0
+  std::shared_ptr<bool> deletion_deadline_;
+  std::uint64_t appended_bytes_ = 0;  // since the last capture
   bool requested_ = false;
   bool changed_ = false;  // a producer has written since the last capture
   bool writing_ = false;

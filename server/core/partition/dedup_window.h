@@ -1,7 +1,7 @@
 // The message ids that a partition has taken lately, so that a producer that repeats itself is told
 // instead of stored twice. Ids are known by their hash (record batch: message_id_hash).
 //
-// Pure: no IO, no clock. One thread (the partition's loop). Rebuilt from the log at start; bounded
+// Pure: no IO, no clock. One thread (the partition's loop). Rebuilt from storage at start; bounded
 // by the window, judged by append time, and by limits::kMaxDedupIdsPerPartition: the oldest go
 // first.
 #pragma once
@@ -44,12 +44,14 @@ class DedupWindow {
 
   std::size_t size() const { return entries_.size(); }
 
- private:
   struct Entry {
     std::uint64_t id = 0;
     Offset offset = 0;
     TimeUs append_time_us = 0;
   };
+  const std::deque<Entry>& entries() const { return entries_; }
+
+ private:
   void forget(const Entry& entry);
 
   std::uint32_t window_ms_ = 0;

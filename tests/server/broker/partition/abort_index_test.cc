@@ -123,6 +123,9 @@ TEST_CASE("a transaction does not reopen if its marker was deleted after the las
   partition.harness.run([&] {
     partition.harness.partition().advance_start(3);
     storage::StorageShard& shard = partition.harness.shard();
+    // As if the deletion had stopped waiting for that snapshot.
+    CHECK(shard.advance_start(data_log(kPartition),
+                              partition.harness.partition().core().start_offset()));
     const storage::LogState log = *shard.log_state(data_log(kPartition));
     CHECK(log.start_offset == 2);
     recovered = ProducerSnapshot::recover(shard, kPartition, log);

@@ -3,11 +3,27 @@
 
 #include "server/core/partition/state_keys.h"
 #include "server/runtime/durable_rows.h"
+#include "tests/server/broker/forwarding_shard.h"
 #include "tests/server/broker/kept_disk.h"
 #include "tests/server/broker/partition_harness.h"
 
 namespace andyx::server {
 namespace {
+
+// Keeps corrupt ranges, as if the node were waiting for an offline replica.
+class ShardWithoutRepairs final : public testing::ForwardingShard {
+ public:
+  explicit ShardWithoutRepairs(std::unique_ptr<storage::StorageShard> shard)
+      : shard_(std::move(shard)) {}
+  Status restore(storage::LogId /*log*/, std::vector<SharedBytes> /*batches*/) override {
+    return fail(ErrorCode::kOverloaded, "the test postpones repairs");
+  }
+
+ private:
+  storage::StorageShard& disk() const override { return *shard_; }
+
+  std::unique_ptr<storage::StorageShard> shard_;
+};
 
 // A node that never stops cleanly.
 struct CrashingNode {
@@ -16,11 +32,13 @@ struct CrashingNode {
   FeatureLevel level = FeatureLevel::kLongRunning;
   std::uint64_t generation_bytes = 64 * limits::kKiB;
   std::uint32_t partitions = 1;
+  std::uint32_t dedup_window_ms = 0;
 
   // Returns the bytes of the batches that the start has read.
   std::size_t restart() {
     harness.reset();
-    harness = std::make_unique<PartitionHarness>(disk.open());
+    harness =
+        std::make_unique<PartitionHarness>(std::make_unique<ShardWithoutRepairs>(disk.open()));
     harness->run([&] { harness->loop().node().config.generation_bytes = generation_bytes; });
     harness->set_feature_level(level);
     std::vector<PartitionRecord> records(partitions, harness->topic().partitions().front());
@@ -29,6 +47,7 @@ struct CrashingNode {
       records[i].partition_id += i;
     }
     harness->topic().set_partitions(std::move(records));
+    harness->topic().effective.dedup_window_ms = dedup_window_ms;
     harness->open();
     settle();
     return disk.counts().read_bytes;
@@ -48,9 +67,11 @@ struct CrashingNode {
       return result.get();
     }));
   }
-  static SharedBytes batch_of(ProducerId id, std::uint64_t sequence, std::size_t bytes = 100) {
+  static SharedBytes batch_of(ProducerId id, std::uint64_t sequence, std::size_t bytes = 100,
+                              std::uint64_t message_id = 0) {
     batch::BatchBuilder builder;
-    REQUIRE(builder.add({.payload = std::string(bytes, 'x'), .time_us = 1}));
+    REQUIRE(builder.add(
+        {.payload = std::string(bytes, 'x'), .time_us = 1, .message_id_hash = message_id}));
     return builder.build({.producer_id = id, .sequence = sequence});
   }
   // Appends `count` batches to each partition.
@@ -79,6 +100,22 @@ struct CrashingNode {
     harness->run([&] { bytes = harness->partition().core().producers().encode(harness->end()); });
     return bytes;
   }
+  // Appends about a third of a generation in each step. A message's id is its offset plus 1.
+  void grow(int steps, bool with_ids = false) const {
+    for (int i = 0; i < steps; ++i)
+      append(20,
+             [&](Offset offset) { return batch_of(7, offset, 1'000, with_ids ? offset + 1 : 0); });
+  }
+  std::size_t known_ids() {
+    const auto recovered =
+        ProducerSnapshot::recover(disk.shard(), kPartition, log(), dedup_window_ms);
+    REQUIRE(recovered);
+    const auto& entries = recovered->dedup.entries();
+    CHECK(
+        std::ranges::all_of(entries, [](const auto& each) { return each.id == each.offset + 1; }));
+    return entries.size();
+  }
+  storage::LogState log() { return *disk.shard().log_state(data_log(kPartition)); }
   std::size_t deltas() {
     return ProducerSnapshot::delta_deletions(disk.shard(), kPartition)->size();
   }
@@ -207,6 +244,106 @@ TEST_CASE_FIXTURE(CrashingNode, "losing batches without producers does not cause
   const auto before = table();
   restart();
   CHECK(table() == before);
+}
+
+TEST_CASE_FIXTURE(CrashingNode, "a start does not reread the deduplication window") {
+  dedup_window_ms = limits::kMaxDedupWindowMs;
+  restart();
+  std::size_t ids = 0;
+  SUBCASE("without ids") { grow(31); }
+  SUBCASE("with ids") {
+    grow(10, true);
+    grow(10);
+    grow(11, true);
+    ids = 420;
+  }
+  SUBCASE("and forgets truncated ids, although their offsets are used again") {
+    grow(30, true);
+    ids = 550;
+    REQUIRE(disk.shard().truncate(data_log(kPartition), ids));
+    CHECK(restart() < 3 * generation_bytes);
+    grow(5);
+  }
+  CHECK(disk.counts().row_bytes < log().bytes / 10);
+  CHECK(restart() < generation_bytes);
+  CHECK(known_ids() == ids);
+  harness->publish(false);
+  CHECK(andyx::test::wait_until([&] { return deltas() == 0; }));
+}
+
+TEST_CASE_FIXTURE(CrashingNode, "message ids from before the feature level has risen are kept") {
+  dedup_window_ms = limits::kMaxDedupWindowMs;
+  level = FeatureLevel::kSafeDefaults;
+  restart();
+  grow(10, true);
+  CHECK(deltas() == 0);
+  level = FeatureLevel::kLongRunning;
+  restart();
+  grow(2, true);
+  CHECK(restart() < generation_bytes);
+  CHECK(known_ids() == 240);
+}
+
+TEST_CASE_FIXTURE(CrashingNode, "a truncation below the full snapshot does not replay the log") {
+  restart();
+  grow(101);
+  const Offset end = log().end_offset;
+  const auto before = table();
+  for (int i = 0; i < 8; ++i) {
+    grow(1);
+    snapshot();
+  }
+  CHECK(deltas() < 16);
+  REQUIRE(disk.shard().truncate(data_log(kPartition), end));
+  CHECK(restart() < 3 * generation_bytes);
+  CHECK(table() == before);
+}
+
+TEST_CASE_FIXTURE(CrashingNode, "a crash right after retention loses no producer") {
+  restart();
+  add_producers(5);
+  snapshot();
+  add_producers(5);
+  const auto before = table();
+  // Recovers before the end of the turn, when no snapshot has been written.
+  harness->run([&] {
+    harness->partition().advance_start(10);
+    CHECK(harness->partition().core().start_offset() == 10);
+    CHECK(log().start_offset == 5);
+    CHECK(ProducerSnapshot::recover(disk.shard(), kPartition, log())->table.encode(10) == before);
+  });
+  settle();
+  CHECK(log().start_offset == 10);
+}
+
+TEST_CASE_FIXTURE(CrashingNode, "retention continues if no snapshot can be written") {
+  restart();
+  add_producers(5);
+  disk.fill(true);
+  harness->run([&] { harness->partition().advance_start(5); });
+  CHECK(andyx::test::wait_until([&] { return log().start_offset == 5; }));
+}
+
+TEST_CASE_FIXTURE(CrashingNode, "a corrupt range neither stops snapshots nor is hidden by them") {
+  dedup_window_ms = limits::kMaxDedupWindowMs;
+  restart();
+  append(3, [](Offset offset) { return batch_of(offset + 1, 0, 100, offset + 1); });
+  const auto intact =
+      SharedBytes::copy_of(disk.shard().read(data_log(kPartition), 1, 1)->front().span());
+  disk.damage(data_log(kPartition), 1);
+  restart();
+  for (int i = 0; i < 30; ++i) append(20, [](Offset) { return batch_of(0, 0, 1'000); });
+  CHECK(restart() < generation_bytes);
+  CHECK(known_ids() == 2);
+
+  harness.reset();
+  REQUIRE(disk.shard().restore(data_log(kPartition), {intact}));
+  CHECK(restart() < generation_bytes);
+  add_producers(1);
+  snapshot();
+  CHECK(restart() == 0);
+  CHECK(known_ids() == 3);
+  harness->run([&] { CHECK(harness->partition().core().producers().size() == 4); });
 }
 
 TEST_CASE_FIXTURE(CrashingNode, "internal logs stay within their share of a generation") {
