@@ -1,6 +1,7 @@
 # The only family of files that knows libuv.
 net_lib = static_library('andyx_net',
-  files('address.cc', 'clock.cc', 'resolver.cc', 'uv_address.cc', 'uv_connect.cc', 'uv_connection.cc',
+  files('address.cc', 'environment.cc', 'resolver.cc', 'system_environment.cc',
+        'uv_address.cc', 'uv_connect.cc', 'uv_connection.cc',
         'uv_listener.cc', 'uv_local.cc', 'uv_look_up.cc', 'uv_loop.cc', 'uv_process.cc', 'uv_send_queue.cc'),
   include_directories: root_inc,
   override_options: one_unity_file,

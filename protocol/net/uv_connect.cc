@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "protocol/net/local.h"
+#include "protocol/net/system_environment.h"
 #include "protocol/net/uv_connection.h"
 #include "protocol/net/uv_look_up.h"
 
@@ -155,8 +156,8 @@ class UvConnecting final : public Connecting {
 
 }  // namespace
 
-std::unique_ptr<Connecting> connect(Loop& loop, const Address& address, std::uint32_t timeout_ms,
-                                    OnConnected done) {
+std::unique_ptr<Connecting> SystemEnvironment::connect(Loop& loop, const Address& address,
+                                                       std::uint32_t timeout_ms, OnConnected done) {
   if (address.is_path()) return connect_local(loop, address.host, std::move(done));
   auto attempt = std::make_shared<Attempt>(UvLoop::of(loop), address, std::move(done));
   attempt->start(timeout_ms);

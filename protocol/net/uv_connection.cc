@@ -1,7 +1,5 @@
 #include "protocol/net/uv_connection.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <cassert>
 #include <cstring>
@@ -9,6 +7,7 @@
 
 #include "protocol/net/descriptor_reserve.h"
 #include "protocol/net/duplicate_descriptor.h"
+#include "protocol/net/system_environment.h"
 
 namespace andyx::net {
 namespace {
@@ -63,21 +62,21 @@ LooseConnection& LooseConnection::operator=(LooseConnection&& other) noexcept {
 }
 
 LooseConnection::~LooseConnection() {
-  if (fd_ >= 0) ::close(fd_);
+  if (fd_ >= 0) environment().close_socket(fd_);
 }
 
-Result<std::unique_ptr<Connection>> take_over(Loop& loop, LooseConnection loose) {
+Result<std::unique_ptr<Connection>> SystemEnvironment::take_over(Loop& loop, int socket,
+                                                                 SharedBytes unread) {
   auto core = UvConnection::make(static_cast<UvLoop&>(loop));
   if (core == nullptr) return fail(ErrorCode::kConnectionLost, "the event loop is stopping");
-  if (const int rc = uv_tcp_open(core->tcp(), loose.fd_); rc != 0) {
+  if (const int rc = uv_tcp_open(core->tcp(), socket); rc != 0) {
     Error lost{ErrorCode::kConnectionLost,
                std::string("cannot take over a socket: ") + uv_strerror(rc)};
     core->abort(lost);
     return std::unexpected(std::move(lost));
   }
-  loose.fd_ = -1;
   auto connection = core->established();
-  core->receive_again(std::move(loose.unread));
+  core->receive_again(std::move(unread));
   return connection;
 }
 

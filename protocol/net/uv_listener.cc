@@ -9,6 +9,7 @@
 
 #include "protocol/net/descriptor_reserve.h"
 #include "protocol/net/duplicate_descriptor.h"
+#include "protocol/net/system_environment.h"
 #include "protocol/net/uv_address.h"
 #include "protocol/net/uv_connection.h"
 #include "protocol/net/uv_owned_handle.h"
@@ -213,7 +214,7 @@ AddressClaim::~AddressClaim() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-Result<AddressClaim> claim_address(const Address& address) {
+Result<AddressClaim> SystemEnvironment::claim_address(const Address& address) {
   const auto target = resolve_to_bind(address);
   if (!target) return std::unexpected(target.error());
   for (int attempt = 0;; ++attempt) {
@@ -228,7 +229,8 @@ Result<AddressClaim> claim_address(const Address& address) {
   }
 }
 
-Result<std::unique_ptr<Listener>> listen(Loop& loop, const Address& address, OnAccept on_accept) {
+Result<std::unique_ptr<Listener>> SystemEnvironment::listen(Loop& loop, const Address& address,
+                                                            OnAccept on_accept) {
   auto& uv_loop = UvLoop::of(loop);
   if (uv_loop.closing()) return fail(ErrorCode::kShuttingDown, "the event loop has stopped");
   const auto target = resolve_to_bind(address);

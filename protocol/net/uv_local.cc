@@ -12,6 +12,7 @@
 
 #include "protocol/net/descriptor_reserve.h"
 #include "protocol/net/local.h"
+#include "protocol/net/system_environment.h"
 #include "protocol/net/uv_owned_handle.h"
 
 namespace andyx::net {
@@ -152,8 +153,9 @@ Result<LooseConnection> open_at(const std::string& path) {
 
 }  // namespace
 
-Result<std::unique_ptr<Listener>> listen_to_owner(Loop& loop, const std::string& path,
-                                                  OnAccept on_accept) {
+Result<std::unique_ptr<Listener>> SystemEnvironment::listen_to_owner(Loop& loop,
+                                                                     const std::string& path,
+                                                                     OnAccept on_accept) {
   const auto failed = [&](int error) {
     return fail(ErrorCode::kIo, "cannot listen on " + path + ": " + std::strerror(error));
   };
@@ -181,7 +183,7 @@ std::unique_ptr<Connecting> connect_by(Loop& loop, OpenEnd open, OnConnected don
   return std::make_unique<LocalConnecting>(loop, std::move(open), std::move(done));
 }
 
-Result<std::pair<LooseConnection, LooseConnection>> loose_pair() {
+Result<std::pair<LooseConnection, LooseConnection>> SystemEnvironment::loose_pair() {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0)
     return fail(ErrorCode::kIo,

@@ -9,6 +9,7 @@
 #include <csignal>
 #include <utility>
 
+#include "protocol/net/system_environment.h"
 #include "protocol/net/uv_owned_handle.h"
 
 namespace andyx::net {
@@ -32,7 +33,7 @@ void close_handle(uv_handle_t* handle, void*) {
 
 }  // namespace
 
-Result<std::unique_ptr<Loop>> Loop::create(std::uint32_t mailbox_messages) {
+Result<std::unique_ptr<Loop>> SystemEnvironment::create_loop(std::uint32_t mailbox_messages) {
   auto loop = std::make_unique<UvLoop>(mailbox_messages);
   if (auto opened = loop->open(); !opened) return std::unexpected(opened.error());
   return loop;
