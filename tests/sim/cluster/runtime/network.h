@@ -1,0 +1,26 @@
+// Faults of the network. Each direction between two hosts is a link, with a delay of 50 to 300
+// microseconds. As with TCP, bytes that cannot pass a link arrive later and in order, unless their
+// connection has been given up. Connecting needs both directions.
+#pragma once
+
+#include <string>
+
+#include "tests/sim/cluster/runtime/scheduler.h"
+
+namespace andyx::simulation::network {
+
+// Stands for all other hosts, including those that do not exist yet.
+inline constexpr const char* kEveryHost = "*";
+
+// Blocks can overlap. Each needs its own unblock(), with the same arguments.
+void block(const std::string& from, const std::string& to);
+void unblock(const std::string& from, const std::string& to);
+// Sets an additional delay, which varies by up to a tenth below it. Zero removes it.
+void set_delay(const std::string& from, const std::string& to, Time delay);
+// Resets each connection between `host` and another host with the given probability.
+void reset_connections(const std::string& host, std::uint32_t permille);
+// A host without power neither sends nor responds, so its peers do not notice that its processes
+// are killed afterwards. Once it has power again, it resets the old connections that they use.
+void set_power(const std::string& host, bool is_on);
+
+}  // namespace andyx::simulation::network

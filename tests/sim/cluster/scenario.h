@@ -1,0 +1,25 @@
+// One run, from forming the cluster to the final checks.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tests/sim/cluster/workload.h"
+
+namespace andyx::simulation {
+
+// The seed decides whatever is empty.
+struct ScenarioOptions {
+  std::optional<Profile> profile;
+  std::optional<std::uint32_t> nodes;
+  std::vector<std::string> workloads, faults;
+  std::uint32_t seconds = 40;  // during which faults begin
+};
+
+std::vector<std::string> fault_names();
+
+// Runs in the operator's process, in an empty working directory. Counts each fault as "fault.NAME".
+void run_scenario(const ScenarioOptions& options);
+
+}  // namespace andyx::simulation

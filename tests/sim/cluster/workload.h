@@ -1,0 +1,81 @@
+// The contract between a run and its clients. A workload has its own topics, clients and checks.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "protocol/net/tcp.h"
+#include "tests/sim/cluster/runtime/history.h"
+#include "tests/sim/cluster/runtime/process.h"
+
+namespace andyx::simulation {
+
+enum class Profile : std::uint8_t {
+  kCalm,     // no faults, and no changes by an operator
+  kPlanned,  // only joins, moves, drains, removals and rolling restarts
+  kFaulty,
+};
+
+// What the seed has decided before the run begins.
+struct Plan {
+  Profile profile = Profile::kFaulty;
+  std::uint32_t nodes = 3;  // at the start: 1, or 3 to 5; a larger cluster keeps at least 3
+  // A disk can be wiped, corrupted or removed, but only while the other replicas are complete.
+  // Topics with fewer than three replicas must not be used then.
+  bool loses_disks = false;
+  bool skips_days = false;  // the wall clocks jump by days while the clients are idle
+};
+
+// A client reports here that it has completed some work, such as an acknowledged write. Use one for
+// each partition, so that a single stuck partition is noticed.
+struct Progress {
+  std::string name;
+  bool needs_all_nodes = false;  // otherwise, it must also advance while a minority is broken
+  Time last = 0;
+
+  void advance() { last = now(); }
+};
+
+// All functions can be called in any process.
+class World {
+ public:
+  virtual ~World() = default;
+
+  virtual const Plan& plan() const = 0;
+  // Return the addresses of all nodes that exist or may be added, as a DNS name would.
+  virtual std::vector<net::Address> native_addresses() const = 0;
+  virtual std::vector<net::Address> kafka_addresses() const = 0;
+
+  // Starts a client on the host `name`, which network faults can hit. Only its workload kills or
+  // pauses it, and only while has_faults() is true.
+  virtual Process& start_client(const std::string& name, net::Task main) = 0;
+  virtual bool has_faults() const = 0;
+  // Returns whether producers have to rest, between their transactions. Consumers go on.
+  virtual bool is_idle() const = 0;
+
+  // The run fails if the result does not advance within a bound after the faults end, and while a
+  // minority stays broken. Without faults, it must advance every few seconds until finish().
+  virtual Progress& expect_progress(const std::string& name, bool needs_all_nodes) = 0;
+};
+
+// Both functions run in the operator's process, which no fault hits, while all nodes are healthy.
+// They may block. A workload is never destroyed.
+class Workload {
+ public:
+  virtual ~Workload() = default;
+  // Creates the topics and starts the clients.
+  virtual void start() = 0;
+  // Stops the producers, waits a bounded time for the consumers, and checks the final state.
+  virtual void finish() = 0;
+};
+
+struct WorkloadKind {
+  std::string_view name;
+  std::unique_ptr<Workload> (*create)(World& world);
+};
+std::vector<WorkloadKind> native_workloads();
+std::vector<WorkloadKind> kafka_workloads();
+
+}  // namespace andyx::simulation
