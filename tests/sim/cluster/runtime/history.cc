@@ -54,7 +54,7 @@ void report_crash(int signal) {
   std::fflush(stdout);
   std::array<void*, 40> frames{};
   backtrace_symbols_fd(frames.data(), backtrace(frames.data(), frames.size()), STDOUT_FILENO);
-  report_violation(signal == SIGXCPU ? "endless-loop" : "crash", strsignal(signal));
+  report_violation(signal == SIGALRM ? "time-stands-still" : "crash", strsignal(signal));
 }
 
 }  // namespace
@@ -109,7 +109,7 @@ void open_history(bool verbose, std::function<void(std::string_view)> failed) {
   struct sigaction action{};
   action.sa_handler = report_crash;
   action.sa_flags = SA_RESETHAND;
-  for (const int signal : {SIGABRT, SIGSEGV, SIGFPE, SIGXCPU}) sigaction(signal, &action, nullptr);
+  for (const int signal : {SIGABRT, SIGSEGV, SIGFPE, SIGALRM}) sigaction(signal, &action, nullptr);
 }
 
 }  // namespace andyx::simulation

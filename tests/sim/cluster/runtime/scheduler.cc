@@ -6,7 +6,6 @@
 
 #include <cassert>
 #include <deque>
-#include <limits>
 #include <utility>
 
 #include "tests/sim/cluster/runtime/history.h"
@@ -37,6 +36,7 @@ namespace {
 
 constexpr std::size_t kStackBytes = 2 << 20, kGuardBytes = 64 << 10;
 constexpr Time kLongestWakeUp = 40;
+constexpr Time kLongestRun = 7'200 * kSecond;
 
 struct Scheduler {
   std::uint64_t seed = 0;
@@ -90,8 +90,8 @@ void run_simulation(std::uint64_t seed, net::Task main) {
   scheduler.rng = random_stream("scheduler");
   Process::start("operator", std::move(main));
   while (!scheduler.fibers.front().has_ended) {
-    if (!scheduler.schedule.run_next(std::numeric_limits<Time>::max()))
-      violation("deadlock", "every thread waits without a timeout");
+    if (!scheduler.schedule.run_next(kLongestRun))
+      violation("run-never-ends", "the operator is still waiting after two hours");
   }
 }
 
