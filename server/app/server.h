@@ -15,6 +15,7 @@
 #include "server/app/cluster_parts.h"
 #include "server/app/http_service.h"
 #include "server/app/metadata_start.h"
+#include "server/app/node_storage.h"
 #include "server/app/storage_watch.h"
 #include "server/app/stray_guard.h"
 #include "server/broker/core_loop.h"
@@ -30,6 +31,9 @@ class Server {
   // the metadata need to have one. `file_system`: for tests that inject faults; null: the real one.
   static Result<std::unique_ptr<Server>> start(
       Config config, std::shared_ptr<rocksdb::FileSystem> file_system = nullptr);
+  // Does the same on other storage than RocksDB.
+  static Result<std::unique_ptr<Server>> start(Config config,
+                                               const std::shared_ptr<NodeStorage>& storage);
 
   // Stops at once where stop() was not called: nothing acknowledged is lost.
   ~Server();

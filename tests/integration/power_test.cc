@@ -241,7 +241,7 @@ TEST_CASE("with fsync off, a power loss takes neither metadata nor the node's id
       files->lose_power_at(0);
     }
     files->lose_power();
-    const auto server = server::Server::start(config, nullptr);
+    const auto server = server::Server::start(config);
     REQUIRE_MESSAGE(server.has_value(), server.error().message);
     CHECK(open_local(**server).produce_text({topic, 1}, "first") == 0);
   }

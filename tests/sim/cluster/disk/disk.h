@@ -1,0 +1,53 @@
+// The disk of one simulated node, which outlives its processes. It keeps the shard and the Raft
+// stores in memory. The node's few small files are real, and no fault but wipe() affects them.
+//
+// Pass it to Server::start(), with Config::data_dir set to directory() and Config::direct_io off.
+// The functions that this class adds never block, and can be called in any process.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/app/node_storage.h"
+#include "tests/sim/cluster/runtime/scheduler.h"
+
+namespace andyx::simulation {
+
+class Disk : public server::NodeStorage {
+ public:
+  // `directory` is a relative path. It also seeds the latencies.
+  static std::shared_ptr<Disk> create(const std::string& directory);
+  virtual const std::string& directory() const = 0;
+
+  // What happens to the writes that were not synced. With kLose, as in a power failure, each store
+  // keeps a random prefix of them, which is often empty.
+  enum class Unsynced : std::uint8_t { kKeep, kLose };
+  // Must be called after the node's process was killed, before the next one starts.
+  virtual void crash(Unsynced unsynced) = 0;
+  // Replaces the disk with an empty, healthy one. The node must not be running.
+  virtual void wipe() = 0;
+
+  // These faults last until heal(), even if the node restarts.
+  virtual void slow_down(Time longest) = 0;  // every sync and read takes up to this long
+  virtual void hang() = 0;                   // no sync or read returns; 10 s fence the shard
+  virtual void fail_syncs() = 0;             // this fences the stores, and a start fails with kIo
+  virtual void fill() = 0;                   // appends fail with kDiskFull
+  // If a store was fenced, Server::wait_for_end() then returns kRestart.
+  virtual void heal() = 0;
+
+  // Corrupts a random batch, which the next read of it or a scrub some seconds later detects.
+  // Returns its offsets, or nothing if no batch is stored.
+  virtual std::optional<storage::LostStretch> corrupt_batch() = 0;
+  // Returns whether a corrupt batch has yet to be restored or deleted.
+  virtual bool has_corrupt_batch() = 0;
+
+  // Returns the synced logs and rows, even while the node is down. Its const functions do not
+  // block. The reference is valid until the caller waits.
+  virtual const storage::StorageShard& durable() const = 0;
+  // Returns the synced, intact batches of `log` that overlap [from, to). The node does not notice.
+  virtual std::vector<SharedBytes> batches(storage::LogId log, Offset from, Offset to) const = 0;
+};
+
+}  // namespace andyx::simulation
