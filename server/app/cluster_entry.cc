@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <thread>
 #include <utility>
 
+#include "protocol/net/threads.h"
 #include "protocol/tls/certificate_names.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/data_directory.h"
@@ -18,8 +18,6 @@
 
 namespace andyx::server {
 namespace {
-
-using Clock = std::chrono::steady_clock;
 
 // Holds the join list from a promise until the cluster has formed.
 constexpr const char* kPromiseKey = "promised-join-list";
@@ -172,7 +170,7 @@ Result<bool> ClusterEntry::check(const NodeSpec& spec) {
                         !has_known_other_nodes(config.data_dir);
   if (auto covered = check_address(); !covered) return std::unexpected(covered.error());
   if (cluster_id.is_zero() || isolated) return false;
-  const auto deadline = Clock::now() + kConflictPatience;
+  const auto deadline = net::steady_now() + kConflictPatience;
   while (true) {
     const auto sightings =
         probe(introductions_->with([](const Whereabouts& all) { return all.targets(true); }));
@@ -198,7 +196,7 @@ Result<bool> ClusterEntry::check(const NodeSpec& spec) {
         return std::unexpected(marked.error());
       return true;
     }
-    if (verdict.kind == Verdict::Kind::kReject || Clock::now() >= deadline) {
+    if (verdict.kind == Verdict::Kind::kReject || net::steady_now() >= deadline) {
       // Repeated attempts must not push the starts that were registered out of the list.
       static_cast<void>(
           write_starts(*node_.shard, std::span(spec.starts).first(spec.starts.size() - 1)));
@@ -217,7 +215,7 @@ void ClusterEntry::wait(const std::string& reason, const std::string& remedy) {
     said_ = reason;
     said_ns_ = net::monotonic_ns();
   }
-  std::this_thread::sleep_for(kRoundPause);
+  net::sleep_for(kRoundPause);
 }
 
 Result<Joined> ClusterEntry::ask_to_join(std::vector<net::Address> addresses, const NodeSpec& spec,
@@ -310,10 +308,11 @@ Status ClusterEntry::await_members() {
   while (node_.config.join.size() > 1 && !has_company())
     wait("no other node has joined the new cluster yet", "Start the other nodes in --join.");
   // A cluster that reports ready should already tolerate the loss of its founder.
-  const auto deadline = Clock::now() + kVoterPatience;
+  const auto deadline = net::steady_now() + kVoterPatience;
   while (node_.raft != nullptr && node_.config.join.size() >= kFewestRedundantVoters &&
-         node_.cluster->members().voters.size() < kFewestRedundantVoters && Clock::now() < deadline)
-    std::this_thread::sleep_for(kRoundPause);
+         node_.cluster->members().voters.size() < kFewestRedundantVoters &&
+         net::steady_now() < deadline)
+    net::sleep_for(kRoundPause);
   return remove_durably(*node_.shard, kPromiseKey);
 }
 

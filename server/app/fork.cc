@@ -107,7 +107,7 @@ Result<std::shared_ptr<const Image>> read_fork(storage::StorageShard& shard) {
 }
 
 Status complete_fork(const Config& config, NodeSpec node, storage::StorageShard& shard,
-                     const JoinCluster& join) {
+                     NodeStorage& disk, const JoinCluster& join) {
   const auto origin = read_fork(shard);
   if (!origin) return std::unexpected(origin.error());
   if (!*origin) return {};
@@ -133,10 +133,10 @@ Status complete_fork(const Config& config, NodeSpec node, storage::StorageShard&
     const auto before = read_membership(shard);
     if (!before) return std::unexpected(before.error());
     const auto begun = begin_group(
-        {config.data_dir, node.node_id, node.disk_id, shard}, *before,
+        {config.data_dir, node.node_id, node.disk_id, shard, disk}, *before,
         forked_image(shard, **origin, joined->cluster_id, node.node_id, config.join.empty()), 0);
     if (!begun) return std::unexpected(begun.error());
-  } else if (auto taken = has_peer ? take_empty_store(config, node, membership, shard)
+  } else if (auto taken = has_peer ? take_empty_store(config, node, membership, shard, disk)
                                    : write_membership(shard, membership);
              !taken) {
     return taken;

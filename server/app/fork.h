@@ -20,6 +20,6 @@ Result<std::shared_ptr<const Image>> read_fork(storage::StorageShard& shard);
 
 // Makes a marked directory a member of the new cluster. It has no effect on other directories.
 Status complete_fork(const Config& config, NodeSpec node, storage::StorageShard& shard,
-                     const JoinCluster& join);
+                     NodeStorage& disk, const JoinCluster& join);
 
 }  // namespace andyx::server

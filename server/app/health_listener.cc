@@ -1,7 +1,5 @@
 #include "server/app/health_listener.h"
 
-#include <pthread.h>
-
 #include <limits>
 #include <string>
 #include <utility>
@@ -132,8 +130,7 @@ Result<std::unique_ptr<HealthListener>> HealthListener::start(const Node& node) 
   });
   if (!listener) return std::unexpected(listener.error());
   self->listener_ = std::move(*listener);
-  self->thread_ = std::thread([to = self.get()] { to->run(); });
-  pthread_setname_np(self->thread_.native_handle(), "andyx-health");
+  self->thread_ = net::Thread("andyx-health", [to = self.get()] { to->run(); });
   log::info("answering health checks", {{"listen", self->address().text()}});
   return self;
 }

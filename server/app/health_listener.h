@@ -13,9 +13,9 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <thread>
 
 #include "protocol/net/tcp.h"
+#include "protocol/net/threads.h"
 
 namespace andyx::server {
 
@@ -53,7 +53,7 @@ class HealthListener {
   std::array<std::uint8_t, 4'096> buffer_{};
   std::mutex service_mutex_;
   Service service_;
-  std::thread thread_;
+  net::Thread thread_;
 };
 
 }  // namespace andyx::server

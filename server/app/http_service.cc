@@ -1,8 +1,5 @@
 #include "server/app/http_service.h"
 
-#include <pthread.h>
-
-#include <future>
 #include <utility>
 
 #include "server/base/log.h"
@@ -17,16 +14,16 @@ Result<std::unique_ptr<HttpService>> HttpService::start(Node& node, HealthListen
   if (!loop) return std::unexpected(loop.error());
   std::unique_ptr<HttpService> service(new HttpService(
       *listener, std::make_unique<CoreLoop>(node, node.config.cores, std::move(*loop))));
-  std::promise<Status> opened;
+  net::Promise<Status> opened;
   http::HttpDoor* door = nullptr;
   service->loop_->net_loop().post([&, core = service->loop_.get()] {
     auto made = std::make_unique<http::HttpDoor>(*core, *service->gateway_,
                                                  net::is_loopback(listener->address()));
     door = made.get();
     core->add_door(std::move(made));
-    opened.set_value(core->open_partitions(std::move(image)));  // it has none
+    opened.set(core->open_partitions(std::move(image)));  // it has none
   });
-  if (auto ready = opened.get_future().get(); !ready) return std::unexpected(ready.error());
+  if (auto ready = opened.get(); !ready) return std::unexpected(ready.error());
   listener->forward_to([door, needs_tls = node.config.tls.required](net::LooseConnection loose) {
     door->loop().net_loop().post([door, needs_tls, loose = std::move(loose)]() mutable {
       door->adopt(std::move(loose), needs_tls);
@@ -40,12 +37,10 @@ HttpService::HttpService(HealthListener& listener, std::unique_ptr<CoreLoop> loo
     : listener_(listener),
       loop_(std::move(loop)),
       gateway_(std::make_unique<http::Gateway>(loop_->node(), *loop_)),
-      thread_([core = loop_.get()] {
+      thread_("andyx-http", [core = loop_.get()] {
         http::come_later();
         core->run();
-      }) {
-  pthread_setname_np(thread_.native_handle(), "andyx-http");
-}
+      }) {}
 
 HttpService::~HttpService() { stop(); }
 

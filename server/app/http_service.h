@@ -4,8 +4,8 @@
 #pragma once
 
 #include <memory>
-#include <thread>
 
+#include "protocol/net/threads.h"
 #include "server/app/health_listener.h"
 #include "server/broker/core_loop.h"
 #include "server/http/gateway.h"
@@ -33,7 +33,7 @@ class HttpService {
   HealthListener& listener_;
   const std::unique_ptr<CoreLoop> loop_;
   std::unique_ptr<http::Gateway> gateway_;
-  std::thread thread_;
+  net::Thread thread_;
 };
 
 }  // namespace andyx::server

@@ -84,9 +84,9 @@ Result<Membership> begin_group(const OwnDirectory& own, const std::optional<Memb
   if (auto cleared = remove_unfinished_stores(own.data_dir); !cleared)
     return std::unexpected(cleared.error());
   {
-    auto store =
-        raft::RaftStore::open({.path = store_path(own.data_dir, membership),
-                               .identity = store_identity(membership, own.node, own.disk_id)});
+    auto store = own.disk.without_reserve().open_raft_store(
+        {.path = store_path(own.data_dir, membership),
+         .identity = store_identity(membership, own.node, own.disk_id)});
     if (!store) return std::unexpected(store.error());
     MetadataLogContent content{
         // The last one may not be known: the group's number, a time, is above it, too.

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "server/app/node_storage.h"
 #include "server/app/raft_directory.h"
 #include "server/core/metadata/image.h"
 #include "server/metadata/raft_metadata_log_content.h"
@@ -20,6 +21,7 @@ struct OwnDirectory {
   NodeId node = 0;
   Uuid disk_id;
   storage::StorageShard& shard;
+  NodeStorage& disk;
 };
 
 struct FoundMetadata {

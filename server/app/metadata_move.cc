@@ -6,9 +6,9 @@
 #include <iterator>
 #include <memory>
 #include <optional>
-#include <thread>
 #include <utility>
 
+#include "protocol/net/threads.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/held_metadata.h"
 #include "server/app/stopped_node.h"
@@ -74,7 +74,7 @@ Status check_idle(MetadataStore& store) {
   if (!before) return std::unexpected(before.error());
   if (before->claim.holder == 0 || before->claim.holder == kMovedAway) return {};
   // Who holds it shows that within its time to live, or has lost it by then.
-  std::this_thread::sleep_for(std::chrono::milliseconds(before->claim.ttl_ms));
+  net::sleep_for(std::chrono::milliseconds(before->claim.ttl_ms));
   const auto after = store.head();
   if (!after) return std::unexpected(after.error());
   if (after->beats == before->beats && after->end == before->end && after->claim == before->claim)

@@ -189,10 +189,10 @@ Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool ac
   return "node " + std::to_string(target.node_id) + " is now the only voter: " + loss;
 }
 
-Result<std::string> rejoin_metadata(const RecoveryTarget& target) {
+Result<std::string> rejoin_metadata(const RecoveryTarget& target, NodeStorage& disk) {
   if (auto checked = check_is_data_directory(target.data_dir); !checked)
     return std::unexpected(checked.error());
-  auto directory = open_directory(target);
+  auto directory = open_directory(target, disk);
   if (!directory) return std::unexpected(directory.error());
   const auto mark = read_applied_mark(*directory->shard);
   if (!directory->membership || (mark && *mark && (*mark)->other_peers == 0)) {

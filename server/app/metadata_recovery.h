@@ -13,6 +13,7 @@
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
+#include "server/app/node_storage.h"
 
 namespace andyx::server {
 
@@ -37,7 +38,8 @@ Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool ac
 
 // Lets the node give up its store when it starts, and take the metadata from the others: where what
 // it has is not as it should be. kBadArgument: there are no others. kDataDirLocked. Blocks.
-Result<std::string> rejoin_metadata(const RecoveryTarget& target);
+Result<std::string> rejoin_metadata(const RecoveryTarget& target,
+                                    NodeStorage& disk = rocksdb_storage());
 
 // Of kept_logs.h. kBadArgument, kDataDirLocked. Blocks.
 Result<std::string> free_kept_logs(const RecoveryTarget& target);

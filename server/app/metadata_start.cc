@@ -25,7 +25,8 @@ namespace {
 // for and confirmed counts no more. Its messages stay.
 Result<Membership> become_new_peer(Config config, NodeSpec node, const Membership& before,
                                    std::uint32_t life, storage::StorageShard& shard,
-                                   const JoinCluster& join, std::vector<net::Address> others) {
+                                   NodeStorage& disk, const JoinCluster& join,
+                                   std::vector<net::Address> others) {
   config.join = std::move(others);
   node.peer_life = life;
   node.new_peer = true;
@@ -40,7 +41,7 @@ Result<Membership> become_new_peer(Config config, NodeSpec node, const Membershi
   }
   const Membership membership{before.cluster_id, false, joined->metadata_group,
                               std::max(life, joined->peer_life)};
-  if (auto taken = take_empty_store(config, node, membership, shard); !taken)
+  if (auto taken = take_empty_store(config, node, membership, shard, disk); !taken)
     return std::unexpected(taken.error());
   return membership;
 }
@@ -74,12 +75,12 @@ struct FoundStore {
 // Against what this node is known to have had there: `must_exist` says that it was in use.
 Result<FoundStore> open_store(const raft::StoreOptions& options, const Membership& membership,
                               bool must_exist, const std::optional<AppliedMark>& mark,
-                              std::shared_ptr<rocksdb::FileSystem> file_system) {
+                              NodeStorage& disk) {
   const bool was_there = std::filesystem::exists(options.path);
   const auto lost = [](Error why, std::optional<MetadataLogContent> held = {}) {
     return FoundStore{nullptr, std::move(why), std::move(held)};
   };
-  auto store = raft::RaftStore::open(options, std::move(file_system));
+  auto store = disk.open_raft_store(options);
   if (!store && is_loss(store.error())) return lost(store.error());
   if (!store) return std::unexpected(store.error());
   for (const std::string& file : (*store)->mended())
@@ -131,7 +132,8 @@ raft::HostOptions host_options(const Config& config, const NodeSpec& node,
 // There is nobody to take the metadata from. What was only put back too old goes on by itself, with
 // what the shard knows better; where Raft's store cannot be read, the operator has to agree.
 Result<Membership> go_on_alone(const Config& config, const NodeSpec& node, const Membership& before,
-                               const FoundStore& lost, storage::StorageShard& shard) {
+                               const FoundStore& lost, storage::StorageShard& shard,
+                               NodeStorage& disk) {
   const std::string of_node =
       " --data-dir " + config.data_dir + " --node-id " + std::to_string(node.node_id);
   if (!lost.held && !config.accept_data_loss) {
@@ -150,7 +152,7 @@ Result<Membership> go_on_alone(const Config& config, const NodeSpec& node, const
             {{"why", lost.lost.message},
              {"version", found->image->position},
              {"has", counts_of(*found->image)}});
-  return begin_group({config.data_dir, node.node_id, node.disk_id, shard}, before, *recovered,
+  return begin_group({config.data_dir, node.node_id, node.disk_id, shard, disk}, before, *recovered,
                      found->epoch);
 }
 
@@ -189,9 +191,10 @@ RaftMetadataLogOptions::RefuseAppend refusal_on_full_disk(const Config& config,
 // What becomes of a peer that has lost a part of its store, or is to give it up.
 Result<Membership> replace_lost_store(const Config& config, const NodeSpec& node,
                                       const Membership& before, bool alone, const FoundStore& lost,
-                                      storage::StorageShard& shard, const JoinCluster& join,
+                                      storage::StorageShard& shard, NodeStorage& disk,
+                                      const JoinCluster& join,
                                       const std::vector<net::Address>& known) {
-  if (alone || !join) return go_on_alone(config, node, before, lost, shard);
+  if (alone || !join) return go_on_alone(config, node, before, lost, shard, disk);
   log::warn(
       "this node is rejoining the metadata voters with an empty store; its "
       "messages are kept",
@@ -207,17 +210,17 @@ Result<Membership> replace_lost_store(const Config& config, const NodeSpec& node
                 "Start this node with --join HOST:PORT, specifying another node of the "
                 "cluster.");
   }
-  return become_new_peer(config, node, before, before.peer_life + 1, shard, join, known);
+  return become_new_peer(config, node, before, before.peer_life + 1, shard, disk, join, known);
 }
 
 }  // namespace
 
 Status take_empty_store(const Config& config, const NodeSpec& node, const Membership& membership,
-                        storage::StorageShard& shard) {
+                        storage::StorageShard& shard, NodeStorage& disk) {
   {
-    auto made =
-        raft::RaftStore::open({.path = store_path(config.data_dir, membership),
-                               .identity = store_identity(membership, node.node_id, node.disk_id)});
+    auto made = disk.without_reserve().open_raft_store(
+        {.path = store_path(config.data_dir, membership),
+         .identity = store_identity(membership, node.node_id, node.disk_id)});
     if (!made) return std::unexpected(made.error());
   }
   if (auto written = write_new_peer(shard, membership); !written) return written;
@@ -238,8 +241,7 @@ Result<Membership> first_membership(const Config& config, const NodeSpec& node,
 }
 
 Result<StartedMetadata> start_metadata_log(const Config& config, const NodeSpec& node,
-                                           storage::StorageShard& shard,
-                                           std::shared_ptr<rocksdb::FileSystem> file_system,
+                                           storage::StorageShard& shard, NodeStorage& disk,
                                            const JoinCluster& join,
                                            const std::vector<net::Address>& known,
                                            const tls::Sides& tls) {
@@ -254,8 +256,9 @@ Result<StartedMetadata> start_metadata_log(const Config& config, const NodeSpec&
     auto first = first_membership(config, node, join);
     if (!first) return std::unexpected(first.error());
     // The store of a later peer must exist before the membership names it.
-    const Status written = first->peer_life == 0 ? write_membership(shard, *first)
-                                                 : take_empty_store(config, node, *first, shard);
+    const Status written = first->peer_life == 0
+                               ? write_membership(shard, *first)
+                               : take_empty_store(config, node, *first, shard, disk);
     if (!written) return std::unexpected(written.error());
     *membership = *first;
   }
@@ -268,8 +271,8 @@ Result<StartedMetadata> start_metadata_log(const Config& config, const NodeSpec&
         "the metadata was forcibly recovered while this node was offline; "
         "rejoining the cluster",
         {{"cluster", (*membership)->cluster_id.text()}});
-    auto again = become_new_peer(config, node, **membership, (*membership)->peer_life, shard, join,
-                                 std::move(newer));
+    auto again = become_new_peer(config, node, **membership, (*membership)->peer_life, shard, disk,
+                                 join, std::move(newer));
     if (!again) return std::unexpected(again.error());
     *membership = *again;
     *must_exist = false;
@@ -295,13 +298,13 @@ Result<StartedMetadata> start_metadata_log(const Config& config, const NodeSpec&
   auto found = *asked && !alone
                    ? FoundStore{nullptr, {ErrorCode::kDataLoss, "a rejoin was requested"}, {}}
                    : open_store(store_options(config, node, **membership), **membership,
-                                *must_exist, applied, file_system);
+                                *must_exist, applied, disk);
   if (found && !found->store) {
-    auto anew = replace_lost_store(config, node, **membership, alone, *found, shard, join, known);
+    auto anew =
+        replace_lost_store(config, node, **membership, alone, *found, shard, disk, join, known);
     if (!anew) return std::unexpected(anew.error());
     *membership = *anew;
-    found =
-        open_store(store_options(config, node, **membership), **membership, false, {}, file_system);
+    found = open_store(store_options(config, node, **membership), **membership, false, {}, disk);
     if (found && !found->store) return std::unexpected(found->lost);
   }
   if (!found) return std::unexpected(found.error());

@@ -11,16 +11,13 @@
 #include <optional>
 #include <string>
 
+#include "server/app/node_storage.h"
 #include "server/app/raft_directory.h"
 #include "server/base/config.h"
 #include "server/cluster/membership.h"
 #include "server/metadata/controller.h"
 #include "server/metadata/raft_metadata_log.h"
 #include "storage/storage_shard.h"
-
-namespace rocksdb {
-class FileSystem;
-}  // namespace rocksdb
 
 namespace andyx::server {
 
@@ -34,7 +31,7 @@ Result<Membership> first_membership(const Config& config, const NodeSpec& node,
 
 // Makes the directory that of the new peer in `membership`, with an empty store. Blocks.
 Status take_empty_store(const Config& config, const NodeSpec& node, const Membership& membership,
-                        storage::StorageShard& shard);
+                        storage::StorageShard& shard, NodeStorage& disk);
 
 struct StartedMetadata {
   std::unique_ptr<RaftMetadataLog> log;
@@ -46,8 +43,7 @@ struct StartedMetadata {
 // it in anew. Blocks. The errors are those of RaftMetadataLog::open; kDataLoss: Raft's store is
 // lost and nobody else has the metadata; kBadArgument: another node id than before.
 Result<StartedMetadata> start_metadata_log(const Config& config, const NodeSpec& node,
-                                           storage::StorageShard& shard,
-                                           std::shared_ptr<rocksdb::FileSystem> file_system,
+                                           storage::StorageShard& shard, NodeStorage& disk,
                                            const JoinCluster& join,
                                            const std::vector<net::Address>& known = {},
                                            const tls::Sides& tls = {});

@@ -1,10 +1,7 @@
 #include "server/app/server.h"
 
-#include <pthread.h>
-
 #include <chrono>
 #include <csignal>
-#include <future>
 
 #include "protocol/auth/crypto.h"
 #include "server/app/data_directory.h"
@@ -26,27 +23,20 @@
 #include "server/kafka/listener/listeners.h"
 #include "server/native/native_door.h"
 #include "storage/direct_writer.h"
-#include "storage/disk_reserve.h"
 
 namespace andyx::server {
 namespace {
 
 constexpr auto kDrainTime = std::chrono::seconds(3);
 constexpr auto kHandOverTime = std::chrono::seconds(2);
-constexpr auto kLookTime = std::chrono::milliseconds(20);
-constexpr auto kSayAgain = std::chrono::seconds(10);
-constexpr auto kAloneAfter = std::chrono::milliseconds(limits::kControllerSilentMs);
-constexpr std::uint64_t kDevReserveBytes = limits::kMiB;
 constexpr std::size_t kMaxQueuedReads = 100'000;
 
 // Runs `work` on a loop and waits for it.
 template <typename T>
 T run_on(net::Loop& loop, std::function<T()> work) {
-  // set_value may still touch the promise when the waiter has gone on: both sides hold it.
-  auto promise = std::make_shared<std::promise<T>>();
-  auto future = promise->get_future();
-  loop.post([promise, &work] { promise->set_value(work()); });
-  return future.get();
+  const net::Promise<T> promise;
+  loop.post([promise, &work] { promise.set(work()); });
+  return promise.get();
 }
 
 std::unexpected<Error> of_setting(std::string_view setting, Error error) {
@@ -56,7 +46,7 @@ std::unexpected<Error> of_setting(std::string_view setting, Error error) {
 
 }  // namespace
 
-Server::Server(Config config) {
+Server::Server(Config config, std::shared_ptr<NodeStorage> storage) : storage_(std::move(storage)) {
   node_.config = std::move(config);
   node_.started_ns = net::monotonic_ns();
   node_.hold.hold({.code = ErrorCode::kUnreachable,
@@ -66,19 +56,26 @@ Server::Server(Config config) {
 
 Result<std::unique_ptr<Server>> Server::start(Config config,
                                               std::shared_ptr<rocksdb::FileSystem> file_system) {
-  auto started = start_once(config, file_system);
+  const auto storage = rocksdb_storage_with_reserve(config, std::move(file_system));
+  return start(std::move(config), storage);
+}
+
+Result<std::unique_ptr<Server>> Server::start(Config config,
+                                              const std::shared_ptr<NodeStorage>& storage) {
+  auto started = start_once(config, storage);
   if (started || started.error().code != ErrorCode::kDataLoss || !config.metadata_store.is_raft())
     return started;
   // An old copy of the directory was put back: the others have what it lacks, if there are any.
-  if (!rejoin_metadata({config.data_dir, config.node_id})) return started;
+  if (!rejoin_metadata({config.data_dir, config.node_id}, storage->without_reserve()))
+    return started;
   log::warn("this node has lost stored data and will fetch it from the other nodes",
             {{"why", started.error().message}});
-  return start_once(std::move(config), std::move(file_system));
+  return start_once(std::move(config), storage);
 }
 
-Result<std::unique_ptr<Server>> Server::start_once(
-    Config config, std::shared_ptr<rocksdb::FileSystem> file_system) {
-  std::unique_ptr<Server> server(new Server(std::move(config)));
+Result<std::unique_ptr<Server>> Server::start_once(Config config,
+                                                   std::shared_ptr<NodeStorage> storage) {
+  std::unique_ptr<Server> server(new Server(std::move(config), std::move(storage)));
   auto claimed = net::claim_address(server->node_.config.listen);
   if (!claimed) return of_setting("--listen", claimed.error());
   const net::Address address = claimed->address();
@@ -94,14 +91,9 @@ Result<std::unique_ptr<Server>> Server::start_once(
   if (!health) return std::unexpected(health.error());
   server->health_ = std::move(*health);
   if (auto prepared = server->prepare_access(); !prepared) return std::unexpected(prepared.error());
-  const Config& set = server->node_.config;
-  const auto disk = storage::DiskReserve::open(
-      std::move(file_system), set.data_dir + "/reserve",
-      set.dev ? kDevReserveBytes : storage::DiskReserve::bytes_for(set.generation_bytes));
-  if (auto opened = server->open_storage(disk); !opened) return std::unexpected(opened.error());
-  if (auto started = server->start_controller(disk); !started)
-    return std::unexpected(started.error());
-  if (auto registered = server->register_node(); !registered)
+  if (auto opened = server->open_storage(); !opened) return std::unexpected(opened.error());
+  if (auto started = server->start_controller(); !started) return std::unexpected(started.error());
+  if (auto registered = server->registration_->register_node(); !registered)
     return std::unexpected(registered.error());
   if (auto started = server->start_loops(); !started) return std::unexpected(started.error());
   if (server->entry_->forming()) {
@@ -160,7 +152,7 @@ Status Server::prepare_tls() {
   return {};
 }
 
-Status Server::open_storage(const std::shared_ptr<storage::DiskReserve>& disk) {
+Status Server::open_storage() {
   const Config& config = node_.config;
   storage::ShardOptions options{
       .directory = config.data_dir,
@@ -175,7 +167,7 @@ Status Server::open_storage(const std::shared_ptr<storage::DiskReserve>& disk) {
       .index_cache_bytes = index_cache_bytes(config),
       .direct_io = config.direct_io && storage::suits_direct_io(config.data_dir)};
   storage::RecoveryReport report;
-  auto shard = storage::open_rocksdb_shard(options, disk, &report, disk.get());
+  auto shard = storage_->open_shard(options, &report);
   if (!shard) return std::unexpected(shard.error());
   node_.shard = std::move(*shard);
   const bool fresh = is_new_directory(*node_.shard);
@@ -247,7 +239,7 @@ Result<NodeSpec> Server::introduce_node() {
   return spec;
 }
 
-Status Server::start_controller(std::shared_ptr<rocksdb::FileSystem> file_system) {
+Status Server::start_controller() {
   auto loop = net::Loop::create();
   if (!loop) return std::unexpected(loop.error());
   control_loop_ = std::move(*loop);
@@ -263,7 +255,7 @@ Status Server::start_controller(std::shared_ptr<rocksdb::FileSystem> file_system
   parts_ = std::make_unique<ClusterParts>(
       node_, *control_loop_, entry_->moving() ? std::vector<net::Address>{} : known_addresses());
   options.peer = &parts_->controller_peer();
-  auto metadata = open_metadata(options, std::move(file_system));
+  auto metadata = open_metadata(options);
   if (!metadata) return std::unexpected(metadata.error());
   entry_->admit(options.node);
   // Repeating the bootstrap would wait for the Raft log, which a node that was left behind receives
@@ -276,6 +268,8 @@ Status Server::start_controller(std::shared_ptr<rocksdb::FileSystem> file_system
       std::make_unique<Controller>(*control_loop_, std::move(*metadata), std::move(options));
   node_.controller = controller_.get();
   parts_->set_controller(*controller_);
+  registration_ = std::make_unique<Registration>(node_, *entry_, *parts_, ends_proved_,
+                                                 [this] { end(End::kRestart); });
   controller_->on_image([this](std::shared_ptr<const Image> image) { publish(std::move(image)); });
   controller_->on_role([this](bool leading) { parts_->role(leading); });
   controller_->on_failed([this](const Error& error) {
@@ -285,10 +279,9 @@ Status Server::start_controller(std::shared_ptr<rocksdb::FileSystem> file_system
     if (storage_watch_) storage_watch_->metadata_failed(error);
     send_clients_away();
   });
-  control_thread_ = std::thread([this] { control_loop_->run(); });
-  pthread_setname_np(control_thread_.native_handle(), "andyx-control");
+  control_thread_ = net::Thread("andyx-control", [this] { control_loop_->run(); });
   control_loop_->post([this] {
-    parts_->start([this](const Error& error) { rejection_.hold(error); },
+    parts_->start([this](const Error& error) { registration_->reject(error); },
                   [this](const Error& why) {
                     if (!loops_listen_) return;
                     for (auto& each : node_.loops) each->disconnect_clients(why);
@@ -298,12 +291,12 @@ Status Server::start_controller(std::shared_ptr<rocksdb::FileSystem> file_system
   return {};
 }
 
-Result<std::unique_ptr<MetadataLog>> Server::open_metadata(
-    ControllerOptions& options, std::shared_ptr<rocksdb::FileSystem> file_system) {
+Result<std::unique_ptr<MetadataLog>> Server::open_metadata(ControllerOptions& options) {
   const JoinCluster ask = [this](const Config& config, const NodeSpec& node) {
     return join(config.join, node);
   };
-  if (auto forked = complete_fork(node_.config, options.node, *node_.shard, ask); !forked)
+  if (auto forked = complete_fork(node_.config, options.node, *node_.shard, *storage_, ask);
+      !forked)
     return std::unexpected(forked.error());
   if ((node_.config.roles & kMetadataRole) == 0) {
     auto cluster_id = join_without_peer(node_.config, options.node, *node_.shard, ask);
@@ -323,8 +316,8 @@ Result<std::unique_ptr<MetadataLog>> Server::open_metadata(
     return std::move(stored->log);
   }
   options.node.peer_port = node_.config.peer_address().port;
-  auto metadata = start_metadata_log(node_.config, options.node, *node_.shard,
-                                     std::move(file_system), ask, known_addresses(), node_.tls);
+  auto metadata = start_metadata_log(node_.config, options.node, *node_.shard, *storage_, ask,
+                                     known_addresses(), node_.tls);
   if (!metadata && metadata.error().code == ErrorCode::kAddressInUse)
     return of_setting("--peer-listen", metadata.error());
   if (!metadata) return std::unexpected(metadata.error());
@@ -368,120 +361,6 @@ void Server::meet_known_peers() {
   }
 }
 
-// Without a controller it goes on with the image that it had last, once that can be no matter of a
-// moment: what only this node has is served (sole_copy.h).
-Status Server::register_node() {
-  auto ready = std::make_shared<std::promise<Status>>();
-  auto registered = ready->get_future();
-  controller_->start([this, ready](Status status) {
-    if (alone_) registered_late(status);
-    ready->set_value(std::move(status));
-  });
-  const bool moving = entry_->moving();
-  const Error waiting{
-      .code = ErrorCode::kUnreachable,
-      .message =
-          moving
-              ? "the node has a new address, and waits for a majority of the voters at the addresses in --join"
-              : "the node is starting and waits for a controller to register it",
-      .specific_remedy =
-          moving ? "Set --join to the current addresses of all nodes, and start them."
-                 : "Start the metadata voters. If this node was removed from the cluster, run "
-                   "andyx-server metadata rejoin. If a majority of the voters is permanently "
-                   "lost, run andyx-server metadata force-recover."};
-  node_.hold.hold(waiting);
-  const auto began = std::chrono::steady_clock::now();
-  auto say_at = began + kSayAgain;
-  bool looked = false;
-  while (registered.wait_for(kLookTime) != std::future_status::ready) {
-    // Without its own peer this node never learns that it is registered.
-    if (node_.raft != nullptr) {
-      if (auto failed = node_.raft->failure()) return std::unexpected(std::move(*failed));
-    }
-    if (auto rejected = rejection_.reason()) return std::unexpected(std::move(*rejected));
-    const auto now = std::chrono::steady_clock::now();
-    if (!looked && !entry_->moving() && now >= began + kAloneAfter) {
-      looked = true;
-      if (auto image = last_image()) {
-        log::warn(
-            "no controller is reachable; this node serves only the partitions of "
-            "which it has the only replica",
-            {{"version", image->position}});
-        controller_->assume(std::move(image));
-        alone_ = true;
-        return {};
-      }
-    }
-    if (now < say_at) continue;
-    say_at += kSayAgain;
-    log::warn("waiting for a controller to register this node",
-              {{"leader", controller_->leader()},
-               {"version", controller_->image()->position},
-               {"why", waiting.message},
-               {"remedy", waiting.specific_remedy}});
-  }
-  if (auto outcome = registered.get(); !outcome) return outcome;
-  if (node_.raft != nullptr) {
-    if (auto confirmed = confirm_metadata_log(*node_.shard); !confirmed) return confirmed;
-  }
-  raise_feature_level_if_alone();
-  if (auto recorded = record_move(); !recorded) return recorded;
-  parts_->registered();
-  return ends_proved_ ? Status{} : forget_unproved_ends(*node_.shard);
-}
-
-// Lets a single node offer all features from its first request on. If this fails, the controller
-// raises the level after the next heartbeat.
-void Server::raise_feature_level_if_alone() {
-  const auto image = controller_->image();
-  if (image->nodes.size() != 1 || image->feature_level >= kSupportedFeatureLevel) return;
-  auto done = std::make_shared<std::promise<void>>();
-  controller_->propose(
-      RaiseFeatureLevelCommand{kSupportedFeatureLevel, {{node_.config.node_id, node_.incarnation}}},
-      [done](const Status&) { done->set_value(); });
-  done->get_future().wait_for(kAloneAfter);
-}
-
-// Until this is committed, the metadata may hold addresses at which copies of the nodes can appear.
-Status Server::record_move() {
-  const auto image = controller_->image();
-  if (!entry_->moves_with_cluster() || image->nodes.size() < 2 ||
-      image->feature_level < FeatureLevel::kSafeDefaults)
-    return {};
-  const RelocateCommand command = node_.introductions->with(
-      [](const Whereabouts& whereabouts) { return whereabouts.relocation(Uuid::random()); });
-  log::info("the cluster has moved to new addresses", {{"listen", node_.advertise.text()}});
-  while (true) {
-    auto done = std::make_shared<std::promise<Status>>();
-    controller_->propose(command, [done](Status status) { done->set_value(std::move(status)); });
-    Status status = done->get_future().get();
-    if (status || !status.error().retriable()) return status;
-    std::this_thread::sleep_for(kLookTime);
-  }
-}
-
-// That has this node as it is, but for its life; null: there is none.
-std::shared_ptr<const Image> Server::last_image() {
-  const auto kept = read_applied_image(*node_.shard);
-  const auto disk_id = disk_id_of(*node_.shard);
-  if (!ends_proved_ || !kept || !*kept || !disk_id || (*kept)->cluster_id != node_.cluster_id)
-    return nullptr;
-  const auto self = (*kept)->find_node(node_.config.node_id);
-  return self && self->disk_id == *disk_id ? *kept : nullptr;
-}
-
-// Control loop. What a start would have ended with ends the process, and a new one says it.
-void Server::registered_late(const Status& status) {
-  if (status) parts_->registered();
-  if (status) return log::info("this node has registered with a controller again");
-  if (status.error().code == ErrorCode::kShuttingDown) return;
-  log::error("the controller rejected this node's registration",
-             {{"error", status.error().name()},
-              {"message", status.error().message},
-              {"remedy", status.error().remedy()}});
-  end(End::kRestart);
-}
-
 // Control loop. Before the loops listen they take the image that they open.
 void Server::publish(std::shared_ptr<const Image> image) {
   if (applied_) applied_->image(image);  // first: the logs must not be ahead of it
@@ -511,7 +390,7 @@ void Server::send_clients_away() {
 
 Status Server::start_loops() {
   entry_->stop_listening();
-  if (alone_) {  // old metadata free nothing
+  if (registration_->is_alone()) {  // old metadata free nothing
     const auto logs = node_.shard->logs();
     node_.kept_logs = {logs.begin(), logs.end()};
   } else {
@@ -532,31 +411,30 @@ Status Server::start_loops() {
   const std::vector<NativeDoor*> doors = NativeDoor::open(node_);
   const std::vector<kafka::KafkaDoor*> kafka_doors = kafka::KafkaDoor::open(node_);
   for (auto& loop : node_.loops) {
-    loop_threads_.emplace_back([loop = loop.get()] { loop->run(); });
-    pthread_setname_np(loop_threads_.back().native_handle(),
-                       ("andyx-loop-" + std::to_string(loop->index())).c_str());
+    loop_threads_.emplace_back("andyx-loop-" + std::to_string(loop->index()),
+                               [loop = loop.get()] { loop->run(); });
   }
   node_.producer_ids.start(*controller_, *node_.shard, *node_.read_pool);
   // From here on images reach the loops through publish(). It runs on the control loop, so the
   // first image must be posted from there too: a later one could overtake it otherwise.
-  std::vector<std::future<Status>> opened;
+  std::vector<net::Promise<Status>> opened;
   auto image = run_on<std::shared_ptr<const Image>>(*control_loop_, [this, &opened] {
     applied_ =
         std::make_unique<AppliedMetadata>(*control_loop_, *node_.shard, node_.config.node_id);
     applied_->image(controller_->image());
-    storage_watch_ = std::make_unique<StorageWatch>(
-        *control_loop_, *node_.shard, node_.config.data_dir, [this] { end(End::kRestart); });
+    storage_watch_ =
+        std::make_unique<StorageWatch>(*control_loop_, *node_.shard, storage_,
+                                       node_.config.data_dir, [this] { end(End::kRestart); });
     if (node_.tls.server || node_.tls.client || node_.jwt)
       certificate_ =
           std::make_unique<CertificateWatch>(*control_loop_, node_.config, node_.tls, node_.jwt);
     loops_listen_ = true;
     auto first = controller_->image();
     for (auto& loop : node_.loops) {
-      auto promise = std::make_shared<std::promise<Status>>();
-      opened.push_back(promise->get_future());
-      loop->net_loop().post([loop = loop.get(), first, promise] {
-        promise->set_value(loop->open_partitions(first));
-      });
+      const net::Promise<Status> promise;
+      opened.push_back(promise);
+      loop->net_loop().post(
+          [loop = loop.get(), first, promise] { promise.set(loop->open_partitions(first)); });
     }
     return first;
   });
@@ -627,10 +505,10 @@ void Server::watch_signals() {
 }
 
 void Server::end(End how) {
-  if (!std::exchange(ending_, true)) end_.set_value(how);
+  if (!std::exchange(ending_, true)) end_.set(how);
 }
 
-Server::End Server::wait_for_end() { return end_.get_future().get(); }
+Server::End Server::wait_for_end() { return end_.get(); }
 
 bool Server::loops_have_turned() {
   if (!loop_probe_.expired()) return false;
@@ -648,43 +526,41 @@ bool Server::loops_have_turned() {
 void Server::hand_over() {
   if (controller_->image()->nodes.size() < 2) return;
   parts_->stopping();
-  const auto deadline = std::chrono::steady_clock::now() + kHandOverTime;
-  while (!parts_->may_stop() && std::chrono::steady_clock::now() < deadline)
-    std::this_thread::sleep_for(kLookTime);
+  const auto deadline = net::steady_now() + kHandOverTime;
+  while (!parts_->may_stop() && net::steady_now() < deadline) net::sleep_for(kLookTime);
 }
 
 void Server::drain_loops() {
   if (http_) http_->take_no_more();
-  std::vector<std::future<void>> drained;
+  std::vector<net::Promise<>> drained;
   for (auto& loop : node_.loops) {
-    auto promise = std::make_shared<std::promise<void>>();
-    drained.push_back(promise->get_future());
+    const net::Promise<> promise;
+    drained.push_back(promise);
     loop->net_loop().post(
-        [loop = loop.get(), promise] { loop->drain([promise] { promise->set_value(); }); });
+        [loop = loop.get(), promise] { loop->drain([promise] { promise.set(); }); });
   }
-  auto deadline = std::chrono::steady_clock::now() + kDrainTime;
+  auto deadline = net::steady_now() + kDrainTime;
   for (auto& one : drained) {
-    if (one.wait_until(deadline) != std::future_status::ready)
+    if (!one.wait_until(deadline))
       log::warn("some pending writes did not complete before shutdown");
   }
   // Answers cross from loop to loop: one more turn of each brings them to their connections.
   for (auto& loop : node_.loops) run_on<bool>(loop->net_loop(), [] { return true; });
-  std::vector<std::future<void>> closed;
+  std::vector<net::Promise<>> closed;
   for (auto& loop : node_.loops) {
-    auto promise = std::make_shared<std::promise<void>>();
-    closed.push_back(promise->get_future());
-    loop->net_loop().post([loop = loop.get(), promise] {
-      loop->close_sessions([promise] { promise->set_value(); });
-    });
+    const net::Promise<> promise;
+    closed.push_back(promise);
+    loop->net_loop().post(
+        [loop = loop.get(), promise] { loop->close_sessions([promise] { promise.set(); }); });
   }
   for (auto& one : closed) one.wait_until(deadline + std::chrono::seconds(1));
 }
 
 void Server::stop_threads() {
   if (controller_ && control_thread_.joinable()) {
-    auto stopped = std::make_shared<std::promise<void>>();  // it may come after we gave up waiting
-    controller_->stop([stopped] { stopped->set_value(); });
-    stopped->get_future().wait_for(std::chrono::seconds(1));
+    const net::Promise<> stopped;  // it may come after we gave up waiting
+    controller_->stop([stopped] { stopped.set(); });
+    stopped.wait_for(std::chrono::seconds(1));
   }
   if (http_) http_->stop();
   for (auto& loop : node_.loops) loop->stop();

@@ -3,12 +3,11 @@
 
 #include <atomic>
 #include <functional>
-#include <future>
 #include <memory>
 #include <optional>
-#include <thread>
 #include <vector>
 
+#include "protocol/net/threads.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/certificate_watch.h"
 #include "server/app/cluster_entry.h"
@@ -16,6 +15,7 @@
 #include "server/app/http_service.h"
 #include "server/app/metadata_start.h"
 #include "server/app/node_storage.h"
+#include "server/app/registration.h"
 #include "server/app/storage_watch.h"
 #include "server/app/stray_guard.h"
 #include "server/broker/core_loop.h"
@@ -55,24 +55,18 @@ class Server {
   bool loops_have_turned();
 
  private:
-  explicit Server(Config config);
+  Server(Config config, std::shared_ptr<NodeStorage> storage);
   Status prepare_access();
   Status prepare_tls();
-  Status open_storage(const std::shared_ptr<storage::DiskReserve>& disk);
+  Status open_storage();
   Result<NodeSpec> introduce_node();
-  Status start_controller(std::shared_ptr<rocksdb::FileSystem> file_system);
-  Result<std::unique_ptr<MetadataLog>> open_metadata(
-      ControllerOptions& options, std::shared_ptr<rocksdb::FileSystem> file_system);
+  Status start_controller();
+  Result<std::unique_ptr<MetadataLog>> open_metadata(ControllerOptions& options);
   Result<Joined> join(std::vector<net::Address> addresses, const NodeSpec& node);
   std::vector<net::Address> known_addresses() const;
   void meet_known_peers();
-  static Result<std::unique_ptr<Server>> start_once(
-      Config config, std::shared_ptr<rocksdb::FileSystem> file_system);
-  Status register_node();
-  void raise_feature_level_if_alone();
-  Status record_move();
-  std::shared_ptr<const Image> last_image();
-  void registered_late(const Status& status);
+  static Result<std::unique_ptr<Server>> start_once(Config config,
+                                                    std::shared_ptr<NodeStorage> storage);
   Status start_loops();
   void release_hold();
   void end(End how);
@@ -82,6 +76,7 @@ class Server {
   void stop_threads();
   void publish(std::shared_ptr<const Image> image);
 
+  const std::shared_ptr<NodeStorage> storage_;
   Node node_;
   std::optional<net::AddressClaim> claim_, tls_claim_;  // as long as the loops may listen
   std::vector<net::AddressClaim> kafka_claims_;
@@ -89,8 +84,8 @@ class Server {
   std::unique_ptr<net::Loop> control_loop_;
   StrayGuard stray_guard_{node_};
   std::unique_ptr<ClusterEntry> entry_;
-  ServiceHold rejection_;  // set if the node must give up waiting for its registration
   std::unique_ptr<ClusterParts> parts_;
+  std::unique_ptr<Registration> registration_;
   std::unique_ptr<AppliedMetadata> applied_;  // of the control loop
   std::unique_ptr<Controller> controller_;
   std::unique_ptr<net::SignalWatch> signals_;      // of the control loop, as the flag
@@ -98,13 +93,12 @@ class Server {
   std::unique_ptr<StorageWatch> storage_watch_;    // of the control loop
   bool ending_ = false;
   std::atomic<bool> signalled_{false};
-  std::promise<End> end_;
-  std::thread control_thread_;
-  std::vector<std::thread> loop_threads_;
+  net::Promise<End> end_;
+  net::Thread control_thread_;
+  std::vector<net::Thread> loop_threads_;
   std::unique_ptr<HttpService> http_;  // of the control loop while that runs; null: off
   std::vector<KnownNode> known_;       // other nodes, before there is metadata that names them
   bool ends_proved_ = true;            // storage::RecoveryReport, until the node was registered
-  std::atomic<bool> alone_{false};     // serves what it has alone, until a controller knows it
   std::weak_ptr<void> loop_probe_;     // expires when every loop has run the last probe
   bool loops_listen_ = false;
   bool stopped_ = false;

@@ -6,7 +6,6 @@
 #include "server/app/data_directory.h"
 #include "server/app/held_metadata.h"
 #include "storage/files/twin_place.h"
-#include "storage/rocksdb_shard.h"
 
 namespace andyx::server {
 
@@ -17,9 +16,10 @@ Status check_is_data_directory(const std::string& path) {
               "Specify the directory that the node was run with as --data-dir.");
 }
 
-Result<StoppedNode> open_directory(const RecoveryTarget& target) {
+Result<StoppedNode> open_directory(const RecoveryTarget& target, NodeStorage& disk) {
   StoppedNode directory;
-  auto shard = storage::open_rocksdb_shard({.directory = target.data_dir});
+  directory.disk = &disk;
+  auto shard = disk.open_shard({.directory = target.data_dir}, nullptr);
   if (!shard) return std::unexpected(shard.error());
   directory.shard = std::move(*shard);
   auto disk_id = disk_id_of(*directory.shard);
@@ -41,7 +41,7 @@ Result<std::optional<MetadataLogContent>> read_held(const RecoveryTarget& target
   const bool there = std::filesystem::exists(path, error) ||
                      std::filesystem::exists(files::copy_path(path), error);
   if (!directory.membership || !there) return std::nullopt;
-  const auto store = raft::RaftStore::open(
+  const auto store = directory.disk->open_raft_store(
       {.path = path,
        .identity = store_identity(*directory.membership, target.node_id, directory.disk_id)});
   if (!store) return std::unexpected(store.error());

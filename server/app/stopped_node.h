@@ -15,19 +15,21 @@
 namespace andyx::server {
 
 struct StoppedNode {
+  NodeStorage* disk = nullptr;
   std::unique_ptr<storage::StorageShard> shard;
   Uuid disk_id;
   std::optional<Membership> membership;
 
   OwnDirectory own(const RecoveryTarget& target) const {
-    return {target.data_dir, target.node_id, disk_id, *shard};
+    return {target.data_dir, target.node_id, disk_id, *shard, *disk};
   }
 };
 
 // kBadArgument: no node has ever served there.
 Status check_is_data_directory(const std::string& path);
 // kDataDirLocked: the node runs.
-Result<StoppedNode> open_directory(const RecoveryTarget& target);
+Result<StoppedNode> open_directory(const RecoveryTarget& target,
+                                   NodeStorage& disk = rocksdb_storage());
 // Nothing: Raft's store holds no metadata, or is gone.
 Result<std::optional<MetadataLogContent>> read_held(const RecoveryTarget& target,
                                                     const StoppedNode& directory);

@@ -16,9 +16,11 @@ constexpr std::uint64_t kErasureWarningIntervalMs = 60'000;
 }  // namespace
 
 StorageWatch::StorageWatch(net::Loop& loop, const storage::StorageShard& shard,
-                           std::string data_dir, std::function<void()> begin_anew)
+                           std::shared_ptr<NodeStorage> disk, std::string data_dir,
+                           std::function<void()> begin_anew)
     : loop_(loop),
       shard_(shard),
+      disk_(std::move(disk)),
       data_dir_(std::move(data_dir)),
       begin_anew_(std::move(begin_anew)),
       since_ms_(loop.now_ms()),
@@ -40,7 +42,9 @@ void StorageWatch::look() {
   const bool stopped = status.error == ErrorCode::kStorageFailed || metadata_failed_;
   // A write that hangs in the kernel would hold up the end of this process, too.
   if (!stopped || status.sync_running_us > 0 || now_ms < since_ms_ + kLeastLifeMs) return;
-  if (!trial_ && now_ms >= try_at_ms_) trial_ = DiskTrial::begin(data_dir_);
+  if (!trial_ && now_ms >= try_at_ms_)
+    trial_ = DiskTrial::begin(
+        [disk = disk_, directory = data_dir_] { return disk->try_disk(directory); });
   const auto outcome = trial_ ? trial_->outcome() : std::nullopt;
   if (!outcome) return;
   trial_.reset();

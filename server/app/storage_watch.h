@@ -11,6 +11,7 @@
 #include <string>
 
 #include "protocol/net/loop.h"
+#include "server/app/node_storage.h"
 #include "server/base/disk_trial.h"
 #include "server/base/storage_trouble.h"
 
@@ -18,7 +19,8 @@ namespace andyx::server {
 
 class StorageWatch {
  public:
-  StorageWatch(net::Loop& loop, const storage::StorageShard& shard, std::string data_dir,
+  StorageWatch(net::Loop& loop, const storage::StorageShard& shard,
+               std::shared_ptr<NodeStorage> disk, std::string data_dir,
                std::function<void()> begin_anew);
 
   void metadata_failed(const Error& error);
@@ -31,6 +33,7 @@ class StorageWatch {
 
   net::Loop& loop_;
   const storage::StorageShard& shard_;
+  const std::shared_ptr<NodeStorage> disk_;  // a trial can outlive the server
   const std::string data_dir_;
   const std::function<void()> begin_anew_;
   const std::uint64_t since_ms_;

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
-#include <thread>
 #include <utility>
 
+#include "protocol/net/threads.h"
 #include "server/app/applied_metadata.h"
 #include "server/base/log.h"
 #include "server/stores/open_store.h"
@@ -48,7 +48,7 @@ Status check_store_is_unused(const Config& config, const Uuid& cluster_id) {
   if (!store) return std::unexpected(store.error());
   const auto before = (*store)->head();
   if (!before) return std::unexpected(before.error());
-  std::this_thread::sleep_for(std::chrono::milliseconds(
+  net::sleep_for(std::chrono::milliseconds(
       std::clamp(before->claim.ttl_ms, kStoreClaimMs, FailureTimeout::kMaxMs)));
   const auto after = (*store)->head();
   if (!after) return std::unexpected(after.error());

@@ -4,15 +4,17 @@
 #include <fstream>
 #include <mutex>
 #include <system_error>
-#include <thread>
 
 #include "protocol/base/durable_file.h"
+#include "protocol/net/threads.h"
 #include "storage/files/page_cache.h"
 
 namespace andyx::server {
 namespace {
 
 constexpr std::size_t kBytes = 64 << 10;
+
+}  // namespace
 
 Status try_disk(const std::string& path) {
   const std::string written(kBytes, 'a');
@@ -27,18 +29,16 @@ Status try_disk(const std::string& path) {
   return {};
 }
 
-}  // namespace
-
 struct DiskTrial::Shared {
   mutable std::mutex mutex;
   std::optional<Status> outcome;
 };
 
-std::unique_ptr<DiskTrial> DiskTrial::begin(const std::string& directory) {
+std::unique_ptr<DiskTrial> DiskTrial::begin(std::function<Status()> attempt) {
   auto trial = std::make_unique<DiskTrial>();
   trial->shared_ = std::make_shared<Shared>();
-  std::thread([shared = trial->shared_, path = directory + "/trial"] {
-    Status outcome = try_disk(path);
+  net::Thread([shared = trial->shared_, run = std::move(attempt)] {
+    Status outcome = run();
     const std::lock_guard lock(shared->mutex);
     shared->outcome = std::move(outcome);
   }).detach();

@@ -2,6 +2,7 @@
 // the disk. On a thread of its own, which may hang as long as the disk does.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,9 +11,12 @@
 
 namespace andyx::server {
 
+// Writes the file at `path`, reads it back and removes it. Blocks.
+Status try_disk(const std::string& path);
+
 class DiskTrial {
  public:
-  static std::unique_ptr<DiskTrial> begin(const std::string& directory);
+  static std::unique_ptr<DiskTrial> begin(std::function<Status()> attempt);
   std::optional<Status> outcome() const;  // nothing: it is not over
 
  private:

@@ -30,7 +30,7 @@ struct Fixture {
 
   Result<StartedMetadata> start(const JoinCluster& join = nullptr,
                                 const std::vector<net::Address>& known = {}) {
-    return start_metadata_log(config, node, *shard, nullptr, join, known);
+    return start_metadata_log(config, node, *shard, rocksdb_storage(), join, known);
   }
   ErrorCode code_of_start() {
     const auto started = start();
