@@ -1,7 +1,7 @@
 // What this node says of itself.
 #include "server/api/node_overview.h"
 #include "server/encoding/descriptions.h"
-#include "server/http/metrics.h"
+#include "server/encoding/metrics.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {
@@ -12,25 +12,25 @@ void send_diagnostics(Session& session, Reply reply) {
   if (!diagnostics) return reply.error(diagnostics.error());
   auto metrics = admit<Action::kMetrics>(session);
   if (!metrics) return reply.error(metrics.error());
-  http::render_metrics(std::move(*metrics), {},
-                       [configuration = show_configuration(std::move(*diagnostics)),
-                        reply = std::move(reply)](http::Response response) mutable {
-                         // The metrics of the node come first, and those of very many topics may
-                         // not fit a frame.
-                         std::string& text = response.body;
-                         if (text.size() > limits::kMaxBytesOfList)
-                           text.replace(text.rfind('\n', limits::kMaxBytesOfList) + 1,
-                                        std::string::npos, "# truncated\n");
-                         reply.body(protocol::Body::NodeStatusReply,
-                                    [&](flatbuffers::FlatBufferBuilder& builder) {
-                                      const auto options = builder.CreateString(configuration),
-                                                 values = builder.CreateString(text);
-                                      protocol::NodeStatusReplyBuilder status(builder);
-                                      status.add_configuration(options);
-                                      status.add_metrics(values);
-                                      return status.Finish();
-                                    });
-                       });
+  metrics::render_metrics(std::move(*metrics), {},
+                          [configuration = show_configuration(std::move(*diagnostics)),
+                           reply = std::move(reply)](metrics::Rendered response) mutable {
+                            // The metrics of the node come first, and those of very many topics may
+                            // not fit a frame.
+                            std::string& text = response.body;
+                            if (text.size() > limits::kMaxBytesOfList)
+                              text.replace(text.rfind('\n', limits::kMaxBytesOfList) + 1,
+                                           std::string::npos, "# truncated\n");
+                            reply.body(protocol::Body::NodeStatusReply,
+                                       [&](flatbuffers::FlatBufferBuilder& builder) {
+                                         const auto options = builder.CreateString(configuration),
+                                                    values = builder.CreateString(text);
+                                         protocol::NodeStatusReplyBuilder status(builder);
+                                         status.add_configuration(options);
+                                         status.add_metrics(values);
+                                         return status.Finish();
+                                       });
+                          });
 }
 
 }  // namespace

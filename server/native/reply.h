@@ -5,29 +5,18 @@
 #include <cstdint>
 #include <memory>
 #include <utility>
-#include <vector>
 
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
 #include "protocol/frame/frame_writer.h"
+#include "server/encoding/error_frame.h"
 #include "server/runtime/done.h"
 #include "server/runtime/frame_writer.h"
-
-namespace andyx::protocol {
-struct ErrorReply;
-struct DuplicateRecord;
-}  // namespace andyx::protocol
 
 namespace andyx::server {
 
 class NativeDoor;
 class PushedFrames;
-
-flatbuffers::Offset<protocol::ErrorReply> make_error(
-    flatbuffers::FlatBufferBuilder& builder, const Error& error,
-    const std::vector<protocol::DuplicateRecord>* duplicates = nullptr, bool may_retry = true,
-    std::uint64_t limit_bytes = 0);
-frame::OutFrame error_frame(std::uint64_t correlation_id, const Error& error);
 
 // What a connection keeps of a request until it is answered.
 struct Charge {

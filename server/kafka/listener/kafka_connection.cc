@@ -10,10 +10,10 @@
 #include "protocol/frame/frame_prefix.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/encoding/error_frame.h"
 #include "server/kafka/listener/kafka_door.h"
 #include "server/kafka/listener/sasl.h"
 #include "server/kafka/wire/writer.h"
-#include "server/native/reply.h"
 
 namespace andyx::server::kafka {
 namespace {

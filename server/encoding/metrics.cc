@@ -16,12 +16,10 @@
 #include "server/cluster/cluster_controller.h"
 #include "server/core/cluster/cluster_status.h"
 #include "server/core/cluster/zones.h"
-#include "server/http/input.h"
-#include "server/http/metric_text.h"
-#include "server/http/metrics.h"
-#include "server/http/routes.h"
+#include "server/encoding/metric_text.h"
+#include "server/encoding/metrics.h"
 
-namespace andyx::server::http {
+namespace andyx::server::metrics {
 namespace {
 
 using enum MetricText::Type;
@@ -482,14 +480,4 @@ void render_metrics(Admitted<Action::kMetrics> admitted, MetricsFormat format, R
           });
 }
 
-void answer_metrics(const Asker& asker, Request request, Respond respond) {
-  const bool open_metrics = request.field("accept").contains("application/openmetrics-text");
-  // Other parameters are ignored, because a scrape configuration may add its own.
-  const auto partitions = Input::query(request).text("partitions");
-  const bool each_partition = partitions == "yes" || partitions == "true";
-  auto admitted = admit<Action::kMetrics>(asker.session);
-  if (!admitted) return respond(problem(admitted.error()));
-  render_metrics(std::move(*admitted), {open_metrics, each_partition}, std::move(respond));
-}
-
-}  // namespace andyx::server::http
+}  // namespace andyx::server::metrics

@@ -9,7 +9,7 @@
 
 #include "server/core/base/latency_histogram.h"
 
-namespace andyx::server::http {
+namespace andyx::server::metrics {
 
 class MetricText {
  public:
@@ -35,4 +35,4 @@ class MetricText {
   Type type_ = Type::kGauge;
 };
 
-}  // namespace andyx::server::http
+}  // namespace andyx::server::metrics

@@ -1,10 +1,10 @@
-#include "server/http/metric_text.h"
+#include "server/encoding/metric_text.h"
 
 #include <charconv>
 #include <cmath>
 #include <utility>
 
-namespace andyx::server::http {
+namespace andyx::server::metrics {
 namespace {
 
 constexpr std::string_view kUnits[] = {"seconds", "bytes", "messages"};
@@ -113,4 +113,4 @@ std::string_view MetricText::content_type() const {
                        : "text/plain; version=0.0.4; charset=utf-8";
 }
 
-}  // namespace andyx::server::http
+}  // namespace andyx::server::metrics
