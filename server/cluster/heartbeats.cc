@@ -1,6 +1,7 @@
 #include "server/cluster/heartbeats.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "protocol/net/loop.h"
@@ -121,6 +122,7 @@ void Heartbeats::beat() {
       leader != 0 ? leader : state_->controller, heartbeat_of(options_, std::move(report)),
       protocol::Body::NodeHeartbeatReply, state_->session.scale(options_.timeout_ms),
       [state = state_, sent_ms](Result<NodeFrame> frame) {
+        assert(state->in_flight > 0);
         --state->in_flight;
         if (state->ended) return;
         if (!frame) return answered(*state, sent_ms, std::unexpected(frame.error()));

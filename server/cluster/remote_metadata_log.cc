@@ -1,6 +1,7 @@
 #include "server/cluster/remote_metadata_log.h"
 
 #include <algorithm>
+#include <cassert>
 #include <string>
 #include <utility>
 
@@ -185,6 +186,7 @@ void RemoteMetadataLog::Puller::tail_is(Position tail) {
 // ---- The snapshot ----
 
 void RemoteMetadataLog::Puller::read_snapshot(int attempts, LogDone<Result<Snapshot>> done) {
+  assert(attempts > 0);
   if (closed_) return done(std::unexpected(stops()));
   read_part(std::make_shared<ImageSnapshotBytes>(), attempts - 1, std::move(done));
 }

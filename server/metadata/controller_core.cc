@@ -74,6 +74,7 @@ void ControllerCore::pump() {
 // Evaluates what waits, in order, each on the outcome of the one before. True when it has to be
 // written.
 bool ControllerCore::fill_batch() {
+  assert(leading_ && epoch_ != 0);
   assert(batch_.empty());
   draft_ = image_;
   batch_bytes_ = 0;
@@ -163,6 +164,7 @@ void ControllerCore::on_append(const AppendResult& result) {
 }
 
 void ControllerCore::on_appended(const AppendResult& result) {
+  assert(draft_ && draft_->position > image_->position);
   if (result.tail != draft_->position) {
     return fail_for_good({ErrorCode::kCorrupt, "the metadata log ends at " +
                                                    std::to_string(result.tail) + " instead of " +
@@ -209,6 +211,7 @@ void ControllerCore::hand_on_waiting() {
 }
 
 void ControllerCore::publish(std::shared_ptr<const Image> image) {
+  assert(image->position >= image_->position);
   image_ = std::move(image);
   actions_.publish = image_;
 }
@@ -348,6 +351,7 @@ void ControllerCore::take_over() {
 }
 
 void ControllerCore::ask_read() {
+  assert(asked_ == Asked::kNothing && !append_in_flight_);
   asked_ = Asked::kRead;
   actions_.read = asked_from_ = image_->position;
 }

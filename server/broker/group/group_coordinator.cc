@@ -1,6 +1,7 @@
 #include "server/broker/group/group_coordinator.h"
 
 #include <algorithm>
+#include <cassert>
 #include <limits>
 #include <string>
 #include <vector>
@@ -123,6 +124,7 @@ void GroupCoordinator::when_ready(GroupUse use, Ready ready) {
 
 void GroupCoordinator::join(const GroupKey& key, GroupJoinRequest request,
                             Done<GroupJoinResult> done) {
+  assert(phase_ == Phase::kServing);
   const GroupTicket ticket{next_ticket_++};
   joins_.emplace(ticket, std::move(done));
   table_.join(key, ticket, std::move(request), now());
@@ -145,6 +147,7 @@ TransactionTime GroupCoordinator::transaction_time() const {
 }
 
 void GroupCoordinator::transact(TransactionRequest request, Done<TransactionGrant> done) {
+  assert(phase_ == Phase::kServing);
   const TransactionTicket ticket{next_ticket_++};
   transaction_requests_.emplace(ticket, std::move(done));
   transactions_.handle(ticket, std::move(request), transaction_time());
@@ -152,6 +155,7 @@ void GroupCoordinator::transact(TransactionRequest request, Done<TransactionGran
 }
 
 void GroupCoordinator::write_marker(const TransactionMarker& marker, StatusDone done) {
+  assert(phase_ == Phase::kServing);
   table_.end_transaction({marker.producer_id, marker.number}, marker.commit, now());
   journal_.await(GroupJournal::Needs::kCommittedState, std::move(done));
   flush();
@@ -259,6 +263,7 @@ void GroupCoordinator::load_if_possible() {
 }
 
 void GroupCoordinator::load_from(Offset offset) {
+  assert(phase_ == Phase::kLoading);
   if (offset >= partition_->core().end_offset()) return serve();
   partition_->reader().fetch(
       offset, kGroupLoadBytes, [weak = weak_from_this()](Result<std::vector<SharedBytes>> read) {
@@ -347,6 +352,7 @@ void GroupCoordinator::written(const Status& stored, bool last) {
   if (closed_) return;
   if (!stored) return close(stored.error());
   if (!last) return;
+  assert(journal_.writing());
   if (const auto start = journal_.write_committed()) partition_->advance_start(*start);
   flush();
 }

@@ -1,6 +1,7 @@
 #include "server/broker/group/group_listing.h"
 
 #include <algorithm>
+#include <cassert>
 #include <iterator>
 #include <memory>
 #include <optional>
@@ -92,6 +93,7 @@ class GroupCollection : public std::enable_shared_from_this<GroupCollection> {
   }
 
   void finish_one() {
+    assert(unfinished_ > 0);
     if (--unfinished_ > 0) return;
     if (error_) return done_(std::unexpected(std::move(*error_)));
     std::ranges::sort(groups_, {}, &GroupView::key);

@@ -1,6 +1,7 @@
 #include "server/broker/partition/partition.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "server/base/log.h"
@@ -136,6 +137,7 @@ void Partition::apply_topic(const std::shared_ptr<const Topic>& topic) {
 
 void Partition::append(const PartitionCore::Produced& produced, const batch::Header& header,
                        SharedBytes batch, protocol::Acks acks, std::uint64_t token) {
+  assert(is_main() && !produced.duplicate);
   batch::patch_server_fields(batch.mutable_data(), produced.epoch, produced.base_offset,
                              produced.append_time_us);
   batch::Header stored = header;
@@ -207,6 +209,7 @@ void Partition::write(const batch::Header& header, SharedBytes batch,
 }
 
 void Partition::written(const Writing& batch, ErrorCode error) {
+  assert(writes_under_way_ > 0);
   if (deleted_ || removed_) return write_ended();
   --writes_under_way_;
   if (error == ErrorCode::kOk) {
@@ -438,6 +441,7 @@ std::vector<NodeId> Partition::who_may_hold_more() const {
 }
 
 void Partition::become_main() {
+  assert(!is_main());
   ++loop_.counters().mains;
   take_over_.reset();
   role_ = Role::kMain;
@@ -456,6 +460,7 @@ void Partition::become_main() {
 }
 
 void Partition::cursors_loaded(DueKey due_removed_to) {
+  assert(is_main() && cursor_log_.loaded());
   due_.resume(core_.durable_offset(), due_removed_to);
   retention_.restart(core_.durable_offset());
   retention_.set_policy(topic_->effective.retention);
@@ -628,6 +633,7 @@ void Partition::fail_everybody(const Error& waiters, const Error& others) {
 }
 
 void Partition::write_ended() {
+  assert(writes_under_way_ > 0);
   if (--writes_under_way_ != 0) return;
   if (deleted_) return free_space();
   if (removed_) free_copy();
@@ -640,6 +646,7 @@ std::vector<storage::StatePut> Partition::row_deletions() const {
 }
 
 void Partition::free_space() {
+  assert(deleted_ && writes_under_way_ == 0);
   auto& shard = *loop_.node().shard;
   for (auto log : {data_log(id_), internal_log(id_)}) {
     if (!shard.log_state(log)) continue;
@@ -655,6 +662,7 @@ void Partition::free_space() {
 
 // Its ids stay usable: the copy may come back.
 void Partition::free_copy() {
+  assert(removed_ && !is_main());
   const bool idle = writes_under_way_ == 0 && !log_.cutting() && !cursor_log_.log().cutting();
   if (!idle || std::exchange(freed_, true)) return;
   loop_.off_loop([self = shared_from_this(), rows = row_deletions()]() mutable {

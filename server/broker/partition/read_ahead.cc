@@ -69,6 +69,7 @@ ReadAhead::WindowPtr ReadAhead::find_or_open(Offset offset, std::size_t max_byte
   }
   if (covering) return covering;
   if (!has_room(max_bytes) || !make_slot()) return nullptr;
+  assert(windows_.size() < kMaxWindows);
   windows_.push_back(std::make_shared<Window>(
       Window{.view = view,
              .begin = offset,
@@ -89,6 +90,7 @@ bool ReadAhead::has_room(std::size_t bytes) const {
 void ReadAhead::drop_below(Window& window, Offset offset) {
   const auto kept = first_batch_after(window.batches, offset);
   for (auto dropped = window.batches.cbegin(); dropped != kept; ++dropped) {
+    assert(window.bytes >= dropped->size());
     window.bytes -= dropped->size();
     window.consumed_bytes += dropped->size();
   }
@@ -100,6 +102,7 @@ void ReadAhead::drop_below(Window& window, Offset offset) {
 }
 
 void ReadAhead::load(const WindowPtr& window, std::size_t max_bytes) {
+  assert(!window->loading);
   window->loading = true;
   window->memory.resize(window->bytes + (has_room(max_bytes) ? max_bytes : 0));
   reader_.read_log(window->end, max_bytes, window->view,
@@ -107,6 +110,7 @@ void ReadAhead::load(const WindowPtr& window, std::size_t max_bytes) {
 }
 
 void ReadAhead::loaded(const WindowPtr& window, Result<LogRun> run) {
+  assert(window->loading);
   window->loading = false;
   std::vector<Wanted> waiting = std::exchange(window->waiting, {});
   // Compaction can merge the batches on both sides of the window's end into one gap.

@@ -1,6 +1,7 @@
 #include "server/broker/replication/main_log.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "frame_generated.h"
 #include "server/base/log.h"
@@ -36,6 +37,7 @@ Result<std::vector<SharedBytes>> read_for_replica(storage::StorageShard& shard, 
 // ---- The role ----
 
 void MainLog::begin(const ReplicationRecord& record) {
+  assert(!core_ && recent_.empty());
   const Node& node = loop_.node();
   const FailureTimeout timeout = node.config.failure_timeout;
   MainOptions options = options_;

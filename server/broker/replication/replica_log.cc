@@ -1,6 +1,7 @@
 #include "server/broker/replication/replica_log.h"
 
 #include <algorithm>
+#include <cassert>
 
 #include "frame_generated.h"
 #include "server/base/log.h"
@@ -238,6 +239,7 @@ void ReplicaLog::cut_later(const CutLog& cut, std::uint64_t delay_ms) {
 }
 
 void ReplicaLog::cut_ended(CutLog cut, Result<net::Task> outcome) {
+  assert(!log_.leads());
   if (!outcome) {
     log::error("could not truncate a log",
                {{"log", log_.owner_.describe()}, {"error", outcome.error().message}});

@@ -143,6 +143,7 @@ storage::StatePut ReplicatedLog::epochs_row() const {
 // ---- Roles ----
 
 void ReplicatedLog::lead(const ReplicationRecord& record) {
+  assert(record.main == loop_.node().config.node_id);
   assert(settled() && !main());
   replica_.end();
   leads_ = true;
@@ -161,6 +162,7 @@ void ReplicatedLog::lead(const ReplicationRecord& record) {
 }
 
 void ReplicatedLog::follow(const ReplicationRecord& record) {
+  assert(record.main != loop_.node().config.node_id);
   assert(settled() && !main() && !leads_);
   replica_.follow(record);
   act();
@@ -221,6 +223,7 @@ std::optional<storage::StatePut> ReplicatedLog::appended(const batch::Header& he
                                                          const SharedBytes& batch,
                                                          protocol::Acks level,
                                                          std::uint64_t token) {
+  assert(leads_ && !replica());
   ++writes_under_way_;
   const MainEpoch before = copy_.epochs.last_epoch();
   if (main()) {
@@ -234,6 +237,7 @@ std::optional<storage::StatePut> ReplicatedLog::appended(const batch::Header& he
 }
 
 void ReplicatedLog::duplicate(Offset end, protocol::Acks level, std::uint64_t token) {
+  assert(leads_ && main());
   main_.duplicate(end, level, token);
   act();
 }
@@ -255,6 +259,7 @@ void ReplicatedLog::store(const batch::Header& header, SharedBytes batch, bool b
 }
 
 void ReplicatedLog::written(Offset from, Offset to, ErrorCode error) {
+  assert(writes_under_way_ > 0);
   --writes_under_way_;
   if (error == ErrorCode::kOk) {
     if (main()) {

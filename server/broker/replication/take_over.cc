@@ -1,5 +1,6 @@
 #include "server/broker/replication/take_over.h"
 
+#include <cassert>
 #include <limits>
 #include <utility>
 
@@ -33,6 +34,7 @@ TakeOver::TakeOver(CoreLoop& loop, ReplicatedLog& log, PartitionId partition, Ma
 
 // Until all have heard, the copy goes on following the main that it knows: then little is missing.
 void TakeOver::begin() {
+  assert(!others_.empty());
   awaited_ = others_.size();
   for (const NodeId node : others_) {
     loop_.former_mains().when_deposed(node, loop_.image().position, [self = weak_from_this()] {
@@ -49,6 +51,7 @@ bool TakeOver::finished() {
 }
 
 void TakeOver::read() {
+  assert(!log_.leads());
   log_.stand_down();  // follows nobody
   if (loop_.links() == nullptr) {
     finished_ = true;
@@ -72,6 +75,7 @@ void TakeOver::read() {
 
 // Of logs that part behind the end of this one, the later main's counts.
 void TakeOver::answered(const Result<NodeFrame>& answer) {
+  assert(awaited_ > 0 && !finished_);
   auto batches = fitting(answer);
   const MainEpoch epoch = epoch_of_first(batches), best = epoch_of_first(best_);
   if (epoch > best || (epoch == best && batches.size() > best_.size())) best_ = std::move(batches);

@@ -110,6 +110,7 @@ void CursorLog::load() {
     auto removed_to = DueIndex::read_removed_to(shard, id_);
     loop_.net_loop().post([this, keep = std::move(keep), life, content = std::move(content),
                            removed_to = std::move(removed_to)]() mutable {
+      assert(loading_);
       loading_ = false;
       if (life != life_ || !partition_.is_main()) return partition_.settled();
       if (!content || !removed_to) {
@@ -355,6 +356,7 @@ bool CursorLog::wants_snapshot(const Round& round) const {
 }
 
 void CursorLog::write_round() {
+  assert(!round_ && !closed_ && log_.leads());
   Round round;
   gather(round);
   const bool with_snapshot = wants_snapshot(round);
@@ -408,6 +410,7 @@ void CursorLog::append_records(std::span<const CursorChange> changes, bool last,
 void CursorLog::add_record(std::span<const CursorChange> changes, protocol::Acks acks,
                            std::uint64_t token, std::vector<storage::LogAppend>& appends,
                            std::vector<storage::StatePut>& puts, Offset snapshot) {
+  assert(round_);
   const TimeUs now_us = net::wall_time_us();
   told_due_ = partition_.due_index().removed_to();
   const auto payload =
@@ -477,6 +480,7 @@ void CursorLog::answer(std::uint64_t token, ErrorCode error) {
 }
 
 void CursorLog::finish(ErrorCode error) {
+  assert(round_);
   Round round = std::move(*round_);
   round_.reset();
   if (error == ErrorCode::kOk) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cassert>
 #include <utility>
 
 #include "frame_generated.h"
@@ -70,6 +71,7 @@ void DeadLetters::work(std::weak_ptr<bool> alive) {
           return finished(round);
         }
         const auto begun = core_.dead_round();
+        assert(begun);
         round->sequence = begun->sequence;
         round->letters = begun->letters;
         read_next(round);
@@ -103,6 +105,7 @@ void DeadLetters::read_next(const std::shared_ptr<Round>& round) {
 
 void DeadLetters::message_read(const std::shared_ptr<Round>& round,
                                Result<std::vector<SharedBytes>> read) {
+  assert(round->batches.size() < round->letters.size());
   const std::size_t index = round->batches.size();
   round->last_read.clear();
   if (read) round->last_read = std::move(*read);
@@ -185,6 +188,7 @@ void DeadLetters::send(const std::shared_ptr<Round>& round) {
 }
 
 void DeadLetters::store(const std::shared_ptr<Round>& round, const Topic& dead) {
+  assert(round->batches.size() == round->letters.size());
   CoreLoop& home = partition_.loop();
   const auto& target = dead.partitions()[partition_.index() % dead.partitions().size()];
   auto all_stored = std::make_shared<OnLastRelease>(home, [this, round] {
@@ -235,6 +239,7 @@ void DeadLetters::store_on_node(const std::shared_ptr<Round>& round, const Topic
 }
 
 void DeadLetters::finished(const std::shared_ptr<Round>& round) {
+  assert(busy_);
   if (!round->failed) {
     busy_ = false;
     if (round->expired > 0) report_expired(round->expired);

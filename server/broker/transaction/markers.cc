@@ -1,6 +1,7 @@
 #include "server/broker/transaction/markers.h"
 
 #include <algorithm>
+#include <cassert>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -127,6 +128,7 @@ void write_local_markers(CoreLoop& here, const MarkerRequest& request, Done<Mark
           writes->result.unconfirmed.push_back(to);
           writes->result.reason = written.error().message;
         }
+        assert(writes->unfinished > 0);
         if (--writes->unfinished > 0) return;
       }
       here.run_or_post([writes] { writes->done(std::move(writes->result)); });

@@ -1,6 +1,7 @@
 #include "server/broker/transaction/transaction_calls.h"
 
 #include <algorithm>
+#include <cassert>
 #include <iterator>
 #include <memory>
 #include <optional>
@@ -88,6 +89,7 @@ struct TransactionCollection : std::enable_shared_from_this<TransactionCollectio
   }
 
   void finish_one() {
+    assert(unfinished > 0);
     if (--unfinished > 0) return;
     if (error) return done(std::unexpected(std::move(*error)));
     std::ranges::sort(found, {}, &StoredTransaction::key);
