@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <future>
 #include <memory>
 #include <string>
+
+#include "protocol/net/threads.h"
 
 namespace andyx::raft {
 namespace {
@@ -39,9 +40,9 @@ Status bootstrap(RaftStore& store, PeerId self, std::vector<PeerId> voters,
   snapshot->meta.conf.voters = std::move(voters);
   snapshot->data = initial_state();
   StoreWrite write{.hard = HardState{.term = 1, .commit = 1}, .snapshot = std::move(snapshot)};
-  const auto written = std::make_shared<std::promise<void>>();
-  store.write(std::move(write), [written] { written->set_value(); });
-  if (written->get_future().wait_for(kPatience) != std::future_status::ready) {
+  const net::Promise<> written;
+  store.write(std::move(write), [written] { written.set(); });
+  if (!written.wait_for(kPatience)) {
     return fail(ErrorCode::kIo, "the first write to the Raft store timed out",
                 "Check the disk and start the node again.");
   }

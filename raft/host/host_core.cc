@@ -1,9 +1,9 @@
 #include "raft/host/host_core.h"
 
 #include <cstdlib>
-#include <future>
 #include <utility>
 
+#include "protocol/net/environment.h"
 #include "raft/host/bootstrap.h"
 
 namespace andyx::raft {
@@ -25,7 +25,7 @@ HostCore::HostCore(net::Loop& loop, const HostOptions& options, StateMachine& ma
       machine_(machine),
       store_(store),
       stopped_(std::move(stopped)),
-      random_(std::random_device{}()),
+      random_(net::environment().random()),
       clock_(options.tick_ms, 2 * options.election_ticks, boottime_ms()),
       reads_(first_read_context(random_)),
       snapshots_(options.snapshot_every_bytes) {

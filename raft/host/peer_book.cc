@@ -35,7 +35,7 @@ bool is_whole(std::string_view text) {
 Result<std::unique_ptr<PeerBook>> PeerBook::open(const std::string& path) {
   std::unique_ptr<PeerBook> book(new PeerBook(path));
   if (auto loaded = book->load(); !loaded) return std::unexpected(loaded.error());
-  book->writer_ = std::thread([raw = book.get()] { raw->run(); });
+  book->writer_ = net::Thread([raw = book.get()] { raw->run(); });
   return book;
 }
 

@@ -9,7 +9,6 @@
 //   checksum XXH3-64 of the lines above, in hexadecimal
 #pragma once
 
-#include <condition_variable>
 #include <functional>
 #include <map>
 #include <memory>
@@ -17,10 +16,10 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "protocol/base/error.h"
+#include "protocol/net/threads.h"
 #include "raft/core/types.h"
 
 namespace andyx::raft {
@@ -53,10 +52,10 @@ class PeerBook {
     Done done;
   };
   std::mutex mutex_;
-  std::condition_variable wake_;
+  net::Condition wake_;
   std::vector<Job> jobs_;
   bool stopping_ = false;
-  std::thread writer_;
+  net::Thread writer_;
 };
 
 }  // namespace andyx::raft

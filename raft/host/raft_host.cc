@@ -1,11 +1,10 @@
 // The thread around HostCore, and the way from other threads to it.
 #include "raft/host/raft_host.h"
 
-#include <future>
 #include <mutex>
-#include <thread>
 #include <utility>
 
+#include "protocol/net/threads.h"
 #include "raft/host/host_core.h"
 
 namespace andyx::raft {
@@ -113,18 +112,17 @@ class LoopHost final : public RaftHost {
 
  private:
   Status run(const HostOptions& options, StateMachine& machine) {
-    std::promise<Result<std::uint16_t>> started;
-    auto result = started.get_future();
-    thread_ = std::thread([this] { loop_->run(); });
+    const net::Promise<Result<std::uint16_t>> started;
+    thread_ = net::Thread([this] { loop_->run(); });
     loop_->post([&] {
       core_ = std::make_shared<HostCore>(*loop_, options, machine, *store_, *book_,
                                          [this](const Error& error) {
                                            std::lock_guard lock(failure_mutex_);
                                            failure_ = error;
                                          });
-      started.set_value(core_->start());
+      started.set(core_->start());
     });
-    const auto port = result.get();
+    const auto port = started.get();
     if (!port) return std::unexpected(port.error());
     port_ = *port;
     return {};
@@ -156,7 +154,7 @@ class LoopHost final : public RaftHost {
   std::unique_ptr<RaftStore> store_;
   std::unique_ptr<PeerBook> book_;
   std::shared_ptr<HostCore> core_;  // raft thread
-  std::thread thread_;
+  net::Thread thread_;
   std::uint16_t port_ = 0;
   mutable std::mutex failure_mutex_;
   std::optional<Error> failure_;

@@ -1,7 +1,6 @@
 #include "server/base/process_info.h"
 
 #include <sched.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,6 +11,8 @@
 #include <sstream>
 #include <thread>
 #include <vector>
+
+#include "protocol/net/environment.h"
 
 namespace andyx::server {
 namespace {
@@ -130,21 +131,8 @@ std::uint32_t available_cpus() {
   return std::min(allowed, cgroup_cpu_limit().value_or(allowed));
 }
 
-std::uint64_t rss_bytes() {
-  std::ifstream statm("/proc/self/statm");
-  std::uint64_t total_pages = 0, resident_pages = 0;
-  statm >> total_pages >> resident_pages;
-  return resident_pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
-}
+std::uint64_t rss_bytes() { return net::environment().usage().resident_bytes; }
 
-std::uint64_t cpu_us() {
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  const auto us_of = [](const timeval& time) {
-    return static_cast<std::uint64_t>(time.tv_sec) * 1'000'000 +
-           static_cast<std::uint64_t>(time.tv_usec);
-  };
-  return us_of(usage.ru_utime) + us_of(usage.ru_stime);
-}
+std::uint64_t cpu_us() { return net::environment().usage().cpu_us; }
 
 }  // namespace andyx::server

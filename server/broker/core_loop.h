@@ -92,6 +92,7 @@ class CoreLoop {
   const LoopLoad& load() const { return load_; }
   LoopCounters& counters() { return counters_; }
   TopicCounters& topic_counters() { return topic_counters_; }
+  int& hidden_scans() { return hidden_scans_; }  // reads in progress for visible_lag.h
   // To the other nodes; null until they are set, and on a node that has none.
   NodeLinks* links() { return pulls_.links(); }
   void set_links(std::unique_ptr<NodeLinks> links);
@@ -177,6 +178,7 @@ class CoreLoop {
   std::unique_ptr<net::Loop> loop_;
   LoopCounters counters_;
   TopicCounters topic_counters_;
+  int hidden_scans_ = 0;
   TailCacheBudget cache_budget_;  // outlives the partitions that the queues may keep
   WriteQueue writes_, cursor_writes_;
   Deadlines deadlines_;

@@ -18,10 +18,24 @@ Result<std::vector<std::uint8_t>> Introductions::answer(ByteSpan probe) {
   return encode(answer);
 }
 
+net::Condition::Lock Introductions::lock_when_stored() {
+  std::unique_lock lock(mutex_);
+  stored_.wait(lock, [this] { return !storing_; });
+  return lock;
+}
+
 bool Introductions::promise(const NodeCard& founder) {
-  const std::lock_guard lock(mutex_);
+  auto lock = lock_when_stored();
   if (!may_promise(whereabouts_.card(), promised_list_, founder)) return false;
-  if (promised_list_.empty() && !hooks_.store_promise(founder.join)) return false;
+  if (promised_list_.empty()) {
+    storing_ = true;
+    lock.unlock();
+    const Status written = hooks_.store_promise(founder.join);
+    lock.lock();
+    storing_ = false;
+    stored_.notify_all();
+    if (!written) return false;
+  }
   promised_list_ = founder.join;
   return true;
 }

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "protocol/base/error.h"
+#include "protocol/net/threads.h"
 #include "server/core/cluster/whereabouts.h"
 
 namespace andyx::server {
@@ -33,14 +34,14 @@ class Introductions {
   // Promises to join the cluster of `founder`, which may be this node. Blocks until it is durable.
   bool promise(const NodeCard& founder);
   bool has_promised() {
-    const std::lock_guard lock(mutex_);
+    const auto lock = lock_when_stored();
     return !promised_list_.empty();
   }
 
   // Calls `use(Whereabouts&)` under the lock, and returns its result.
   template <typename Use>
   auto with(Use use) {
-    const std::lock_guard lock(mutex_);
+    const auto lock = lock_when_stored();
     return use(whereabouts_);
   }
   NodeCard card() {
@@ -48,7 +49,12 @@ class Introductions {
   }
 
  private:
+  // Waits while a promise is being stored, so that it takes effect atomically.
+  net::Condition::Lock lock_when_stored();
+
   std::mutex mutex_;
+  net::Condition stored_;
+  bool storing_ = false;
   Whereabouts whereabouts_;
   std::string promised_list_;
   const Hooks hooks_;

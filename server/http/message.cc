@@ -8,6 +8,8 @@
 #include <ctime>
 #include <nlohmann/json.hpp>
 
+#include "protocol/net/loop.h"
+
 namespace andyx::server::http {
 namespace {
 
@@ -110,7 +112,7 @@ std::string current_date() {
   constexpr std::array kDays{"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
   constexpr std::array kMonths{"Jan", "Feb", "Mar", "Apr", "May", "Jun",
                                "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
-  const std::time_t now = std::time(nullptr);
+  const std::time_t now = net::wall_time_us() / 1'000'000;
   std::tm utc{};
   gmtime_r(&now, &utc);
   std::array<char, 64> text{};

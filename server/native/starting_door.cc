@@ -1,7 +1,6 @@
 #include "server/native/starting_door.h"
 
 #include <algorithm>
-#include <future>
 #include <optional>
 #include <string>
 #include <utility>
@@ -138,17 +137,17 @@ Result<std::unique_ptr<StartingDoor>> StartingDoor::open(
   auto loop = net::Loop::create();
   if (!loop) return std::unexpected(loop.error());
   std::unique_ptr<StartingDoor> door(new StartingDoor(node, std::move(*loop)));
-  auto listening = std::make_shared<std::promise<Status>>();
+  const net::Promise<Status> listening;
   door->loop_->post([self = door.get(), addresses, listening] {
     for (const net::Address& address : addresses) {
       auto listener = net::listen(*self->loop_, address,
                                   [self](auto connection) { self->accept(std::move(connection)); });
-      if (!listener) return listening->set_value(std::unexpected(listener.error()));
+      if (!listener) return listening.set(std::unexpected(listener.error()));
       self->listeners_.push_back(std::move(*listener));
     }
-    listening->set_value({});
+    listening.set({});
   });
-  if (auto status = listening->get_future().get(); !status) return std::unexpected(status.error());
+  if (auto status = listening.get(); !status) return std::unexpected(status.error());
   return door;
 }
 

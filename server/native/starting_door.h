@@ -5,12 +5,12 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <thread>
 #include <vector>
 
 #include "protocol/base/error.h"
 #include "protocol/net/loop.h"
 #include "protocol/net/tcp.h"
+#include "protocol/net/threads.h"
 
 namespace andyx::server {
 
@@ -33,7 +33,7 @@ class StartingDoor {
   std::vector<std::unique_ptr<net::Listener>> listeners_;
   std::map<std::uint64_t, std::unique_ptr<Caller>> callers_;  // oldest first
   std::uint64_t next_caller_ = 0;
-  std::thread thread_;
+  net::Thread thread_;
 };
 
 }  // namespace andyx::server

@@ -1,7 +1,8 @@
 #include "server/runtime/durable_rows.h"
 
-#include <future>
 #include <utility>
+
+#include "protocol/net/threads.h"
 
 namespace andyx::server {
 namespace {
@@ -9,12 +10,12 @@ namespace {
 class WriteOnce final : public storage::WriteObserver {
  public:
   void on_written(std::vector<storage::WriteResult> results) override {
-    outcome_.set_value(results.front().error);
+    outcome_.set(results.front().error);
   }
-  ErrorCode wait() { return outcome_.get_future().get(); }
+  ErrorCode wait() { return outcome_.get(); }
 
  private:
-  std::promise<ErrorCode> outcome_;
+  net::Promise<ErrorCode> outcome_;
 };
 
 }  // namespace

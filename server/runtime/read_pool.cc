@@ -1,7 +1,5 @@
 #include "server/runtime/read_pool.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 
 namespace andyx::server {
@@ -13,13 +11,11 @@ unsigned ReadPool::default_threads(unsigned cores, std::uint64_t memory_limit_by
       std::clamp<std::uint64_t>(memory_limit_bytes / kMemoryPerThreadBytes, 4, wanted));
 }
 
-ReadPool::ReadPool(unsigned threads, std::size_t max_queued)
+ReadPool::ReadPool(unsigned threads, std::size_t max_queued, const char* thread_name)
     : wakes_(threads), max_background_(std::max(threads / 4, 1U)), max_queued_(max_queued) {
   idle_.reserve(threads);
-  for (unsigned i = 0; i < threads; ++i) {
-    threads_.emplace_back([this, i] { work(wakes_[i]); });
-    pthread_setname_np(threads_.back().native_handle(), "andyx-read");
-  }
+  for (unsigned i = 0; i < threads; ++i)
+    threads_.emplace_back(thread_name, [this, i] { work(wakes_[i]); });
 }
 
 void ReadPool::stop() {
@@ -28,8 +24,7 @@ void ReadPool::stop() {
     stopping_ = true;
   }
   for (auto& wake : wakes_) wake.notify_one();
-  for (auto& thread : threads_)
-    if (thread.joinable()) thread.join();
+  for (auto& thread : threads_) thread.join();
 }
 
 bool ReadPool::submit(Job&& job) { return push(foreground_, std::move(job)); }
@@ -48,7 +43,7 @@ bool ReadPool::push(Queue& queue, Job&& job) {
   const bool must_wait =
       &queue == &background_ && queue.running + queue.jobs.size() > max_background_;
   if (idle_.empty() || must_wait) return true;
-  std::condition_variable* const wake = idle_.back();
+  net::Condition* const wake = idle_.back();
   idle_.pop_back();
   lock.unlock();
   wake->notify_one();
@@ -67,7 +62,7 @@ ReadPool::Queue* ReadPool::next_queue() {
   return foreground_.jobs.empty() ? nullptr : &foreground_;
 }
 
-void ReadPool::work(std::condition_variable& wake) {
+void ReadPool::work(net::Condition& wake) {
   std::unique_lock lock(mutex_);
   for (;;) {
     Queue* const queue = next_queue();

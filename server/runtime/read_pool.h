@@ -1,13 +1,13 @@
 // The threads that read from the disk, so that no loop ever waits for it. Owned by the server.
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <mutex>
-#include <thread>
 #include <vector>
+
+#include "protocol/net/threads.h"
 
 namespace andyx::server {
 
@@ -20,7 +20,7 @@ class ReadPool {
   static unsigned default_threads(unsigned cores, std::uint64_t memory_limit_bytes);
 
   // `max_queued`: jobs of each priority waiting at once; more are refused.
-  ReadPool(unsigned threads, std::size_t max_queued);
+  ReadPool(unsigned threads, std::size_t max_queued, const char* thread_name = "andyx-read");
   ~ReadPool() { stop(); }
   void stop();  // runs what is queued, then joins; nothing more is taken
 
@@ -42,17 +42,17 @@ class ReadPool {
 
   bool push(Queue& queue, Job&& job);
   Queue* next_queue();
-  void work(std::condition_variable& wake);
+  void work(net::Condition& wake);
 
   mutable std::mutex mutex_;
-  std::vector<std::condition_variable> wakes_;  // one for each thread
+  std::vector<net::Condition> wakes_;  // one for each thread
   // The last thread to become idle is woken first, so a light load uses few stacks and heaps.
-  std::vector<std::condition_variable*> idle_;
+  std::vector<net::Condition*> idle_;
   Queue foreground_, background_;
   unsigned max_background_, overtakes_ = 0;
   std::size_t max_queued_;
   bool stopping_ = false;
-  std::vector<std::thread> threads_;
+  std::vector<net::Thread> threads_;
 };
 
 }  // namespace andyx::server

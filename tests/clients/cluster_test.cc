@@ -1,5 +1,6 @@
 // A client and the nodes of a cluster: which one it asks, and where it goes from there.
 #include <atomic>
+#include <thread>
 
 #include "tests/clients/cluster_setup.h"
 #include "tests/net/fake_names.h"

@@ -1,4 +1,5 @@
 #include <atomic>
+#include <thread>
 
 #include "andyx/client.h"
 #include "tests/clients/cluster_setup.h"

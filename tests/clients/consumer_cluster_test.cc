@@ -1,6 +1,7 @@
 // Consumers over a cluster: the coordinator is one node, the partitions are on others, and all of
 // them move.
 #include <atomic>
+#include <thread>
 
 #include "tests/clients/client_setup.h"
 #include "tests/clients/cluster_setup.h"

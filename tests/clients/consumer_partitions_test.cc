@@ -1,5 +1,6 @@
 // A consumer whose partitions come and go.
 #include <atomic>
+#include <thread>
 
 #include "tests/clients/client_setup.h"
 

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <random>
 #include <set>
+#include <thread>
 
 #include "tests/clients/cluster_setup.h"
 #include "tests/seed.h"

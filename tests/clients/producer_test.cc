@@ -3,6 +3,7 @@
 #include <future>
 #include <map>
 #include <set>
+#include <thread>
 
 #include "protocol/batch/key_hash.h"
 #include "tests/clients/client_setup.h"

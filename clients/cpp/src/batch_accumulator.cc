@@ -31,12 +31,7 @@ std::size_t max_grown_bytes(const ProducerOptions& options, const SendWindow& wi
   return std::clamp(kMaxDistantBytes, normal, kMaxDistantGrowth * options.batch_bytes);
 }
 
-std::int64_t steady_us() {
-  using std::chrono::steady_clock;
-  return std::chrono::duration_cast<std::chrono::microseconds>(
-             steady_clock::now().time_since_epoch())
-      .count();
-}
+std::int64_t steady_us() { return static_cast<std::int64_t>(net::monotonic_ns() / 1'000); }
 
 bool has_nulls(const OutMessage& message) {
   return is_null(message.payload) || std::ranges::any_of(message.headers, is_null, &Header::value);
@@ -169,7 +164,9 @@ Status BatchAccumulator::admit(std::unique_lock<std::mutex>& lock, WhenFull when
       continue;
     }
     ++waiters_;
-    if (changed_.wait_for(lock, std::chrono::milliseconds(kLookMs)) == std::cv_status::timeout)
+    const std::uint64_t seen = settled_batches_;
+    const auto has_changed = [&] { return closed_ || failed_ || settled_batches_ != seen; };
+    if (!changed_.wait_for(lock, std::chrono::milliseconds(kLookMs), has_changed))
       window_.pass(steady_us());
     --waiters_;
   }
@@ -458,6 +455,7 @@ void BatchAccumulator::batch_answered(const BatchOutcome& outcome, std::size_t c
   if (--batches_in_flight_ == 0 && is_automatic() && lingers_) end_linger();
   if (slot.overdue && can_send(slot)) let_go(outcome.partition);
   seal_ripe();
+  ++settled_batches_;
   if (waiters_ > 0) changed_.notify_all();
 }
 

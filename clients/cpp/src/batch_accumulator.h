@@ -4,7 +4,6 @@
 // get larger: they would only wait elsewhere. Thread-safe.
 #pragma once
 
-#include <condition_variable>
 #include <deque>
 #include <mutex>
 #include <optional>
@@ -17,6 +16,7 @@
 #include "clients/cpp/src/send_window.h"
 #include "protocol/batch/batch_builder.h"
 #include "protocol/batch/partitioner.h"
+#include "protocol/net/threads.h"
 
 namespace andyx::client {
 
@@ -120,7 +120,8 @@ class BatchAccumulator {
   Owner& owner_;
 
   mutable std::mutex mutex_;
-  std::condition_variable changed_;
+  net::Condition changed_;
+  std::uint64_t settled_batches_ = 0;
   std::vector<Slot> slots_;              // their number only grows
   std::vector<SealedBatch> ready_;       // not yet taken
   PartitionTurns turns_;                 // of messages without a key

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cassert>
 #include <cstdio>
-#include <random>
 #include <ranges>
 #include <string_view>
 #include <utility>
@@ -87,7 +86,7 @@ Result<ClusterOptions> cluster_options(const ClientOptions& options) {
   if (options.ping_timeout_ms == 0) return option_out_of_range("ping_timeout_ms", 0, "at least 1");
   if (options.doubt_ms == 0) return option_out_of_range("doubt_ms", 0, "at least 1");
   std::uint64_t seed = options.seed;
-  while (seed == 0) seed = (std::uint64_t{std::random_device{}()} << 32) | std::random_device{}();
+  while (seed == 0) seed = net::environment().random();
   out.link = {.client_name = options.name,
               .cluster_id = options.cluster_id,
               .connect_timeout_ms = options.connect_timeout_ms,
@@ -134,8 +133,8 @@ Result<std::shared_ptr<ClientImpl>> ClientImpl::start(const ClientOptions& optio
   cluster->on_warning = [client = impl.get()](const Warning& warning) { client->warn(warning); };
   impl->cluster_ = std::make_unique<Cluster>(*impl->loop_, std::move(*cluster));
   // The thread is joined by close(), so it may use the object without owning it.
-  impl->thread_ = std::thread([client = impl.get()] { client->loop_->run(); });
-  impl->thread_id_ = impl->thread_.get_id();
+  impl->thread_ = net::Thread([client = impl.get()] { client->loop_->run(); });
+  impl->thread_id_ = impl->thread_.id();
   auto connected = impl->wait<bool>([client = impl.get()](auto done) {
     client->cluster_->start([done](Status status) mutable {
       status ? done(true) : done(std::unexpected(status.error()));
@@ -155,17 +154,20 @@ void ClientImpl::warn(const Warning& warning) const {
 
 void ClientImpl::close() {
   if (inherited()) return;
-  std::lock_guard lock(closing_);
-  if (!thread_.joinable()) return;
-  assert(thread_.get_id() != std::this_thread::get_id() && "not from a callback");
+  if (closing_.exchange(true)) return static_cast<void>(joined_.get());
+  if (!thread_.joinable()) return joined_.set();
+  assert(thread_.id() != net::current_thread() && "not from a callback");
   loop_->post([this] {
     const Error reason = closed_error("client");
     closed_ = true;
-    for (const auto& part : std::exchange(parts_, {})) part->end(reason);
+    std::map<std::uint64_t, std::shared_ptr<Part>> ordered;
+    for (const auto& [part, number] : std::exchange(parts_, {})) ordered.emplace(number, part);
+    for (const auto& [number, part] : std::exchange(ordered, {})) part->end(reason);
     cluster_->shut_down(reason);
   });
   loop_->stop();
   thread_.join();
+  joined_.set();
 }
 
 Client::Client(std::shared_ptr<ClientImpl> impl) : impl_(std::move(impl)) {}

@@ -4,10 +4,8 @@
 
 #include <atomic>
 #include <functional>
-#include <future>
+#include <map>
 #include <memory>
-#include <set>
-#include <thread>
 
 #include "andyx/client.h"
 #include "clients/cpp/src/client_errors.h"
@@ -15,6 +13,7 @@
 #include "clients/cpp/src/fork_guard.h"
 #include "clients/cpp/src/recent_topic.h"
 #include "protocol/net/loop.h"
+#include "protocol/net/threads.h"
 
 namespace andyx::client {
 
@@ -42,7 +41,7 @@ class ClientImpl {
   net::Loop& loop() { return *loop_; }
   Cluster& cluster() { return *cluster_; }
   RecentTopic& recent_topic() { return recent_topic_; }
-  bool on_thread() const { return thread_id_ == std::this_thread::get_id(); }
+  bool on_thread() const { return thread_id_ == net::current_thread(); }
   // In a child of fork(), nothing else may be used: even a mutex may be locked forever.
   bool inherited() const { return fork_guard_.inherited(); }
   void warn(const Warning& warning) const;  // on the client's thread
@@ -63,15 +62,14 @@ class ClientImpl {
   template <typename T, typename Begin>
   Result<T> wait(Begin begin) {
     if (auto allowed = check_may_wait(); !allowed) return std::unexpected(allowed.error());
-    auto promise = std::make_shared<std::promise<Result<T>>>();
-    auto result = promise->get_future();
+    const net::Promise<Result<T>> promise;
     const bool posted = post([this, begin = std::move(begin), promise]() mutable {
       // Nobody would end what begins now.
-      if (closed_) return promise->set_value(std::unexpected(closed_error("client")));
-      begin([promise](Result<T> value) { promise->set_value(std::move(value)); });
+      if (closed_) return promise.set(std::unexpected(closed_error("client")));
+      begin([promise](Result<T> value) { promise.set(std::move(value)); });
     });
     if (!posted) return std::unexpected(closed_error("client"));
-    return result.get();
+    return promise.get();
   }
   // The same without waiting: `done` is called once, on the thread as a rule.
   template <typename T, typename Begin>
@@ -94,7 +92,7 @@ class ClientImpl {
   }
 
   // The thread. A part is kept until it is forgotten or has been ended.
-  void remember(std::shared_ptr<Part> part) { parts_.insert(std::move(part)); }
+  void remember(std::shared_ptr<Part> part) { parts_.try_emplace(std::move(part), next_part_++); }
   void forget(const std::shared_ptr<Part>& part) { parts_.erase(part); }
 
  private:
@@ -105,12 +103,14 @@ class ClientImpl {
   std::unique_ptr<net::Loop> loop_;
   std::unique_ptr<Cluster> cluster_;
   RecentTopic recent_topic_;
-  std::set<std::shared_ptr<Part>> parts_;
+  std::map<std::shared_ptr<Part>, std::uint64_t> parts_;  // they are ended in order of this number
+  std::uint64_t next_part_ = 0;
   bool closed_ = false;  // its thread's
   std::uint32_t next_stream_ = 1;
-  std::thread thread_;
-  std::thread::id thread_id_;  // written before the first task is posted
-  std::mutex closing_;
+  net::Thread thread_;
+  net::ThreadId thread_id_{};  // written before the first task is posted
+  std::atomic<bool> closing_{false};
+  net::Promise<> joined_;  // later callers of close() wait for the first one
 };
 
 }  // namespace andyx::client

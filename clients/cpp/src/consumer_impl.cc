@@ -84,7 +84,7 @@ Result<std::shared_ptr<ConsumerImpl>> ConsumerImpl::open(const std::shared_ptr<C
   auto attached = client->wait<bool>([impl](auto done) { impl->begin(std::move(done)); });
   if (!attached) return std::unexpected(attached.error());
   if (impl->options_.handler)
-    impl->handler_thread_ = std::thread([impl] { impl->handle_messages(); });
+    impl->handler_thread_ = net::Thread([impl] { impl->handle_messages(); });
   return made;
 }
 
@@ -194,7 +194,7 @@ Status ConsumerImpl::close() {
 void ConsumerImpl::abandon() {
   if (client_->inherited()) return;
   client_->run_and_wait([self = shared_from_this()] { self->end(closed_error("consumer")); });
-  if (handler_thread_.joinable() && handler_thread_.get_id() != std::this_thread::get_id())
+  if (handler_thread_.joinable() && handler_thread_.id() != net::current_thread())
     handler_thread_.join();
 }
 

@@ -8,7 +8,6 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <thread>
 #include <unordered_map>
 #include <vector>
 
@@ -19,6 +18,7 @@
 #include "clients/cpp/src/partition_stream.h"
 #include "clients/cpp/src/receive_buffer.h"
 #include "clients/cpp/src/watched_links.h"
+#include "protocol/net/threads.h"
 
 namespace andyx::client {
 
@@ -138,7 +138,7 @@ class ConsumerImpl final : public Part,
   std::unique_ptr<net::Loop::Timer> reopen_timer_, unseen_timer_, gather_timer_, deadline_timer_;
   std::unique_ptr<net::Loop::Timer> unreadable_timer_;
   std::uint32_t unreadable_checks_ = 0;  // in a row
-  std::thread handler_thread_;
+  net::Thread handler_thread_;
 };
 
 }  // namespace andyx::client

@@ -6,6 +6,7 @@
 #include "clients/cpp/src/request.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/names.h"
+#include "protocol/net/threads.h"
 
 namespace andyx::client {
 namespace {
@@ -377,7 +378,9 @@ std::future<SendOutcome> Producer::send_future(const OutMessage& message) {
 }
 
 SendOutcome Producer::send_and_wait(const OutMessage& message) {
-  auto outcome = send_future(message);
+  const net::Promise<SendOutcome> outcome;
+  auto sent = send(message, [outcome](const SendOutcome& result) { outcome.set(result); });
+  if (!sent) outcome.set(std::unexpected(SendError{sent.error(), Storedness::kNotStored}));
   impl_->seal_for_waiter();
   return outcome.get();
 }

@@ -11,7 +11,6 @@
 // the previous one is answered, and only while the consumer holds its leases.
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -26,6 +25,7 @@
 #include "clients/cpp/src/held_ranges.h"
 #include "clients/cpp/src/split_delivery.h"
 #include "clients/cpp/src/taken_batches.h"
+#include "protocol/net/threads.h"
 
 namespace andyx::client {
 
@@ -239,7 +239,7 @@ class ReceiveBuffer {
   Owner& owner_;
 
   mutable std::mutex mutex_;
-  std::condition_variable changed_;
+  net::Condition changed_;
   SubscriptionKind kind_;  // written only by the client's thread, which reads it without the mutex
   std::vector<Slot> slots_;  // by partition; their number only grows
   std::deque<Received> queue_;

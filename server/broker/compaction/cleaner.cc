@@ -1,13 +1,10 @@
 #include "server/broker/compaction/cleaner.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <chrono>
-#include <random>
-#include <thread>
 #include <utility>
 
+#include "protocol/net/threads.h"
 #include "server/broker/compaction/stored_log.h"
 #include "server/core/compaction/compaction_pass.h"
 
@@ -26,18 +23,18 @@ class PassThrottle {
       : shard_(shard), reads_(reads), appending_us_(shard.status().appending_us) {}
 
   void pause_if_due() {
-    const auto now = Clock::now();
+    const auto now = net::steady_now();
     if (now - resumed_ < kSlice) return;
     const std::uint64_t appending_us = shard_.status().appending_us;
     const Micros appending(appending_us - std::exchange(appending_us_, appending_us));
     const double writing = appending / Micros(now - std::exchange(sampled_, now));
     const double busy = reads_ != nullptr && reads_->is_busy() ? 1.0 : std::min(1.0, writing);
-    std::this_thread::sleep_for(std::min<Micros>((now - resumed_) * busy * kPauseRatio, kMaxPause));
-    resumed_ = Clock::now();
+    const auto pause = std::min<Micros>((now - resumed_) * busy * kPauseRatio, kMaxPause);
+    net::sleep_for(std::chrono::ceil<std::chrono::nanoseconds>(pause));
+    resumed_ = net::steady_now();
   }
 
  private:
-  using Clock = std::chrono::steady_clock;
   using Micros = std::chrono::duration<double, std::micro>;
   static constexpr std::chrono::milliseconds kSlice{10}, kMaxPause{500};
   static constexpr double kPauseRatio = 5;
@@ -45,7 +42,7 @@ class PassThrottle {
   const storage::StorageShard& shard_;
   const ReadPool* reads_;
   std::uint64_t appending_us_;
-  Clock::time_point sampled_ = Clock::now(), resumed_ = sampled_;
+  net::Instant sampled_ = net::steady_now(), resumed_ = sampled_;
 };
 
 std::unexpected<Error> pass_abandoned() {
@@ -59,10 +56,7 @@ Cleaner::Cleaner(storage::StorageShard& shard, std::uint64_t memory_limit_bytes,
     : shard_(shard),
       reads_(reads),
       large_key_bytes_(
-          std::clamp<std::uint64_t>(memory_limit_bytes / 12, kSmallKeyBytes, kLargeKeyBytes)) {
-  for (ReadPool* pool : {&small_, &large_})
-    pool->submit([] { pthread_setname_np(pthread_self(), "andyx-cleaner"); });
-}
+          std::clamp<std::uint64_t>(memory_limit_bytes / 12, kSmallKeyBytes, kLargeKeyBytes)) {}
 
 Cleaner::~Cleaner() { stopping_ = true; }
 
@@ -93,11 +87,10 @@ void Cleaner::run(PartitionId partition, PassPlan plan, std::uint64_t bytes,
 
 Result<PassOutcome> Cleaner::run_pass(PartitionId partition, PassPlan plan, std::size_t key_bytes,
                                       PassControl& control) {
-  std::random_device random;
   StoredLog log(shard_, partition, control.cancelled);
-  CompactionPass pass(log, std::move(plan),
-                      {.max_keys = KeyWindow::keys_in(key_bytes),
-                       .seed = std::uint64_t{random()} << 32 | random()});
+  CompactionPass pass(
+      log, std::move(plan),
+      {.max_keys = KeyWindow::keys_in(key_bytes), .seed = net::environment().random()});
   PassThrottle throttle(shard_, reads_);
   while (!pass.done()) {
     if (stopping_ || control.cancelled) return pass_abandoned();
@@ -105,7 +98,7 @@ Result<PassOutcome> Cleaner::run_pass(PartitionId partition, PassPlan plan, std:
     const Status stepped = pass.step();
     if (!stepped && stepped.error().code != ErrorCode::kOverloaded)
       return std::unexpected(stepped.error());
-    if (!stepped) std::this_thread::sleep_for(kOverloadedPause);
+    if (!stepped) net::sleep_for(kOverloadedPause);
     const PassCounters& after = pass.counters();
     counters_.read_bytes += after.read_bytes - before.read_bytes;
     counters_.written_bytes += after.written_bytes - before.written_bytes;

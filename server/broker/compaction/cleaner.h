@@ -60,7 +60,7 @@ class Cleaner {
   CleanerCounters counters_;
   std::atomic<bool> stopping_{false};
   // Each partition queues one job at a time, so the queues need no separate limit.
-  ReadPool small_{1, SIZE_MAX}, large_{1, SIZE_MAX};
+  ReadPool small_{1, SIZE_MAX, "andyx-cleaner"}, large_{1, SIZE_MAX, "andyx-cleaner"};
 };
 
 }  // namespace andyx::server

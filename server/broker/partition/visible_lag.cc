@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/batch/batch_reader.h"
+#include "server/broker/core_loop.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/subscription/subscription.h"
 
@@ -19,7 +20,6 @@ constexpr std::size_t kHiddenScanBytes = limits::kMiB;
 // waiting for a scan of each one. Later requests scan the remaining partitions, once the first ones
 // have been scanned completely.
 constexpr int kMaxHiddenScansPerLoop = 16;
-thread_local int hidden_scans_on_this_loop = 0;
 
 void scan_hidden(Partition& partition, Offset from, int reads_left,
                  std::move_only_function<void()> done) {
@@ -28,13 +28,13 @@ void scan_hidden(Partition& partition, Offset from, int reads_left,
   reader.hidden().drop_below(start);
   const Offset next = reader.hidden().next_unscanned(std::max(from, start));
   if (reads_left == 0 || next >= reader.stable_offset() || !partition.serving()) return done();
-  if (hidden_scans_on_this_loop >= kMaxHiddenScansPerLoop && reader.cached(next) == nullptr)
-    return done();
-  ++hidden_scans_on_this_loop;
+  int& scans = partition.loop().hidden_scans();
+  if (scans >= kMaxHiddenScansPerLoop && reader.cached(next) == nullptr) return done();
+  ++scans;
   reader.peek(next, kHiddenScanBytes,
-              [&partition, from, reads_left,
+              [&partition, &scans, from, reads_left,
                done = std::move(done)](Result<std::vector<SharedBytes>> batches) mutable {
-                --hidden_scans_on_this_loop;
+                --scans;
                 if (!batches || batches->empty() || !partition.serving()) return done();
                 for (const SharedBytes& bytes : *batches) {
                   const batch::Header header = *batch::read_header(bytes.span());

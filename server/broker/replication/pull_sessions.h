@@ -8,9 +8,11 @@
 // Thread: its loop. Owned by CoreLoop.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <unordered_map>
@@ -33,9 +35,18 @@ class ReplicatedLog;
 // The way back to a replica's loop. Shared by the partitions that it pulls, on any of the loops.
 class ReplicaLink {
  public:
+  // Unlike the order of addresses, this one is reproducible.
+  struct OldestFirst {
+    bool operator()(const auto& a, const auto& b) const { return a->serial_ < b->serial_; }
+  };
+
   virtual ~ReplicaLink() = default;
   virtual void send(std::vector<frame::OutFrame> frames) = 0;  // any loop
   virtual bool takes_more() const = 0;                         // any thread
+
+ private:
+  static inline std::atomic<std::uint64_t> next_serial{0};
+  std::uint64_t serial_ = next_serial++;
 };
 
 // The answer to a fetch of a partition that this node is not the main of.
@@ -105,6 +116,8 @@ class PullSessions final : public NodeLinks::Events {
     FetchEntry entry;
     std::size_t max_bytes = kMaxAnswerBytes;
   };
+  template <typename T>
+  using ByLink = std::map<std::shared_ptr<ReplicaLink>, T, ReplicaLink::OldestFirst>;
   using Fetches = std::vector<Outgoing>;
   struct Reads {
     std::size_t under_way = 0;
@@ -130,8 +143,8 @@ class PullSessions final : public NodeLinks::Events {
   std::unordered_map<NodeId, Fetches> fetches_;
   std::unordered_map<NodeId, std::deque<Outgoing>> paced_fetches_;
   std::unordered_set<NodeId> up_;  // links
-  std::unordered_map<std::shared_ptr<ReplicaLink>, std::vector<frame::OutFrame>> answers_;
-  std::unordered_map<std::shared_ptr<ReplicaLink>, Reads> reads_;
+  ByLink<std::vector<frame::OutFrame>> answers_;
+  ByLink<Reads> reads_;
   std::unordered_set<PartitionId> lively_;
   std::vector<PartitionId> watched_;
   std::unordered_set<PartitionId> is_watched_;

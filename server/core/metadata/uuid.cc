@@ -1,14 +1,13 @@
 #include "server/core/metadata/uuid.h"
 
-#include <random>
+#include "protocol/net/environment.h"
 
 namespace andyx::server {
 
 Uuid Uuid::random() {
-  std::random_device kernel;
-  const auto draw = [&] { return (std::uint64_t{kernel()} << 32) | kernel(); };
+  net::Environment& source = net::environment();
   Uuid id;
-  while (id.is_zero()) id = {draw(), draw()};
+  while (id.is_zero()) id = {source.random(), source.random()};
   return id;
 }
 

@@ -4,8 +4,8 @@
 #include <re2/re2.h>
 
 #include <chrono>
-#include <ctime>
 
+#include "protocol/net/environment.h"
 #include "server/core/group/group_limits.h"
 #include "server/core/metadata/setting_keys.h"
 #include "server/kafka/names.h"
@@ -18,9 +18,7 @@ constexpr std::chrono::seconds kMaxMatchingTime{5};
 
 // Clients treat a slow pattern as a fatal error, so time spent waiting for a core must not count.
 std::chrono::nanoseconds thread_cpu_time() {
-  timespec used{};
-  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
-  return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
+  return std::chrono::nanoseconds(net::environment().thread_cpu_ns());
 }
 
 }  // namespace

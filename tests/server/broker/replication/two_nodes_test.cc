@@ -1,6 +1,8 @@
 // Coordinators and handlers over two nodes, with real links between them.
-#include "tests/server/broker/two_nodes.h"
+#include <thread>
+
 #include "tests/server/broker/nobody_listens.h"
+#include "tests/server/broker/two_nodes.h"
 
 #include "server/broker/subscription/coordinator.h"
 #include "tests/integration/support/raw_connection.h"
