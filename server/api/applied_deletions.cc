@@ -18,6 +18,8 @@ struct DeletionSurvey {
   CoreLoop* home = nullptr;
   Done<AppliedDeletions> done;
   AppliedDeletions applied{.version = std::numeric_limits<Position>::max()};
+  int polls_left = 10;
+  std::shared_ptr<bool> alive = std::make_shared<bool>();
 };
 
 // Counts the logs of replicas that are being deleted or could not be opened. Kept logs count too,
@@ -44,11 +46,30 @@ void add_open_replicas(const CoreLoop& loop, AppliedDeletions& applied) {
   }
 }
 
+// Storage keeps deleted batches until a producer snapshot covers them, and an erasure would miss
+// them. That usually takes one write. A log that takes longer counts as closed, so that the node is
+// asked again.
+void finish_deletion_survey(const std::shared_ptr<DeletionSurvey>& survey) {
+  constexpr std::uint64_t kPollStorageMs = 50;
+  CoreLoop& home = *survey->home;
+  std::uint32_t lagging = 0;
+  for (const AppliedDeletions::Replica& replica : survey->applied.replicas) {
+    const auto state = home.node().shard->log_state(data_log(replica.partition));
+    if (state && state->start_offset < std::min(replica.start_offset, state->end_offset)) ++lagging;
+  }
+  if (lagging > 0 && survey->polls_left-- > 0) {
+    home.deadlines().add(home.net_loop().now_ms() + kPollStorageMs, survey->alive,
+                         [survey] { finish_deletion_survey(survey); });
+    return;
+  }
+  survey->applied.closed_logs = count_closed_logs(home.node(), survey->applied) + lagging;
+  survey->done(std::move(survey->applied));
+}
+
 void survey_deletions_from(std::size_t index, const std::shared_ptr<DeletionSurvey>& survey) {
   const Node& node = survey->home->node();
   if (index == node.loops.size()) {
-    survey->applied.closed_logs = count_closed_logs(node, survey->applied);
-    survey->home->net_loop().post([survey] { survey->done(std::move(survey->applied)); });
+    survey->home->net_loop().post([survey] { finish_deletion_survey(survey); });
     return;
   }
   CoreLoop& loop = *node.loops[index];

@@ -38,7 +38,8 @@ struct LogMeasure {
   std::uint64_t dirty_bytes = 0;    // from there to the limit
   std::uint64_t backlog_bytes = 0;  // from there to the end of the log
   std::uint64_t log_bytes = 0;      // LogFacts::bytes at that moment
-  TimeUs oldest_dirty_us = 0;       // the append time at `from`; 0 if the log ends there
+  // A lower bound of the append time at `from`; 0 if the log ends there.
+  TimeUs oldest_dirty_us = 0;
 };
 
 class CompactionCore {

@@ -42,7 +42,7 @@ class RetentionCore {
 
   struct TimeFound {
     Offset offset = 0;                     // of that first batch; the end where there is none
-    std::optional<TimeUs> append_time_us;  // its own; nothing where there is none
+    std::optional<TimeUs> append_time_us;  // a lower bound of its own; nothing where there is none
   };
   struct SizeFound {
     Offset offset = 0;
