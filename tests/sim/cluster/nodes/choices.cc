@@ -1,0 +1,84 @@
+#include "tests/sim/cluster/nodes/choices.h"
+
+#include <algorithm>
+#include <array>
+
+namespace andyx::simulation {
+namespace {
+
+template <typename Kind>
+std::vector<Kind> kinds_named(std::span<const Kind> kinds, const std::vector<std::string>& names) {
+  std::vector<Kind> named;
+  for (const std::string& name : names) {
+    const auto found = std::ranges::find(kinds, name, &Kind::name);
+    if (found == kinds.end()) violation("usage", "there is no fault or workload named {}", name);
+    named.push_back(*found);
+  }
+  return named;
+}
+
+std::string list_kinds(const auto& kinds) {
+  std::string text;
+  for (const auto& kind : kinds) text += fmt::format("{}{}", text.empty() ? "" : ",", kind.name);
+  return text.empty() ? "none" : text;
+}
+
+std::vector<WorkloadKind> choose_workloads(const std::vector<std::string>& names) {
+  std::vector<WorkloadKind> kinds = native_workloads();
+  std::ranges::copy(kafka_workloads(), std::back_inserter(kinds));
+  if (!names.empty()) return kinds_named<WorkloadKind>(kinds, names);
+  Rng rng = random_stream("workloads");
+  for (const std::size_t wanted = rng.between(1, 3); kinds.size() > wanted; kinds.pop_back())
+    std::swap(kinds[rng.below(kinds.size())], kinds.back());
+  return kinds;
+}
+
+// A run that omits most kinds reaches states that the other kinds would keep it from.
+std::vector<FaultKind> draw_faults(Profile profile) {
+  std::vector<FaultKind> kinds;
+  for (const FaultKind& kind : fault_kinds()) {
+    const std::uint32_t permille = kind.permille * (profile == Profile::kPlanned ? 2 : 1);
+    if (random_stream(fmt::format("use {}", kind.name)).permille(permille)) kinds.push_back(kind);
+  }
+  return kinds;
+}
+
+}  // namespace
+
+std::vector<std::string> fault_names() {
+  std::vector<std::string> names;
+  for (const FaultKind& kind : fault_kinds()) names.emplace_back(kind.name);
+  return names;
+}
+
+Choices choose_run(const ScenarioOptions& options) {
+  Choices choices{.workloads = choose_workloads(options.workloads),
+                  .faults = kinds_named(fault_kinds(), options.faults)};
+  Plan& plan = choices.plan;
+  Rng rng = random_stream("plan");
+  plan.nodes = rng.pick<std::uint32_t>({1, 3, 3, 3, 3, 3, 3, 4, 5, 5});
+  for (const FaultKind& kind : choices.faults) plan.nodes = std::max(plan.nodes, kind.min_nodes);
+  plan.nodes = options.nodes.value_or(plan.nodes);
+  if (options.faults.empty() && rng.one_in(6))
+    plan.profile = rng.one_in(4) ? Profile::kCalm : Profile::kPlanned;
+  plan.profile = options.profile.value_or(plan.profile);
+
+  if (options.faults.empty()) choices.faults = draw_faults(plan.profile);
+  std::erase_if(choices.faults, [&](const FaultKind& kind) {
+    return plan.profile == Profile::kCalm || plan.nodes < kind.min_nodes ||
+           (plan.profile == Profile::kPlanned && !kind.is_planned);
+  });
+  for (const FaultKind& kind : choices.faults) {
+    if (kind.timing == FaultKind::Timing::kFromHealthy) plan.loses_disks = true;
+    if (kind.name == "idle") plan.skips_days = true;
+  }
+
+  constexpr std::array kProfileNames{"calm", "planned", "faulty"};
+  const char* const profile = kProfileNames.at(std::to_underlying(plan.profile));
+  count(fmt::format("profile.{}", profile));
+  milestone("{} run on {} nodes; workloads {}; faults {}", profile, plan.nodes,
+            list_kinds(choices.workloads), list_kinds(choices.faults));
+  return choices;
+}
+
+}  // namespace andyx::simulation

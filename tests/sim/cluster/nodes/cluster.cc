@@ -1,0 +1,181 @@
+#include "tests/sim/cluster/nodes/cluster.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/partition.h"
+
+namespace andyx::simulation {
+namespace {
+
+constexpr std::uint32_t kSpareMachines = 2;
+
+server::Config draw_common_config(Rng& rng) {
+  server::Config config;
+  config.http.on = false;
+  config.direct_io = false;
+  config.memory_limit_bytes = 256 * limits::kMiB;
+  // The small sizes let a light load cause reads from the disk, and snapshots.
+  const std::uint64_t usual = config.memory_limit_bytes / 8;
+  config.tail_cache_bytes = rng.one_in(4) ? rng.between(2'000, 64'000) : usual;
+  config.generation_bytes = rng.one_in(4) ? rng.between(16'000, 256'000) : usual;
+  milestone("tail cache of {} bytes, generations of {} bytes", config.tail_cache_bytes,
+            config.generation_bytes);
+  return config;
+}
+
+std::string describe_machine(const Machine& machine) {
+  const server::Node* const node = machine.node();
+  if (node == nullptr) return machine.process() == nullptr ? "down" : "starting or stopping";
+  return fmt::format("{} cores, metadata {}, controller {}, storage {}{}{}", node->config.cores,
+                     node->controller->image()->position, node->controller->leader(),
+                     node->shard->status().state, node->hold.suspended() ? ", suspended" : "",
+                     machine.process()->is_paused() ? ", paused" : "");
+}
+
+std::string describe_replica(const Machine& machine, PartitionId id) {
+  server::Node* const node = machine.node();
+  server::Partition* const replica = node == nullptr ? nullptr : node->loop_of(id).find_copy(id);
+  if (replica == nullptr) return {};
+  std::string text = fmt::format(" | {}{}:", machine.id(), replica->serving() ? " serves" : "");
+  for (const bool internal : {false, true}) {
+    const server::LocalCopy& log = replica->replicated_log(internal).copy();
+    text += fmt::format(" {}/{}/{}", log.start, log.committed, log.end);
+  }
+  return text;
+}
+
+}  // namespace
+
+std::string describe_partition(const server::Topic& topic, const server::PartitionRecord& record) {
+  return fmt::format("{}/{} (version {}, epoch {}, main {}, replicas {}, in sync {}, eligible {})",
+                     topic.name.topic, record.index, record.version, record.main_epoch, record.main,
+                     record.replicas, record.in_sync, record.eligible);
+}
+
+Cluster::Cluster(const Plan& plan) : used_machines_(plan.nodes) {
+  Rng rng = random_stream("cluster");
+  server::Config config = draw_common_config(rng);
+  for (NodeId id = 1; id <= plan.nodes + kSpareMachines; ++id) {
+    config.node_id = id;
+    config.data_dir = fmt::format("node-{}", id);
+    config.listen = {fmt::format("10.0.0.{}", id), kNodeNativePort};
+    config.kafka.listeners = {{.listen = {config.listen.host, kNodeKafkaPort}}};
+    config.cores = rng.between(1, 3);
+    Machine& created = machines_.emplace_back(config, plan.profile == Profile::kFaulty);
+    if (id > plan.nodes) continue;
+    members_.push_back(&created);
+    after(rng.below(500 * kMs), [&created] { created.release(); });
+  }
+  update_join_lists();
+  on_violation([this] { return describe(); });
+}
+
+std::vector<net::Address> Cluster::addresses(std::uint16_t port) const {
+  std::vector<net::Address> all;
+  all.reserve(machines_.size());
+  for (const Machine& each : machines_) all.push_back({each.host(), port});
+  return all;
+}
+
+Machine* Cluster::add_member() {
+  if (used_machines_ == machines_.size()) return nullptr;
+  Machine* const added = members_.emplace_back(&machines_[used_machines_++]);
+  update_join_lists();
+  added->release();
+  return added;
+}
+
+void Cluster::remove_member(Machine& member) {
+  std::erase(members_, &member);
+  update_join_lists();
+  member.stop();
+}
+
+void Cluster::update_join_lists() {
+  std::vector<net::Address> join;
+  for (Machine* member : members_) {
+    if (members_.size() > 1) join.push_back(member->config().listen);
+  }
+  for (Machine* member : members_) member->config().join = join;
+}
+
+std::shared_ptr<const server::Image> Cluster::image() {
+  for (const Machine* member : members_) {
+    if (member->node() == nullptr) continue;
+    auto seen = member->node()->controller->image();
+    if (seen == image_) continue;
+    if (seen->position == image_->position && seen->hash() != image_->hash())
+      violation("metadata-diverged", "node {} at position {}", member->id(), seen->position);
+    if (seen->position > image_->position) image_ = std::move(seen);
+  }
+  return image_;
+}
+
+Machine* Cluster::controller() const {
+  const auto epoch_of = [](const Machine* member) {
+    return member->node() == nullptr ? 0 : member->node()->controller->epoch();
+  };
+  Machine* const highest = std::ranges::max(members_, {}, epoch_of);
+  return epoch_of(highest) == 0 ? nullptr : highest;
+}
+
+std::string Cluster::why_unhealthy() {
+  const auto newest = image();
+  for (const Machine* member : members_) {
+    const server::Node* const node = member->node();
+    const auto record = newest->find_node(member->id());
+    if (node == nullptr || !record || !record->alive || record->incarnation != node->incarnation)
+      return fmt::format("node {} is offline", member->id());
+    if (node->controller->image()->position < newest->position || record->kafka_listeners.empty())
+      return fmt::format("the metadata of node {} is not current", member->id());
+    if (node->shard->status().error != ErrorCode::kOk || member->disk().has_corrupt_batch())
+      return fmt::format("the storage of node {} has not recovered", member->id());
+  }
+  if (newest->feature_level != server::kSupportedFeatureLevel) return "the feature level is low";
+  for (const server::Topic& topic : newest->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      if (record.main == 0 || record.replicas.size() != topic.replication_factor ||
+          record.in_sync.size() + record.observers.size() != record.replicas.size())
+        return describe_partition(topic, record) + " is incomplete";
+    }
+  }
+  return {};
+}
+
+void Cluster::await(std::string_view rule, const std::function<std::string()>& obstacle) const {
+  const Time began = now();
+  for (std::string why = obstacle(); !why.empty(); why = obstacle()) {
+    if (now() > std::max(began, disturbed_) + 60 * kSecond) violation(rule, "{}", why);
+    sleep(200 * kMs);
+  }
+}
+
+std::string Cluster::describe() {
+  std::string text = "Nodes:\n";
+  for (const Machine* member : members_) {
+    const auto record = image_->find_node(member->id());
+    text += fmt::format("  {}: {}{}{}\n", member->id(), describe_machine(*member),
+                        record && record->alive ? "" : ", offline",
+                        record && record->draining ? ", draining" : "");
+  }
+  text += "Partitions, with start/committed/end of each replica's two logs:";
+  for (const server::Topic& topic : image_->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      const auto has_records = [&](NodeId id) {
+        return machine(id)
+            .disk()
+            .durable()
+            .log_state(server::data_log(record.partition_id))
+            .has_value();
+      };
+      if (topic.internal() && std::ranges::none_of(record.replicas, has_records)) continue;
+      text += "\n  " + describe_partition(topic, record);
+      for (const Machine* member : members_) text += describe_replica(*member, record.partition_id);
+    }
+  }
+  return text;
+}
+
+}  // namespace andyx::simulation

@@ -1,0 +1,355 @@
+#include "tests/sim/cluster/nodes/faults.h"
+
+#include <array>
+
+#include "tests/sim/cluster/runtime/network.h"
+
+namespace andyx::simulation {
+
+Machine& Fault::victim() const {
+  if (Machine* controller = cluster.controller(); controller != nullptr && rng.one_in(3))
+    return *controller;
+  std::vector<Machine*> candidates = cluster.members();
+  const auto image = cluster.image();
+  for (const server::Topic& topic : image->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      if (!topic.internal() && record.main != 0)
+        candidates.push_back(&cluster.machine(record.main));
+    }
+  }
+  return *rng.pick(candidates);
+}
+
+void Fault::hold(std::string_view target, Time longest) const {
+  if (is_lasting) {
+    milestone("{}: {}", name, target);
+    sleep(8 * kSecond);  // until work that was in flight cannot pass for progress
+    clients.await_progress(false);
+    admin.change_metadata();
+    return milestone("{} ends", name);
+  }
+  const Time duration = rng.between(kMs, rng.one_in(3) ? longest / 10 : longest);
+  milestone("{}: {} for {} ms", name, target, duration / kMs);
+  sleep(duration);
+  note("{} ends: {}", name, target);
+}
+
+namespace {
+
+using network::kEveryHost;
+using Routes = std::vector<std::pair<std::string, std::string>>;
+
+std::vector<Machine*> shuffled_members(const Fault& fault) {
+  std::vector<Machine*> members = fault.cluster.members();
+  for (std::size_t i = 1; i < members.size(); ++i)
+    std::swap(members[i], members[fault.rng.below(i + 1)]);
+  return members;
+}
+
+// ---- Processes
+
+template <void (Machine::*kEnd)()>
+bool take_down(const Fault& fault) {
+  Machine& victim = fault.victim();
+  note("{} begins: {}", fault.name, victim.host());
+  (victim.*kEnd)();
+  fault.hold(victim.host(), 4 * kSecond);
+  victim.release();
+  return true;
+}
+
+bool cut_all_power(const Fault& fault) {
+  const std::vector<Machine*> members = shuffled_members(fault);
+  for (Machine* member : members) member->cut_power();
+  fault.hold("all nodes", kSecond);
+  for (Machine* member : members) {
+    member->release();
+    sleep(fault.rng.below(kSecond));
+  }
+  return true;
+}
+
+// The last node is alone in its in-sync sets for a while, and the others then continue without it.
+bool shut_down_in_turn(const Fault& fault) {
+  std::vector<Machine*> members = shuffled_members(fault);
+  for (Machine* member : members) {
+    milestone("{}: {}", fault.name, member->host());
+    member->stop();
+    sleep(fault.rng.between(500 * kMs, 4 * kSecond));
+  }
+  Machine* const last = members.back();
+  members.pop_back();
+  for (Machine* member : members) member->release();
+  sleep(5 * kSecond);
+  fault.hold("only " + last->host());
+  last->release();
+  return true;
+}
+
+// Hits a node while it takes over a partition.
+bool kill_next_main(const Fault& fault) {
+  const auto earlier = fault.cluster.image();
+  NodeId elected = 0;
+  const auto has_election = [&] {
+    const auto image = fault.cluster.image();
+    if (image == earlier) return false;
+    for (const server::Topic& topic : image->topics_by_id) {
+      for (const server::PartitionRecord& record : topic.partitions()) {
+        const auto* const was = earlier->find_partition(topic.id, record.index);
+        if (was != nullptr && was->main != record.main) elected = record.main;
+      }
+    }
+    return elected != 0;
+  };
+  if (!eventually(5 * kSecond, has_election)) return false;
+  Machine& victim = fault.cluster.machine(elected);
+  victim.kill();
+  fault.hold(victim.host(), 4 * kSecond);
+  victim.release();
+  return true;
+}
+
+bool pause_node(const Fault& fault) {
+  Process* const process = fault.victim().process();
+  if (process == nullptr || process->is_paused()) return false;
+  process->pause();
+  fault.hold(process->host());
+  process->resume();
+  return true;
+}
+
+bool delay_threads(const Fault& fault) {
+  set_scheduling_delays(fault.rng.between(3, 50), fault.rng.between(kMs, 200 * kMs));
+  fault.hold("all hosts");
+  set_scheduling_delays(0, 0);
+  return true;
+}
+
+bool misadjust_clock(const Fault& fault) {
+  Process* const process = fault.victim().process();
+  if (process == nullptr) return false;
+  const auto error_ms = static_cast<std::int64_t>(fault.rng.below(201)) - 100;
+  process->set_wall_clock_error_us(error_ms * 1'000);
+  fault.hold(fmt::format("{} by {} ms", process->host(), error_ms));
+  process->set_wall_clock_error_us(0);
+  return true;
+}
+
+bool idle_for_days(const Fault& fault) {
+  const Time days = fault.rng.between(1, 10);
+  milestone("idle for {} days", days);
+  fault.clients.set_idle(true);
+  sleep(30 * kSecond);
+  advance_wall_clocks(days * 86'400 * kSecond);
+  sleep(limits::kIdleTimeoutMs * kMs - 20 * kSecond);
+  milestone("idleness ends");
+  fault.clients.set_idle(false);
+  return true;
+}
+
+// ---- The network
+
+// A route leads away from the victim.
+enum class Blocked : std::uint8_t { kOutgoing, kIncoming, kBoth };
+
+Blocked draw_direction(Rng& rng) {
+  return rng.one_in(2) ? Blocked::kBoth : static_cast<Blocked>(rng.below(2));
+}
+
+bool block_routes(const Fault& fault, const Routes& routes, Blocked direction) {
+  constexpr std::array kArrows{"->", "<-", "<->"};
+  Routes blocked;
+  std::string text;
+  for (const auto& [from, to] : routes) {
+    if (direction != Blocked::kIncoming) blocked.emplace_back(from, to);
+    if (direction != Blocked::kOutgoing) blocked.emplace_back(to, from);
+    text += fmt::format("{}{} {} {}", text.empty() ? "" : ", ", from,
+                        kArrows.at(std::to_underlying(direction)), to);
+  }
+  if (blocked.empty()) return false;
+  for (const auto& [from, to] : blocked) network::block(from, to);
+  fault.hold(text);
+  for (const auto& [from, to] : blocked) network::unblock(from, to);
+  return true;
+}
+
+template <Blocked kDirection>
+bool isolate_node(const Fault& fault) {
+  return block_routes(fault, {{fault.victim().host(), kEveryHost}}, kDirection);
+}
+
+// The clients still reach the victim.
+bool cut_from_nodes(const Fault& fault) {
+  const Machine& victim = fault.victim();
+  Routes routes;
+  for (const Machine* other : fault.cluster.members()) {
+    if (other != &victim) routes.emplace_back(victim.host(), other->host());
+  }
+  return block_routes(fault, routes, draw_direction(fault.rng));
+}
+
+bool cut_pair(const Fault& fault) {
+  const Machine& victim = fault.victim();
+  std::vector<Machine*> others = fault.cluster.members();
+  std::erase(others, &victim);
+  return block_routes(fault, {{victim.host(), fault.rng.pick(others)->host()}},
+                      draw_direction(fault.rng));
+}
+
+// Separates two groups of nodes. The controller may still reach both.
+bool split_nodes(const Fault& fault) {
+  std::vector<Machine*> members = shuffled_members(fault);
+  if (fault.rng.one_in(2)) std::erase(members, fault.cluster.controller());
+  const std::size_t border = fault.rng.between(1, members.size() - 1);
+  Routes routes;
+  for (std::size_t left = 0; left < border; ++left) {
+    for (std::size_t right = border; right < members.size(); ++right)
+      routes.emplace_back(members[left]->host(), members[right]->host());
+  }
+  return block_routes(fault, routes, draw_direction(fault.rng));
+}
+
+bool cut_clients(const Fault& fault) {
+  const std::string target = fault.rng.one_in(3) ? kEveryHost : fault.victim().host();
+  Routes routes;
+  for (const Process* process : fault.clients.processes()) {
+    if (process->is_alive() && fault.rng.one_in(3)) routes.emplace_back(process->host(), target);
+  }
+  return block_routes(fault, routes, draw_direction(fault.rng));
+}
+
+bool reset_node_connections(const Fault& fault) {
+  const Machine& victim = fault.victim();
+  milestone("{}: {}", fault.name, victim.host());
+  for (auto rounds = fault.rng.between(1, 5); rounds > 0; --rounds) {
+    network::reset_connections(victim.host(), fault.rng.between(200, 1'000));
+    sleep(fault.rng.below(300 * kMs));
+  }
+  return true;
+}
+
+bool delay_links(const Fault& fault) {
+  std::string from = fault.rng.one_in(4) ? kEveryHost : fault.victim().host(), to = kEveryHost;
+  if (fault.rng.one_in(2)) std::swap(from, to);
+  const Time delay = fault.rng.between(5 * kMs, 300 * kMs);
+  network::set_delay(from, to, delay);
+  fault.hold(fmt::format("{} -> {} by {} ms", from, to, delay / kMs), 10 * kSecond);
+  network::set_delay(from, to, 0);
+  return true;
+}
+
+// ---- Disks
+
+template <void (Disk::*kBreak)(), Time kLongestSeconds>
+bool break_disk(const Fault& fault) {
+  const Machine& victim = fault.victim();
+  (victim.disk().*kBreak)();
+  fault.hold(victim.host(), kLongestSeconds * kSecond);
+  victim.disk().heal();
+  return true;
+}
+
+bool slow_down_disk(const Fault& fault) {
+  const Machine& victim = fault.victim();
+  const Time longest = fault.rng.between(20 * kMs, 800 * kMs);
+  victim.disk().slow_down(longest);
+  fault.hold(fmt::format("{} by up to {} ms", victim.host(), longest / kMs), 10 * kSecond);
+  victim.disk().heal();
+  return true;
+}
+
+bool can_lose_disk(Cluster& cluster) {
+  const auto image = cluster.image();
+  for (const server::Topic& topic : image->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      if (record.in_sync.size() < 3) return false;
+    }
+  }
+  return true;
+}
+
+bool corrupt_disk(const Fault& fault) {
+  if (!can_lose_disk(fault.cluster)) return false;
+  const Machine& victim = fault.victim();
+  for (auto batches = fault.rng.between(1, 4); batches > 0; --batches) {
+    const auto range = victim.disk().corrupt_batch();
+    if (!range) return false;
+    milestone("{}: {}, log {} from {} to {}", fault.name, victim.host(), range->log, range->from,
+              range->to);
+  }
+  return true;
+}
+
+bool wipe_disk(const Fault& fault) {
+  if (!can_lose_disk(fault.cluster)) return false;
+  Machine& victim = fault.victim();
+  fault.logs.excuse_disk(victim.id());
+  victim.kill();
+  victim.disk().wipe();
+  fault.hold(victim.host(), 4 * kSecond);
+  victim.release();
+  return true;
+}
+
+template <bool (Operator::*kChange)()>
+bool operate(const Fault& fault) {
+  return (fault.admin.*kChange)();
+}
+
+}  // namespace
+
+std::span<const FaultKind> fault_kinds() {
+  using enum FaultKind::Timing;
+  constexpr std::uint32_t kMany = 1'000;
+  // The columns are the name, function, timing, permille, limit, nodes, and whether it is planned.
+  static constexpr auto kKinds = std::to_array<FaultKind>({
+      {"kill", take_down<&Machine::kill>, kAny, 600},
+      {"kill-next-main", kill_next_main, kAny, 300, 4, 3},
+      {"restart", take_down<&Machine::stop>},
+      {"power-loss", take_down<&Machine::cut_power>},
+      {"power-loss-all", cut_all_power, kAny, 300, 2},
+      {"shut-down-in-turn", shut_down_in_turn, kAlone, 200, 1, 3},
+      {"pause", pause_node},
+      {"busy-machine", delay_threads},
+      {"clock-error", misadjust_clock, kAny, 200},
+      {"idle", idle_for_days, kAlone, 100, 1, 1, true},
+
+      {"isolate", isolate_node<Blocked::kBoth>, kAny, 300},
+      {"deaf", isolate_node<Blocked::kIncoming>, kAny, 200},
+      {"mute", isolate_node<Blocked::kOutgoing>, kAny, 200},
+      {"cut-node", cut_from_nodes, kAny, 400, kMany, 3},
+      {"cut-pair", cut_pair, kAny, 400, kMany, 3},
+      {"split", split_nodes, kAny, 400, kMany, 3},
+      {"cut-clients", cut_clients},
+      {"reset", reset_node_connections},
+      {"delay", delay_links, kAny, 500},
+
+      {"slow-disk", slow_down_disk, kAny, 500},
+      {"hung-disk", break_disk<&Disk::hang, 14>, kAny, 300, 3},
+      {"failing-disk", break_disk<&Disk::fail_syncs, 4>, kAny, 300, 3},
+      {"full-disk", break_disk<&Disk::fill, 6>, kAny, 300},
+      {"corrupt-disk", corrupt_disk, kFromHealthy, 200, 2, 3},
+      {"wiped-disk", wipe_disk, kFromHealthy, 200, 2, 3},
+
+      {"move", operate<&Operator::move>, kAny, 500, kMany, 1, true},
+      {"add-node", operate<&Operator::add_node>, kProcedure, 300, 2, 1, true},
+      {"drain", operate<&Operator::drain_briefly>, kProcedure, 300, kMany, 1, true},
+      {"remove-node", operate<&Operator::remove_node>, kProcedure, 300, 4, 3, true},
+      {"rolling-restart", operate<&Operator::restart_in_turn>, kProcedure, 200, 2, 1, true},
+      {"shrink", operate<&Operator::shrink_to_one_node>, kFinal, 100, 1, 1, true},
+
+      {"lasting-kill", take_down<&Machine::kill>, kLasting, 60, 1, 3},
+      {"lasting-power-loss", take_down<&Machine::cut_power>, kLasting, 60, 1, 3},
+      {"lasting-pause", pause_node, kLasting, 80, 1, 3},
+      {"lasting-isolate", isolate_node<Blocked::kBoth>, kLasting, 60, 1, 3},
+      {"lasting-deaf", isolate_node<Blocked::kIncoming>, kLasting, 80, 1, 3},
+      {"lasting-mute", isolate_node<Blocked::kOutgoing>, kLasting, 80, 1, 3},
+      {"lasting-cut-node", cut_from_nodes, kLasting, 100, 1, 3},
+      {"lasting-hung-disk", break_disk<&Disk::hang, 14>, kLasting, 150, 1, 3},
+      {"lasting-failing-disk", break_disk<&Disk::fail_syncs, 4>, kLasting, 80, 1, 3},
+      {"lasting-full-disk", break_disk<&Disk::fill, 6>, kLasting, 100, 1, 3},
+  });
+  return kKinds;
+}
+
+}  // namespace andyx::simulation

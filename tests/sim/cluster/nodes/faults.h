@@ -1,0 +1,51 @@
+// The kinds of faults, and of an operator's changes. Each is a function that runs in the operator's
+// process: it breaks something, waits, and repairs it.
+#pragma once
+
+#include <span>
+#include <string_view>
+
+#include "tests/sim/cluster/nodes/clients.h"
+#include "tests/sim/cluster/nodes/log_checker.h"
+#include "tests/sim/cluster/nodes/operator.h"
+
+namespace andyx::simulation {
+
+// What one fault works with.
+struct Fault {
+  Cluster& cluster;
+  Clients& clients;
+  Operator& admin;
+  LogChecker& logs;
+  Rng& rng;
+  std::string_view name{};
+  bool is_lasting = false;  // it ends only after the clients have progressed in spite of it
+
+  // Returns a member, which is often the controller or a main.
+  Machine& victim() const;
+  // Records the fault, and blocks for as long as it lasts.
+  void hold(std::string_view target, Time longest = 6 * kSecond) const;
+};
+
+struct FaultKind {
+  enum class Timing : std::uint8_t {
+    kAny,          // overlaps with other faults
+    kProcedure,    // the same, but not with another procedure of the operator
+    kFromHealthy,  // begins in a healthy cluster; other faults can follow
+    kAlone,        // has a healthy cluster to itself
+    kLasting,      // the same, after the other faults
+    kFinal,        // after the workloads have finished
+  };
+
+  std::string_view name;
+  bool (*run)(const Fault& fault);  // returns false if it was not possible
+  Timing timing = Timing::kAny;
+  std::uint32_t permille = 400;  // of the seeds that use it
+  std::uint32_t limit = 1'000;   // in one run
+  std::uint32_t min_nodes = 1;
+  bool is_planned = false;
+};
+
+std::span<const FaultKind> fault_kinds();
+
+}  // namespace andyx::simulation

@@ -1,0 +1,155 @@
+#include "tests/sim/cluster/nodes/log_checker.h"
+
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/partition.h"
+
+namespace andyx::simulation {
+namespace {
+
+storage::LogState state_on_disk(const Machine& machine, storage::LogId log) {
+  return machine.disk().durable().log_state(log).value_or(storage::LogState{});
+}
+
+// Returns the epoch of the record before `end`, or 0 if the replica does not have that record.
+MainEpoch epoch_before(const server::LocalCopy& copy, Offset end) {
+  if (end <= copy.start || end > copy.end) return 0;
+  const auto& entries = copy.epochs.entries();
+  for (std::size_t i = entries.size(); i-- > 0;) {
+    if (entries[i].start < end) return entries[i].epoch;
+  }
+  return 0;
+}
+
+}  // namespace
+
+storage::LogId LogChecker::Log::id() const {
+  return (is_internal ? server::internal_log : server::data_log)(record.partition_id);
+}
+
+std::string LogChecker::Log::name() const {
+  return (is_internal ? "the internal log of " : "") + describe_partition(topic, record);
+}
+
+void LogChecker::excuse_disk(NodeId node) {
+  lost_disks_[node] = cluster_.image()->find_node(node)->disk_id;
+}
+
+void LogChecker::check() {
+  const auto image = cluster_.image();
+  std::erase_if(lost_disks_, [&](const auto& lost) {
+    const auto record = image->find_node(lost.first);
+    return !record || record->disk_id != lost.second;
+  });
+  for (const server::Topic& topic : image->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      const PartitionId id = record.partition_id;
+      const Log messages{topic, record, false}, internal{topic, record, true};
+      Known &of_messages = known_[messages.id()], &of_internal = known_[internal.id()];
+      for (const Machine* member : cluster_.members()) {
+        if (member->node() == nullptr) continue;
+        server::Partition* const replica = member->node()->loop_of(id).find_copy(id);
+        if (replica == nullptr || replica->removed()) continue;
+        check_replica(messages, *member, *replica, of_messages);
+        check_replica(internal, *member, *replica, of_internal);
+      }
+      check_disks(messages, of_messages);
+      check_disks(internal, of_internal);
+    }
+  }
+}
+
+void LogChecker::check_replica(const Log& log, const Machine& machine, server::Partition& replica,
+                               Known& known) {
+  const server::ReplicatedLog& replicated = replica.replicated_log(log.is_internal);
+  const server::LocalCopy& copy = replicated.copy();
+  if (copy.end == 0 && known.committed == 0) return;
+  const auto require = [&](bool is_met, std::string_view rule) {
+    if (is_met) return;
+    violation(rule, "{} is committed to {} in epoch {}; node {} has committed {}, synced {} of {}",
+              log.name(), known.committed, known.last_epoch, machine.id(), copy.committed,
+              copy.durable, copy.end);
+  };
+  require(copy.committed <= copy.durable && copy.durable <= copy.end, "committed-not-durable");
+  const bool is_member = server::holds(log.record.in_sync, machine.id());
+  require(!is_member || copy.durable >= known.committed, "committed-not-on-member");
+  if (is_member || copy.committed >= known.committed) {
+    const MainEpoch epoch = epoch_before(copy, known.committed);
+    require(epoch == 0 || known.last_epoch == 0 || epoch == known.last_epoch, "committed-replaced");
+  }
+  if (copy.committed > known.committed) {
+    known.committed = copy.committed;
+    known.last_epoch = epoch_before(copy, copy.committed);
+  }
+  if (!replica.serving() || replicated.epoch() < known.served_in) return;
+  require(copy.committed >= known.served, "committed-offset-fell");
+  known.served = copy.committed;
+  known.served_in = replicated.epoch();
+}
+
+void LogChecker::check_disks(const Log& log, Known& known) {
+  const server::PartitionRecord& record = log.record;
+  if (known.checked == known.committed && known.version == record.version) return;
+  std::uint32_t disks = 0;
+  for (const Machine& machine : cluster_.machines()) {
+    const NodeId node = machine.id();
+    const Offset end = state_on_disk(machine, log.id()).end_offset;
+    if (end >= known.committed || lost_disks_.contains(node)) {
+      ++disks;
+    } else if (server::holds(record.in_sync, node) || server::holds(record.eligible, node)) {
+      violation("committed-not-on-disk", "{} is committed to {}, but ends at {} on disk {}",
+                log.name(), known.committed, end, node);
+    }
+  }
+  if (known.checked < known.committed) {
+    if (disks < std::min(known.min_in_sync, record.min_in_sync)) {
+      violation("committed-below-min-in-sync", "{} is committed to {} on only {} disks", log.name(),
+                known.committed, disks);
+    }
+    const std::string difference = compare_batches(log, known.checked, known.committed);
+    if (!difference.empty()) violation("replicas-differ", "{}", difference);
+  }
+  known.checked = known.committed;
+  known.version = record.version;
+  known.min_in_sync = record.min_in_sync;
+}
+
+// Each replica compacts on its own, and a new one can get the first batch without its deleted part.
+std::string LogChecker::compare_batches(const Log& log, Offset from, Offset to) {
+  if (!log.is_internal && log.topic.effective.compaction.enabled()) return {};
+  for (const NodeId node : log.record.in_sync)
+    from = std::max(from, state_on_disk(cluster_.machine(node), log.id()).start_offset);
+  std::map<Offset, SharedBytes> by_end;
+  for (const NodeId node : log.record.in_sync) {
+    for (const SharedBytes& bytes : cluster_.machine(node).disk().batches(log.id(), from, to)) {
+      const batch::Header header = *batch::read_header(bytes.span());
+      if (header.base_offset < from) continue;
+      const auto first = by_end.try_emplace(header.base_offset + header.count, bytes).first;
+      if (!std::ranges::equal(first->second.span(), bytes.span()))
+        return fmt::format("{} differs at {} on node {}", log.name(), header.base_offset, node);
+    }
+  }
+  return {};
+}
+
+std::string LogChecker::find_difference() {
+  const auto image = cluster_.image();
+  for (const server::Topic& topic : image->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      for (const bool is_internal : {false, true}) {
+        const Log log{topic, record, is_internal};
+        const Offset committed = known_[log.id()].committed;
+        for (const NodeId node : record.replicas) {
+          const Offset end = state_on_disk(cluster_.machine(node), log.id()).end_offset;
+          if (end == committed) continue;
+          return fmt::format("{} is committed to {}, but ends at {} on node {}", log.name(),
+                             committed, end, node);
+        }
+        std::string difference = compare_batches(log, 0, committed);
+        if (!difference.empty()) return difference;
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace andyx::simulation

@@ -1,0 +1,57 @@
+// The invariants of replicated logs. It compares what the nodes have in memory with their disks and
+// with the newest metadata. A broken invariant ends the run.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "tests/sim/cluster/nodes/cluster.h"
+
+namespace andyx::server {
+class Partition;
+}
+
+namespace andyx::simulation {
+
+class LogChecker {
+ public:
+  explicit LogChecker(Cluster& cluster) : cluster_(cluster) {}
+
+  // Checks the present state. It does not wait, and reads only newly committed batches.
+  void check();
+  // Expects nothing of the node's disk until the metadata shows its replacement.
+  void excuse_disk(NodeId node);
+  // Returns how the replicas' disks differ, or an empty string if they do not.
+  std::string find_difference();
+
+ private:
+  struct Log {
+    const server::Topic& topic;
+    const server::PartitionRecord& record;
+    bool is_internal;
+
+    storage::LogId id() const;
+    std::string name() const;
+  };
+  struct Known {
+    Offset committed = 0;      // the highest that any node has claimed
+    MainEpoch last_epoch = 0;  // of the record before it; 0 if that is not known
+    Offset served = 0;
+    MainEpoch served_in = 0;
+    // These are from the previous check of the disks.
+    Offset checked = 0;
+    std::uint32_t version = 0, min_in_sync = 0;
+  };
+
+  void check_replica(const Log& log, const Machine& machine, server::Partition& replica,
+                     Known& known);
+  void check_disks(const Log& log, Known& known);
+  std::string compare_batches(const Log& log, Offset from, Offset to);
+
+  Cluster& cluster_;
+  std::map<storage::LogId, Known> known_;
+  std::map<NodeId, server::Uuid> lost_disks_;
+};
+
+}  // namespace andyx::simulation

@@ -1,0 +1,88 @@
+#include "tests/sim/cluster/nodes/machine.h"
+
+#include "protocol/net/threads.h"
+#include "server/app/server.h"
+#include "tests/sim/cluster/runtime/history.h"
+#include "tests/sim/cluster/runtime/network.h"
+
+namespace andyx::simulation {
+
+Machine::Machine(server::Config config, bool may_fail)
+    : config_(std::move(config)), may_fail_(may_fail), disk_(Disk::create(config_.data_dir)) {}
+
+void Machine::kill() {
+  ++holds_;
+  end_process(Disk::Unsynced::kKeep);
+}
+
+void Machine::cut_power() {
+  ++holds_;
+  network::set_power(host(), false);
+  end_process(Disk::Unsynced::kLose);
+}
+
+void Machine::stop() {
+  constexpr Time kStopTimeout = 15 * kSecond;
+  if (main_thread_ == nullptr) return kill();
+  ++holds_;
+  if (node_ != nullptr) stopped_incarnation_ = node_->incarnation;
+  wake(main_thread_);
+  if (eventually(kStopTimeout, [this] { return process_ == nullptr; })) return;
+  if (!may_fail_) violation("stop-hangs", "node {} does not stop", id());
+  end_process(Disk::Unsynced::kKeep);
+}
+
+void Machine::release() {
+  assert(holds_ > 0);
+  --holds_;
+  start_if_released();
+}
+
+void Machine::start_if_released() {
+  if (holds_ > 0 || process_ != nullptr) return;
+  network::set_power(host(), true);
+  process_ = &Process::start(host(), [this] {
+    run_server();
+    end_process(Disk::Unsynced::kKeep);
+  });
+}
+
+void Machine::run_server() {
+  auto started = server::Server::start(config_, disk_);
+  if (!started) {
+    if (!may_fail_) violation("start-failed", "{}", started.error().message);
+    note("the start failed with {}: {}", started.error().name(), started.error().message);
+    count("node.failed-starts");
+    return after(kSecond, [this] { start_if_released(); });
+  }
+  note("ready");
+  count("node.starts");
+  server::Server& running = **started;
+  node_ = &running.node();
+  main_thread_ = current_fiber();
+  // There are no signals, so wait_for_end() returns only for a restart.
+  bool wants_restart = false;
+  net::Thread([&] {
+    wants_restart = running.wait_for_end() == server::Server::End::kRestart;
+    wake(main_thread_);
+  }).detach();
+  while (holds_ == 0 && !wants_restart) suspend(std::nullopt);
+  node_ = nullptr;
+  const Status stopped = running.stop();
+  if (!may_fail_ && (!stopped || wants_restart)) violation("node-failed", "storage has stopped");
+  note("stopped");
+  if (wants_restart) count("node.automatic-restarts");
+  after(kMs, [this] { start_if_released(); });
+  // The other thread still refers to the server, so the process must end before that is destroyed.
+  end_process(Disk::Unsynced::kKeep);
+}
+
+// Does not return if it is called in that process.
+void Machine::end_process(Disk::Unsynced unsynced) {
+  node_ = nullptr;
+  main_thread_ = nullptr;
+  disk_->crash(unsynced);
+  if (process_ != nullptr) std::exchange(process_, nullptr)->kill();
+}
+
+}  // namespace andyx::simulation

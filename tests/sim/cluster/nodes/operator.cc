@@ -1,0 +1,163 @@
+#include "tests/sim/cluster/nodes/operator.h"
+
+namespace andyx::simulation {
+namespace {
+
+client::Client connect_operator(Cluster& cluster) {
+  cluster.await("cluster-not-formed", [&] { return cluster.why_unhealthy(); });
+  client::ClientOptions options{.servers = {},
+                                .name = "operator",
+                                .request_timeout_ms = 5'000,
+                                .on_warning = [](const client::Warning&) {}};
+  for (const net::Address& address : cluster.addresses(kNodeNativePort))
+    options.servers.push_back(address.text());
+  auto connected = client::Client::connect(std::move(options));
+  if (!connected) violation("cluster-not-formed", "{}", connected.error().message);
+  return std::move(*connected);
+}
+
+Status without_topic_info(const Result<client::TopicInfo>& result) {
+  return result ? Status{} : std::unexpected(result.error());
+}
+
+}  // namespace
+
+Operator::Operator(Cluster& cluster) : cluster_(cluster), client_(connect_operator(cluster)) {}
+
+void Operator::insist(std::string_view what, const std::function<Status()>& request,
+                      ErrorCode done) {
+  cluster_.await("operator-stuck", [&] {
+    const Status status = request();
+    if (status || status.error().code == done) return std::string();
+    return fmt::format("cannot {}: {}: {}", what, status.error().name(), status.error().message);
+  });
+}
+
+void Operator::await_health() {
+  cluster_.await("no-recovery", [this] {
+    if (std::string why = cluster_.why_unhealthy(); !why.empty()) return why;
+    const auto status = admin_.cluster_status();
+    if (!status) return "cluster status fails: " + status.error().message;
+    if (!status->healthy) return fmt::format("the cluster is {}: {}", status->status, status->note);
+    return cluster_.why_unhealthy();
+  });
+}
+
+void Operator::change_metadata() {
+  insist(
+      "create a topic", [this] { return without_topic_info(admin_.create_topic("probe")); },
+      ErrorCode::kTopicExists);
+  insist(
+      "delete a topic", [this] { return admin_.delete_topic("probe"); }, ErrorCode::kUnknownTopic);
+}
+
+bool Operator::move() {
+  const auto image = cluster_.image();
+  std::vector<const server::Topic*> topics;
+  for (const server::Topic& topic : image->topics_by_id) {
+    if (!topic.internal()) topics.push_back(&topic);
+  }
+  if (topics.empty()) return false;
+  const server::Topic& topic = *rng_.pick(topics);
+  const server::PartitionRecord& record = topic.partitions()[rng_.below(topic.partitions().size())];
+  std::vector<Machine*> targets = cluster_.members();
+  std::erase_if(targets, [&](const Machine* member) { return member->id() == record.main; });
+  if (targets.empty()) return false;
+  const NodeId to = rng_.pick(targets)->id();
+  const NodeId from = server::holds(record.replicas, to) ? record.main : rng_.pick(record.replicas);
+  milestone("move {}/{} from node {} to node {}", topic.name.topic, record.index, from, to);
+  return admin_.partition_move(topic.name.path(), record.index, to, from).has_value();
+}
+
+void Operator::await_start(const Machine& member) {
+  cluster_.await("operator-stuck", [&] {
+    return member.node() != nullptr ? "" : fmt::format("node {} does not start", member.id());
+  });
+}
+
+bool Operator::add_node() {
+  const Machine* const added = cluster_.add_member();
+  if (added == nullptr) return false;
+  milestone("add node {}", added->id());
+  await_start(*added);
+  return true;
+}
+
+void Operator::set_draining(NodeId node, bool is_on) {
+  milestone("{} node {}", is_on ? "drain" : "stop draining", node);
+  insist("change a drain", [&] { return admin_.node_drain(node, is_on); });
+}
+
+bool Operator::drain_briefly() {
+  if (cluster_.members().size() < 3) return false;
+  const NodeId node = rng_.pick(cluster_.members())->id();
+  set_draining(node, true);
+  sleep(rng_.between(100 * kMs, 4 * kSecond));
+  set_draining(node, false);
+  return true;
+}
+
+void Operator::drain_and_remove(Machine& member) {
+  const NodeId id = member.id();
+  set_draining(id, true);
+  cluster_.await("operator-stuck", [&] {
+    const auto image = cluster_.image();
+    // An earlier request that timed out can take effect late.
+    for (const server::NodeRecord& node : image->nodes) {
+      if (node.draining != (node.id == id)) set_draining(node.id, node.id == id);
+    }
+    return image->loads.of(id).copies == 0 ? "" : fmt::format("node {} is not drained", id);
+  });
+  milestone("remove node {}", id);
+  insist("remove a node",
+         [&] { return cluster_.image()->find_node(id) ? admin_.node_remove(id) : Status{}; });
+  cluster_.remove_member(member);
+}
+
+bool Operator::remove_node() {
+  std::uint32_t needed = 3;
+  const auto image = cluster_.image();
+  for (const server::Topic& topic : image->topics_by_id)
+    needed = std::max(needed, topic.replication_factor);
+  if (cluster_.members().size() <= needed) return false;
+  drain_and_remove(*rng_.pick(cluster_.members()));
+  return true;
+}
+
+bool Operator::restart_in_turn() {
+  bool has_restarted = false;
+  for (Machine* member : cluster_.members()) {
+    bool is_safe = false;
+    cluster_.await("operator-stuck", [&] {
+      const auto advice = admin_.safe_to_stop(member->id());
+      if (!advice) return "safe-to-stop fails: " + advice.error().message;
+      is_safe = advice->safe;
+      return is_safe || advice->permanent ? "" : advice->why;
+    });
+    if (!is_safe) continue;
+    milestone("restart node {}, which is safe to stop", member->id());
+    member->stop();
+    sleep(rng_.below(kSecond));
+    member->release();
+    cluster_.await("no-recovery", [this] { return cluster_.why_unhealthy(); });
+    has_restarted = true;
+  }
+  return has_restarted;
+}
+
+bool Operator::shrink_to_one_node() {
+  if (cluster_.members().size() == 1) return false;
+  milestone("shrink to one node");
+  const auto image = cluster_.image();
+  for (const server::Topic& topic : image->topics_by_id) {
+    if (topic.internal()) continue;
+    insist("lower a replication factor", [&] {
+      return without_topic_info(
+          admin_.alter_topic(topic.name.path(), client::TopicChange{.replication_factor = 1}));
+    });
+  }
+  while (cluster_.members().size() > 1) drain_and_remove(*rng_.pick(cluster_.members()));
+  return true;
+}
+
+}  // namespace andyx::simulation
