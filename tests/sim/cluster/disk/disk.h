@@ -21,8 +21,8 @@ class Disk : public server::NodeStorage {
   static std::shared_ptr<Disk> create(const std::string& directory);
   virtual const std::string& directory() const = 0;
 
-  // What happens to the writes that were not synced. With kLose, as in a power failure, each store
-  // keeps a random prefix of them, which is often empty.
+  // What happens to the writes that were not synced. With kLose, as in a power failure, most are
+  // lost.
   enum class Unsynced : std::uint8_t { kKeep, kLose };
   // Must be called after the node's process was killed, before the next one starts.
   virtual void crash(Unsynced unsynced) = 0;
@@ -30,11 +30,12 @@ class Disk : public server::NodeStorage {
   virtual void wipe() = 0;
 
   // These faults last until heal(), even if the node restarts.
-  virtual void slow_down(Time longest) = 0;  // every sync and read takes up to this long
-  virtual void hang() = 0;                   // no sync or read returns; 10 s fence the shard
+  virtual void slow_down(Time longest) = 0;  // syncs and uncached reads take up to this long
+  virtual void hang() = 0;                   // syncs stall, and sometimes reads too
   virtual void fail_syncs() = 0;             // this fences the stores, and a start fails with kIo
   virtual void fill() = 0;                   // appends fail with kDiskFull
-  // If a store was fenced, Server::wait_for_end() then returns kRestart.
+  // If a store was fenced, as a shard also is by a stall of 10 s, Server::wait_for_end() then
+  // returns kRestart.
   virtual void heal() = 0;
 
   // Corrupts a random batch, which the next read of it or a scrub some seconds later detects.

@@ -1,0 +1,120 @@
+#include "tests/sim/cluster/disk/disk.h"
+
+#include <deque>
+#include <filesystem>
+#include <fstream>
+
+#include "protocol/base/try.h"
+#include "tests/sim/cluster/disk/raft_store.h"
+#include "tests/sim/cluster/disk/shard.h"
+#include "tests/sim/cluster/runtime/history.h"
+
+namespace andyx::simulation {
+namespace {
+
+class SimulatedDisk final : public Disk {
+ public:
+  explicit SimulatedDisk(const std::string& directory)
+      : directory_(directory), device_(random_stream("disk " + directory)) {}
+
+  const std::string& directory() const override { return directory_; }
+
+  // With fsync on, recovery always proves the ends of the logs.
+  Result<std::unique_ptr<storage::StorageShard>> open_shard(
+      const storage::ShardOptions& options, storage::RecoveryReport* report) override {
+    ANDYX_TRY(device_.sync());
+    if (shard_->is_open) return fail(ErrorCode::kDataDirLocked, directory_ + " is in use");
+    format(directory_, 0);
+    if (report != nullptr) {
+      report->clean_stop = shard_->clean_stop;
+      report->logs = static_cast<std::uint32_t>(durable().logs().size());
+      if (has_corrupt_batch()) report->data_loss = "a batch is corrupt";
+    }
+    return open_simulated_shard(device_, shard_, options);
+  }
+
+  // The directory holds the number of its store, which therefore moves and disappears with it.
+  Result<std::unique_ptr<raft::RaftStore>> open_raft_store(
+      const raft::StoreOptions& options) override {
+    ANDYX_TRY(device_.sync());
+    const auto& [cluster, peer, disk] = options.identity;
+    const std::string identity = fmt::format("peer {} of {} on disk {}", peer, cluster, disk);
+    std::size_t number = 0;
+    if (!(std::ifstream(options.path + "/FORMAT") >> number)) {
+      number = raft_logs_.size();
+      raft_logs_.emplace_back().identity = identity;
+      format(options.path, number);
+    }
+    StoredRaftLog& stored = raft_logs_.at(number);
+    if (stored.is_open) return fail(ErrorCode::kDataDirLocked, options.path + " is in use");
+    if (stored.identity != identity) {
+      return fail(ErrorCode::kBadArgument,
+                  fmt::format("the Raft store {} belongs to {}, but was opened as {}", options.path,
+                              stored.identity, identity));
+    }
+    return open_simulated_raft_store(device_, stored);
+  }
+
+  Status try_disk(const std::string&) override { return device_.sync(); }
+
+  void crash(Unsynced unsynced) override {
+    const auto interrupt = [&](auto& stored) {
+      const bool survives = unsynced == Unsynced::kKeep || device_.rng.one_in(4);
+      if (stored.unsynced) count(survives ? "disk.unsynced-kept" : "disk.unsynced-lost");
+      stored.settle(survives);
+      stored.is_open = false;
+    };
+    interrupt(*shard_);
+    for (StoredRaftLog& log : raft_logs_) interrupt(log);
+  }
+  void wipe() override {
+    std::filesystem::remove_all(directory_);
+    shard_ = std::make_shared<StoredShard>();
+    heal();
+  }
+
+  void slow_down(Time longest) override { device_.faults.longest_delay = longest; }
+  void hang() override {
+    device_.faults.syncs_hang = true;
+    device_.faults.reads_hang = device_.rng.one_in(3);
+  }
+  void fail_syncs() override { device_.faults.syncs_fail = true; }
+  void fill() override {
+    device_.faults.space =
+        device_.rng.pick<Space>({Space::kNoAppends, Space::kNoReplacements, Space::kNoReserve});
+  }
+  void heal() override { device_.faults = {}; }
+
+  std::optional<storage::LostStretch> corrupt_batch() override {
+    const auto stretch = shard_->durable.pick_batch(device_.rng);
+    if (!stretch) return std::nullopt;
+    shard_->durable.lose(*stretch);
+    after(device_.rng.below(5 * kSecond), [shard = shard_] { shard->detect_corruption(); });
+    return stretch;
+  }
+  bool has_corrupt_batch() override { return !durable().lost().empty(); }
+
+  const storage::StorageShard& durable() const override { return shard_->durable; }
+  std::vector<SharedBytes> batches(storage::LogId log, Offset from, Offset to) const override {
+    return shard_->durable.batches(log, from, to);
+  }
+
+ private:
+  static void format(const std::string& path, std::size_t number) {
+    std::filesystem::create_directories(path);
+    std::ofstream(path + "/FORMAT") << number;
+  }
+
+  const std::string directory_;
+  Device device_;
+  std::shared_ptr<StoredShard> shard_ = std::make_shared<StoredShard>();
+  std::deque<StoredRaftLog> raft_logs_;  // all that were ever created
+};
+
+}  // namespace
+
+std::shared_ptr<Disk> Disk::create(const std::string& directory) {
+  return std::make_shared<SimulatedDisk>(directory);
+}
+
+}  // namespace andyx::simulation
