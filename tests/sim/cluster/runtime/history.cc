@@ -106,9 +106,12 @@ void open_history(bool verbose, std::function<void(std::string_view)> failed) {
   spdlog::set_default_logger(
       std::make_shared<spdlog::logger>("andyx", std::make_shared<HistorySink>()));
   spdlog::set_level(verbose ? spdlog::level::debug : spdlog::level::info);
+  static std::array<char, 256 << 10> handler_stack;  // a fiber's own stack may have overflowed
+  const stack_t stack{.ss_sp = handler_stack.data(), .ss_size = handler_stack.size()};
+  sigaltstack(&stack, nullptr);
   struct sigaction action{};
   action.sa_handler = report_crash;
-  action.sa_flags = SA_RESETHAND;
+  action.sa_flags = SA_RESETHAND | SA_ONSTACK;
   for (const int signal : {SIGABRT, SIGSEGV, SIGFPE, SIGALRM}) sigaction(signal, &action, nullptr);
 }
 

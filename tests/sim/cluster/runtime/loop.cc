@@ -19,7 +19,11 @@ void run_all(std::vector<net::Task>& tasks) {
 class SimulatedLoop::SimulatedTimer final : public Timer {
  public:
   explicit SimulatedTimer(Reference loop) : loop_(std::move(loop)) {}
-  ~SimulatedTimer() override { stop(); }
+  // As with libuv, what the callback has captured lives until the end of the turn.
+  ~SimulatedTimer() override {
+    stop();
+    if (*loop_ != nullptr && fire_) (*loop_)->closed_.emplace_back([fire = std::move(fire_)] {});
+  }
 
   void start(std::uint64_t after_ms, std::uint64_t repeat_ms, std::function<void()> fire) override {
     if (*loop_ == nullptr) return;
@@ -135,6 +139,9 @@ void SimulatedLoop::poll() {
   }
   suspend(deadline);
   update_time();
+  // After SIGCONT, epoll_wait fails with EINTR, and libuv runs the overdue timers before it reads
+  // what has arrived meanwhile. After other stalls, it can read first.
+  if (deadline && now() > *deadline + kMs && rng_.one_in(2)) run_timers();
   run_all(events_);
 }
 

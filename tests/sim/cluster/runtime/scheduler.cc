@@ -158,6 +158,7 @@ void suspend(std::optional<Time> deadline) {
 void wake(Fiber* fiber) {
   if (fiber == scheduler.current || fiber->has_ended || std::exchange(fiber->is_waking, true))
     return;
+  ++fiber->resumptions;  // cancels its deadline, which would cut a delay short
   const bool is_delayed =
       scheduler.delayed_one_in != 0 && scheduler.rng.one_in(scheduler.delayed_one_in);
   resume_after(scheduler.rng.between(1, is_delayed ? scheduler.longest_delay : kLongestWakeUp),

@@ -124,7 +124,8 @@ void Socket::deliver() {
 
 void Socket::receive(const Segment& segment) {
   if (is_closed_ || is_reset_) {
-    if (segment.kind != Kind::kReset && in_flight_.empty()) send(Kind::kReset);
+    const bool is_resetting = !in_flight_.empty() && in_flight_.back().kind == Kind::kReset;
+    if (segment.kind != Kind::kReset && !is_resetting) send(Kind::kReset);
     return;
   }
   switch (segment.kind) {
