@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Refuses a source file that includes one of a higher floor.
 
+It also keeps the frontends apart, and applies the rule in determinism.py.
+
 floors.py SOURCE_ROOT DEPFILE STAMP: part of every build. Standard library only.
 """
 
@@ -9,6 +11,8 @@ import pathlib
 import re
 import sys
 
+import determinism
+
 # From the top. A file may include files of its own floor and of those below it.
 PROTOCOL = ["protocol/link", "protocol/tls", "protocol/net", "protocol/auth", "protocol/frame", "protocol/batch", "protocol", "protocol/base"]
 # What the server answers by HTTP with: a client of its own, and the JSON that it shares with the command line.
@@ -16,8 +20,8 @@ ANSWERS = ["clients/text", "clients/cpp/src", "clients/cpp/include/andyx"]
 SERVER = [
     "server",  # main.cc
     "server/app",
-    "server/kafka/listener",
     "server/native",
+    "server/kafka/listener",
     "server/kafka/share",
     "server/kafka/data",
     "server/kafka/groups",
@@ -53,6 +57,8 @@ SERVER = [
     *PROTOCOL,
 ]
 CLIENT = [*ANSWERS, *PROTOCOL]
+# These are siblings: none includes another, whatever their order above.
+FRONTENDS = ("server/native/", "server/kafka/", "server/http/")
 # These folders and server/broker call each other, so they form one layer.
 BROKER_PARTS = ["server/broker/activity", "server/broker/compaction", "server/broker/group", "server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/subscription", "server/broker/transaction"]
 STORAGE_PARTS = ["storage/index", "storage/space"]  # likewise, with storage
@@ -88,6 +94,17 @@ def faults_of(path: pathlib.Path, floors: list[str]) -> list[str]:
     ]
 
 
+def sibling_faults_of(path: pathlib.Path) -> list[str]:
+    if not str(path).startswith(FRONTENDS):
+        return []
+    others = tuple(frontend for frontend in FRONTENDS if not str(path).startswith(frontend))
+    return [
+        f"{path}: includes {include} of another frontend; move what they share to server/api or server/encoding"
+        for include in INCLUDE.findall(path.read_text(encoding="utf-8"))
+        if include.startswith(others)
+    ]
+
+
 def client_faults_of(path: pathlib.Path) -> list[str]:
     if path.parts[0] != "server":
         return []
@@ -117,7 +134,7 @@ def main() -> int:
     target = f"{stamp}: "
     stamp = stamp.absolute()
     os.chdir(sys.argv[1])
-    seen: list[str] = []
+    seen = ["tools/support/determinism.py"]
     faults: list[str] = []
     for tower in (SERVER, CLIENT):
         for folder in dict.fromkeys(tower + BROKER_PARTS + STORAGE_PARTS if tower is SERVER else tower):
@@ -127,6 +144,7 @@ def main() -> int:
                     continue
                 seen.append(str(path))
                 faults += faults_of(path, tower) + client_faults_of(path) + read_faults_of(path)
+                faults += sibling_faults_of(path) + determinism.faults_of(path)
     if faults:
         print("\n".join(dict.fromkeys(faults)), file=sys.stderr)
         return 1
