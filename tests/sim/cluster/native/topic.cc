@@ -45,7 +45,7 @@ Progress& Topic::expect_progress(std::string_view activity, std::uint32_t partit
 bool Topic::may_lose(client::Acks acks) const {
   const Plan& run = world_.plan();
   if (acks == client::Acks::kNone) return run.profile != Profile::kCalm;
-  const bool can_fail_over = run.nodes > 1 && plan_.spec.replication_factor != 1;
+  const bool can_fail_over = plan_.spec.replication_factor != 1 && !plan_.spec.async;
   return acks == client::Acks::kMain && run.profile == Profile::kFaulty && can_fail_over;
 }
 
@@ -197,6 +197,9 @@ void Topic::check_loss_counts(client::Admin& admin, std::uint32_t partition,
     violation("loss-not-counted", "{} lost {} messages; it counts {}, the cluster {}; logged: {}",
               path_, lost, info.discarded, total, is_loss_logged_);
   }
+  const std::string metric = fmt::format("andyx_discarded_messages_total {}\n", total);
+  if (!must("diagnostics", admin.node_diagnostics()).metrics.contains(metric))
+    violation("loss-not-counted", "the metrics lack {}", metric);
   count("native.reported-losses", lost);
 }
 
