@@ -119,7 +119,7 @@ TEST_CASE("a slow fsync delays the acknowledgement") {
 
 TEST_CASE("a hung fsync fences the shard; what the disk does later is ignored") {
   Fixture fixture;
-  fixture.options.hung_sync_ms = 30;
+  fixture.options.hung_sync_ms = 1'000;  // the ten writes must be queued before that
   auto shard = fixture.open();
   fixture.options.hung_sync_ms = 10'000;
   Recorder recorder;
@@ -155,7 +155,7 @@ TEST_CASE("a hung fsync fences the shard; what the disk does later is ignored") 
 
 TEST_CASE("a hung flush holds writes back, and in the end fences the shard") {
   Fixture fixture;
-  fixture.options.hung_sync_ms = 200;
+  fixture.options.hung_sync_ms = 1'000;
   fixture.options.queue_bytes = 20'000;
   auto shard = fixture.open();
   fixture.disk->hang_syncs(FileKind::kTable);
