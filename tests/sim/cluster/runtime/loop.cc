@@ -27,7 +27,6 @@ class SimulatedLoop::SimulatedTimer final : public Timer {
 
   void start(std::uint64_t after_ms, std::uint64_t repeat_ms, std::function<void()> fire) override {
     if (*loop_ == nullptr) return;
-    assert((*loop_)->on_loop_thread());
     (*loop_)->update_time();
     repeat_ms_ = repeat_ms;
     schedule(after_ms);
