@@ -39,6 +39,14 @@ on_sanitized_server() {
   step sanitizer-reports no_reports "$reports"
 }
 
+# sanitized_simulation RUNS
+sanitized_simulation() {
+  local program=tests/sim/cluster/cluster-sim
+  compile asan-simulator "$build-asan" $program
+  ASAN_OPTIONS=abort_on_error=1:quarantine_size_mb=64 UBSAN_OPTIONS=halt_on_error=1:abort_on_error=1:print_stacktrace=1 \
+    step asan-simulation "$build-asan/$program" --runs "$1" --jobs "$jobs" --seconds 20
+}
+
 # These take a name for the step, and a selection of tests.
 sanitized_suites() { suites "$1" "$build" -t $slowdown "${@:2}"; }
 sanitized_kafka_tests() { kafka_tests "$@" --timeout $((240 * slowdown)); }

@@ -49,6 +49,7 @@ if with_injected_faults
     override_options: sim_options,
     dependencies: [replication_faulty_dep, cli11])
 endif
+subdir('sim/cluster')
 subdir('server')
 if rocksdb_args.length() > 0
   test('no-rocksdb-typeinfo', find_program('storage/no_rocksdb_typeinfo'),

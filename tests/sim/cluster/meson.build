@@ -1,0 +1,54 @@
+# The simulator of real servers. It links the same libraries as andyx-server.
+subdir('kafka')
+cluster_sim_parts = {
+  'runtime': files(
+    'runtime/connecting.cc', 'runtime/connection.cc', 'runtime/history.cc', 'runtime/isolated_run.cc',
+    'runtime/loop.cc', 'runtime/network.cc', 'runtime/process.cc', 'runtime/scheduler.cc',
+    'runtime/socket.cc',
+  ),
+  'disk': files(
+    'disk/device.cc', 'disk/disk.cc', 'disk/raft_store.cc', 'disk/shard.cc', 'disk/shard_content.cc',
+  ),
+  'nodes': files(
+    'nodes/choices.cc', 'nodes/clients.cc', 'nodes/cluster.cc', 'nodes/faults.cc', 'nodes/image_checker.cc',
+    'nodes/log_checker.cc', 'nodes/machine.cc', 'nodes/operator.cc', 'nodes/scenario.cc',
+  ),
+  'native': files(
+    'native/clients.cc', 'native/deliveries.cc', 'native/ledger.cc', 'native/positions.cc',
+    'native/subscription.cc', 'native/topic.cc', 'native/workloads.cc',
+  ),
+  'kafka': files(
+    'kafka/client.cc', 'kafka/compaction_workload.cc', 'kafka/connection.cc', 'kafka/fetcher.cc',
+    'kafka/group.cc', 'kafka/group_member.cc', 'kafka/group_workload.cc', 'kafka/log_workload.cc',
+    'kafka/producer.cc', 'kafka/records.cc', 'kafka/transaction_workload.cc',
+    'kafka/transactional_producer.cc', 'kafka/workloads.cc',
+  ),
+}
+cluster_sim_libs = []
+foreach name, sources : cluster_sim_parts
+  # Optimizing the rest would take longer than it saves in tools/test.
+  is_hot = name == 'runtime' and not sanitized
+  cluster_sim_libs += static_library('andyx_simulated_' + name, sources, kafka_client_codecs,
+    override_options: is_hot ? sim_options : test_options,
+    dependencies: [server_dep, clients_dep, sim_kit_dep, openssl, spdlog])
+endforeach
+cluster_sim_dep = declare_dependency(
+  sources: files('main.cc', '../replication/faults.cc'),
+  link_with: cluster_sim_libs,
+  dependencies: [server_dep, sim_kit_dep, cli11])
+
+cluster_sim = executable('cluster-sim',
+  override_options: test_options,
+  export_dynamic: true,  # for the names in a backtrace
+  dependencies: cluster_sim_dep)
+test('cluster-sim', find_program('seeds_test.py'), args: cluster_sim, suite: ['unit', 'sim'], timeout: 1200,
+  priority: 1200)
+
+if with_injected_faults
+  # The faulty cores are linked as a whole, so the linker takes nothing from the regular ones.
+  executable('cluster-sim-faulty',
+    link_whole: faulty_core_libs,
+    override_options: test_options,
+    export_dynamic: true,
+    dependencies: [faulty_headers_dep, cluster_sim_dep])
+endif

@@ -1,0 +1,50 @@
+#!/usr/bin/env python3
+"""Runs fixed seeds of the cluster simulation. Usage: seeds_test.py PROGRAM"""
+
+import re
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(HERE.parents[1] / "python"))
+
+from harness.seeds import seed  # noqa: E402
+
+PROGRAM = sys.argv.pop(1)
+FIRST_SEED = seed()
+
+
+class SeedsTest(unittest.TestCase):
+    def simulate(self, arguments, status=0):
+        done = subprocess.run([PROGRAM, *arguments.split()], capture_output=True, text=True, errors="replace")
+        self.assertEqual(done.returncode, status, done.stdout[-6000:] + done.stderr)
+        return done.stdout
+
+    def traces(self, arguments):
+        return re.findall(r"^seed .* trace (\w{16})$", self.simulate(arguments), re.MULTILINE)
+
+    def test_seeds_pass_and_repeat_their_traces(self):
+        traces = self.traces(f"--seed {FIRST_SEED} --runs 50 --stop")
+        self.assertEqual(len(set(traces)), 50)
+        # This process has other addresses, fewer earlier runs, and a debug log.
+        self.assertEqual(self.traces(f"--seed {FIRST_SEED + 42} --runs 8 --verbose"), traces[42:])
+
+    def test_fixed_bugs_stay_fixed(self):
+        lines = [line for path in sorted(HERE.glob("regressions/*")) for line in path.read_text().splitlines()]
+        self.assertTrue(lines)
+        for line in lines:
+            if arguments := line.partition("#")[0].strip():
+                with self.subTest(line):
+                    self.simulate(f"{arguments} --stop")
+
+    def test_bad_arguments_are_rejected(self):
+        for arguments in ["--seed -1", "--runs 0", "--nodes 2", "--faults kil", "--workloads none", "--profile wild"]:
+            with self.subTest(arguments):
+                self.simulate(arguments, status=2)
+
+
+if __name__ == "__main__":
+    unittest.main()
