@@ -20,6 +20,8 @@ constexpr int kSayRefusedAfter = 10;    // heartbeats
 constexpr std::uint32_t kLeaveMs = 50;  // between the steps of a node that stops
 // How long a node can be stuck before it suspends its service, at the default failure timeout.
 constexpr std::uint64_t kStalledAfterMs = 5'000;
+// A node that is cut off serves clients for the first time, and then rejects them for the second.
+constexpr std::uint64_t kCutOffServesMs = 12'000, kCutOffRejectsMs = 2'000;
 
 }  // namespace
 
@@ -144,6 +146,11 @@ std::string ClusterParts::why_stalled() const {
   // A node that counts as offline would never be added to the Raft group.
   if (!registered_) return {};
   if (progress_.stalled()) return "it cannot apply metadata updates";
+  // The others may have replaced this node's mains, where consumers would then wait forever. They
+  // may also have lost power, so the clients that find no other node can come back.
+  const std::uint64_t serves_ms = node_.config.failure_timeout.scale(kCutOffServesMs);
+  if (watch_ && watch_->cut_off_for_ms() % (serves_ms + kCutOffRejectsMs) >= serves_ms)
+    return "it is cut off from most other nodes";
   // Without a Raft peer, a node applies metadata even if its disk hangs. It remains useful only for
   // what no other node can take over: reading its partitions, and being the controller.
   if (node_.shard->status().sync_running_us / 1'000 <

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "server/cluster/introductions.h"
 #include "server/cluster/prober.h"
@@ -23,15 +24,21 @@ class MemberWatch {
   MemberWatch(net::Loop& loop, Introductions& introductions, NodeLinksOptions options,
               Inputs inputs);
 
+  // Returns for how long most members have neither responded nor refused connections, so that they
+  // may be working without this node. Returns 0 if that is not the case, or if it has a controller.
+  std::uint64_t cut_off_for_ms() const;
+
  private:
   void look();
   void seen(const std::vector<Sighting>& sightings);
 
+  net::Loop& loop_;
   Introductions& introductions_;
   const Inputs inputs_;
   Prober prober_;
   std::unique_ptr<net::Loop::Timer> timer_;
   bool probing_ = false;
+  std::optional<std::uint64_t> cut_off_since_ms_;
 };
 
 }  // namespace andyx::server

@@ -163,14 +163,11 @@ std::string Cluster::describe() {
   text += "Partitions, with start/committed/end of each replica's two logs:";
   for (const server::Topic& topic : image_->topics_by_id) {
     for (const server::PartitionRecord& record : topic.partitions()) {
-      const auto has_records = [&](NodeId id) {
-        return machine(id)
-            .disk()
-            .durable()
-            .log_state(server::data_log(record.partition_id))
-            .has_value();
+      const auto serves = [&](const Machine* member) {
+        return describe_replica(*member, record.partition_id).contains("serves");
       };
-      if (topic.internal() && std::ranges::none_of(record.replicas, has_records)) continue;
+      // The group topic has too many partitions to list those that work.
+      if (topic.internal() && std::ranges::count_if(members_, serves) == 1) continue;
       text += "\n  " + describe_partition(topic, record);
       for (const Machine* member : members_) text += describe_replica(*member, record.partition_id);
     }
