@@ -43,6 +43,13 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
                            protocol::Acks acks, AppendDone done, Acknowledged newest_ack,
                            MemoryCharge memory, bool may_overtake) {
   acks = std::max(acks, static_cast<protocol::Acks>(partition_.topic().effective.min_acks));
+  // A move deletes this replica right after the election, possibly before the new main has copied
+  // the messages that only this node has.
+  if (acks == protocol::Acks::main) {
+    const PartitionRecord& record = partition_.topic().partitions()[partition_.index()];
+    if (record.moving_from == record.main && record.in_sync.size() >= record.min_in_sync)
+      acks = protocol::Acks::quorum;
+  }
   Waiter waiter{std::move(done), acks, {}};
   if (!partition_.is_main()) return waiter.fail(partition_.not_main());
   if (header.is_extended()) {
