@@ -180,10 +180,10 @@ func (a *Admin) DeleteTopic(ctx context.Context, topic string) error {
 }
 
 // PurgeTopic deletes the messages before a position, whether or not they were acknowledged. Partition -1 selects
-// all partitions. Readers see the change immediately. It reaches the disks and the replicas within seconds; a
-// crash or failover during that time can bring some messages back.
+// all partitions. A confirmed purge survives a failover. After a lost connection or a timeout, the request is not
+// repeated, and may still take effect.
 func (a *Admin) PurgeTopic(ctx context.Context, topic string, before Start, partition int32) error {
-	return a.askOfTopic(ctx, topic, again, protocol.BodyTopicPurge, before.field(), partition)
+	return a.askOfTopic(ctx, topic, once, protocol.BodyTopicPurge, before.field(), partition)
 }
 
 // ListTopics returns the topics whose full path starts with prefix.
@@ -263,7 +263,7 @@ func (a *Admin) DescribeSubscription(ctx context.Context, topic, name string) (*
 
 // ResetSubscription moves a subscription to a position. Partition -1 selects all partitions.
 func (a *Admin) ResetSubscription(ctx context.Context, topic, name string, to Start, partition int32) error {
-	return a.askOfTopic(ctx, topic, again, protocol.BodySubscriptionReset, name, to.field(), partition)
+	return a.askOfTopic(ctx, topic, once, protocol.BodySubscriptionReset, name, to.field(), partition)
 }
 
 // ---- Producers ----

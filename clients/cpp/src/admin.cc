@@ -244,7 +244,7 @@ Status Admin::purge_topic(const std::string& topic, Start before, std::int32_t p
   const auto path = path_of(topic);
   if (!path) return std::unexpected(path.error());
   return ask_done(*impl_, request(protocol::CreateTopicPurge, *path, start_of(before), partition),
-                  Repeat::kYes);
+                  Repeat::kNo);
 }
 
 Result<CompactionStatus> Admin::compact_topic(const std::string& topic, std::int32_t partition) {
@@ -345,7 +345,7 @@ Status Admin::reset_subscription(const std::string& topic, const std::string& na
   if (!path) return std::unexpected(path.error());
   return ask_done(*impl_,
                   request(protocol::CreateSubscriptionReset, *path, name, start_of(to), partition),
-                  Repeat::kYes);
+                  Repeat::kNo);
 }
 
 // ---- Producers ----

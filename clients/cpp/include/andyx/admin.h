@@ -222,8 +222,8 @@ class Admin {
   }
   Status delete_topic(const std::string& topic);
   // Deletes the messages before a position, answered or not; `partition` -1: of all partitions.
-  // Readers see it at once. On the disks, and in the copies, it is done within seconds: a crash or
-  // a failover right after this may bring some of them back.
+  // A confirmed purge survives a failover. After kConnectionLost or kTimedOut, the request is not
+  // repeated, and may still take effect.
   Status purge_topic(const std::string& topic, Start before = Start::latest(),
                      std::int32_t partition = -1);
   // Starts a compaction pass on every replica of one partition, or of all (-1), and returns
@@ -242,7 +242,7 @@ class Admin {
   Status delete_subscription(const std::string& topic, const std::string& name);
   Result<std::vector<SubscriptionInfo>> list_subscriptions(const std::string& topic);
   Result<SubscriptionInfo> describe_subscription(const std::string& topic, const std::string& name);
-  // `partition` -1: all of them.
+  // `partition` -1: all of them. Like a purge, it may still take effect after an error.
   Status reset_subscription(const std::string& topic, const std::string& name, Start to,
                             std::int32_t partition = -1);
 

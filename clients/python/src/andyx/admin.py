@@ -161,15 +161,15 @@ class Admin(_Asking):
     ) -> None:
         """Deletes the messages before a position, whether or not they were acknowledged.
 
-        ``partition=-1`` selects all partitions. Readers see the change immediately. It reaches the
-        disks and the replicas within seconds.
+        ``partition=-1`` selects all partitions. A confirmed purge survives a failover. After a lost
+        connection or a timeout, the request is not repeated, and may still take effect.
         """
         fields = {
             "topic": topic_path(topic),
             "before": Struct("Start", Start.of(before)),
             "partition": partition,
         }
-        await self._cluster.done("TopicPurge", fields)
+        await self._cluster.done("TopicPurge", fields, repeat=False)
 
     async def list_topics(self, prefix: str = "") -> list[TopicInfo]:
         """Returns the topics whose full path starts with ``prefix``, without their offsets."""
@@ -309,7 +309,7 @@ class Admin(_Asking):
             "to": Struct("Start", Start.of(to)),
             "partition": partition,
         }
-        await self._cluster.done("SubscriptionReset", fields)
+        await self._cluster.done("SubscriptionReset", fields, repeat=False)
 
     # ---- Producers with a name ----
 

@@ -13,6 +13,12 @@ void await_next_commit(const Ledger& ledger, const ClientGroup& clients) {
   while (ledger.verified_until() <= since && !clients.is_stopping()) sleep(100 * kMs);
 }
 
+// The client does not repeat a reset or a purge, so even a node's planned stop can interrupt it.
+void check_unrepeated_call(const Topic& topic, std::string_view call, const Error& error) {
+  const bool is_interrupted = error.code == ErrorCode::kConnectionLost;
+  check_error(topic.world(), call, error, is_interrupted ? Profile::kPlanned : Profile::kFaulty);
+}
+
 class Seeker {
  public:
   Seeker(Topic& topic, const ClientGroup& clients) : topic_(topic), clients_(clients) {}
@@ -52,12 +58,12 @@ class Seeker {
   void reset(client::Admin admin, Rng& rng) {
     sleep(rng.below(kMaxStepPause));
     const Offset target = rng.below(topic_.ledger(0).end() + 1);
-    const Time began = now();
     const Status status =
         admin.reset_subscription(topic_.path(), kSeekerName, client::Start::offset(target));
-    if (!status) check_error(topic_.world(), "reset", status.error());
-    if (!status || now() - began >= client::ClientOptions{}.doubt_ms * kMs)
+    if (!status) {
+      check_unrepeated_call(topic_, "reset", status.error());
       late_resets_.insert(target);
+    }
     moved(target, status.has_value(), "reset-undone");
   }
 
@@ -73,7 +79,7 @@ class Seeker {
   Topic& topic_;
   const ClientGroup& clients_;
   std::set<Offset> possible_ = {0};
-  // A request that the client has abandoned or repeated can still take effect at any time.
+  // A reset that has failed can still take effect at any time.
   std::set<Offset> late_resets_;
   std::string_view rule_ = "not-delivered";  // that a wrong position violates
 };
@@ -89,7 +95,7 @@ void start_purging(Topic& topic, ClientGroup& clients) {
       ledger.may_be_deleted = [below](Offset offset) { return offset < below; };
       const Status status = client.admin().purge_topic(topic.path(), client::Start::offset(below));
       if (!status) {
-        check_error(topic.world(), "purge", status.error());
+        check_unrepeated_call(topic, "purge", status.error());
         continue;
       }
       note("purged below {}", below);
