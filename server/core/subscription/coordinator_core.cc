@@ -71,8 +71,10 @@ Result<CoordinatorCore::Attached> CoordinatorCore::attach(AttachRequest request)
     std::string why =
         again ? "this connection has subscribed to " + subscription_ + " again"
               : "consumer '" + request.name + "' has taken over subscription " + subscription_;
-    attached.actions.ended.push_back(
-        {std::move(left), Error{ErrorCode::kStaleAttach, std::move(why)}});
+    // A late copy of a resent request replaces the attachment that its client is using. That client
+    // attaches again after kNotMain, but would stop after kStaleAttach.
+    const ErrorCode code = again ? ErrorCode::kNotMain : ErrorCode::kStaleAttach;
+    attached.actions.ended.push_back({std::move(left), Error{code, std::move(why)}});
   }
   consumers_.emplace(attached.attach_epoch,
                      Consumer{.face = {attached.attach_epoch, std::move(request.name),

@@ -76,6 +76,7 @@ TEST_CASE("the same session takes its own place under newer epochs, with the sam
     CHECK(again->attach_epoch > first);
     REQUIRE(again->actions.ended.size() == 1);
     CHECK(again->actions.ended[0].consumer.attach_epoch == first);
+    CHECK(again->actions.ended[0].reason.code == ErrorCode::kNotMain);  // the client reattaches
     CHECK(again->actions.assigned.empty());  // nobody else is touched
     CHECK(again->actions.revokes.empty());
     const auto has = core.grants(again->attach_epoch);
