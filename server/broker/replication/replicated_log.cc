@@ -281,7 +281,9 @@ void ReplicatedLog::written(Offset from, Offset to, ErrorCode error) {
     replica_.end();
     return;
   }
-  const bool first = !refused_from_ && from < copy_.end;
+  // A main rolls back immediately and appends again, so storage can reject it repeatedly while an
+  // older write is still in progress. A follower rolls back once, in settle().
+  const bool first = from < copy_.end && !(replica() && refused_from_);
   if (first) refused_from_ = from;
   if (marks_version_ != 0) stored_marks_.reset();
   if (main()) {

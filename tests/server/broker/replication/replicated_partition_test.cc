@@ -426,6 +426,30 @@ TEST_CASE_TEMPLATE("what storage refuses while earlier writes are under way is f
 }
 
 // A full disk rejects a marker while the replica is still storing the rest of the same response.
+TEST_CASE("a main rolls back every rejected append while an older write is in progress") {
+  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}}, DiskKind::kMemory);
+  REQUIRE(cluster.until_serving(1));
+  cluster.kill(2);
+  produce_all(cluster, 1, 0, 1);
+  cluster.disk(1).hold();
+  auto older = cluster.produce_lightly(1, 1);
+  REQUIRE(andyx::test::wait_until([&] {
+    bool is_submitted = false;
+    cluster.run(1, [&](CoreLoop& loop) { is_submitted = loop.writes().oldest_awaited_us() > 0; });
+    return is_submitted;
+  }));
+  cluster.disk(1).fill(true);
+  for (int attempt = 0; attempt < 3; ++attempt) {
+    auto rejected = cluster.produce_lightly(1, 2);
+    REQUIRE(andyx::test::wait_until([&] { return cluster.copy(1).end == 2; }));
+    CHECK(rejected.get() == ErrorCode::kDiskFull);
+  }
+  cluster.disk(1).fill(false);
+  cluster.disk(1).release();
+  CHECK(older.get() == ErrorCode::kOk);
+  CHECK(cluster.produce(1, 2));
+}
+
 TEST_CASE("a replica with a full disk stores nothing that follows a rejected marker") {
   TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}}, DiskKind::kMemory);
   REQUIRE(cluster.until_serving(1));
