@@ -326,6 +326,7 @@ void LogTable::truncated(LogId log, const Head& head, const std::optional<Run>& 
 
 void LogTable::began_anew(LogId log, const Head& head) {
   const std::lock_guard lock(mutex_);
+  if (head.start > 0 && !dropped_.contains(log)) logs_[log].exists = true;
   const auto found = logs_.find(log);
   if (found == logs_.end()) return;
   Entry& entry = found->second;
@@ -370,6 +371,11 @@ std::vector<LogId> LogTable::logs() const {
   }
   std::ranges::sort(ids);
   return ids;
+}
+
+bool LogTable::is_dropped(LogId log) const {
+  const std::lock_guard lock(mutex_);
+  return dropped_.contains(log);
 }
 
 bool LogTable::in_flight(LogId log) const {

@@ -131,6 +131,7 @@ class LogTable {
   // --- reading
   std::optional<LogState> state(LogId log) const;
   std::vector<LogId> logs() const;
+  bool is_dropped(LogId log) const;
   bool in_flight(LogId log) const;
   Generation open_generation() const;
   RunList open_runs(LogId log) const;

@@ -312,6 +312,7 @@ Result<CutTail> MemoryLogs::truncate(LogId log, Offset from) {
 
 Status MemoryLogs::reset_log(LogId log, Offset start, std::vector<StatePut> puts) {
   const std::lock_guard lock(mutex_);
+  if (start > 0 && !dropped_.contains(log)) logs_.try_emplace(log, MemoryLog{.exists = true});
   const auto found = logs_.find(log);
   if (found != logs_.end()) {
     MemoryLog& memory = found->second;

@@ -223,7 +223,7 @@ class StorageShard {
   virtual Result<CutTail> truncate(LogId log, Offset from) = 0;
   // Throws away every batch of the log, which begins anew, empty, at `start`: with the next append.
   // `puts` go with it, all or nothing; durable when it returns. Nothing is saved aside. Only while
-  // nothing of this log is in flight. Blocks.
+  // nothing of this log is in flight. A `start` above 0 creates a missing log. Blocks.
   virtual Status reset_log(LogId log, Offset start, std::vector<StatePut> puts) = 0;
 
   // Small state, as of the last durable group.

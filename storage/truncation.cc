@@ -168,7 +168,7 @@ Status Truncation::reset(LogId log, Offset start, std::vector<StatePut> puts) {
       RowWriter rows(database, batch);
       for (const BatchKey& key : shared->open_batches) rows.delete_batch(key);
       for (const Run& run : shared->removed) rows.delete_run(log_id, run);
-      if (shared->version != 0) {  // it exists
+      if (shared->version != 0 || (shared->head.start > 0 && !table.is_dropped(log_id))) {
         rows.put_head(log_id, shared->head);
         writer.end_moved(log_id, shared->head.end);
         // Over an earlier start, which may be a higher one.

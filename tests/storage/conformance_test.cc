@@ -262,7 +262,7 @@ TEST_CASE("a truncated log ends at the cut and goes on from there") {
 TEST_CASE("a log that begins anew holds nothing of before, wherever it begins") {
   with_each_shard([](StorageShard& shard) {
     const auto get = [&] { return shard.get(Table::kCursor, "beside"); };
-    CHECK(shard.reset_log(1, 7, {{Table::kCursor, "beside", "put"}}));  // there is no such log
+    CHECK(shard.reset_log(1, 0, {{Table::kCursor, "beside", "put"}}));  // there is no such log
     CHECK_FALSE(shard.log_state(1));
     CHECK(*get() == "put");
     for (Offset base = 0; base < 40; base += 2) {
@@ -289,6 +289,17 @@ TEST_CASE("a log that begins anew holds nothing of before, wherever it begins") 
     CHECK(shard.log_state(1)->start_offset == 0);
     CHECK(read_all(shard, 1, 0, 25) == Offset{30});
     CHECK(read_all(shard, 2, 0, 20) == Offset{40});
+  });
+}
+
+TEST_CASE("a reset to an offset above 0 creates a log, unless it was dropped") {
+  with_each_shard([](StorageShard& shard) {
+    REQUIRE(shard.drop_log(2));
+    for (const LogId log : {1U, 2U}) REQUIRE(shard.reset_log(log, 7, {}));
+    REQUIRE(shard.logs() == std::vector<LogId>{1});
+    CHECK(shard.log_state(1)->start_offset == 7);
+    CHECK(append(shard, 1, 0) == ErrorCode::kBadArgument);
+    CHECK(append(shard, 1, 7) == ErrorCode::kOk);
   });
 }
 

@@ -59,6 +59,23 @@ TEST_CASE("everything is there after a clean stop, and nothing is replayed") {
   CHECK(read_all(*shard, 1, 7, 200) == Offset{101});
 }
 
+TEST_CASE("an empty log that a reset has created keeps its offset after a restart") {
+  const TempDir directory, copies;
+  const std::string copy = copies.path() + "/copy";
+  {
+    auto shard = open_or_fail({.directory = directory.path()});
+    REQUIRE(shard->reset_log(1, 7, {}));
+    copy_as_killed(directory.path(), copy);
+  }
+  for (const std::string& path : {directory.path(), copy}) {
+    auto shard = open_or_fail({.directory = path});
+    REQUIRE(shard->log_state(1));
+    CHECK(shard->log_state(1)->start_offset == 7);
+    CHECK(shard->log_state(1)->end_offset == 7);
+    CHECK(append(*shard, 1, 7) == ErrorCode::kOk);
+  }
+}
+
 TEST_CASE("starts, drops and truncations survive a kill") {
   for (const std::size_t generation : {kSmallGeneration, std::size_t{1} << 20}) {
     CAPTURE(generation);
