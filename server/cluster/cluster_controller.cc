@@ -1,6 +1,7 @@
 #include "server/cluster/cluster_controller.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "protocol/net/loop.h"
@@ -60,6 +61,24 @@ const char* voter_change_text(VoterChange::Kind kind) {
       return "remove";
   }
   return "";
+}
+
+bool stores_nothing(const NodeReport& report) {
+  return report.oldest_write_ms == std::numeric_limits<std::uint32_t>::max();
+}
+
+// Returns a voter that is healthy and has all metadata, or kNone.
+raft::PeerId voter_that_stores(const Image& image, const std::vector<raft::PeerId>& voters,
+                               const std::map<NodeId, NodeReport>& reports) {
+  for (const raft::PeerId voter : voters) {
+    const auto node = node_with(image, voter);
+    if (!node || !node->alive || !reports.contains(node->id)) continue;
+    const NodeReport& report = reports.at(node->id);
+    if (!stores_nothing(report) && !report.stopping && report.metadata_stopped.empty() &&
+        report.version == image.position)
+      return voter;
+  }
+  return raft::kNone;
 }
 
 }  // namespace
@@ -164,6 +183,13 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
   {
     const std::lock_guard lock(mutex_);
     reports_[node] = report;
+  }
+  // A controller with a full disk rejects new topics and subscriptions for the whole cluster.
+  if (node == options_.self && group_ != nullptr && stores_nothing(report)) {
+    std::unique_lock lock(mutex_);
+    const raft::PeerId to = voter_that_stores(*image_, voters_, reports_);
+    lock.unlock();
+    if (to != raft::kNone) group_->transfer_leader(to);
   }
   act();
   if (!stands) {
