@@ -83,6 +83,7 @@ Result<std::shared_ptr<ConsumerImpl>> ConsumerImpl::open(const std::shared_ptr<C
   const std::shared_ptr<ConsumerImpl>& impl = *made;
   auto attached = client->wait<bool>([impl](auto done) { impl->begin(std::move(done)); });
   if (!attached) return std::unexpected(attached.error());
+  const std::lock_guard lock(impl->handler_thread_mutex_);
   if (impl->options_.handler)
     impl->handler_thread_ = net::Thread([impl] { impl->handle_messages(); });
   return made;
@@ -194,8 +195,11 @@ Status ConsumerImpl::close() {
 void ConsumerImpl::abandon() {
   if (client_->inherited()) return;
   client_->run_and_wait([self = shared_from_this()] { self->end(closed_error("consumer")); });
-  if (handler_thread_.joinable() && handler_thread_.id() != net::current_thread())
-    handler_thread_.join();
+  std::unique_lock lock(handler_thread_mutex_);
+  if (handler_thread_.id() == net::current_thread()) return;
+  net::Thread handler = std::move(handler_thread_);
+  lock.unlock();
+  handler.join();
 }
 
 // ---- Messages and answers ----

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -139,6 +140,7 @@ class ConsumerImpl final : public Part,
   std::unique_ptr<net::Loop::Timer> unreadable_timer_;
   std::uint32_t unreadable_checks_ = 0;  // in a row
   net::Thread handler_thread_;
+  std::mutex handler_thread_mutex_;  // several threads, and the handler, may close the consumer
 };
 
 }  // namespace andyx::client
