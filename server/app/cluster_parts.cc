@@ -354,7 +354,9 @@ NodeReport ClusterParts::report() const {
   report.disk_bytes = storage.disk_bytes;
   report.disk_free_bytes = storage.free_bytes;
   // The controller moves the mains of a stopping node away, and then treats the node as offline.
-  report.stopping = stopping_ || node_.hold.suspended();
+  // If this report arrives, the node is no longer cut off.
+  const bool is_cut_off = watch_ && watch_->cut_off_for_ms() > 0;
+  report.stopping = stopping_ || (node_.hold.suspended() && !is_cut_off);
   report.metadata_stopped = metadata_stopped_;
   report.storage_problem = why_it_stores_nothing(storage, node_.config.data_dir);
   report.expired = node_.expired.of_last_day();

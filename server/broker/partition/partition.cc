@@ -649,7 +649,8 @@ void Partition::free_space() {
   assert(deleted_ && writes_under_way_ == 0);
   auto& shard = *loop_.node().shard;
   for (auto log : {data_log(id_), internal_log(id_)}) {
-    if (!shard.log_state(log)) continue;
+    // A reset that is in progress can still create the log.
+    if (!shard.log_state(log) && !log_.cutting() && !cursor_log_.log().cutting()) continue;
     if (auto dropped = shard.drop_log(log); !dropped) {
       log::warn("could not delete a log",
                 {{"partition", describe()}, {"error", dropped.error().message}});
