@@ -19,7 +19,7 @@ class CompactionWorkload final : public KafkaWorkload {
     create_topic(kTopic, {{"cleanup.policy", "compact"},
                           {"max.compaction.lag.ms",
                            std::to_string(random_stream(kTopic).between(1'000, 5'000))},
-                          {"delete.retention.ms", std::to_string(kTombstoneRetention / kMs)}});
+                          {"delete.retention.ms", std::to_string(tombstone_retention_ / kMs)}});
     for (std::int32_t partition = 0; partition < kPartitions; ++partition) {
       start_client(fmt::format("compaction-writer-{}", partition),
                    [=, this](Client& client) { write(client, partition); });
@@ -59,7 +59,6 @@ class CompactionWorkload final : public KafkaWorkload {
   };
 
   static constexpr const char* kTopic = "compaction";
-  static constexpr Time kTombstoneRetention = 2 * kSecond;
 
   void write(Client& client, std::int32_t partition) {
     Table& table = tables_[partition];
@@ -136,12 +135,13 @@ class CompactionWorkload final : public KafkaWorkload {
     if (written.value != kTombstone || offset + 1 == std::ssize(table.writes))
       violation("compaction-value-lost", "the last record of key {}, at {}, is missing",
                 written.key, offset);
-    if (!is_faulty() && !world().plan().skips_days && now() < written.sent + kTombstoneRetention)
+    if (!is_faulty() && !world().plan().skips_days && now() < written.sent + tombstone_retention_)
       violation("compaction-tombstone-lost", "the tombstone at {} is removed too early", offset);
     if (std::exchange(key.deleted_below, offset) != offset)
       count("checked.compaction-deleted-keys");
   }
 
+  Time tombstone_retention_ = random_stream("tombstones").between(1, 10) * kSecond;
   std::array<Table, kPartitions> tables_;
 };
 

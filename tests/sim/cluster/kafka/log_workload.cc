@@ -133,8 +133,9 @@ class LogWorkload final : public KafkaWorkload {
       check_start(log, fetched);
       offset = check_read(log, fetched);
       if (!fetched.records.empty()) progress.advance();
-      if (!deletes || !client.rng().one_in(15)) continue;
-      log.deleted_below = std::min(offset, log.old_reader_offset);
+      if (!deletes || !client.rng().one_in(6)) continue;
+      // Some records remain, so that it can also delete while the partition accepts no writes.
+      log.deleted_below += (std::min(offset, log.old_reader_offset) - log.deleted_below) / 2;
       note("deletes the records below {}", log.deleted_below);
       api::DeleteRecordsRequest request{.timeout_ms = client.timeout_ms()};
       request.topics.push_back({kTopic, {{partition, log.deleted_below}}});

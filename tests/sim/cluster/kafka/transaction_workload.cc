@@ -1,5 +1,6 @@
 // Two writers end their transactions in every possible way. Kafka and native readers follow them,
 // and a group copies the committed records to a second topic exactly once.
+#include <algorithm>
 #include <array>
 
 #include "andyx/client.h"
@@ -15,11 +16,13 @@ class TransactionWorkload final : public KafkaWorkload {
   using KafkaWorkload::KafkaWorkload;
 
   void start() override {
-    // Keys are unique, so compaction may remove only aborted records and markers.
+    // Committed keys are unique, so compaction may remove only aborted records and markers.
     const Configs compacted{{"cleanup.policy", "compact"},
                             {"max.compaction.lag.ms", "3000"},
                             {"delete.retention.ms", "3000"}};
-    create_topic(kSource, random_stream(kSource).one_in(3) ? compacted : Configs());
+    const bool is_compacted = random_stream(kSource).one_in(2);
+    if (is_compacted) count("kafka.compacted-transaction-topics");
+    create_topic(kSource, is_compacted ? compacted : Configs());
     create_topic(kCopies);
     start_client("kafka-writer", [this](Client& client) { write(client, true); });
     start_client("kafka-old-writer", [this](Client& client) { write(client, false); });
@@ -48,6 +51,7 @@ class TransactionWorkload final : public KafkaWorkload {
   enum class Outcome : std::uint8_t { kNotCommitted, kUnknown, kCommitted };
   struct Transaction {
     std::size_t number = 0;
+    bool reuses_keys = false;  // only if it will not commit
     Outcome outcome = Outcome::kNotCommitted;
     bool was_read = false, was_skipped = false;  // any of its records, by any reader
   };
@@ -78,6 +82,7 @@ class TransactionWorkload final : public KafkaWorkload {
       const bool is_unusual = now() < progress.last + kSecond && client.rng().one_in(3);
       const auto ending = is_unusual ? static_cast<Ending>(client.rng().below(kCommit)) : kCommit;
       Transaction& transaction = transactions_.emplace_back(Transaction{transactions_.size()});
+      transaction.reuses_keys = ending != kCommit && ending != kCrashInCommit;
       if (ending == kTimeOut) producer->init(kShortTimeoutMs);
       const bool is_written = write_records(client.rng(), *producer, transaction);
       if (ending == kTimeOut) {
@@ -109,6 +114,7 @@ class TransactionWorkload final : public KafkaWorkload {
       for (Records& records : batches) {
         for (Record& record : records) {
           record.key = record.value = std::ssize(owners_);
+          if (transaction.reuses_keys) record.key -= std::min<std::int64_t>(record.key, 10);
           owners_.push_back(&transaction);
         }
       }
