@@ -78,7 +78,10 @@ class Converger {
       return change({.moving_from = p.moving_from});
     const NodeId target = p.replicas.back();
     if (!holds(p.in_sync, target)) return std::nullopt;
-    if (p.moving_from == p.main) return elect_away(target);
+    if (p.moving_from == p.main) {
+      // A draining node is never elected, so the move is given up.
+      return leaving(*image_.find_node(target)) ? remove_if_enough(target) : elect_away(target);
+    }
     const bool observer = holds(p.observers, p.moving_from);
     if (observer && target != p.main && !is_needed(p.moving_from)) {
       return change({.remove = p.moving_from, .demote = target});

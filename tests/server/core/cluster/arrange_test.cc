@@ -159,6 +159,18 @@ TEST_CASE("a move whose target never comes back is given up") {
   CHECK(running.cluster.at().moving_from == 0);
 }
 
+TEST_CASE("a move is given up if its target is drained just after it has caught up") {
+  RunningCore running(2);
+  REQUIRE(running.cluster.create("t", 1, 1).status);
+  REQUIRE(running.cluster.wish(PartitionMove{topic_name("t"), 0, 0, 2}).status);
+  REQUIRE(running.cluster.propose({1, 2}).status);
+  REQUIRE(running.cluster.apply(DrainNodeCommand{2, true}).status);
+  running.publish();
+  running.run(10'000);
+  check_whole(running, 1);
+  CHECK(running.cluster.at().main == 1);
+}
+
 TEST_CASE("copies of a node that is offline wait for it") {
   RunningCore running(4);
   REQUIRE(running.cluster.create("t", 8, 3).status);
