@@ -258,6 +258,30 @@ bool slow_down_disk(const Fault& fault) {
   return true;
 }
 
+// Shrinks the in-sync sets of a main while the metadata can still change. Then the main can fail
+// just before or while its followers return.
+bool starve_followers(const Fault& fault) {
+  Machine& main = fault.victim();
+  std::vector<Machine*> followers = shuffled_members(fault);
+  std::erase(followers, &main);
+  for (const Machine* follower : followers) {
+    milestone("{}: {} is full", fault.name, follower->host());
+    follower->disk().fill();
+    sleep(fault.rng.below(12 * kSecond / followers.size()));
+  }
+  sleep(2 * kSecond);
+  for (const Machine* follower : followers)
+    after(fault.rng.below(2 * kSecond), [follower] { follower->disk().heal(); });
+  sleep(fault.rng.below(3 * kSecond));
+  if (fault.rng.one_in(2)) {
+    main.kill();
+    fault.hold(main.host() + " is killed", 4 * kSecond);
+    main.release();
+  }
+  sleep(2 * kSecond);
+  return true;
+}
+
 bool can_lose_disk(Cluster& cluster) {
   const auto image = cluster.image();
   for (const server::Topic& topic : image->topics_by_id) {
@@ -328,6 +352,7 @@ std::span<const FaultKind> fault_kinds() {
       {"hung-disk", break_disk<&Disk::hang, 14>, kAny, 300, 3},
       {"failing-disk", break_disk<&Disk::fail_syncs, 4>, kAny, 300, 3},
       {"full-disk", break_disk<&Disk::fill, 6>, kAny, 300},
+      {"starve-followers", starve_followers, kProcedure, 300, 2, 3},
       {"corrupt-disk", corrupt_disk, kFromHealthy, 200, 2, 3},
       {"wiped-disk", wipe_disk, kFromHealthy, 200, 2, 3},
 

@@ -30,7 +30,7 @@ struct Fault {
 struct FaultKind {
   enum class Timing : std::uint8_t {
     kAny,          // overlaps with other faults
-    kProcedure,    // the same, but not with another procedure of the operator
+    kProcedure,    // the same, but not with another procedure
     kFromHealthy,  // begins in a healthy cluster; other faults can follow
     kAlone,        // has a healthy cluster to itself
     kLasting,      // the same, after the other faults

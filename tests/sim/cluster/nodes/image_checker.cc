@@ -9,6 +9,8 @@ using server::PartitionRecord;
 // These return the rule that is broken, or null.
 const char* check_partition_record(const server::Image& image, const PartitionRecord& record) {
   if (record.main != 0 && !holds(record.in_sync, record.main)) return "main-not-in-sync";
+  if (record.in_sync.size() >= record.min_in_sync && !record.eligible.empty())
+    return "eligible-while-committing";
   for (const NodeId node : record.in_sync) {
     if (!holds(record.replicas, node) || holds(record.observers, node))
       return "member-without-replica";

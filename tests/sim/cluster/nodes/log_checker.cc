@@ -80,10 +80,25 @@ void LogChecker::check_replica(const Log& log, const Machine& machine, server::P
     known.committed = copy.committed;
     known.last_epoch = epoch_before(copy, copy.committed);
   }
+  if (replicated.main() != nullptr && replicated.main()->pending())
+    check_proposal(log, *replicated.main()->pending(), known);
   if (!replica.serving() || replicated.epoch() < known.served_in) return;
   require(copy.committed >= known.served, "committed-offset-fell");
   known.served = copy.committed;
   known.served_in = replicated.epoch();
+}
+
+// The controller can accept a current proposal at any moment, and then elect any of its members.
+void LogChecker::check_proposal(const Log& log, const server::SetProposal& proposal,
+                                const Known& known) {
+  if (proposal.version != log.record.version) return;
+  for (const auto& member : proposal.in_sync) {
+    const Machine& machine = cluster_.machine(member.node);
+    if (machine.node() == nullptr || machine.node()->incarnation != member.incarnation) continue;
+    if (state_on_disk(machine, log.id()).end_offset >= known.committed) continue;
+    violation("committed-not-on-joiner", "{} is committed to {}, which the proposed node {} lacks",
+              log.name(), known.committed, machine.id());
+  }
 }
 
 void LogChecker::check_disks(const Log& log, Known& known) {

@@ -46,6 +46,7 @@ class LogChecker {
 
   void check_replica(const Log& log, const Machine& machine, server::Partition& replica,
                      Known& known);
+  void check_proposal(const Log& log, const server::SetProposal& proposal, const Known& known);
   void check_disks(const Log& log, Known& known);
   std::string compare_batches(const Log& log, Offset from, Offset to);
 
