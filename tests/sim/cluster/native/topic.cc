@@ -53,8 +53,13 @@ bool Topic::may_lose(client::Acks acks) const {
 
 client::ProducerOptions Topic::producer_options(client::Acks acks, Rng& rng) const {
   client::ProducerOptions options{.topic = path_, .acks = acks};
-  options.on_batch = [this](const client::BatchOutcome& batch) {
-    if (batch.error != nullptr) return check_error(world_, "send", *batch.error);
+  options.on_batch = [this, acks](const client::BatchOutcome& batch) {
+    if (batch.error != nullptr) {
+      // A partition that has lost all of a producer's batches does not know the producer.
+      const bool may_be_unknown = acks == client::Acks::kNone && may_lose(acks);
+      if (batch.error->code == ErrorCode::kUnknownProducer && may_be_unknown) return;
+      return check_error(world_, "send", *batch.error);
+    }
     note("{}/{}: {} acknowledged at {}", plan_.name, batch.partition, batch.count,
          static_cast<std::int64_t>(batch.base_offset));
   };
