@@ -63,8 +63,10 @@ bool MetadataPeers::askable(NodeId node) const {
 void MetadataPeers::image_moved(const Image& image) {
   nodes_ = image.nodes;
   const NodeId last = current_ < peers_.size() ? peers_[current_].node : 0;
-  std::vector<Peer> peers;
-  current_ = 0;
+  // Before any metadata has arrived, the image has only the nodes that probes have found, which
+  // need not include the controller.
+  std::vector<Peer> peers = image.position == 0 ? known_ : std::vector<Peer>{};
+  if (current_ >= peers.size()) current_ = 0;
   for (auto it = image.nodes.begin(); it != image.nodes.end(); ++it) {
     if (it->id == self_ || it->left_behind || (it->roles & kMetadataRole) == 0) continue;
     if (it->id == last) current_ = peers.size();
