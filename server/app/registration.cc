@@ -28,8 +28,10 @@ Registration::Registration(Node& node, const ClusterEntry& entry, ClusterParts& 
 // moment: what only this node has is served (sole_copy.h).
 Status Registration::register_node() {
   const net::Promise<Status> registered;
-  node_.controller->start([this, registered](Status status) {
-    if (alone_) registered_late(status);
+  // Whichever comes first sets this: the registration, or the decision to start without it.
+  const auto decided = std::make_shared<std::atomic<bool>>(false);
+  node_.controller->start([this, registered, decided](Status status) {
+    if (decided->exchange(true)) registered_late(status);
     registered.set(std::move(status));
   });
   const bool moving = entry_.moving();
@@ -57,7 +59,7 @@ Status Registration::register_node() {
     const auto now = net::steady_now();
     if (!looked && !entry_.moving() && now >= began + kAloneAfter) {
       looked = true;
-      if (auto image = last_image()) {
+      if (auto image = last_image(); image && !decided->exchange(true)) {
         log::warn(
             "no controller is reachable; this node serves only the partitions of "
             "which it has the only replica",
