@@ -77,7 +77,7 @@ TEST_CASE("the same session takes its own place under newer epochs, with the sam
     REQUIRE(again->actions.ended.size() == 1);
     CHECK(again->actions.ended[0].consumer.attach_epoch == first);
     CHECK(again->actions.ended[0].reason.code == ErrorCode::kNotMain);  // the client reattaches
-    CHECK(again->actions.assigned.empty());  // nobody else is touched
+    CHECK(again->actions.assigned.empty());                             // nobody else is touched
     CHECK(again->actions.revokes.empty());
     const auto has = core.grants(again->attach_epoch);
     REQUIRE(has.size() == had.size());
