@@ -214,7 +214,8 @@ func (c *producerCore) repeated(id uint64, all bool, now int64) {
 func (c *producerCore) refused(id uint64, refusal *Error, now int64) {
 	entry := c.find(id)
 	// A gap because of an earlier batch that waits to be sent again is filled by that, and no reason.
-	gapOfOurs := refusal.Code == ErrOutOfSequence && id != c.firstID
+	// If that batch is the producer's first, the partition reports an unknown producer instead.
+	gapOfOurs := (refusal.Code == ErrOutOfSequence || refusal.Code == ErrUnknownProducer) && id != c.firstID
 	if !gapOfOurs {
 		c.lastError = refusal
 	}

@@ -220,6 +220,19 @@ TEST_CASE(
   CHECK(actions_of(core) == "send 1");
 }
 
+TEST_CASE("a producer that is unknown because its first batch was rejected sends both again") {
+  auto core = connected();
+  core.add(0);
+  core.add(0);
+  core.link_down(kLost, 1);  // both may be stored
+  core.link_up(1, 2);
+  actions_of(core);
+  core.answered(0, retriable(), 3);
+  core.answered(1, final_error(ErrorCode::kUnknownProducer), 3);
+  core.tick(*core.wake_at());
+  CHECK(actions_of(core).starts_with("send 0"));
+}
+
 TEST_CASE("a failed opening is tried again") {
   auto core = connected();
   core.add(0);

@@ -115,7 +115,10 @@ void ProducerCore::repeated(BatchId id, const Repeated& repeated, std::uint64_t 
 void ProducerCore::refused(BatchId id, const Refusal& refusal, std::uint64_t now_ms) {
   auto& entry = *find(id);
   // A gap because of an earlier batch that waits to be sent again is filled by that, and no reason.
-  const bool gap_of_ours = refusal.error.code == ErrorCode::kOutOfSequence && id != first_id_;
+  // If that batch is the producer's first, the partition reports an unknown producer instead.
+  const bool is_gap = refusal.error.code == ErrorCode::kOutOfSequence ||
+                      refusal.error.code == ErrorCode::kUnknownProducer;
+  const bool gap_of_ours = is_gap && id != first_id_;
   if (!gap_of_ours) last_error_ = refusal.error;
   switch (refusal.error.code) {
     case ErrorCode::kDuplicateUnknown:

@@ -296,7 +296,9 @@ class PartitionSender:
         if code == "not_main":
             self.route.redirected(self.node, reason.node)
         # A gap because of an earlier batch that waits to be sent again is filled by that.
-        gap_of_ours = code == "out_of_sequence" and batch is not self._entries[0]
+        # If that batch is the producer's first, the partition reports an unknown producer instead.
+        is_gap = code in ("out_of_sequence", "unknown_producer")
+        gap_of_ours = is_gap and batch is not self._entries[0]
         if not gap_of_ours:
             self._last_error = reason
         if code in _NOT_MINE and self._options.idempotent:
