@@ -100,7 +100,7 @@ Result<std::vector<SharedBytes>> MemoryLogs::read(LogId log, Offset from, std::s
 }
 
 void MemoryLogs::note_damage(LogId id, const MemoryLog& log,
-                             std::deque<StoredBatch>::const_iterator batch) {
+                             const std::deque<StoredBatch>::const_iterator& batch) {
   const auto header = batch::read_header(batch->bytes.span());
   if (header && batch::verify_checksum(batch->bytes.span(), *header)) return;
   const AppendInfo& before = batch == log.batches.begin() ? batch->info : std::prev(batch)->info;

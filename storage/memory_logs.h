@@ -76,7 +76,8 @@ class MemoryLogs : public StorageShard {
 
  private:
   void apply_puts(std::vector<StatePut>& puts);
-  void note_damage(LogId id, const MemoryLog& log, std::deque<StoredBatch>::const_iterator batch);
+  void note_damage(LogId id, const MemoryLog& log,
+                   const std::deque<StoredBatch>::const_iterator& batch);
 
   mutable std::uint64_t reads_ = 0;
   std::uint64_t written_bytes_ = 0;

@@ -7,6 +7,7 @@
 
 namespace andyx::server::http {
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the route table fixes the signature.
 void answer_metrics(const Asker& asker, Request request, Respond respond) {
   const bool open_metrics = request.field("accept").contains("application/openmetrics-text");
   // Other parameters are ignored, because a scrape configuration may add its own.

@@ -274,10 +274,11 @@ class TransactionWorkload final : public KafkaWorkload {
   static void check_copies(Partition& state, const Fetched& fetched) {
     for (const Record& record : fetched.records) {
       if (state.copied == state.committed.size() ||
-          state.committed[state.copied++].value != record.value)
+          state.committed[state.copied].value != record.value)
         violation("kafka-not-exactly-once",
                   "value {} at offset {} of the copy is not the next one of the source",
                   record.value, record.offset);
+      ++state.copied;
     }
     count("checked.kafka-copies", fetched.records.size());
   }

@@ -16,7 +16,7 @@ void check_error(const World& world, std::string_view call, const Error& error,
   bool is_expected = error_info(error.code).retriable;
   for (const ErrorCode code : {kAcknowledgedLost, kSubscriptionBusy, kNotYours, kStorageFailed})
     is_expected |= error.code == code;
-  if (!is_expected && !(error.code == kCorrupt && world.plan().loses_disks))
+  if (!is_expected && (error.code != kCorrupt || !world.plan().loses_disks))
     violation("unexpected-error", "{}", text);
   note("{}", text);
   count(fmt::format("native.error.{}", error.name()));
