@@ -29,6 +29,7 @@ foreach name, sources : cluster_sim_parts
   # Optimizing the rest would take longer than it saves in tools/test.
   is_hot = name == 'runtime' and not sanitized
   cluster_sim_libs += static_library('andyx_simulated_' + name, sources, kafka_client_codecs,
+    cpp_args: name == 'disk' ? rocksdb_args : [],  # it derives from a class of storage
     override_options: is_hot ? sim_options : test_options,
     dependencies: [server_dep, clients_dep, sim_kit_dep, openssl, spdlog])
 endforeach
