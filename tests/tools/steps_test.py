@@ -69,6 +69,7 @@ class StepsTest(unittest.TestCase):
 
     def test_the_cases_of_a_step_are_counted(self):
         self.check("step a echo '41 passed, 3 deselected in 9s'", "41 passed, 0 failed", 0)
+        self.check("step a sh -c 'echo 1 failed, 40 passed in 9s; false'", "40 passed, 1 failed", 1)
 
     def test_a_sanitizer_report_fails_the_run_although_all_tests_pass(self):
         build = ". .ci/sanitizers.sh; configure_asan() { :; }; compile() { :; }; build+=/b; mkdir -p $build-asan/server"

@@ -59,7 +59,7 @@ begin() {
   counts=$logs/${script##*/}.counts
   : >"$counts"
   trap finish EXIT
-  trap 'exit 130' INT TERM HUP
+  trap 'echo "  interrupted"; exit 130' INT TERM HUP
 }
 
 wanted() { [[ " ${parts[*]} " == *" $1 "* ]]; }
@@ -130,7 +130,7 @@ run() {
     *)
       echo "  FAILED $name: exit status $status after $((SECONDS - started)) s; the end of $log:" | tee -a "$failures"
       tail -n 60 "$log" | sed 's/^/    /'
-      tail -n 8 "$log" | sed 's/^/    /' >>"$failures"
+      sed -E '/^[0-9.]+s (call|setup|teardown) /d' "$log" | tail -n 8 | sed 's/^/    /' >>"$failures"
       count 0 1 0
       ;;
   esac
@@ -145,6 +145,8 @@ step() {
   if run "$@"; then
     cases=$(sed -En '$s/^([0-9]+) passed.*/\1/p' "$logs/$1.log")
     count "${cases:-1}" 0 0
+  elif [[ $(tail -n 1 "$logs/$1.log") =~ ([0-9]+)\ passed ]]; then
+    count "${BASH_REMATCH[1]}" 0 0
   fi
   while IFS= read -r line; do
     skip "$1" "$line"
