@@ -122,7 +122,9 @@ def transfer(field: Field, stream: str) -> str:
     if field.is_struct and not field.is_array and field.nullable is not None:
         # A byte says whether the struct follows. Only responses have such fields.
         if stream == "in":
-            return f"{{ std::int8_t mark = 0; in.fixed(mark); if (mark > 0) transfer(in, {arguments}.emplace()); }}"
+            # clang does not consider a nested struct with initializers to be default-constructible.
+            created = f"{arguments}.emplace(decltype({arguments})::value_type{{}})"
+            return f"{{ std::int8_t mark = 0; in.fixed(mark); if (mark > 0) transfer(in, {created}); }}"
         return f"out.fixed<std::int8_t>({arguments} ? 1 : -1); if ({arguments}) transfer(out, *{arguments});"
     if field.nullable is not None and is_optional(field):
         arguments += f", {version_test(field.nullable, field.versions, stream) or 'true'}"
