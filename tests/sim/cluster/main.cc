@@ -23,7 +23,7 @@ constexpr const char* kScenarioGroup = "Scenario (by default, the seed chooses)"
 
 void add_options(CLI::App& app, Arguments& arguments) {
   app.add_option("--seed", arguments.seed, "The first seed (default: 1).")
-      ->check(CLI::NonNegativeNumber.description(""));
+      ->check(CLI::Range(std::int64_t{0}, std::int64_t{1} << 62).description(""));
   app.add_option("--runs", arguments.runs, "The number of consecutive seeds (default: 1).")
       ->check(CLI::Range(1, 1'000'000'000).description(""));
   auto* const jobs =
@@ -31,7 +31,8 @@ void add_options(CLI::App& app, Arguments& arguments) {
           ->check(CLI::Range(1, 1'024).description(""));
   app.add_flag("--verbose", arguments.verbose, "Print every event and the servers' debug log.")
       ->excludes(jobs);
-  app.add_flag("--quiet", arguments.quiet, "Print only the failed seeds, without their history.");
+  app.add_flag("--quiet", arguments.quiet, "Print only the failed seeds, without their history.")
+      ->excludes("--verbose");
   app.add_flag("--stop", arguments.stops_at_failure, "Start no more seeds after a failure.");
   app.add_flag("--counters", arguments.prints_counters,
                "Print how often each fault and check occurred.");
@@ -43,7 +44,7 @@ void add_options(CLI::App& app, Arguments& arguments) {
   app.add_option_function<std::string>(
          "--profile",
          [&scenario](const std::string& name) { scenario.profile = profiles.at(name); },
-         "No faults, only an operator's changes, or all faults.")
+         "A calm run has no faults, and a planned one has only an operator's changes.")
       ->check(CLI::IsMember(profiles));
   app.add_option("--nodes", scenario.nodes, "The nodes at the start.")
       ->check(CLI::IsMember({1, 3, 4, 5}));
@@ -54,7 +55,9 @@ void add_options(CLI::App& app, Arguments& arguments) {
   app.add_option("--workloads", scenario.workloads, "The clients, separated by commas.")
       ->delimiter(',')
       ->check(CLI::IsMember(workloads));
-  app.add_option("--faults", scenario.faults, "The kinds of faults, separated by commas.")
+  app.add_option(
+         "--faults", scenario.faults,
+         "The kinds of faults, separated by commas. A deaf node receives nothing, a mute one sends nothing, and a lasting fault stays until all clients have advanced.")
       ->delimiter(',')
       ->check(CLI::IsMember(fault_names()));
   app.add_option(
@@ -83,8 +86,8 @@ std::uint64_t faults_in(const Counters& counted) {
 
 void print_run(const RunResult& run, bool quiet, const std::string& scenario) {
   if (!quiet) {
-    fmt::print("{}seed {}: {:.0f} s, {} faults, trace {:016x}\n", run.output, run.seed,
-               run.simulated_seconds, faults_in(run.counters), run.trace);
+    fmt::print("{}seed {}: {:.0f} simulated seconds, {} faults, trace {:016x}\n", run.output,
+               run.seed, run.simulated_seconds, faults_in(run.counters), run.trace);
   }
   if (!run.broken_rule.empty())
     fmt::print("FAILED {}: tools/simulate --seed {}{} --verbose\n", run.broken_rule, run.seed,

@@ -44,6 +44,8 @@ class SeedsTest(unittest.TestCase):
         for arguments in ["--seed -1", "--runs 0", "--nodes 2", "--faults kil", "--workloads none", "--profile wild"]:
             with self.subTest(arguments):
                 self.simulate(arguments, status=2)
+        for arguments in ["--profile planned --faults kill", "--nodes 1 --faults split"]:
+            self.assertIn("FAILED usage", self.simulate(arguments, status=1))
 
 
 if __name__ == "__main__":

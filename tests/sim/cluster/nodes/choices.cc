@@ -65,8 +65,11 @@ Choices choose_run(const ScenarioOptions& options) {
 
   if (options.faults.empty()) choices.faults = draw_faults(plan.profile);
   std::erase_if(choices.faults, [&](const FaultKind& kind) {
-    return plan.profile == Profile::kCalm || plan.nodes < kind.min_nodes ||
-           (plan.profile == Profile::kPlanned && !kind.is_planned);
+    const bool is_excluded = plan.profile == Profile::kCalm || plan.nodes < kind.min_nodes ||
+                             (plan.profile == Profile::kPlanned && !kind.is_planned);
+    if (is_excluded && !options.faults.empty())
+      violation("usage", "the fault {} is impossible with this --profile and --nodes", kind.name);
+    return is_excluded;
   });
   for (const FaultKind& kind : choices.faults) {
     if (kind.timing == FaultKind::Timing::kFromHealthy) plan.loses_disks = true;
