@@ -50,12 +50,11 @@ requests_dep = declare_dependency(
     override_options: one_unity_file,
     dependencies: [broker_dep, kafka_wire_dep, re2]),
   dependencies: [broker_dep, kafka_wire_dep])
-server_dep = declare_dependency(
-  link_with: static_library('andyx_server', http_sources, app_sources,
-    link_with: console_lib,
-    override_options: quickly_built + one_unity_file,
-    dependencies: [requests_dep, shown_dep, boost, curl]),
-  dependencies: [requests_dep, shown_dep])
+server_lib = static_library('andyx_server', http_sources, app_sources,
+  link_with: console_lib,
+  override_options: quickly_built + one_unity_file,
+  dependencies: [requests_dep, shown_dep, boost, curl])
+server_dep = declare_dependency(link_with: server_lib, dependencies: [requests_dep, shown_dep])
 
 # The in-memory metadata log is for tests only.
 metadata_memory_dep = declare_dependency(

@@ -23,6 +23,7 @@ cluster_sim_parts = {
     'kafka/producer.cc', 'kafka/records.cc', 'kafka/transaction_workload.cc',
     'kafka/transactional_producer.cc', 'kafka/workloads.cc',
   ),
+  'main': files('main.cc'),
 }
 cluster_sim_libs = []
 foreach name, sources : cluster_sim_parts
@@ -31,15 +32,18 @@ foreach name, sources : cluster_sim_parts
   cluster_sim_libs += static_library('andyx_simulated_' + name, sources, kafka_client_codecs,
     cpp_args: name == 'disk' ? rocksdb_args : [],  # it derives from a class of storage
     override_options: is_hot ? sim_options : test_options,
-    dependencies: [server_dep, clients_dep, sim_kit_dep, openssl, spdlog])
+    dependencies: [server_dep, clients_dep, sim_kit_dep, cli11, openssl, spdlog])
 endforeach
 cluster_sim_dep = declare_dependency(
-  sources: files('main.cc', '../replication/faults.cc'),
+  sources: files('../replication/faults.cc'),
   link_with: cluster_sim_libs,
-  dependencies: [server_dep, sim_kit_dep, cli11])
+  dependencies: [server_dep, sim_kit_dep])
 
+# The linker keeps the first copy of each template, so the optimized server must precede the simulator.
+server_objects = server_lib.extract_all_objects(recursive: false)
 cluster_sim = executable('cluster-sim',
-  override_options: test_options,
+  objects: server_objects,
+  override_options: sim_options,
   export_dynamic: true,  # for the names in a backtrace
   dependencies: cluster_sim_dep)
 test('cluster-sim', find_program('seeds_test.py'), args: cluster_sim, suite: ['unit', 'sim'], timeout: 1200,
@@ -48,8 +52,9 @@ test('cluster-sim', find_program('seeds_test.py'), args: cluster_sim, suite: ['u
 if with_injected_faults
   # The faulty cores are linked as a whole, so the linker takes nothing from the regular ones.
   executable('cluster-sim-faulty',
+    objects: server_objects,
     link_whole: faulty_core_libs,
-    override_options: test_options,
+    override_options: sim_options,
     export_dynamic: true,
     dependencies: [faulty_headers_dep, cluster_sim_dep])
 endif
