@@ -52,6 +52,8 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
   }
   Waiter waiter{std::move(done), acks, {}};
   if (!partition_.is_main()) return waiter.fail(partition_.not_main());
+  if (acks == protocol::Acks::main && !header.is_kafka() && may_be_superseded())
+    return waiter.fail(partition_.not_main());
   if (header.is_extended()) {
     const Status usable = require_feature_level(
         partition_.loop().image(), FeatureLevel::kSafeDefaults,
@@ -101,6 +103,13 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
   const bool append_it = !produced->duplicate && produced->repeated.empty();
   const std::uint64_t token = wait_for(std::move(waiter), append_it);
   if (append_it) partition_.append(*produced, header, std::move(batch), acks, token);
+}
+
+// Returns whether a replica with a longer tail from an earlier epoch can still be elected. As the
+// main, it could not tell a producer which acknowledgements of this epoch are lost, and it would
+// bring back messages that this node has reported as lost.
+bool ProduceQueue::may_be_superseded() const {
+  return core_.epoch() > 1 && !partition_.serving() && log_.main() != nullptr && !log_.serving();
 }
 
 // librdkafka can send a batch to the new main before it has requeued an earlier one that the old

@@ -61,6 +61,7 @@ class ProduceQueue {
   void give(Waiter waiter);
   void hand_over(Waiter waiter);
   Appended acknowledgement(const Waiter& waiter) const;
+  bool may_be_superseded() const;
   bool expects_reordered_retries();
   void refuse(AppendDone& done, ErrorCode error, const std::string& why) const;
   std::uint8_t copies(protocol::Acks acks) const;

@@ -133,6 +133,23 @@ bool whole(TestCluster& cluster) {
   return andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; });
 }
 
+TEST_CASE("a new main rejects acks main while a former main can return with a longer tail") {
+  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2},
+                      DiskKind::kMemory);
+  REQUIRE(cluster.until_serving(1));
+  produce_all(cluster, 1, 0, 3);
+  cluster.cut(1, 2);
+  REQUIRE(cluster.produce_lightly(1, 3).get() == ErrorCode::kOk);
+  cluster.lose(1);
+  REQUIRE(cluster.until(2, [](Partition& p) { return p.is_main(); }));
+  REQUIRE(cluster.record().is_eligible(1));
+  CHECK(cluster.produce_lightly(2, 4).get() == ErrorCode::kNotMain);
+  cluster.heal();
+  cluster.find(1);
+  REQUIRE(cluster.until_serving(2));
+  CHECK(cluster.produce_lightly(2, 4).get() == ErrorCode::kOk);
+}
+
 }  // namespace
 
 TEST_CASE_TEMPLATE("what is answered at quorum is on every in-sync copy, and outlives the main",
