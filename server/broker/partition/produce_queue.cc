@@ -14,7 +14,6 @@
 namespace andyx::server {
 namespace {
 
-constexpr std::uint64_t kReorderedRetriesMs = 5'000;
 constexpr const char* kUnacknowledgedByReplicas =
     ": the replicas did not acknowledge the batch while this node was the main, so it may or may "
     "not have been stored";
@@ -66,14 +65,10 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
                         .specific_remedy = open.error().specific_remedy});
   if (auto held = partition_.discards().check(newest_ack); !held) return waiter.fail(held.error());
   if (auto may = may_take(header, acks); !may) return waiter.fail(may.error());
-  if (header.is_kafka() && expects_reordered_retries()) {
-    const auto verdict = core_.producers().check(header);
-    if (verdict ? core_.producers().begins_midway(header)
-                : verdict.error().code == ErrorCode::kOutOfSequence) {
-      return waiter.fail({ErrorCode::kNotMain,
-                          partition_.describe() +
-                              ": the new main is waiting for an earlier batch of this producer"});
-    }
+  if (header.is_kafka() && awaits_earlier_batch(header)) {
+    return waiter.fail({ErrorCode::kNotMain,
+                        partition_.describe() +
+                            ": the new main is waiting for an earlier batch of this producer"});
   }
   if (may_overtake && core_.producers().begins_midway(header)) {
     return waiter.fail(
@@ -112,14 +107,12 @@ bool ProduceQueue::may_be_superseded() const {
   return core_.epoch() > 1 && !partition_.serving() && log_.main() != nullptr && !log_.serving();
 }
 
-// librdkafka can send a batch to the new main before it has requeued an earlier one that the old
-// main rejected. A sequence error would make it raise its epoch, which defeats deduplication. The
-// period starts with the first Kafka batch of a main epoch.
-bool ProduceQueue::expects_reordered_retries() {
+bool ProduceQueue::awaits_earlier_batch(const batch::Header& header) {
   const std::uint64_t now_ms = partition_.loop().net_loop().now_ms();
   if (std::exchange(retries_epoch_, core_.epoch()) != core_.epoch() && partition_.replicated())
-    retries_until_ms_ = now_ms + kReorderedRetriesMs;
-  return now_ms < retries_until_ms_;
+    retries_ = std::make_unique<ReorderedRetries>(now_ms);
+  if (retries_ && retries_->has_ended(now_ms)) retries_.reset();
+  return retries_ && retries_->rejects(header, core_.producers());
 }
 
 // A duplicate is not refused here: its original may be stored, which a refusal would deny.

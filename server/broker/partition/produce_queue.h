@@ -5,12 +5,14 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <unordered_map>
 
 #include "protocol/batch/batch_reader.h"
 #include "server/base/memory_budget.h"
 #include "server/broker/partition/append_request.h"
 #include "server/core/partition/partition_core.h"
+#include "server/core/partition/reordered_retries.h"
 
 namespace andyx::server {
 
@@ -62,7 +64,7 @@ class ProduceQueue {
   void hand_over(Waiter waiter);
   Appended acknowledgement(const Waiter& waiter) const;
   bool may_be_superseded() const;
-  bool expects_reordered_retries();
+  bool awaits_earlier_batch(const batch::Header& header);
   void refuse(AppendDone& done, ErrorCode error, const std::string& why) const;
   std::uint8_t copies(protocol::Acks acks) const;
 
@@ -73,7 +75,7 @@ class ProduceQueue {
   std::unordered_map<std::uint64_t, Waiter> waiting_;  // by token, of others
   std::uint64_t next_token_ = 1;
   MainEpoch retries_epoch_ = 1;  // the first epoch has no predecessor whose batches are retried
-  std::uint64_t retries_until_ms_ = 0;
+  std::unique_ptr<ReorderedRetries> retries_;
 };
 
 }  // namespace andyx::server

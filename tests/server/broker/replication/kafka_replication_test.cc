@@ -75,5 +75,18 @@ TEST_CASE("Kafka batches and their producers reach every replica, also from with
   CHECK(produce_kafka(cluster, 3, 120).value().base_offset == 20);
 }
 
+TEST_CASE("a new main accepts an expired Kafka producer as soon as it repeats its oldest batch") {
+  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}}, DiskKind::kMemory);
+  REQUIRE(cluster.until_serving(1));
+  cluster.elect(2);
+  REQUIRE(cluster.until_serving(2));
+  for (const std::int32_t sequence : {110, 120, 100, 110}) {
+    const AppendAnswer early = produce_kafka(cluster, 2, sequence);
+    REQUIRE_FALSE(early);
+    CHECK(early.error().error.code == ErrorCode::kNotMain);
+  }
+  for (const std::int32_t sequence : {100, 110, 120}) CHECK(produce_kafka(cluster, 2, sequence));
+}
+
 }  // namespace
 }  // namespace andyx::server::testing
