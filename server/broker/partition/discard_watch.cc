@@ -51,6 +51,11 @@ void DiscardWatch::acknowledged(Acknowledged ack) {
   if (std::pair(ack.epoch, ack.end) > std::pair(newest_.epoch, newest_.end)) newest_ = ack;
 }
 
+bool DiscardWatch::has_uncommitted_acks() const {
+  return copy_.committed <
+         std::min(newest_.end, copy_.epochs.end_through(newest_.epoch, copy_.end));
+}
+
 void DiscardWatch::stepped_down() {
   if (!std::exchange(row_ahead_, false)) return;
   // If this write fails, the row remains an upper bound.

@@ -36,6 +36,8 @@ class DiscardWatch {
   storage::StatePut will_acknowledge(Acknowledged ack);
   // Notes that such a batch has been acknowledged.
   void acknowledged(Acknowledged ack);
+  // Returns whether this replica may be the only one that has some acknowledged messages.
+  [[nodiscard]] bool has_uncommitted_acks() const;
   // Takes the batches that were never acknowledged out of the row. Call it when the main steps
   // down.
   void stepped_down();

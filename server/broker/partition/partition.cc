@@ -428,12 +428,13 @@ std::vector<NodeId> Partition::who_may_hold_more() const {
     main = followed->main();
   }
   std::vector<NodeId> others;
-  if (!replicated()) return others;
-  if (known + 1 == record_.main_epoch) {
+  const bool is_successor = known + 1 == record_.main_epoch;
+  // A former main keeps its log for a while after its replica has been removed.
+  if (is_successor || record_.find(main) == nullptr) {
     const auto before = loop_.image().find_node(main);
     if (main != self && before && before->alive) others.push_back(main);
-    return others;
   }
+  if (is_successor) return others;
   for (const ReplicaMember& member : record_.replicas) {
     if (member.node != self && member.alive && !member.observer) others.push_back(member.node);
   }
@@ -611,6 +612,13 @@ void Partition::close_removed() {
   if (is_main()) step_down();
   removed_ = true;
   close(not_main());
+  // The controller can remove a former main before its successor has copied the end of its log.
+  if (discards_.has_uncommitted_acks()) {
+    write_begins();  // postpones the deletion
+    loop_.hand_overs().keep_until_taken_over({topic_id_, index_, log_.copy().epochs.last_epoch()},
+                                             log_.copy().end,
+                                             [self = shared_from_this()] { self->write_ended(); });
+  }
   free_copy();
 }
 

@@ -42,8 +42,8 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
                            protocol::Acks acks, AppendDone done, Acknowledged newest_ack,
                            MemoryCharge memory, bool may_overtake) {
   acks = std::max(acks, static_cast<protocol::Acks>(partition_.topic().effective.min_acks));
-  // A move deletes this replica right after the election, possibly before the new main has copied
-  // the messages that only this node has.
+  // A drained node can be shut down as soon as its replicas have moved, possibly before the new
+  // main has copied the messages that only this node has.
   if (acks == protocol::Acks::main) {
     const PartitionRecord& record = partition_.topic().partitions()[partition_.index()];
     if (record.moving_from == record.main && record.in_sync.size() >= record.min_in_sync)

@@ -43,6 +43,15 @@ void HandOvers::add(const Log& log, Offset end, Finished finished) {
   ask_later(log);
 }
 
+// Below min-in-sync, the new main copies the log but cannot confirm that.
+void HandOvers::keep_until_taken_over(const Log& log, Offset end, std::function<void()> release) {
+  const std::uint64_t until_ms = loop_.net_loop().now_ms() + kMaxHandOverMs;
+  add(log, end, [this, until_ms, done = std::move(release)](bool committed) {
+    if (committed) return done();
+    loop_.deadlines().add(until_ms, alive_, done);
+  });
+}
+
 // The pause grows with the wait, because thousands of partitions can move together.
 void HandOvers::ask_later(const Log& log) {
   const std::uint64_t now_ms = loop_.net_loop().now_ms();

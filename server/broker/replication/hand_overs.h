@@ -44,6 +44,9 @@ class HandOvers {
   // Calls `finished` for the batch that ends at `end`, within about ten seconds and never from
   // within this call.
   void add(const Log& log, Offset end, Finished finished);
+  // Calls `release` when the new main has committed the log up to `end`, or after about ten
+  // seconds.
+  void keep_until_taken_over(const Log& log, Offset end, std::function<void()> release);
   bool idle() const { return waiting_.empty(); }
   // Drops the callbacks. Call it after the loop has stopped.
   void release() { waiting_.clear(); }

@@ -150,6 +150,31 @@ TEST_CASE("a new main rejects acks main while a former main can return with a lo
   CHECK(cluster.produce_lightly(2, 4).get() == ErrorCode::kOk);
 }
 
+TEST_CASE("acknowledged messages survive if the former main is removed right after the election") {
+  std::vector<NodeId> remaining = {2};
+  SUBCASE("one replica remains") {}
+  SUBCASE("fewer than min-in-sync remain in sync") { remaining = {2, 3}; }
+  TestCluster cluster(3, three(), DiskKind::kMemory);
+  REQUIRE(cluster.until_serving(1));
+  produce_all(cluster, 1, 0, 3);
+  cluster.kill(3);
+  cluster.lose(3);
+  cluster.cut(1, 2);
+  REQUIRE(cluster.produce_lightly(1, 3).get() == ErrorCode::kOk);
+  cluster.deafen(2);
+  cluster.elect(2);
+  cluster.change([&](PartitionRecord& record) {
+    record.replicas = remaining;
+    record.in_sync = {2};
+    record.min_in_sync = static_cast<std::uint32_t>(remaining.size());
+  });
+  REQUIRE(cluster.until(1, [](Partition& p) { return p.removed(); }));
+  cluster.heal();
+  cluster.hear();
+  REQUIRE(cluster.until(2, [](Partition& p) { return p.is_main(); }));
+  CHECK(cluster.log(2, kLog) == messages(0, 4));
+}
+
 }  // namespace
 
 TEST_CASE_TEMPLATE("what is answered at quorum is on every in-sync copy, and outlives the main",
