@@ -51,7 +51,7 @@ enum class InjectedFault : std::uint8_t {
   // In the client.
   kRetriesUnderNewSequence,  // what was in flight on a lost connection goes under a new identity
   kMaybeStoredForgotten,     // a batch that may be stored is reported as not stored
-  // In what a node does around the cores (the simulator's node has them).
+  // In a follower's handling of its disk.
   kProducersNotRolledBack,  // truncation leaves the producers' state as it was
   kDurableBeforeSync,       // written counts as durable
   // In the coordinator of Kafka groups.

@@ -107,7 +107,8 @@ void PartitionCore::recovered(Recovered recovered) {
   durable_ = end_ = recovered.end_offset;
   committed_ = by_set_ ? std::clamp(committed_, start_, end_) : end_;
   last_append_time_us_ = recovered.last_append_time_us;
-  producers_ = std::move(recovered.producers);
+  if (!injected(InjectedFault::kProducersNotRolledBack))
+    producers_ = std::move(recovered.producers);
   dedup_ = std::move(recovered.dedup);
   producers_.durable(durable_);
   producers_.transactions().committed(committed_);
@@ -128,7 +129,7 @@ void PartitionCore::append_refused(Offset from, Offset to) {
   dedup_.rollback(from);
   if (injected(InjectedFault::kRefusedStillKnown)) return;
   const bool exact = producers_.rollback(from);
-  assert(exact || injected(InjectedFault::kProducersNotRolledBack));  // nothing durable was cut
+  assert(exact);  // nothing durable was cut
   (void)exact;
 }
 

@@ -481,6 +481,7 @@ void MainCore::wake_parked(std::uint64_t now_ms, bool deadlines) {
 
 // The replica holds everything below `durable` as durably as it can.
 void MainCore::reached(Peer& peer, Offset durable, std::uint64_t now_ms) {
+  assert(peer.matched);  // otherwise, its offsets may refer to other records
   peer.durable = std::max(peer.durable, durable);
   if (peer.durable >= copy_.end) peer.caught_up_ms = now_ms;
   if (peer.durable >= peer.probe_end) {

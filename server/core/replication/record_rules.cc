@@ -1,6 +1,7 @@
 #include "server/core/replication/record_rules.h"
 
 #include <algorithm>
+#include <cassert>
 #include <string>
 
 #include "protocol/base/injected_fault.h"
@@ -93,6 +94,8 @@ Status check_proposal(const ReplicationRecord& record, const SetProposal& propos
 
 Status change_in_sync(ReplicationRecord& record, const SetProposal& proposal) {
   if (auto ok = check_proposal(record, proposal); !ok) return ok;
+  // A main waits for the proposed members only until it sees a later version.
+  assert(proposal.version == record.version);
   const std::vector<NodeId> before = record.in_sync;
   for (const NodeId node : before) {
     if (std::ranges::find(proposal.in_sync, node, &SetProposal::Member::node) ==

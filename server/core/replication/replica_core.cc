@@ -43,7 +43,7 @@ FetchEntry ReplicaCore::entry() const {
           .fetch_offset = copy_.end,
           // The main resets a replica that claims to be empty, and sends its producer state.
           .last_epoch = wants_reset_ ? 0 : copy_.epochs.last_epoch(),
-          .durable = copy_.durable};
+          .durable = injected(InjectedFault::kDurableBeforeSync) ? copy_.end : copy_.durable};
 }
 
 void ReplicaCore::pull(std::uint64_t now_ms) {

@@ -236,6 +236,7 @@ void CoordinatorCore::rebalance(Actions& actions) {
 }
 
 void CoordinatorCore::grant(Partition& partition, std::uint64_t epoch, Actions& actions) {
+  assert(partition.holder == 0);  // the previous one has drained it or left
   partition.holder = partition.owner;
   partition.epoch = epoch;
   actions.assigned.push_back(partition.owner);

@@ -472,6 +472,7 @@ Result<SubscriptionCore::Attached> SubscriptionCore::attach(StreamId stream,
       if (!older.retired) attached.ended.push_back(older.id);
     for (const StreamId older : attached.ended) detach(older, now);
   }
+  assert(options.attach_epoch >= attach_epoch_);
   attach_epoch_ = options.attach_epoch;
   const auto place = std::lower_bound(streams_.begin(), streams_.end(), stream,
                                       [](const Stream& s, StreamId id) { return s.id < id; });

@@ -10,7 +10,8 @@ cluster_sim_parts = {
     'disk/device.cc', 'disk/disk.cc', 'disk/raft_store.cc', 'disk/shard.cc', 'disk/shard_content.cc',
   ),
   'nodes': files(
-    'nodes/choices.cc', 'nodes/clients.cc', 'nodes/cluster.cc', 'nodes/faults.cc', 'nodes/image_checker.cc',
+    'nodes/choices.cc', 'nodes/clients.cc', 'nodes/cluster.cc', 'nodes/coordinator_checker.cc',
+    'nodes/faults.cc', 'nodes/image_checker.cc',
     'nodes/log_checker.cc', 'nodes/machine.cc', 'nodes/operator.cc', 'nodes/scenario.cc',
   ),
   'native': files(

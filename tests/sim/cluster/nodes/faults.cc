@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "server/broker/core_loop.h"
+#include "server/broker/partition/partition.h"
 #include "tests/sim/cluster/runtime/network.h"
 
 namespace andyx::simulation {
@@ -79,8 +81,11 @@ bool shut_down_in_turn(const Fault& fault) {
   }
   Machine* const last = members.back();
   members.pop_back();
+  // The first one lacks the most, and may be slow to catch up.
+  if (fault.rng.one_in(2)) members.front()->disk().slow_down(400 * kMs);
   for (Machine* member : members) member->release();
   sleep(5 * kSecond);
+  members.front()->disk().heal();
   fault.hold("only " + last->host());
   last->release();
   return true;
@@ -179,14 +184,15 @@ bool isolate_node(const Fault& fault) {
 }
 
 // The clients still reach the victim.
-bool cut_from_nodes(const Fault& fault) {
-  const Machine& victim = fault.victim();
+bool cut_off(const Fault& fault, const Machine& victim) {
   Routes routes;
   for (const Machine* other : fault.cluster.members()) {
     if (other != &victim) routes.emplace_back(victim.host(), other->host());
   }
   return block_routes(fault, routes, draw_direction(fault.rng));
 }
+
+bool cut_from_nodes(const Fault& fault) { return cut_off(fault, fault.victim()); }
 
 bool cut_pair(const Fault& fault) {
   const Machine& victim = fault.victim();
@@ -315,6 +321,84 @@ bool wipe_disk(const Fault& fault) {
   return true;
 }
 
+// ---- Late messages of the replication protocol
+
+struct Follower {
+  Machine *machine, *main;
+  PartitionId partition;
+
+  bool is_joining() const {
+    if (main->node() == nullptr) return false;
+    server::Partition* const replica = main->node()->loop_of(partition).find_copy(partition);
+    const auto* const core = replica == nullptr ? nullptr : replica->replicated_log(false).main();
+    return core != nullptr && core->pending() &&
+           core->pending()->in_sync.size() > core->record().in_sync.size();
+  }
+};
+
+std::optional<Follower> draw_follower(const Fault& fault) {
+  Cluster& cluster = fault.cluster;
+  std::vector<Follower> followers;
+  const auto image = cluster.image();
+  for (const server::Topic& topic : image->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      for (const NodeId node : record.in_sync) {
+        if (topic.internal() || record.main == 0 || node == record.main) continue;
+        followers.push_back(
+            {&cluster.machine(node), &cluster.machine(record.main), record.partition_id});
+      }
+    }
+  }
+  if (followers.empty()) return std::nullopt;
+  return fault.rng.pick(followers);
+}
+
+// Holds back a main's proposal to add a follower to the in-sync set, until it may be outdated.
+bool delay_proposal(const Fault& fault) {
+  const auto follower = draw_follower(fault);
+  if (!follower) return false;
+  const std::string& main = follower->main->host();
+  milestone("{}: {} restarts", fault.name, follower->machine->host());
+  follower->machine->kill();
+  sleep(2 * kSecond);
+  follower->machine->release();
+  network::set_delay(main, kEveryHost, 50 * kMs);
+  const bool is_in_flight = eventually(5 * kSecond, [&] { return follower->is_joining(); });
+  const auto victim = fault.rng.one_in(2) ? follower : draw_follower(fault);
+  if (is_in_flight && victim && !fault.rng.one_in(3)) {
+    network::block(main, kEveryHost);
+    victim->machine->kill();
+    sleep(300 * kMs);  // until it is declared lost
+    fault.hold(fmt::format("{} -> *, and {} is killed", main, victim->machine->host()), kSecond);
+    network::unblock(main, kEveryHost);
+    sleep(500 * kMs);
+    victim->machine->release();
+  } else if (is_in_flight) {
+    cut_off(fault, *follower->main);
+  }
+  network::set_delay(main, kEveryHost, 0);
+  return is_in_flight;
+}
+
+// Holds back a follower's fetch until the follower has restarted.
+bool delay_fetch(const Fault& fault) {
+  const auto follower = draw_follower(fault);
+  if (!follower) return false;
+  const std::string &host = follower->machine->host(), &main = follower->main->host();
+  network::block(host, main);
+  sleep(300 * kMs);
+  network::block(main, host);  // a reset would discard the fetch
+  follower->machine->kill();
+  follower->machine->release();
+  milestone("{}: {} restarts, and is cut off from {}", fault.name, host, main);
+  const bool has_started =
+      eventually(5 * kSecond, [&] { return follower->machine->node() != nullptr; });
+  network::unblock(host, main);
+  sleep(300 * kMs);
+  network::unblock(main, host);
+  return has_started;
+}
+
 template <bool (Operator::*kChange)()>
 bool operate(const Fault& fault) {
   return (fault.admin.*kChange)();
@@ -347,6 +431,8 @@ std::span<const FaultKind> fault_kinds() {
       {"cut-clients", cut_clients},
       {"reset", reset_node_connections},
       {"delay", delay_links, kAny, 500},
+      {"late-proposal", delay_proposal, kProcedure, 200, kMany, 3},
+      {"late-fetch", delay_fetch, kProcedure, 200, kMany, 3},
 
       {"slow-disk", slow_down_disk, kAny, 500},
       {"hung-disk", break_disk<&Disk::hang, 14>, kAny, 300, 3},

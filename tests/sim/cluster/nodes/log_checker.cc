@@ -80,12 +80,32 @@ void LogChecker::check_replica(const Log& log, const Machine& machine, server::P
     known.committed = copy.committed;
     known.last_epoch = epoch_before(copy, copy.committed);
   }
-  if (replicated.main() != nullptr && replicated.main()->pending())
-    check_proposal(log, *replicated.main()->pending(), known);
+  if (replicated.main() != nullptr && !replicated.main()->resigned())
+    check_main(log, machine, *replicated.main(), known);
   if (!replica.serving() || replicated.epoch() < known.served_in) return;
   require(copy.committed >= known.served, "committed-offset-fell");
   known.served = copy.committed;
   known.served_in = replicated.epoch();
+}
+
+void LogChecker::check_main(const Log& log, const Machine& machine, const server::MainCore& main,
+                            Known& known) {
+  // With a lease, it would acknowledge writes with acks `main` that its successor never gets.
+  if (main.epoch() < log.record.main_epoch && main.record().replicated()) {
+    const Time since = known.superseded_at.try_emplace(main.epoch(), now()).first->second;
+    if (now() > since + machine.node()->config.failure_timeout.ms * kMs &&
+        main.heard_controller(machine.process()->boottime_ns() / 1'000'000))
+      violation("lease-outlives-epoch", "node {} still leads {}", machine.id(), log.name());
+  }
+  if (!main.pending()) return;
+  check_proposal(log, *main.pending(), known);
+  // A withdrawn proposal can be accepted too, until the version changes.
+  std::set<NodeId>& proposed = known.proposed[main.pending()->version];
+  for (const auto& member : main.pending()->in_sync) proposed.insert(member.node);
+  for (const NodeId node : proposed) {
+    if (!main.waits_for(node))
+      violation("joiner-not-awaited", "{} can commit without node {}", log.name(), node);
+  }
 }
 
 // The controller can accept a current proposal at any moment, and then elect any of its members.

@@ -3,14 +3,16 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "tests/sim/cluster/nodes/cluster.h"
 
 namespace andyx::server {
+class MainCore;
 class Partition;
-}
+}  // namespace andyx::server
 
 namespace andyx::simulation {
 
@@ -39,6 +41,8 @@ class LogChecker {
     MainEpoch last_epoch = 0;  // of the record before it; 0 if that is not known
     Offset served = 0;
     MainEpoch served_in = 0;
+    std::map<MainEpoch, Time> superseded_at;
+    std::map<std::uint32_t, std::set<NodeId>> proposed;  // by the version of the record
     // These are from the previous check of the disks.
     Offset checked = 0;
     std::uint32_t version = 0, min_in_sync = 0;
@@ -46,6 +50,8 @@ class LogChecker {
 
   void check_replica(const Log& log, const Machine& machine, server::Partition& replica,
                      Known& known);
+  void check_main(const Log& log, const Machine& machine, const server::MainCore& main,
+                  Known& known);
   void check_proposal(const Log& log, const server::SetProposal& proposal, const Known& known);
   void check_disks(const Log& log, Known& known);
   std::string compare_batches(const Log& log, Offset from, Offset to);

@@ -2,6 +2,7 @@
 
 #include "protocol/net/threads.h"
 #include "tests/sim/cluster/nodes/choices.h"
+#include "tests/sim/cluster/nodes/coordinator_checker.h"
 #include "tests/sim/cluster/nodes/image_checker.h"
 
 namespace andyx::simulation {
@@ -66,11 +67,13 @@ void Scenario::run(Time duration) {
 
 void Scenario::keep_checking() {
   Rng rng = random_stream("checks");
+  CoordinatorChecker coordinators;
   for (auto earlier = cluster_.image();; sleep(rng.between(kMs, 40 * kMs))) {
     const auto image = cluster_.image();
     if (image == earlier && !rng.one_in(5)) continue;
     if (image != earlier) check_image(*std::exchange(earlier, image), *image);
     logs_.check();
+    coordinators.check(cluster_);
     clients_.check();
   }
 }
