@@ -53,11 +53,8 @@ class Converger {
     if (injected(InjectedFault::kMoveDropsSourceEarly) && p.moving_from != 0 &&
         p.moving_from != p.main)
       return change({.remove = p.moving_from});
-    if (p.joining != 0) {
-      const auto node = image_.find_node(p.joining);
-      const bool given_up = view_.lost_for(p.joining, kGiveUpJoiningMs, now_ms_) || leaving(*node);
-      return given_up ? change({.remove = p.joining}) : std::nullopt;
-    }
+    if (p.joining != 0)
+      return is_given_up(p.joining) ? change({.remove = p.joining}) : std::nullopt;
     // Without a main nothing catches up, and nobody knows yet which copy will be needed.
     if (p.main == 0) return std::nullopt;
     if (p.moving_from != 0) return finish_move();
@@ -66,6 +63,10 @@ class Converger {
     if (copies < topic_->replication_factor) return add(0);
     if (copies > topic_->replication_factor) return remove_one();
     return drain();
+  }
+
+  bool is_given_up(NodeId target) const {
+    return view_.lost_for(target, kGiveUpJoiningMs, now_ms_) || leaving(*image_.find_node(target));
   }
 
   // The copy that was added last is in sync (or was): it takes the place of the other one.
@@ -77,7 +78,8 @@ class Converger {
         image_.feature_level >= FeatureLevel::kSafeDefaults)
       return change({.moving_from = p.moving_from});
     const NodeId target = p.replicas.back();
-    if (!holds(p.in_sync, target)) return std::nullopt;
+    if (!holds(p.in_sync, target))
+      return is_given_up(target) ? remove_if_enough(target) : std::nullopt;
     if (p.moving_from == p.main) {
       // A draining node is never elected, so the move is given up.
       return leaving(*image_.find_node(target)) ? remove_if_enough(target) : elect_away(target);

@@ -171,6 +171,19 @@ TEST_CASE("a move is given up if its target is drained just after it has caught 
   CHECK(running.cluster.at().main == 1);
 }
 
+TEST_CASE("a move is given up if its target is lost just after it has caught up") {
+  RunningCore running(4);
+  REQUIRE(running.cluster.create("t", 1, 3).status);
+  REQUIRE(running.cluster.wish(PartitionMove{topic_name("t"), 0, 0, 4}).status);
+  REQUIRE(running.cluster.propose({1, 2, 3, 4}).status);
+  REQUIRE(running.cluster.lose(4).status);
+  running.beating.erase(4);
+  running.publish();
+  running.run(70'000);
+  CHECK(running.cluster.at().replicas == std::vector<NodeId>{1, 2, 3});
+  CHECK(running.cluster.at().moving_from == 0);
+}
+
 TEST_CASE("copies of a node that is offline wait for it") {
   RunningCore running(4);
   REQUIRE(running.cluster.create("t", 8, 3).status);
