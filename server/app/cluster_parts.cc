@@ -146,11 +146,6 @@ std::string ClusterParts::why_stalled() const {
   // A node that counts as offline would never be added to the Raft group.
   if (!registered_) return {};
   if (progress_.stalled()) return "it cannot apply metadata updates";
-  // The others may have replaced this node's mains, where consumers would then wait forever. They
-  // may also have lost power, so the clients that find no other node can come back.
-  const std::uint64_t serves_ms = node_.config.failure_timeout.scale(kCutOffServesMs);
-  if (watch_ && watch_->cut_off_for_ms() % (serves_ms + kCutOffRejectsMs) >= serves_ms)
-    return "it is cut off from most other nodes";
   // Without a Raft peer, a node applies metadata even if its disk hangs. It remains useful only for
   // what no other node can take over: reading its partitions, and being the controller.
   if (node_.shard->status().sync_running_us / 1'000 <
@@ -172,7 +167,13 @@ void ClusterParts::suspend_or_resume() {
   if (!registered_ || node_.controller->image()->find_node(node_.config.node_id))
     member_at_ms_ = loop_.now_ms();
   const bool removed = loop_.now_ms() > member_at_ms_ + kLeaveAfterRemovalMs;
-  const std::string why = removed ? "it was removed from the cluster" : why_stalled();
+  std::string why = removed ? "it was removed from the cluster" : why_stalled();
+  // The others may have replaced this node's mains, where consumers would then wait forever. They
+  // may also have lost power, so the clients that find no other node can come back.
+  const std::uint64_t serves_ms = node_.config.failure_timeout.scale(kCutOffServesMs);
+  if (why.empty() && registered_ && watch_ &&
+      watch_->cut_off_for_ms() % (serves_ms + kCutOffRejectsMs) >= serves_ms)
+    why = "it is cut off from the controller or from most other nodes";
   // A controller never declares itself offline, so clients would still be directed to it.
   if (!why.empty() && node_.controller->leading()) {
     cluster_->resign();
@@ -355,8 +356,7 @@ NodeReport ClusterParts::report() const {
   report.disk_free_bytes = storage.free_bytes;
   // The controller moves the mains of a stopping node away, and then treats the node as offline.
   // If this report arrives, the node is no longer cut off.
-  const bool is_cut_off = watch_ && watch_->cut_off_for_ms() > 0;
-  report.stopping = stopping_ || (node_.hold.suspended() && !is_cut_off);
+  report.stopping = stopping_ || (node_.hold.suspended() && !why_stalled().empty());
   report.metadata_stopped = metadata_stopped_;
   report.storage_problem = why_it_stores_nothing(storage, node_.config.data_dir);
   report.expired = node_.expired.of_last_day();

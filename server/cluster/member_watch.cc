@@ -1,5 +1,6 @@
 #include "server/cluster/member_watch.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace andyx::server {
@@ -16,6 +17,12 @@ bool are_most_members_silent(const std::vector<Sighting>& sightings) {
     if (!sighting.answer && !sighting.problem.contains("refused")) ++silent;
   }
   return 2 * silent > members;
+}
+
+bool reports_caller_offline(const Sighting& sighting) {
+  const auto& answer = sighting.answer;
+  return sighting.expected_node != 0 && answer && answer->card.has_controller &&
+         answer->recorded.node != 0 && !answer->recorded_alive;
 }
 
 }  // namespace
@@ -50,7 +57,9 @@ void MemberWatch::look() {
 
 void MemberWatch::seen(const std::vector<Sighting>& sightings) {
   probing_ = false;
-  if (inputs_.has_controller() || !are_most_members_silent(sightings))
+  const bool is_left_out =
+      are_most_members_silent(sightings) || std::ranges::any_of(sightings, reports_caller_offline);
+  if (inputs_.has_controller() || !is_left_out)
     cut_off_since_ms_.reset();
   else if (!cut_off_since_ms_)
     cut_off_since_ms_ = loop_.now_ms();

@@ -24,8 +24,8 @@ class MemberWatch {
   MemberWatch(net::Loop& loop, Introductions& introductions, NodeLinksOptions options,
               Inputs inputs);
 
-  // Returns for how long most members have neither responded nor refused connections, so that they
-  // may be working without this node. Returns 0 if that is not the case, or if it has a controller.
+  // Returns for how long the others may have been working without this node: most neither respond
+  // nor refuse connections, or one reports it as offline. Returns 0 if it has a controller.
   std::uint64_t cut_off_for_ms() const;
 
  private:
