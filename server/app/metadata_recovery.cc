@@ -7,6 +7,7 @@
 
 #include "protocol/base/count_text.h"
 #include "server/app/applied_metadata.h"
+#include "server/app/data_directory.h"
 #include "server/app/held_metadata.h"
 #include "server/app/kept_logs.h"
 #include "server/app/metadata_group.h"
@@ -150,10 +151,11 @@ Result<std::string> restore_metadata(const RecoveryTarget& target, ByteSpan byte
          counts_of(image) + (as.alone ? "; its partitions are empty" : "");
 }
 
-Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool accept_data_loss) {
+Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool accept_data_loss,
+                                           NodeStorage& disk) {
   if (auto checked = check_is_data_directory(target.data_dir); !checked)
     return std::unexpected(checked.error());
-  auto directory = open_directory(target);
+  auto directory = open_directory(target, disk);
   if (!directory) return std::unexpected(directory.error());
   const auto in_raft = is_in_raft(*directory->shard);
   if (!in_raft) return std::unexpected(in_raft.error());

@@ -34,7 +34,8 @@ Result<std::string> restore_metadata(const RecoveryTarget& target, ByteSpan back
 // is damaged or gone, the copy in the shard; without either it begins without topics, and keeps
 // their logs (kept_logs.h). kDataLoss without `accept_data_loss`: the message says what may be
 // lost; nothing was changed. kBadArgument: it never had any. kDataDirLocked. Blocks.
-Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool accept_data_loss);
+Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool accept_data_loss,
+                                           NodeStorage& disk = rocksdb_storage());
 
 // Lets the node give up its store when it starts, and take the metadata from the others: where what
 // it has is not as it should be. kBadArgument: there are no others. kDataDirLocked. Blocks.

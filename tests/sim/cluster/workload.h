@@ -25,7 +25,8 @@ struct Plan {
   // A disk can be wiped, corrupted or removed, but only while the other replicas are complete.
   // Topics with fewer than three replicas must not be used then.
   bool loses_disks = false;
-  bool skips_days = false;  // the wall clocks jump by days while the clients are idle
+  bool skips_days = false;           // the wall clocks jump by days while the clients are idle
+  bool hits_only_followers = false;  // so no acks level may lose a message
 };
 
 // A client reports here that it has completed some work, such as an acknowledged write. Use one for

@@ -35,10 +35,10 @@ class LogWorkload final : public KafkaWorkload {
       Log& log = logs_[partition];
       Fetcher fetcher(client, kTopic, partition, {});
       const Time deadline = now() + kFinishTimeout;
-      for (std::int64_t offset = log.deleted_below; offset < log.durable_end;) {
+      for (std::int64_t offset = log.deleted_below; offset < log.durable_end || lacks_sent(log);) {
         if (now() > deadline)
-          violation("kafka-acknowledged-lost", "partition {} ends at {} instead of {}", partition,
-                    offset, log.durable_end);
+          violation("kafka-acknowledged-lost", "partition {} ends at {}; {} were sent, {} durable",
+                    partition, offset, log.sent.size(), log.durable_end);
         const Fetched fetched = fetcher.fetch(offset);
         check_start(log, fetched);
         offset = check_read(log, fetched);
@@ -75,7 +75,12 @@ class LogWorkload final : public KafkaWorkload {
                                     {"acks-0", 0, false, 4'000 * kMs}};
 
   bool may_lose(const Kind& kind) const {
-    return kind.acks != kAcksAll && is_faulty() && world().plan().nodes > 1;
+    return kind.acks != kAcksAll && is_faulty() && world().plan().nodes > 1 &&
+           !world().plan().hits_only_followers;
+  }
+  // Records with acks=0 have no known offset.
+  bool lacks_sent(const Log& log) const {
+    return world().plan().hits_only_followers && !std::ranges::all_of(log.sent, &Sent::was_read);
   }
   // The restart of a single node is not a move.
   bool may_duplicate(const Sent& sent) const {

@@ -45,7 +45,8 @@ Progress& Topic::expect_progress(std::string_view activity, std::uint32_t partit
 bool Topic::may_lose(client::Acks acks) const {
   const Plan& run = world_.plan();
   if (acks == client::Acks::kNone) return run.profile != Profile::kCalm;
-  const bool can_fail_over = plan_.spec.replication_factor != 1 && !plan_.spec.async;
+  const bool can_fail_over =
+      plan_.spec.replication_factor != 1 && !plan_.spec.async && !run.hits_only_followers;
   return acks == client::Acks::kMain && run.profile == Profile::kFaulty && can_fail_over;
 }
 

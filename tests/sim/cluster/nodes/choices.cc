@@ -72,8 +72,9 @@ Choices choose_run(const ScenarioOptions& options) {
     return is_excluded;
   });
   for (const FaultKind& kind : choices.faults) {
-    if (kind.timing == FaultKind::Timing::kFromHealthy) plan.loses_disks = true;
+    if (kind.loses_disks()) plan.loses_disks = true;
     if (kind.name == "idle") plan.skips_days = true;
+    if (kind.name == "lost-follower") plan.hits_only_followers = choices.faults.size() == 1;
   }
 
   constexpr std::array kProfileNames{"calm", "planned", "faulty"};

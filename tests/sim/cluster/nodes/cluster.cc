@@ -80,7 +80,7 @@ std::vector<net::Address> Cluster::addresses(std::uint16_t port) const {
 }
 
 Machine* Cluster::add_member() {
-  if (used_machines_ == machines_.size()) return nullptr;
+  if (!has_spare()) return nullptr;
   Machine* const added = members_.emplace_back(&machines_[used_machines_++]);
   update_join_lists();
   added->release();

@@ -27,6 +27,7 @@ class Cluster {
   Machine& machine(NodeId id) { return machines_.at(id - 1); }
   std::vector<net::Address> addresses(std::uint16_t port) const;
   const std::vector<Machine*>& members() const { return members_; }
+  bool has_spare() const { return used_machines_ < machines_.size(); }
   // Starts a spare machine. Returns null if none is left.
   Machine* add_member();
   void remove_member(Machine& member);

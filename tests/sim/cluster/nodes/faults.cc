@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "server/app/metadata_recovery.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/partition/partition.h"
 #include "tests/sim/cluster/runtime/network.h"
@@ -202,6 +203,15 @@ bool cut_pair(const Fault& fault) {
                       draw_direction(fault.rng));
 }
 
+bool cut_from_controller(const Fault& fault) {
+  Machine* const controller = fault.cluster.controller();
+  if (controller == nullptr) return false;
+  std::vector<Machine*> others = fault.cluster.members();
+  std::erase(others, controller);
+  return block_routes(fault, {{fault.rng.pick(others)->host(), controller->host()}},
+                      draw_direction(fault.rng));
+}
+
 // Separates two groups of nodes. The controller may still reach both.
 bool split_nodes(const Fault& fault) {
   std::vector<Machine*> members = shuffled_members(fault);
@@ -310,15 +320,55 @@ bool corrupt_disk(const Fault& fault) {
   return true;
 }
 
-bool wipe_disk(const Fault& fault) {
-  if (!can_lose_disk(fault.cluster)) return false;
-  Machine& victim = fault.victim();
+void kill_and_wipe(const Fault& fault, Machine& victim) {
   fault.logs.excuse_disk(victim.id());
   victim.kill();
   victim.disk().wipe();
+}
+
+bool wipe_disk(const Fault& fault) {
+  if (!can_lose_disk(fault.cluster)) return false;
+  Machine& victim = fault.victim();
+  kill_and_wipe(fault, victim);
   fault.hold(victim.host(), 4 * kSecond);
   victim.release();
   return true;
+}
+
+// With three nodes, this also destroys the majority of the voters.
+bool wipe_two_disks(const Fault& fault) {
+  const std::vector<Machine*> members = shuffled_members(fault);
+  if (members.size() == 4 || !can_lose_disk(fault.cluster)) return false;
+  kill_and_wipe(fault, *members[0]);
+  kill_and_wipe(fault, *members[1]);
+  fault.hold(members[0]->host() + " and " + members[1]->host());
+  members[0]->release();
+  members[1]->release();
+  if (members.size() > 3) return true;
+  Machine& survivor = *members[2];
+  survivor.stop();
+  fault.hold("force-recover " + survivor.host());
+  const auto recovered = server::force_recover_metadata(
+      {survivor.disk().directory(), survivor.id()}, true, survivor.disk());
+  if (!recovered) violation("operator-stuck", "{}", recovered.error().message);
+  survivor.release();
+  return true;
+}
+
+// Only --faults selects this, because other faults would excuse losses with weak acks.
+bool lose_follower(const Fault& fault) {
+  fault.admin.pause_balancing();
+  for (Machine* member : shuffled_members(fault)) {
+    if (fault.cluster.image()->loads.of(member->id()).mains > 0) continue;
+    if (fault.rng.one_in(2) && can_lose_disk(fault.cluster))
+      kill_and_wipe(fault, *member);
+    else
+      member->cut_power();
+    fault.hold(member->host());
+    member->release();
+    return true;
+  }
+  return false;
 }
 
 // ---- Late messages of the replication protocol
@@ -399,6 +449,39 @@ bool delay_fetch(const Fault& fault) {
   return has_started;
 }
 
+// ---- The operator
+
+// A node never returns. It is often the source or the target of a move.
+bool replace_dead_node(const Fault& fault) {
+  if (!can_lose_disk(fault.cluster)) return false;
+  if (fault.cluster.members().size() == 3 && !fault.cluster.has_spare()) return false;
+  Machine* victim = &fault.victim();
+  const bool has_caught_up = fault.rng.one_in(2);
+  const auto choose_moving_node = [&] {
+    const auto image = fault.cluster.image();
+    for (const server::Topic& topic : image->topics_by_id) {
+      for (const server::PartitionRecord& record : topic.partitions()) {
+        if (record.moving_from == 0 || (has_caught_up && record.joining != 0)) continue;
+        victim = &fault.cluster.machine(fault.rng.one_in(3) ? record.moving_from
+                                                            : record.replicas.back());
+        return true;
+      }
+    }
+    return false;
+  };
+  if (fault.admin.move() && eventually(3 * kSecond, choose_moving_node)) count("node.died-in-move");
+  victim->kill();
+  fault.hold(victim->host());
+  if (fault.cluster.members().size() == 3) fault.admin.add_node();
+  fault.admin.drain_and_remove(*victim);
+  return true;
+}
+
+bool change_replication_factor(const Fault& fault) {
+  return fault.admin.replicate_briefly(
+      fault.rng.between(fault.clients.plan().loses_disks ? 3 : 1, fault.cluster.members().size()));
+}
+
 template <bool (Operator::*kChange)()>
 bool operate(const Fault& fault) {
   return (fault.admin.*kChange)();
@@ -441,8 +524,13 @@ std::span<const FaultKind> fault_kinds() {
       {"starve-followers", starve_followers, kProcedure, 300, 2, 3},
       {"corrupt-disk", corrupt_disk, kFromHealthy, 200, 2, 3},
       {"wiped-disk", wipe_disk, kFromHealthy, 200, 2, 3},
+      {"two-wiped-disks", wipe_two_disks, kAlone, 80, 1, 3},
+      {"lost-follower", lose_follower, kFromHealthy, 0, kMany, 3},
+      {"dead-node", replace_dead_node, kReplacement, 100, 2, 3},
 
       {"move", operate<&Operator::move>, kAny, 500, kMany, 1, true},
+      {"delete-topic", operate<&Operator::delete_moving_topic>, kAny, 200, 4, 1, true},
+      {"replication-factor", change_replication_factor, kProcedure, 200, kMany, 3, true},
       {"add-node", operate<&Operator::add_node>, kProcedure, 300, 2, 1, true},
       {"drain", operate<&Operator::drain_briefly>, kProcedure, 300, kMany, 1, true},
       {"remove-node", operate<&Operator::remove_node>, kProcedure, 300, 4, 3, true},
@@ -456,6 +544,8 @@ std::span<const FaultKind> fault_kinds() {
       {"lasting-deaf", isolate_node<Blocked::kIncoming>, kLasting, 80, 1, 3},
       {"lasting-mute", isolate_node<Blocked::kOutgoing>, kLasting, 80, 1, 3},
       {"lasting-cut-node", cut_from_nodes, kLasting, 100, 1, 3},
+      {"lasting-cut-controller", cut_from_controller, kLasting, 80, 1, 3},
+      {"lasting-slow-disk", slow_down_disk, kLasting, 60, 1, 3},
       {"lasting-hung-disk", break_disk<&Disk::hang, 14>, kLasting, 150, 1, 3},
       {"lasting-failing-disk", break_disk<&Disk::fail_syncs, 4>, kLasting, 80, 1, 3},
       {"lasting-full-disk", break_disk<&Disk::fill, 6>, kLasting, 100, 1, 3},

@@ -32,6 +32,7 @@ struct FaultKind {
     kAny,          // overlaps with other faults
     kProcedure,    // the same, but not with another procedure
     kFromHealthy,  // begins in a healthy cluster; other faults can follow
+    kReplacement,  // the same, but no procedure can follow
     kAlone,        // has a healthy cluster to itself
     kLasting,      // the same, after the other faults
     kFinal,        // after the workloads have finished
@@ -44,6 +45,14 @@ struct FaultKind {
   std::uint32_t limit = 1'000;   // in one run
   std::uint32_t min_nodes = 1;
   bool is_planned = false;
+
+  bool is_procedure() const {
+    return timing == Timing::kProcedure || timing == Timing::kReplacement;
+  }
+  bool loses_disks() const {
+    return timing == Timing::kFromHealthy || timing == Timing::kReplacement ||
+           name == "two-wiped-disks";
+  }
 };
 
 std::span<const FaultKind> fault_kinds();

@@ -187,4 +187,23 @@ std::string LogChecker::find_difference() {
   return {};
 }
 
+std::string LogChecker::find_leak() {
+  const auto image = cluster_.image();
+  for (const Machine* member : cluster_.members()) {
+    std::vector<storage::LogId> logs = member->disk().durable().logs();
+    for (const server::Topic& topic : image->topics_by_id) {
+      for (const server::PartitionRecord& record : topic.partitions()) {
+        if (!server::holds(record.replicas, member->id())) continue;
+        std::erase(logs, server::data_log(record.partition_id));
+        std::erase(logs, server::internal_log(record.partition_id));
+      }
+    }
+    for (const storage::LogId log : logs) {
+      if (state_on_disk(*member, log).bytes > 0)
+        return fmt::format("node {} still stores batches of log {}", member->id(), log);
+    }
+  }
+  return {};
+}
+
 }  // namespace andyx::simulation

@@ -26,6 +26,8 @@ class LogChecker {
   void excuse_disk(NodeId node);
   // Returns how the replicas' disks differ, or an empty string if they do not.
   std::string find_difference();
+  // Returns a log that a member stores without being its replica, or an empty string.
+  std::string find_leak();
 
  private:
   struct Log {

@@ -35,6 +35,7 @@ void Operator::insist(std::string_view what, const std::function<Status()>& requ
 
 void Operator::await_health() {
   cluster_.await("no-recovery", [this] {
+    restore_replication_factors();
     if (std::string why = cluster_.why_unhealthy(); !why.empty()) return why;
     const auto status = admin_.cluster_status();
     if (!status) return "cluster status fails: " + status.error().message;
@@ -51,14 +52,20 @@ void Operator::change_metadata() {
       "delete a topic", [this] { return admin_.delete_topic("probe"); }, ErrorCode::kUnknownTopic);
 }
 
+void Operator::pause_balancing() {
+  insist("pause balancing", [this] { return admin_.balance_pause(true); });
+}
+
 bool Operator::move() {
   const auto image = cluster_.image();
   std::vector<const server::Topic*> topics;
   for (const server::Topic& topic : image->topics_by_id) {
     if (!topic.internal()) topics.push_back(&topic);
   }
-  if (topics.empty()) return false;
-  const server::Topic& topic = *rng_.pick(topics);
+  return !topics.empty() && move_partition_of(*rng_.pick(topics));
+}
+
+bool Operator::move_partition_of(const server::Topic& topic) {
   const server::PartitionRecord& record = topic.partitions()[rng_.below(topic.partitions().size())];
   std::vector<Machine*> targets = cluster_.members();
   std::erase_if(targets, [&](const Machine* member) { return member->id() == record.main; });
@@ -67,6 +74,50 @@ bool Operator::move() {
   const NodeId from = server::holds(record.replicas, to) ? record.main : rng_.pick(record.replicas);
   milestone("move {}/{} from node {} to node {}", topic.name.topic, record.index, from, to);
   return admin_.partition_move(topic.name.path(), record.index, to, from).has_value();
+}
+
+bool Operator::delete_moving_topic() {
+  if (const auto created = admin_.create_topic("scratch")) {
+    auto producer = client_.producer({.topic = created->topic, .delivery_timeout_ms = 2'000});
+    if (producer && producer->send({.payload = "scratch"})) static_cast<void>(producer->close());
+    const auto image = cluster_.image();
+    if (const auto topic = image->topics_by_id.find(created->topic_id)) move_partition_of(*topic);
+    sleep(rng_.below(2 * kSecond));
+  }
+  milestone("delete the topic scratch");
+  return admin_.delete_topic("scratch").has_value();
+}
+
+bool Operator::replicate_briefly(std::uint32_t factor) {
+  const auto image = cluster_.image();
+  std::vector<const server::Topic*> topics;
+  for (const server::Topic& topic : image->topics_by_id) {
+    if (!topic.internal() && topic.replication_factor == 3) topics.push_back(&topic);
+  }
+  if (topics.empty() || factor == 3) return false;
+  const server::Topic& topic = *rng_.pick(topics);
+  milestone("set the replication factor of {} to {}", topic.name.topic, factor);
+  altered_topics_.insert(topic.id);
+  const auto altered =
+      admin_.alter_topic(topic.name.path(), client::TopicChange{.replication_factor = factor});
+  sleep(rng_.below(6 * kSecond));
+  restore_replication_factors();
+  return altered.has_value();
+}
+
+void Operator::restore_replication_factors() {
+  const auto image = cluster_.image();
+  for (const server::Topic& topic : image->topics_by_id) {
+    if (!altered_topics_.contains(topic.id) || topic.replication_factor == 3) continue;
+    milestone("restore the replication factor of {}", topic.name.topic);
+    insist(
+        "restore a replication factor",
+        [&] {
+          return without_topic_info(
+              admin_.alter_topic(topic.name.path(), client::TopicChange{.replication_factor = 3}));
+        },
+        ErrorCode::kUnknownTopic);
+  }
 }
 
 void Operator::await_start(const Machine& member) {
@@ -103,6 +154,7 @@ void Operator::drain_and_remove(Machine& member) {
   cluster_.await("operator-stuck", [&] {
     const auto image = cluster_.image();
     // An earlier request that timed out can take effect late.
+    restore_replication_factors();
     for (const server::NodeRecord& node : image->nodes) {
       if (node.draining != (node.id == id)) set_draining(node.id, node.id == id);
     }
@@ -148,6 +200,7 @@ bool Operator::restart_in_turn() {
 bool Operator::shrink_to_one_node() {
   if (cluster_.members().size() == 1) return false;
   milestone("shrink to one node");
+  altered_topics_.clear();
   const auto image = cluster_.image();
   for (const server::Topic& topic : image->topics_by_id) {
     if (topic.internal()) continue;

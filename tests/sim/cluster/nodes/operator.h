@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <string>
 
 #include "andyx/client.h"
@@ -19,9 +20,12 @@ class Operator {
   void await_health();
   // Creates and deletes a topic.
   void change_metadata();
+  void pause_balancing();
 
   // Moves a random replica or main. This can overlap with anything.
   bool move();
+  // Creates a topic, writes to it, and deletes it during a move. This too can overlap.
+  bool delete_moving_topic();
 
   // Only one of these procedures may run at a time. They return false if they are not possible.
   bool add_node();
@@ -29,19 +33,24 @@ class Operator {
   bool remove_node();
   bool restart_in_turn();
   bool shrink_to_one_node();
+  // Gives a topic with three replicas another replication factor for a few seconds.
+  bool replicate_briefly(std::uint32_t factor);
+  void drain_and_remove(Machine& member);
 
  private:
   // Repeats a request until it succeeds or fails with `done`.
   void insist(std::string_view what, const std::function<Status()>& request,
               ErrorCode done = ErrorCode::kOk);
   void set_draining(NodeId node, bool is_on);
-  void drain_and_remove(Machine& member);
+  bool move_partition_of(const server::Topic& topic);
+  void restore_replication_factors();
   void await_start(const Machine& member);
 
   Cluster& cluster_;
   Rng rng_ = random_stream("operator");
   client::Client client_;
   client::Admin admin_ = client_.admin();
+  std::set<TopicId> altered_topics_;
 };
 
 }  // namespace andyx::simulation

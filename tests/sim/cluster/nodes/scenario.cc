@@ -61,6 +61,7 @@ void Scenario::run(Time duration) {
   for (const auto& workload : workloads_) workload->finish();
   for (Process* process : clients_.processes()) process->kill();
   cluster_.await("replicas-differ", [this] { return logs_.find_difference(); });
+  cluster_.await("leaked-log", [this] { return logs_.find_leak(); });
   inject_each(Timing::kFinal);
   operator_->change_metadata();
 }
@@ -89,8 +90,8 @@ void Scenario::inject_faults(Time duration) {
     FaultKind* const kind = draw_fault();
     if (kind == nullptr) continue;
     --kind->limit;
-    if (kind->timing == Timing::kFromHealthy || kind->timing == Timing::kAlone) recover();
-    if (kind->timing == Timing::kProcedure) is_in_procedure_ = true;
+    if (kind->timing >= Timing::kFromHealthy) recover();
+    if (kind->is_procedure()) is_in_procedure_ = true;
     faults_.emplace_back([this, kind] { inject(*kind); });
     if (kind->timing == Timing::kAlone) faults_.clear();
   }
@@ -112,7 +113,7 @@ void Scenario::inject(const FaultKind& kind) {
   if (kind.run({cluster_, clients_, *operator_, logs_, rng_, kind.name, is_lasting}))
     count(fmt::format("fault.{}", kind.name));
   cluster_.disturb();
-  if (kind.timing == Timing::kProcedure) is_in_procedure_ = false;
+  if (kind.is_procedure()) is_in_procedure_ = false;
 }
 
 void Scenario::inject_each(Timing timing) {
