@@ -73,6 +73,7 @@ Acks MainCore::needed(Acks level, std::uint64_t now_ms) const {
 
 void MainCore::appended(Offset end, Acks level, std::uint64_t token, std::uint64_t now_ms) {
   assert(!resigned_ && !spent_ && end > copy_.end);
+  assert(sent_end_ <= copy_.end);  // no follower has other records at these offsets
   // A parked fetch reports nothing while the log is idle, so a follower's lag begins only now.
   for (Peer& peer : peers_) {
     if (peer.matched && peer.durable >= copy_.end) peer.caught_up_ms = now_ms;

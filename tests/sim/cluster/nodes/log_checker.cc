@@ -36,7 +36,7 @@ void LogChecker::excuse_disk(NodeId node) {
 
 void LogChecker::check() {
   const auto image = cluster_.image();
-  std::erase_if(lost_disks_, [&](const auto& lost) {
+  const std::size_t replaced = std::erase_if(lost_disks_, [&](const auto& lost) {
     const auto record = image->find_node(lost.first);
     return !record || record->disk_id != lost.second;
   });
@@ -45,6 +45,7 @@ void LogChecker::check() {
       const PartitionId id = record.partition_id;
       const Log messages{topic, record, false}, internal{topic, record, true};
       Known &of_messages = known_[messages.id()], &of_internal = known_[internal.id()];
+      if (replaced > 0) of_messages.version = of_internal.version = 0;  // to check the new disk
       for (const Machine* member : cluster_.members()) {
         if (member->node() == nullptr) continue;
         server::Partition* const replica = member->node()->loop_of(id).find_copy(id);
