@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <optional>
 
 #include "frame_generated.h"
 #include "server/base/log.h"
@@ -147,12 +148,19 @@ void MainLog::fetch(const FetchEntry& entry, const std::shared_ptr<ReplicaLink>&
   const std::uint64_t now_ms = replication_now_ms();
   Puller* puller = find_puller(entry.replica);
   if (puller == nullptr) puller = &pullers_.emplace_back(Puller{.node = entry.replica});
-  puller->link = link;
-  puller->max_bytes = std::min(max_bytes, FetchSizes::kLargeBytes);
-  puller->until_ms = now_ms + max_wait_ms;
+  // A request can arrive late on a connection that the replica has abandoned. The response to a
+  // parked fetch must still go to the connection of that fetch.
+  std::optional<Puller> current;
+  if (!entry.progress_only) {
+    if (core_->is_stale(entry)) current = *puller;
+    puller->link = link;
+    puller->max_bytes = std::min(max_bytes, FetchSizes::kLargeBytes);
+    puller->until_ms = now_ms + max_wait_ms;
+  }
   heard_controller();
   core_->fetch(entry, now_ms + max_wait_ms, now_ms);
   log_.act();
+  if (current) *puller = std::move(*current);
   if (lively()) loop_.pulls().wake(log_.partition_);
 }
 

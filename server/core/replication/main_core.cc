@@ -394,6 +394,10 @@ std::optional<FetchRefusal> MainCore::refusal_of(const FetchEntry& entry) const 
   return std::nullopt;
 }
 
+bool MainCore::is_stale(const FetchEntry& entry) const {
+  return refusal_of(entry) || entry.request <= find_peer(entry.replica)->last_request;
+}
+
 // Are the logs the same below the replica's end? If not, `answer` says what the replica needs to
 // find out up to where they are.
 bool MainCore::match(const FetchEntry& entry, FetchAnswer& answer) const {

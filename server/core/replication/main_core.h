@@ -112,6 +112,8 @@ class MainCore {
   bool waits_for(NodeId replica) const;
   // For descriptions: how far a replica is known to be durable; nothing: it has not matched yet.
   std::optional<Offset> durable_of(NodeId replica) const;
+  // Returns whether fetch() would reject `entry`, or has already seen a later fetch of its replica.
+  bool is_stale(const FetchEntry& entry) const;
 
  private:
   struct Parked {
