@@ -67,6 +67,7 @@ void at_position_on_mains(
   question.from = what.partitions.front();
   question.to = what.partitions.back() + 1;
   question.once = true;
+  question.is_idempotent = false;  // a late copy would undo what followed the confirmation
   question.local = [what](CoreLoop& home, const MainShare& share, Position, StatusDone answered) {
     AtPosition mine = what;
     mine.partitions = share.partitions;

@@ -61,15 +61,22 @@ class Asking : public std::enable_shared_from_this<Asking> {
     const auto fill = [&](flatbuffers::FlatBufferBuilder& builder) {
       return question_.remote(builder, share, version);
     };
-    call_node(here_, share.node, fill, kCallMs,
-              [self = shared_from_this(), share, outcome, all](const Result<NodeFrame>& answer) {
-                if (answer) return self->heard(share, {}, *outcome);
-                const std::string who = "node " + std::to_string(share.node) + ": ";
-                self->heard(share,
-                            fail(answer.error().code, who + answer.error().message,
-                                 answer.error().specific_remedy),
-                            *outcome);
-              });
+    const std::uint64_t expires_ms = here_.net_loop().now_ms() + kCallMs;
+    call_node(
+        here_, share.node, fill, kCallMs,
+        [self = shared_from_this(), share, outcome, all,
+         expires_ms](const Result<NodeFrame>& answer) {
+          if (answer) return self->heard(share, {}, *outcome);
+          const ErrorCode code = answer.error().code;
+          const std::string who = "node " + std::to_string(share.node) + ": ";
+          const auto failure =
+              fail(code, who + answer.error().message, answer.error().specific_remedy);
+          // An earlier kTimedOut is the node's response, so that attempt has ended.
+          const bool has_expired = self->here_.net_loop().now_ms() >= expires_ms;
+          if (code == ErrorCode::kConnectionLost || (code == ErrorCode::kTimedOut && has_expired))
+            self->unknown_outcome_ = failure.error();
+          self->heard(share, failure, *outcome);
+        });
   }
 
   void heard(const MainShare& share, const Status& status, FirstError& outcome) {
@@ -79,6 +86,12 @@ class Asking : public std::enable_shared_from_this<Asking> {
 
   void answered(const std::optional<Error>& error) {
     if (!error) return done_({});
+    if (unknown_outcome_ && !question_.is_idempotent) {
+      return done_(fail(
+          unknown_outcome_->code,
+          "the change may or may not take effect: " + unknown_outcome_->message,
+          "Check that the node is running, and whether the change has taken effect, before you repeat it."));
+    }
     if (!ask_again(error->code)) return done_(std::unexpected(*error));
     const std::uint64_t now_ms = here_.net_loop().now_ms();
     if (now_ms >= until_ms_) {
@@ -96,7 +109,8 @@ class Asking : public std::enable_shared_from_this<Asking> {
   MainsQuestion question_;
   StatusDone done_;
   std::uint64_t until_ms_;
-  std::set<std::uint32_t> yes_;  // partitions
+  std::set<std::uint32_t> yes_;           // partitions
+  std::optional<Error> unknown_outcome_;  // why a request may still be carried out
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

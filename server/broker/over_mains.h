@@ -42,6 +42,8 @@ struct MainsQuestion {
   std::function<frame::Body(flatbuffers::FlatBufferBuilder&, const MainShare&, Position version)>
       remote;
   bool once = false;  // what has said yes is not asked again
+  // If false, a request that another node may still carry out ends the question with its error.
+  bool is_idempotent = true;
   std::uint32_t within_ms = limits::kMainsAnswerMs;
 };
 // Asks all of them, as this loop's image names them, and again where it has to (ask_again), until

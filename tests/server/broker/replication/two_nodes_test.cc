@@ -4,6 +4,7 @@
 #include "tests/server/broker/nobody_listens.h"
 #include "tests/server/broker/two_nodes.h"
 
+#include "server/api/at_position.h"
 #include "server/broker/subscription/coordinator.h"
 #include "tests/integration/support/raw_connection.h"
 
@@ -326,6 +327,31 @@ TEST_CASE("a client's question about a partition is passed on to its main, whose
   const auto lost = look_up(1);
   REQUIRE(lost.as<protocol::ErrorReply>() != nullptr);
   CHECK(lost.as<protocol::ErrorReply>()->message()->str().find("node 2: ") == 0);
+}
+
+TEST_CASE("a reset or purge is not sent to a main again after a lost connection") {
+  Cluster cluster;
+  const auto image = cluster.next({{1, 1}, {2, 1}});
+  cluster.publish(image);
+  const auto ping = [](flatbuffers::FlatBufferBuilder& builder) {
+    return node_body(Body::Ping, protocol::CreatePing(builder));
+  };
+  REQUIRE(cluster.one.ask(2, ping).has_value());
+  int sent = 0;
+  const auto gets_lost = [&](flatbuffers::FlatBufferBuilder& builder, const MainShare&, Position) {
+    ++sent;
+    cluster.two.kill();  // the sender's loop runs this, so it notices only after it has sent
+    return ping(builder);
+  };
+  std::optional<Status> outcome;
+  cluster.one.run([&] {
+    at_position_on_mains(cluster.one.loop(),
+                         {.topic = image->find_topic(Cluster::kTopic), .partitions = {1}},
+                         gets_lost, [&](Status status) { outcome = std::move(status); });
+  });
+  REQUIRE(cluster.one.until([&] { return outcome.has_value(); }));
+  CHECK((outcome && !*outcome && outcome->error().code == ErrorCode::kConnectionLost));
+  CHECK(sent == 1);
 }
 
 }  // namespace
