@@ -47,6 +47,7 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
     SocketAddress to;
     std::shared_ptr<UvConnection> socket;  // while it is tried
     std::string outcome = "not tried";
+    bool refused = false;
   };
 
   void look_up() {
@@ -86,6 +87,7 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
 
   void failed(Try& one, int error) {
     one.outcome = uv_strerror(error);
+    one.refused = error == UV_ECONNREFUSED;
     drop(one);
     if (++failed_ == tries_.size()) return fail_all(ErrorCode::kUnreachable);
     if (&one == &tries_[started_ - 1]) try_next();  // the others still have the start that they had
@@ -102,7 +104,10 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
             ? "Check the spelling of the host name and the DNS configuration of this machine."
             : "Check that the server is running, that the host and port are correct, and that no "
               "firewall blocks the connection.";
-    finish(fail(code, "cannot connect to " + address_.text() + when + ": " + outcomes(), remedy));
+    auto failure =
+        fail(code, "cannot connect to " + address_.text() + when + ": " + outcomes(), remedy);
+    failure.error().refused = std::ranges::any_of(tries_, &Try::refused);
+    finish(std::move(failure));
   }
 
   // Why there is no connection. Of a name, for each of its addresses.

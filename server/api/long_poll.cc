@@ -125,6 +125,8 @@ class LongPoll::LoopReader final : public CommitWatcher,
     polled.start_offset = core.start_offset();
     polled.committed_offset = core.committed_offset();
     polled.stable_offset = core.stable_offset();
+    if (target.offset >= readable_end(polled)) polled.status = (*found)->check_not_isolated();
+    if (!polled.status) return nullptr;
     if (target.offset >= core.start_offset() && target.offset <= core.end_offset()) return *found;
     // If another node has become the main, the offset may be valid there. A consumer that is told
     // that it is out of range resets its position, and so skips or repeats messages.

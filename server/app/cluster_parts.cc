@@ -20,8 +20,8 @@ constexpr int kSayRefusedAfter = 10;    // heartbeats
 constexpr std::uint32_t kLeaveMs = 50;  // between the steps of a node that stops
 // How long a node can be stuck before it suspends its service, at the default failure timeout.
 constexpr std::uint64_t kStalledAfterMs = 5'000;
-// A node that is cut off serves clients for the first time, and then rejects them for the second.
-constexpr std::uint64_t kCutOffServesMs = 12'000, kCutOffRejectsMs = 2'000;
+// How long a node waits before it counts as isolated, and between its disconnects of clients.
+constexpr std::uint64_t kIsolatedAfterMs = 12'000;
 
 }  // namespace
 
@@ -53,7 +53,8 @@ ClusterParts::ClusterParts(Node& node, net::Loop& loop, std::vector<net::Address
       links_(NodeLinks::create(loop, link_options(node))),
       peers_(MetadataPeers::create(*links_, node.config.node_id, std::move(known))),
       link_(*links_, peers_, heard_ms_, node.config.failure_timeout),
-      progress_(node.config.failure_timeout.scale(kStalledAfterMs)) {}
+      progress_(node.config.failure_timeout.scale(kStalledAfterMs)),
+      isolation_(node.config.failure_timeout.scale(kIsolatedAfterMs)) {}
 
 ClusterParts::~ClusterParts() = default;
 
@@ -109,6 +110,8 @@ void ClusterParts::set_controller(Controller& controller) {
     if (!metadata_stopped_.empty()) return;
     heard_ms_.store(heartbeats_->heard_controller_ms(), std::memory_order_relaxed);
     extend_lease(answer);
+    isolation_.reset();
+    replication_->set_successors({});
     cluster_->session_granted(answer.session_ms);
     progress_.controller_has(answer.tail, net::boottime_ns() / 1'000'000);
   };
@@ -167,13 +170,7 @@ void ClusterParts::suspend_or_resume() {
   if (!registered_ || node_.controller->image()->find_node(node_.config.node_id))
     member_at_ms_ = loop_.now_ms();
   const bool removed = loop_.now_ms() > member_at_ms_ + kLeaveAfterRemovalMs;
-  std::string why = removed ? "it was removed from the cluster" : why_stalled();
-  // The others may have replaced this node's mains, where consumers would then wait forever. They
-  // may also have lost power, so the clients that find no other node can come back.
-  const std::uint64_t serves_ms = node_.config.failure_timeout.scale(kCutOffServesMs);
-  if (why.empty() && registered_ && watch_ &&
-      watch_->cut_off_for_ms() % (serves_ms + kCutOffRejectsMs) >= serves_ms)
-    why = "it is cut off from the controller or from most other nodes";
+  const std::string why = removed ? "it was removed from the cluster" : why_stalled();
   // A controller never declares itself offline, so clients would still be directed to it.
   if (!why.empty() && node_.controller->leading()) {
     cluster_->resign();
@@ -198,15 +195,35 @@ void ClusterParts::suspend_or_resume() {
   on_suspended_(reason);
 }
 
+bool ClusterParts::has_controller() const {
+  const std::uint64_t heard_ms = heard_ms_.load(std::memory_order_relaxed);
+  return heard_ms != 0 &&
+         net::boottime_ns() / 1'000'000 < heard_ms + node_.config.failure_timeout.ms;
+}
+
+// A lost connection is the only signal that makes every client ask another node for metadata.
+void ClusterParts::check_isolation(const std::vector<Sighting>& sightings) {
+  if (!registered_ || has_controller()) return;
+  const bool was_isolated = !isolation_.successors().empty();
+  const bool disconnects = isolation_.probed(*node_.controller->image(), sightings, loop_.now_ms());
+  replication_->set_successors(isolation_.successors());
+  if (!disconnects) return;
+  const Error reason{
+      .code = ErrorCode::kConnectionLost,
+      .message = "node " + std::to_string(node_.config.node_id) +
+                 " disconnects its clients, because the cluster may be working without it",
+      .specific_remedy =
+          "Connect to another node. Check the other nodes, and this node's connections to them."};
+  if (!was_isolated) log::error(reason.message, {{"remedy", reason.specific_remedy}});
+  on_suspended_(reason);
+}
+
 void ClusterParts::start(std::function<void(const Error&)> rejected,
                          std::function<void(const Error&)> suspended) {
   on_suspended_ = std::move(suspended);
   MemberWatch::Inputs inputs;
-  inputs.has_controller = [this] {
-    const std::uint64_t heard_ms = heard_ms_.load(std::memory_order_relaxed);
-    return heard_ms != 0 &&
-           net::boottime_ns() / 1'000'000 < heard_ms + node_.config.failure_timeout.ms;
-  };
+  inputs.has_controller = [this] { return has_controller(); };
+  inputs.probed = [this](const std::vector<Sighting>& sightings) { check_isolation(sightings); };
   inputs.registered = [this] { return registered_.load(); };
   inputs.addresses_changed = [this] { use_addresses(); };
   inputs.rejected = std::move(rejected);
@@ -355,8 +372,7 @@ NodeReport ClusterParts::report() const {
   report.disk_bytes = storage.disk_bytes;
   report.disk_free_bytes = storage.free_bytes;
   // The controller moves the mains of a stopping node away, and then treats the node as offline.
-  // If this report arrives, the node is no longer cut off.
-  report.stopping = stopping_ || (node_.hold.suspended() && !why_stalled().empty());
+  report.stopping = stopping_ || node_.hold.suspended();
   report.metadata_stopped = metadata_stopped_;
   report.storage_problem = why_it_stores_nothing(storage, node_.config.data_dir);
   report.expired = node_.expired.of_last_day();

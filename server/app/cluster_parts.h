@@ -21,6 +21,7 @@
 #include "server/cluster/membership.h"
 #include "server/cluster/node_links.h"
 #include "server/cluster/zone_announcer.h"
+#include "server/core/cluster/isolation.h"
 #include "server/core/cluster/metadata_progress.h"
 
 namespace andyx::server {
@@ -42,7 +43,7 @@ class ClusterParts {
   void set_controller(Controller& controller);
 
   // `rejected` is called if the node turns out to be a copy before it has registered.
-  // `suspended` is called whenever the node stops serving clients, to disconnect them.
+  // `suspended` is called to disconnect the clients, if the node stops serving them or is isolated.
   void start(std::function<void(const Error&)> rejected,
              std::function<void(const Error&)> suspended);
   // Any thread. From now on, the addresses in the metadata are those of this node's cluster.
@@ -64,6 +65,8 @@ class ClusterParts {
   void extend_lease(const NodeSessions::Answer& answer);
   std::string why_stalled() const;
   void suspend_or_resume();
+  bool has_controller() const;
+  void check_isolation(const std::vector<Sighting>& sightings);
   void announce_kafka_listeners();
   void use_addresses();
   void keep_others();
@@ -94,6 +97,7 @@ class ClusterParts {
   std::atomic<bool> stopping_{false}, may_stop_{false}, registered_{false};
   std::unique_ptr<net::Loop::Timer> leaving_;
   std::atomic<bool> beat_posted_{false};
+  NodeIsolation isolation_;
 };
 
 }  // namespace andyx::server

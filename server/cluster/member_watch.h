@@ -5,7 +5,6 @@
 
 #include <functional>
 #include <memory>
-#include <optional>
 
 #include "server/cluster/introductions.h"
 #include "server/cluster/prober.h"
@@ -19,26 +18,21 @@ class MemberWatch {
     std::function<bool()> registered;
     std::function<void()> addresses_changed;     // may also be called if they did not
     std::function<void(const Error&)> rejected;  // only before the node has registered
+    std::function<void(const std::vector<Sighting>&)> probed;  // after each round
   };
 
   MemberWatch(net::Loop& loop, Introductions& introductions, NodeLinksOptions options,
               Inputs inputs);
 
-  // Returns for how long the others may have been working without this node: most neither respond
-  // nor refuse connections, or one reports it as offline. Returns 0 if it has a controller.
-  std::uint64_t cut_off_for_ms() const;
-
  private:
   void look();
   void seen(const std::vector<Sighting>& sightings);
 
-  net::Loop& loop_;
   Introductions& introductions_;
   const Inputs inputs_;
   Prober prober_;
   std::unique_ptr<net::Loop::Timer> timer_;
   bool probing_ = false;
-  std::optional<std::uint64_t> cut_off_since_ms_;
 };
 
 }  // namespace andyx::server

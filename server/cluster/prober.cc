@@ -50,6 +50,7 @@ void Prober::probe(const NodeCard& self, bool promise, std::vector<Sighting> tar
                  [this, round, index, address = *address](const Result<NodeFrame>& pong) {
                    if (round->alive.expired()) return;
                    if (!pong) round->sightings[index].problem = pong.error().message;
+                   round->sightings[index].refused = !pong && pong.error().refused;
                    greeted(round, index, address);
                  });
   }

@@ -98,6 +98,7 @@ core_suites = {
     'core/cluster/cluster_status_test.cc',
     'core/cluster/divergence_test.cc',
     'core/cluster/formation_test.cc',
+    'core/cluster/isolation_test.cc',
     'core/cluster/lease_test.cc',
     'core/cluster/node_in_sync_test.cc',
     'core/cluster/voters_test.cc',

@@ -79,6 +79,8 @@ void ClientReads::proceed(Reading reading) {
 void ClientReads::wait_for_messages(Reading reading) {
   if (reading.request.deadline_ms <= loop_.net_loop().now_ms())
     return give({}, reading.request.offset, std::move(reading.done));
+  if (Status reachable = partition_.check_not_isolated(); !reachable)
+    return reading.done(std::unexpected(std::move(reachable.error())));
   if (parked_.size() >= limits::kMaxParkedReadsPerPartition) {
     return reading.done(
         fail(ErrorCode::kOverloaded,

@@ -345,6 +345,13 @@ Error Partition::not_main() const {
           record_.main == self ? 0 : record_.main};
 }
 
+Status Partition::check_not_isolated() const {
+  const ReplicationControl* const control = loop_.node().replication;
+  if (control == nullptr || !control->is_isolated_from(record_)) return {};
+  return fail(ErrorCode::kNotMain,
+              describe() + ": this node is cut off, and may no longer be the main");
+}
+
 void Partition::adopt(const ReplicationRecord& record) {
   if (deleted_ || removed_) return;
   record_ = record;

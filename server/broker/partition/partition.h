@@ -85,6 +85,9 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   // its log end at election is committed; until then, and elsewhere, answer not_main().
   bool serving() const { return serving_; }
   Error not_main() const;
+  // Fails with kNotMain if a client must not wait here, because new messages can only arrive at a
+  // main that this node would not learn of.
+  Status check_not_isolated() const;
   bool replicated() const { return record_.replicas.size() > 1; }
   const ReplicationRecord& replication() const { return record_; }
   // How far each copy is durable, in the order of the record's; kNoOffset: not known.

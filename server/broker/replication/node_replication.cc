@@ -31,6 +31,20 @@ void NodeReplication::extend_lease(Position tail, std::uint64_t until_ms) {
   lease_.extend(tail, until_ms);
 }
 
+bool NodeReplication::is_isolated_from(const ReplicationRecord& record) const {
+  if (!has_successors_) return false;
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(successors_, [&](NodeId node) {
+    return record.is_in_sync(node) || record.is_eligible(node);
+  });
+}
+
+void NodeReplication::set_successors(std::vector<NodeId> nodes) {
+  const std::lock_guard lock(mutex_);
+  successors_ = std::move(nodes);
+  has_successors_ = !successors_.empty();
+}
+
 // What these come to is seen in the image; a main asks again until it is.
 void NodeReplication::propose_in_sync(TopicId topic, std::uint32_t index,
                                       const SetProposal& proposal) {

@@ -2,6 +2,7 @@
 // outlives them.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -32,6 +33,8 @@ class NodeReplication final : public ReplicationControl {
   std::uint64_t heard_controller_ms() const override { return heard_ms_(); }
   std::uint64_t lease_start_ms(Position applied) const override;
   void extend_lease(Position tail, std::uint64_t until_ms);  // see Lease::extend
+  bool is_isolated_from(const ReplicationRecord& record) const override;
+  void set_successors(std::vector<NodeId> nodes);  // see NodeIsolation::successors
 
   // For heartbeats: some of them, where there are many. What the controller hears of is replaced,
   // and then the others have their turn.
@@ -48,6 +51,8 @@ class NodeReplication final : public ReplicationControl {
   const std::function<void()> turned_bad_;
   mutable std::mutex mutex_;
   Lease lease_;
+  std::vector<NodeId> successors_;
+  std::atomic<bool> has_successors_{false};  // spares reads the lock
   std::set<PartitionId> failing_, damaged_;  // at most the partitions of this node
   // Proposals for sets that the controller has not answered yet: a main asks again twice a second,
   // which would bury a controller that has thousands to decide. Shared with who waits for answers.

@@ -28,6 +28,8 @@ class ReplicationControl {
   // Returns the time from which a loop that has applied the metadata up to `applied` holds the
   // lease for one failure timeout.
   virtual std::uint64_t lease_start_ms(Position /*applied*/) const { return heard_controller_ms(); }
+  // Returns whether this node is isolated from a replica that could be elected in its place.
+  virtual bool is_isolated_from(const ReplicationRecord&) const { return false; }
 
  protected:
   ~ReplicationControl() = default;

@@ -75,6 +75,7 @@ struct Sighting {
   std::string problem{};                // why there is no answer, or an incomplete one
   // The node runs a version before 0.3.0, so the answer has only its ids and incarnation.
   bool old_version = false;
+  bool refused = false;  // nothing listens at the address
 };
 
 std::vector<std::uint8_t> encode(const Probe& probe);

@@ -9,6 +9,7 @@ cluster_core_sources = files(
   'departures.cc',
   'formation.cc',
   'introduction.cc',
+  'isolation.cc',
   'safe_to_stop.cc',
   'voters.cc',
   'whereabouts.cc',

@@ -61,9 +61,10 @@ class SimulatedConnecting final : public net::Connecting {
       return done(net::take_over(**loop_, net::LooseConnection(socket_.descriptor())));
     const bool is_refused = socket_.is_reset();
     socket_.close();
-    done(fail(is_refused ? ErrorCode::kUnreachable : ErrorCode::kTimedOut,
-              "cannot connect to " + socket_.peer().address().text() +
-                  (is_refused ? ": connection refused" : ": timed out")));
+    done(std::unexpected(Error{.code = is_refused ? ErrorCode::kUnreachable : ErrorCode::kTimedOut,
+                               .message = "cannot connect to " + socket_.peer().address().text() +
+                                          (is_refused ? ": connection refused" : ": timed out"),
+                               .refused = is_refused}));
   }
 
   SimulatedLoop::Reference loop_;
