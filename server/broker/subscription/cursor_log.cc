@@ -157,7 +157,11 @@ void CursorLog::lead(const ReplicationRecord& record) {
 }
 
 void CursorLog::image_moved(const ReplicationRecord& record) {
+  const bool was_alone = log_.main() == nullptr;
   log_.image_moved(record);
+  // From now on, only the core ends a round, so it must know the one that is being written.
+  if (was_alone && log_.main() != nullptr && round_ && log_.copy().durable < log_.copy().end)
+    log_.duplicate(log_.copy().end, protocol::Acks::quorum, round_->token);
   if (partition_.serving() && !idle()) schedule();
 }
 

@@ -133,48 +133,6 @@ bool whole(TestCluster& cluster) {
   return andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; });
 }
 
-TEST_CASE("a new main rejects acks main while a former main can return with a longer tail") {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2},
-                      DiskKind::kMemory);
-  REQUIRE(cluster.until_serving(1));
-  produce_all(cluster, 1, 0, 3);
-  cluster.cut(1, 2);
-  REQUIRE(cluster.produce_lightly(1, 3).get() == ErrorCode::kOk);
-  cluster.lose(1);
-  REQUIRE(cluster.until(2, [](Partition& p) { return p.is_main(); }));
-  REQUIRE(cluster.record().is_eligible(1));
-  CHECK(cluster.produce_lightly(2, 4).get() == ErrorCode::kNotMain);
-  cluster.heal();
-  cluster.find(1);
-  REQUIRE(cluster.until_serving(2));
-  CHECK(cluster.produce_lightly(2, 4).get() == ErrorCode::kOk);
-}
-
-TEST_CASE("acknowledged messages survive if the former main is removed right after the election") {
-  std::vector<NodeId> remaining = {2};
-  SUBCASE("one replica remains") {}
-  SUBCASE("fewer than min-in-sync remain in sync") { remaining = {2, 3}; }
-  TestCluster cluster(3, three(), DiskKind::kMemory);
-  REQUIRE(cluster.until_serving(1));
-  produce_all(cluster, 1, 0, 3);
-  cluster.kill(3);
-  cluster.lose(3);
-  cluster.cut(1, 2);
-  REQUIRE(cluster.produce_lightly(1, 3).get() == ErrorCode::kOk);
-  cluster.deafen(2);
-  cluster.elect(2);
-  cluster.change([&](PartitionRecord& record) {
-    record.replicas = remaining;
-    record.in_sync = {2};
-    record.min_in_sync = static_cast<std::uint32_t>(remaining.size());
-  });
-  REQUIRE(cluster.until(1, [](Partition& p) { return p.removed(); }));
-  cluster.heal();
-  cluster.hear();
-  REQUIRE(cluster.until(2, [](Partition& p) { return p.is_main(); }));
-  CHECK(cluster.log(2, kLog) == messages(0, 4));
-}
-
 }  // namespace
 
 TEST_CASE_TEMPLATE("what is answered at quorum is on every in-sync copy, and outlives the main",
@@ -659,6 +617,66 @@ TEST_CASE_TEMPLATE("rows that a subscription waits for stay on every copy", Disk
   CHECK(cluster.due_rows(2) == 2);
   // The one that was due and not answered is not lost with its row.
   CHECK(acknowledge(cluster, 2, 1, 1));
+}
+
+TEST_CASE("a new main rejects acks main while a former main can return with a longer tail") {
+  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2},
+                      DiskKind::kMemory);
+  REQUIRE(cluster.until_serving(1));
+  produce_all(cluster, 1, 0, 3);
+  cluster.cut(1, 2);
+  REQUIRE(cluster.produce_lightly(1, 3).get() == ErrorCode::kOk);
+  cluster.lose(1);
+  REQUIRE(cluster.until(2, [](Partition& p) { return p.is_main(); }));
+  REQUIRE(cluster.record().is_eligible(1));
+  CHECK(cluster.produce_lightly(2, 4).get() == ErrorCode::kNotMain);
+  cluster.heal();
+  cluster.find(1);
+  REQUIRE(cluster.until_serving(2));
+  CHECK(cluster.produce_lightly(2, 4).get() == ErrorCode::kOk);
+}
+
+TEST_CASE("acknowledged messages survive if the former main is removed right after the election") {
+  std::vector<NodeId> remaining = {2};
+  SUBCASE("one replica remains") {}
+  SUBCASE("fewer than min-in-sync remain in sync") { remaining = {2, 3}; }
+  TestCluster cluster(3, three(), DiskKind::kMemory);
+  REQUIRE(cluster.until_serving(1));
+  produce_all(cluster, 1, 0, 3);
+  cluster.kill(3);
+  cluster.lose(3);
+  cluster.cut(1, 2);
+  REQUIRE(cluster.produce_lightly(1, 3).get() == ErrorCode::kOk);
+  cluster.deafen(2);
+  cluster.elect(2);
+  cluster.change([&](PartitionRecord& record) {
+    record.replicas = remaining;
+    record.in_sync = {2};
+    record.min_in_sync = static_cast<std::uint32_t>(remaining.size());
+  });
+  REQUIRE(cluster.until(1, [](Partition& p) { return p.removed(); }));
+  cluster.heal();
+  cluster.hear();
+  REQUIRE(cluster.until(2, [](Partition& p) { return p.is_main(); }));
+  CHECK(cluster.log(2, kLog) == messages(0, 4));
+}
+
+TEST_CASE(
+    "a change of the internal log is confirmed if a second replica is added during its write") {
+  std::optional<Status> confirmed;
+  TestCluster cluster(2, {.replicas = {1}, .in_sync = {1}}, DiskKind::kMemory);
+  REQUIRE(cluster.until_serving(1));
+  cluster.disk(1).hold();
+  cluster.run(1, [&](CoreLoop& loop) {
+    loop.find_partition(kPartition)->cursor_log().prove_main([&](Status status) {
+      confirmed = std::move(status);
+    });
+  });
+  REQUIRE(cluster.until(1, [](Partition& p) { return p.replicated_log(true).copy().end > 0; }));
+  cluster.change([](PartitionRecord& record) { record.replicas = {1, 2}; });
+  REQUIRE(cluster.until(1, [](Partition& p) { return p.replicated(); }));
+  cluster.disk(1).release();
+  CHECK(cluster.until(1, [&](Partition&) { return confirmed && confirmed->has_value(); }));
 }
 
 }  // namespace andyx::server::testing
