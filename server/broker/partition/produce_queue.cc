@@ -63,7 +63,14 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
     return waiter.fail({.code = open.error().code,
                         .message = partition_.describe() + ": " + open.error().message,
                         .specific_remedy = open.error().specific_remedy});
-  if (auto held = partition_.discards().check(newest_ack); !held) return waiter.fail(held.error());
+  if (auto held = partition_.discards().check(newest_ack); !held) {
+    // A later batch can be acknowledged first, so this one may have survived. The next gets the
+    // error.
+    const auto verdict = core_.producers().check(header);
+    const bool is_stored =
+        verdict ? verdict->duplicate : verdict.error().code == ErrorCode::kDuplicateUnknown;
+    if (!is_stored) return waiter.fail(held.error());
+  }
   if (auto may = may_take(header, acks); !may) return waiter.fail(may.error());
   if (header.is_kafka() && awaits_earlier_batch(header)) {
     return waiter.fail({ErrorCode::kNotMain,

@@ -679,4 +679,28 @@ TEST_CASE(
   CHECK(cluster.until(1, [&](Partition&) { return confirmed && confirmed->has_value(); }));
 }
 
+TEST_CASE("a stored batch is not rejected because a later acknowledged one was discarded") {
+  TestCluster cluster(3, three(), DiskKind::kMemory);
+  REQUIRE(cluster.until_serving(1));
+  produce_all(cluster, 1, 0, 3);
+  cluster.elect(2);
+  REQUIRE(cluster.until_serving(2));
+  const auto send_after_loss = [&](std::uint64_t sequence) {
+    ErrorCode code = ErrorCode::kInternal;
+    cluster.run(2, [&](CoreLoop& loop) {
+      const SharedBytes bytes = TestCluster::batch(sequence);
+      loop.find_partition(kPartition)
+          ->produce_queue()
+          .produce(*batch::read_header(bytes.span()), bytes, 0, protocol::Acks::main,
+                   [&](const AppendAnswer& answer) {
+                     code = answer ? ErrorCode::kOk : answer.error().error.code;
+                   },
+                   {.epoch = 1, .end = 4});
+    });
+    return code;
+  };
+  CHECK(send_after_loss(2) == ErrorCode::kOk);
+  CHECK(send_after_loss(4) == ErrorCode::kAcknowledgedLost);
+}
+
 }  // namespace andyx::server::testing
