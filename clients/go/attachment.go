@@ -115,6 +115,9 @@ func (a *attachment) subscribed(coordinator *link, reply *wire.SubscribeReply, a
 		a.consumer.dropStreams() // they follow the previous rules
 		buffer.describe(kind, reply.KeyOrdered)
 	}
+	if reply.Described {
+		buffer.setMode(SubscriptionMode(reply.Mode))
+	}
 	a.sessionMs = int64(orDefault(reply.SessionTimeoutMs, consumerSessionMs))
 	a.pings.startEvery(max(a.sessionMs/signsOfLifePerSession, 1), a.ping)
 	buffer.setLease(askedAt + a.leaseTime())

@@ -102,6 +102,7 @@ type receiveBuffer struct {
 	slots       []bufferSlot     // by partition; their number only grows
 	ready       partitionList    // partitions that may have messages to hand out, in turn
 	kind        SubscriptionType // as the server has reported it
+	mode        SubscriptionMode
 	keyOrdered  bool
 	leaseUntil  time.Duration // of the attachment; see pipelining.go
 	work        bufferWork
@@ -129,7 +130,19 @@ type receiveBuffer struct {
 
 func (b *receiveBuffer) init(options *ConsumerOptions, now func() time.Duration, workDue func()) {
 	b.options, b.now, b.workDue = options, now, workDue
-	b.kind, b.keyOrdered = options.Type, options.KeyOrdered
+	b.kind, b.mode, b.keyOrdered = options.Type, options.Mode, options.KeyOrdered
+}
+
+func (b *receiveBuffer) setMode(mode SubscriptionMode) {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	b.mode = mode
+}
+
+// isLockstep reports whether each message waits until the previous acknowledgement is confirmed.
+func (b *receiveBuffer) isLockstep() bool {
+	return b.options.MaxUnconfirmedAcks < 0 && b.mode != SubscriptionNonresilient &&
+		(b.kind == SubscriptionUnique || b.kind == SubscriptionFailover)
 }
 
 // describe records the subscription's type and key ordering, which can change each time the consumer attaches.
@@ -208,6 +221,8 @@ func (b *receiveBuffer) canHandOut(slot *bufferSlot) bool {
 		return false
 	case slot.pipelined:
 		return !slot.hasCurrent && slot.retries == 0 && slot.pending < uint64(b.options.MaxUnconfirmedAcks)
+	case b.isLockstep():
+		return slot.pending == 0
 	default:
 		return !b.keyOrdered || slot.retries == 0
 	}

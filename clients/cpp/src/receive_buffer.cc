@@ -64,6 +64,7 @@ bool ReceiveBuffer::on_hold(const Slot& slot) const {
 }
 
 bool ReceiveBuffer::is_available(const Slot& slot) const {
+  if (is_lockstep() && slot.unconfirmed > 0) return false;
   return !on_hold(slot) && (!slot.terms.pipelined || may_continue_pipeline(slot));
 }
 
@@ -553,7 +554,7 @@ void ReceiveBuffer::settle(Slot& slot, std::uint64_t messages) {
   slot.unconfirmed -= messages;
   unconfirmed_ -= messages;
   settled_ += messages;
-  keeps_order(slot) ? announce() : changed_.notify_all();
+  keeps_order(slot) || is_lockstep() ? announce() : changed_.notify_all();
 }
 
 // They will not be confirmed.

@@ -182,6 +182,11 @@ class ReceiveBuffer {
   bool shares() const {
     return kind_.type == SubscriptionType::kShared || kind_.type == SubscriptionType::kQueue;
   }
+  // Returns whether each message waits until the previous acknowledgement is confirmed.
+  bool is_lockstep() const {
+    return options_.max_unconfirmed_acks == 0 && kind_.mode == SubscriptionMode::kResilient &&
+           !shares();
+  }
   bool keeps_order(const Slot& slot) const { return kind_.key_ordered || slot.terms.pipelined; }
   // The rest of one may be taken back while the application reads it.
   bool batches_close(const Slot& slot) const {

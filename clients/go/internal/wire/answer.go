@@ -110,6 +110,7 @@ type (
 		SessionTimeoutMs uint32
 		Described        bool // the following fields are set
 		Type             uint8
+		Mode             uint8
 		KeyOrdered       bool
 		Queue            bool
 	}
@@ -247,7 +248,7 @@ func body(kind protocol.Body, t flatbuffers.Table) any {
 		in.Init(t.Bytes, t.Pos)
 		return &SubscribeReply{
 			in.TopicId(), in.SubscriptionId(), in.AttachEpoch(), assignment(&in), in.SessionTimeoutMs(),
-			in.Described(), uint8(in.Type()), in.KeyOrdered(), in.Queue(),
+			in.Described(), uint8(in.Type()), uint8(in.Mode()), in.KeyOrdered(), in.Queue(),
 		}
 	case protocol.BodyStreamOpenReply:
 		var in protocol.StreamOpenReply

@@ -188,6 +188,7 @@ class Consumer:
         self._lease_until = 0.0  # see "Pipelined streams" in docs/protocol.md
         self._subscribe_sent = 0.0
         self._type = options.type or SubscriptionType.UNIQUE  # until the server has reported them
+        self._mode = options.mode or SubscriptionMode.RESILIENT
         self._key_ordered = options.key_ordered
 
         # The partitions that are ours.
@@ -944,6 +945,7 @@ class Consumer:
         if table.Described():
             kind = SubscriptionType.QUEUE if table.Queue() else SubscriptionType(table.Type())
             self._adopt(kind, table.KeyOrdered())
+            self._mode = SubscriptionMode(table.Mode())
         if table.TopicId() != self._topic_id:  # it was made anew
             self._routes = [PartitionRoute() for _ in self._routes]
         self._topic_id = table.TopicId()
@@ -1202,6 +1204,11 @@ class Consumer:
         inbox = self._inboxes[partition]
         inbox.ack_timeout_ms = inbox.ack_timeout_ms or self._options.ack_timeout_ms
         inbox.one_at_a_time = inbox.pipelined or self._type is SubscriptionType.QUEUE
+        inbox.lockstep = (
+            self._options.max_unconfirmed_acks == 0
+            and self._mode is SubscriptionMode.RESILIENT
+            and self._type not in _SHARED_TYPES
+        )
         if not inbox.dead_letters and inbox.drop_dead_letters():
             self._report_no_dead_letters()
             self.answers_settled()

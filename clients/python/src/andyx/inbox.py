@@ -217,6 +217,7 @@ class Inbox:
         self.ack_timeout_ms = 0
         self.dead_letters = False  # the server supports that answer
         self.pipelined = False  # see "Pipelined streams" in docs/protocol.md
+        self.lockstep = False  # each message waits until the previous answer is confirmed
         self.one_at_a_time = False  # the stream is pipelined, or belongs to a queue
 
         # These apply if messages are handed out one at a time.
@@ -323,7 +324,9 @@ class Inbox:
 
     @property
     def is_paused(self) -> bool:
-        """Whether nothing may be handed out because the server has yet to take messages back."""
+        """Whether nothing may be handed out until the server has confirmed an answer."""
+        if self.lockstep:
+            return bool(self.unconfirmed or self.acknowledged)
         return self.key_ordered and self.unconfirmed_retries > 0
 
     def _hold_unread(self) -> None:
