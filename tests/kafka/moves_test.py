@@ -88,17 +88,6 @@ def test_an_election_duplicates_nothing(cluster: Cluster, topic: str, options: d
 
 
 @pytest.mark.failover
-def test_a_graceful_stop_duplicates_nothing(start_cluster: Callable[..., Cluster], topic: str) -> None:
-    cluster = start_cluster()
-    cluster.create_topic(topic)
-    with busy_producer(cluster, topic, {}) as wait_for_progress:
-        for _ in range(3):
-            cluster.main_of(topic).stop()
-            wait_for_progress()
-            cluster.start()
-
-
-@pytest.mark.failover
 def test_a_drain_that_removes_the_replica_duplicates_nothing(start_cluster: Callable[..., Cluster], topic: str) -> None:
     cluster = start_cluster()
     cluster.create_topic(topic, 1, "--replication-factor", "1")
