@@ -39,15 +39,16 @@ if with_injected_faults
     dependencies: [raft_faulty_dep, cli11])
   test('raft-sensitivity', raft_sensitivity, suite: 'faulty', timeout: 900)
 endif
-subdir('sim/replication')
-# Likewise: build/tests/replication-sim.
-executable('replication-sim', replication_sim_main,
-  override_options: sim_options,
-  dependencies: [replication_sim_dep, cli11])
+# The cores of the server and of the C++ producer, with the faults of protocol/base/injected_fault.h.
 if with_injected_faults
-  executable('replication-sim-faulty', replication_sim_main,
-    override_options: sim_options,
-    dependencies: [replication_faulty_dep, cli11])
+  faulty_headers_dep = declare_dependency(compile_args: '-DANDYX_INJECTED_FAULTS', dependencies: core_headers_dep)
+  faulty_core_libs = []
+  foreach name, sources : {'data': [data_core_sources, clients_core_sources], 'control': control_core_sources}
+    faulty_core_libs += static_library('andyx_faulty_' + name, sources,
+      override_options: sim_options + one_unity_file,
+      dependencies: faulty_headers_dep)
+  endforeach
+  faulty_core_dep = declare_dependency(link_with: faulty_core_libs, dependencies: faulty_headers_dep)
 endif
 subdir('sim/cluster')
 subdir('server')

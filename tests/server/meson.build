@@ -214,6 +214,7 @@ if with_injected_faults
       'core/group/injected_faults_test.cc',
       'core/group/modern_simulation.cc',
       'core/group/simulation.cc',
+      'core/replication/replica_core_test.cc',
       'core/transaction/simulated_cluster.cc',
       'core/transaction/simulation_test.cc',
     ),

@@ -4,9 +4,9 @@
 #include <CLI/CLI.hpp>
 #include <deque>
 
+#include "tests/sim/cluster/injected_faults.h"
 #include "tests/sim/cluster/runtime/isolated_run.h"
 #include "tests/sim/cluster/scenario.h"
-#include "tests/sim/replication/faults.h"
 
 namespace andyx::simulation {
 namespace {
@@ -66,7 +66,7 @@ void add_options(CLI::App& app, Arguments& arguments) {
       ->check(CLI::Range(1, 3'600));
   app.add_option("--inject", arguments.injected,
                  "A deliberate bug. This needs a second build of the cores.")
-      ->check(CLI::IsMember(server::sim::faults().names()));
+      ->check(CLI::IsMember(injected_faults().names()));
 }
 
 std::string scenario_arguments(const CLI::App& app) {
@@ -133,7 +133,7 @@ int main(int argc, char** argv) {
   simulation::add_options(app, arguments);
   try {
     app.parse(argc, argv);
-    if (!arguments.injected.empty()) server::sim::faults().inject(arguments.injected);
+    if (!arguments.injected.empty()) simulation::injected_faults().inject(arguments.injected);
     return simulation::run_seeds(arguments, simulation::scenario_arguments(app));
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : 2;

@@ -36,7 +36,7 @@ foreach name, sources : cluster_sim_parts
     dependencies: [server_dep, clients_dep, sim_kit_dep, cli11, openssl, spdlog])
 endforeach
 cluster_sim_dep = declare_dependency(
-  sources: files('../replication/faults.cc'),
+  sources: files('injected_faults.cc'),
   link_with: cluster_sim_libs,
   dependencies: [server_dep, sim_kit_dep])
 
@@ -52,10 +52,12 @@ test('cluster-sim', find_program('seeds_test.py'), args: cluster_sim, suite: ['u
 
 if with_injected_faults
   # The faulty cores are linked as a whole, so the linker takes nothing from the regular ones.
-  executable('cluster-sim-faulty',
+  cluster_sim_faulty = executable('cluster-sim-faulty',
     objects: server_objects,
     link_whole: faulty_core_libs,
     override_options: sim_options,
     export_dynamic: true,
     dependencies: [faulty_headers_dep, cluster_sim_dep])
+  test('cluster-faulty', find_program('injected_faults_test.py'), args: cluster_sim_faulty, suite: 'faulty',
+    timeout: 1800)
 endif

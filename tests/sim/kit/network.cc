@@ -39,11 +39,6 @@ bool Network::send(std::size_t from, std::size_t to, std::function<void()> deliv
   return true;
 }
 
-void Network::send_in_order(Time& last, std::function<void()> deliver) {
-  last = std::max(last + 1, schedule_.now() + delay());
-  schedule_.after(last - schedule_.now(), std::move(deliver));
-}
-
 void Network::heal() {
   storm_ = 0;
   for (Link& each : links_) each.cut = false;

@@ -30,13 +30,9 @@ class Network {
 
   // False: lost, or cut off.
   bool send(std::size_t from, std::size_t to, std::function<void()> deliver);
-  // Over a connection, on which nothing goes wrong: behind what was sent before with the same
-  // `last`.
-  void send_in_order(Time& last, std::function<void()> deliver);
   Time delay();  // of a message that nothing happens to
 
   void cut(std::size_t from, std::size_t to) { link(from, to).cut = true; }
-  void mend(std::size_t from, std::size_t to) { link(from, to).cut = false; }
   void heal();  // cuts and storms end
   // All links lose this much more.
   void storm(std::uint32_t loss) { storm_ = loss; }

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "protocol/base/injected_fault.h"
+
 namespace andyx::server {
 namespace {
 
@@ -166,7 +168,10 @@ TEST_CASE("a cut waits for the writes under way, and is dropped when they were r
   }
 }
 
-TEST_CASE("answers to another request, epoch or life are dropped") {
+void check_stale_answers() {
+  const auto is_dropped = [](const Status& taken) {
+    return !taken && taken.error().code == ErrorCode::kNotMain;
+  };
   Fixture f;
   f.follow(4, 1);
   const FetchAnswer first = f.answer(AnswerKind::kDiverged);
@@ -174,19 +179,31 @@ TEST_CASE("answers to another request, epoch or life are dropped") {
   answer.to = 11;
   REQUIRE(f.take_answer(answer, {{4, 10, 11}}));
   // Once more, late: the log has changed since.
-  CHECK(f.take_answer(answer, {{4, 10, 11}}).error().code == ErrorCode::kNotMain);
-  CHECK(f.take_answer(first).error().code == ErrorCode::kNotMain);
+  CHECK(is_dropped(f.take_answer(answer, {{4, 10, 11}})));
+  CHECK(is_dropped(f.take_answer(first)));
   CHECK_FALSE(f.cut);
   answer = f.answer(AnswerKind::kReset);
   answer.incarnation = 19;
-  CHECK(f.take_answer(answer).error().code == ErrorCode::kNotMain);
+  CHECK(is_dropped(f.take_answer(answer)));
   CHECK_FALSE(f.cut);
   answer = f.answer(AnswerKind::kMatched);
   f.follow(5, 3);
   answer.request = f.last.request;
-  CHECK(f.take_answer(answer).error().code == ErrorCode::kNotMain);
+  CHECK(is_dropped(f.take_answer(answer)));
   CHECK(f.copy.end == 11);
 }
+
+TEST_CASE("answers to another request, epoch or life are dropped") { check_stale_answers(); }
+
+#ifdef ANDYX_INJECTED_FAULTS
+// The server simulator cannot find this fault. It does harm only if a response that truncates the
+// log is overtaken, but those are sent immediately, and a connection keeps their order.
+TEST_CASE("a replica that takes stale answers is noticed" * doctest::should_fail()) {
+  injected_fault = InjectedFault::kTakesStaleAnswers;
+  check_stale_answers();
+  injected_fault = InjectedFault::kNoFault;
+}
+#endif
 
 TEST_CASE("batches that do not continue the log are refused, and nothing has changed") {
   Fixture f;

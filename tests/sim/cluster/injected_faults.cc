@@ -1,11 +1,11 @@
-#include "tests/sim/replication/faults.h"
+#include "tests/sim/cluster/injected_faults.h"
 
 #include "protocol/base/injected_fault.h"
 
-namespace andyx::server::sim {
+namespace andyx::simulation {
 
-const andyx::sim::Faults& faults() {
-  static const andyx::sim::Faults all{
+const sim::Faults& injected_faults() {
+  static const sim::Faults all{
 #ifdef ANDYX_INJECTED_FAULTS
       injected_fault,
       {
@@ -25,7 +25,6 @@ const andyx::sim::Faults& faults() {
           {InjectedFault::kReusesSentOffsets, "reuses-sent-offsets"},
           {InjectedFault::kTruncatesToCommitted, "truncates-to-committed"},
           {InjectedFault::kCommitsBeyondDurable, "commits-beyond-durable"},
-          {InjectedFault::kTakesStaleAnswers, "takes-stale-answers"},
           {InjectedFault::kStaleProposalAccepted, "stale-proposal-accepted"},
           {InjectedFault::kDeadIncarnationAccepted, "dead-incarnation-accepted"},
           {InjectedFault::kWipedReplicaStays, "wiped-replica-stays"},
@@ -52,4 +51,4 @@ const andyx::sim::Faults& faults() {
   return all;
 }
 
-}  // namespace andyx::server::sim
+}  // namespace andyx::simulation
