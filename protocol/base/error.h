@@ -116,8 +116,8 @@ struct Error {
   NodeId node = 0;       // kNotMain, kNotController: the node to ask instead; 0: not known
   Offset go_on_at = 0;   // kCorrupt, of a log: the next offset that can be read; 0: not known
   bool in_vain = false;  // to try again now, though it helps with other errors of this code
-  bool refused = false;  // kUnreachable, from connecting: the host is up, but nothing listens
   std::string specific_remedy{};  // fits this cause; if empty, the remedy of the code applies
+  bool refused = false;  // kUnreachable, from connecting: the host is up, but nothing listens
 
   std::string_view name() const { return error_info(code).name; }
   // Returns what to do. The text stays valid until the process ends. A process keeps about 15,000

@@ -109,9 +109,13 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
 
 // Returns whether a replica with a longer tail from an earlier epoch can still be elected. As the
 // main, it could not tell a producer which acknowledgements of this epoch are lost, and it would
-// bring back messages that this node has reported as lost.
+// bring back messages that this node has reported as lost. Below min-in-sync, the wait would have
+// no end, and acks main promises to stay available there.
 bool ProduceQueue::may_be_superseded() const {
-  return core_.epoch() > 1 && !partition_.serving() && log_.main() != nullptr && !log_.serving();
+  if (core_.epoch() <= 1 || partition_.serving() || log_.main() == nullptr || log_.serving())
+    return false;
+  const auto& record = partition_.replication();
+  return record.in_sync.size() >= record.min_in_sync;
 }
 
 bool ProduceQueue::awaits_earlier_batch(const batch::Header& header) {
