@@ -430,6 +430,18 @@ bool delay_proposal(const Fault& fault) {
   return is_in_flight;
 }
 
+// Holds back a follower's requests until it has given up their connections. A lost response would
+// keep it out of sync until its parked fetch times out, which the usual bound for recovery permits.
+bool abandon_connections(const Fault& fault) {
+  const auto follower = draw_follower(fault);
+  if (!follower) return false;
+  block_routes(fault, {{follower->machine->host(), kEveryHost}}, Blocked::kOutgoing);
+  sleep(4 * kSecond);  // until a stalled follower has left the in-sync set
+  if (!eventually(20 * kSecond, [&] { return fault.cluster.why_unhealthy().empty(); }))
+    violation("no-recovery", "{}", fault.cluster.why_unhealthy());
+  return true;
+}
+
 // Holds back a follower's fetch until the follower has restarted.
 bool delay_fetch(const Fault& fault) {
   const auto follower = draw_follower(fault);
@@ -515,6 +527,7 @@ std::span<const FaultKind> fault_kinds() {
       {"reset", reset_node_connections},
       {"delay", delay_links, kAny, 500},
       {"late-proposal", delay_proposal, kProcedure, 200, kMany, 3},
+      {"abandoned-connections", abandon_connections, kAlone, 0, kMany, 3},
       {"late-fetch", delay_fetch, kProcedure, 200, kMany, 3},
 
       {"slow-disk", slow_down_disk, kAny, 500},
