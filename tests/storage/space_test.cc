@@ -149,7 +149,8 @@ TEST_CASE("a full disk gives what is dead back without room for copies, and what
     REQUIRE(andyx::test::wait_until([&] { return bytes_on_disk(data) < bytes * 6 / 10; },
                                     andyx::test::Millis(60'000)));
     CHECK(shard->status().copied_bytes == 0);
-    CHECK(shard->status().disk_bytes < bytes * 6 / 10);
+    // A hole is counted only after it has been punched.
+    CHECK(andyx::test::wait_until([&] { return shard->status().disk_bytes < bytes * 6 / 10; }));
     CHECK(read_all(*shard, 2, 0, kPayload) == kEnd);
     CHECK(read_all(*shard, 3, kEnd / 2, kPayload) == kEnd);
     const TempDir copies;
