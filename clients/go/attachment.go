@@ -41,9 +41,9 @@ func newAttachment(c *consumerImpl) *attachment {
 func (a *attachment) begin() {
 	core := a.consumer.core
 	a.retry, a.pings = core.loop.timer(), core.loop.timer()
-	a.session = core.random.next() | 1
+	a.session = randomNumber() | 1 // It must differ between two processes that have the same seed.
 	if a.name == "" {
-		a.name = fmt.Sprintf("consumer-%016x", core.random.next())
+		a.name = fmt.Sprintf("consumer-%016x", randomNumber())
 	}
 	a.attach()
 }

@@ -501,6 +501,21 @@ func TestDelaysAreWithinWhatTheServerTakes(t *testing.T) {
 	}
 }
 
+func TestClientsWithTheSameSeedDoNotReplaceEachOther(t *testing.T) {
+	topic := newTopic(t, connect(t, andyx.ClientOptions{}), 1)
+	seeded := func() *andyx.Client { return connect(t, andyx.ClientOptions{Seed: 42}) }
+	consumer := andyx.ConsumerOptions{Topic: topic, Subscription: "s"}
+	must(seeded().Subscribe(within(t, patience), consumer))(t)
+	if _, err := seeded().Subscribe(within(t, patience), consumer); !errors.Is(err, andyx.ErrSubscriptionBusy) {
+		t.Errorf("the second consumer got %v", err)
+	}
+	producer := andyx.ProducerOptions{Topic: topic, Name: "p", Instance: andyx.ProducerSingle}
+	must(seeded().Producer(within(t, patience), producer))(t)
+	if _, err := seeded().Producer(within(t, patience), producer); !errors.Is(err, andyx.ErrProducerBusy) {
+		t.Errorf("the second producer got %v", err)
+	}
+}
+
 func TestASecondConsumerOfAUniqueSubscriptionTakesOver(t *testing.T) {
 	client := connect(t, andyx.ClientOptions{})
 	topic := newTopic(t, client, 2)

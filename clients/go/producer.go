@@ -847,7 +847,7 @@ type producerPlace struct {
 func newProducerPlace(p *producerImpl) *producerPlace {
 	place := &producerPlace{producer: p, session: p.options.Session}
 	for place.session == 0 {
-		place.session = p.core.random.next()
+		place.session = randomNumber() // even if the client has a seed
 	}
 	return place
 }

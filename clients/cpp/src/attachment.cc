@@ -9,6 +9,7 @@
 #include "clients/cpp/src/wire_type.h"
 #include "protocol/base/backoff.h"
 #include "protocol/base/limits.h"
+#include "protocol/net/environment.h"
 
 namespace andyx::client {
 namespace {
@@ -48,8 +49,9 @@ Attachment::Attachment(ClientImpl& client, const ConsumerOptions& options, std::
 void Attachment::begin() {
   retry_timer_ = client_.loop().timer();
   ping_timer_ = client_.loop().timer();
-  session_ = client_.cluster().random() | 1;
-  name_ = options_.name.empty() ? random_name(client_.cluster().random()) : options_.name;
+  // These must differ between two processes that have the same seed.
+  session_ = net::environment().random() | 1;
+  name_ = options_.name.empty() ? random_name(net::environment().random()) : options_.name;
   begun_at_ms_ = client_.loop().now_ms();
   attach();
 }

@@ -4,13 +4,14 @@
 
 #include "clients/cpp/src/request.h"
 #include "protocol/base/limits.h"
+#include "protocol/net/environment.h"
 
 namespace andyx::client {
 namespace {
 
-std::uint64_t session_of(const ProducerOptions& options, Cluster& cluster) {
+std::uint64_t session_of(const ProducerOptions& options) {
   std::uint64_t session = options.session;
-  while (session == 0) session = cluster.random();
+  while (session == 0) session = net::environment().random();  // even if the client has a seed
   return session;
 }
 
@@ -24,10 +25,7 @@ Result<batch::ProducerStamp> identity_in(const Reply& reply) {
 }
 
 ProducerPlace::ProducerPlace(ClientImpl& client, const ProducerOptions& options, std::string topic)
-    : client_(client),
-      options_(options),
-      topic_(std::move(topic)),
-      session_(session_of(options, client.cluster())) {}
+    : client_(client), options_(options), topic_(std::move(topic)), session_(session_of(options)) {}
 
 void ProducerPlace::take(NodeId node, OnTaken done) {
   node_ = node;

@@ -1,6 +1,7 @@
 """Consumers, against a real server."""
 
 import asyncio
+import random
 
 import pytest
 from conftest import condition, connect, coroutine, opened, when_free
@@ -152,6 +153,21 @@ async def test_only_one_consumer_has_a_unique_subscription(server, topic):
                 async for _ in first:
                     pass
         await first.close()
+
+
+@coroutine
+async def test_workers_with_the_same_random_seed_do_not_replace_each_other(server, topic):
+    async with connect(server) as client, connect(server) as other:
+        await fill(client, topic, 1)
+        for open_with in [
+            lambda worker: worker.subscribe(topic, "s"),
+            lambda worker: worker.producer(topic, name="p", instance="single"),
+        ]:
+            random.seed(42)
+            async with open_with(client):
+                random.seed(42)
+                with pytest.raises(andyx.Busy):
+                    await open_with(other)
 
 
 @coroutine

@@ -7,6 +7,7 @@ import dataclasses
 import functools
 import logging
 import random
+import secrets
 import time
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
@@ -171,8 +172,9 @@ class Consumer:
         self._next_pause_warning = 0.0
 
         # The attachment.
-        self._name = options.name or f"consumer-{random.getrandbits(64):016x}"
-        self._session = random.getrandbits(64) | 1
+        # These must differ between two processes that have called random.seed().
+        self._name = options.name or f"consumer-{secrets.randbits(64):016x}"
+        self._session = secrets.randbits(64) | 1
         self._take_over = options.take_over
         self._coordinator: Connection | None = None
         self._coordinator_node = 0

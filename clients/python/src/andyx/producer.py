@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import random
+import secrets
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -908,7 +909,7 @@ class _Place:
             "name": options.name,
             "topic": topic,
             "instance": options.instance,
-            "session": options.session or random.getrandbits(64) | 1,
+            "session": options.session or secrets.randbits(64) | 1,
         }
         self._identity: tuple[int, int] = (0, 0)
 
