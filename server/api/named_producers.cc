@@ -96,7 +96,10 @@ void refuse(const Opening& opening, const Error& error, OpenDone done) {
 // On the home loop, when it knows the epoch. An id that a multiple producer gets is new: there is
 // nobody to be fenced.
 void when_fenced(Opening opening, const ProducerOpened& producer, OpenDone done) {
-  if (!opening.single()) return settle(std::move(opening), producer, std::move(done));
+  // A client knows an epoch only from an open that has already fenced all mains.
+  const bool is_resumed =
+      opening.resumed_id == producer.id && opening.resumed_epoch == producer.epoch;
+  if (!opening.single() || is_resumed) return settle(std::move(opening), producer, std::move(done));
   CoreLoop& home = *opening.home;
   const TopicId topic = opening.key.topic;
   await_mains(home, topic, limits::kMainsAnswerMs,

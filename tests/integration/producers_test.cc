@@ -12,6 +12,7 @@
 #include "andyx/client.h"
 #include "protocol/batch/batch_builder.h"
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/node_group.h"
 #include "tests/integration/support/raw_connection.h"
 
 namespace andyx::test::producers_test {
@@ -222,6 +223,47 @@ TEST_CASE("the same session is a reconnect: the same epoch, also while its old c
   REQUIRE(again.as<protocol::ProduceReply>() != nullptr);
   CHECK(again.as<protocol::ProduceReply>()->duplicate());
   CHECK(again.as<protocol::ProduceReply>()->base_offset() == 0);
+}
+
+TEST_CASE("a single producer reconnects while the main of another partition is down") {
+  NodeGroup cluster;
+  cluster.add("metadata");
+  for (int i = 0; i < 2; ++i) cluster.add("broker");
+  const Cli cli(cluster.node(2));
+  cli.ok({"topic", "create", "tills", "--partitions", "2", "--replication-factor", "1"});
+  cli.ok({"produce", "tills"}, "one\ntwo\n");  // waits for both mains
+  const Json partitions = cli.json({"topic", "describe", "tills"}).at("partitions");
+  const auto home = partitions[0].at("main").get<NodeId>();
+  const auto other = partitions[1].at("main").get<NodeId>();
+  REQUIRE(home != other);
+  RawConnection first = open_connection(cluster.node(home));
+  const Opened who = opened_of(open_raw(first, "tills", 5));
+
+  cluster.node(1).kill_now();  // Without a controller, the other node remains a main.
+  cluster.node(other).kill_now();
+  RawConnection second = open_connection(cluster.node(home));
+  CHECK(opened_of(open_raw(second, "tills", 5, protocol::ProducerInstance::single, who)).epoch ==
+        who.epoch);
+}
+
+TEST_CASE("two clients with the same seed do not replace each other") {
+  Cli(shared_server()).ok({"topic", "create", "seeded"});
+  const auto seeded = [] {
+    return client::Client::connect({.servers = {shared_server().address()}, .seed = 42}).value();
+  };
+  const auto second_error = [&](const auto& open) {
+    client::Client first = seeded(), second = seeded();
+    const auto opened = open(first), rejected = open(second);
+    REQUIRE(opened.has_value());
+    return rejected ? ErrorCode::kOk : rejected.error().code;
+  };
+  CHECK(second_error([](client::Client& from) {
+          return from.subscribe({.topic = "seeded", .subscription = "s"});
+        }) == ErrorCode::kSubscriptionBusy);
+  CHECK(second_error([](client::Client& from) {
+          return from.producer(
+              {.topic = "seeded", .name = "p", .instance = client::ProducerInstance::kSingle});
+        }) == ErrorCode::kProducerBusy);
 }
 
 TEST_CASE("a deleted producer is fenced, single or one of many") {
