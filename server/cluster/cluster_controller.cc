@@ -67,18 +67,17 @@ bool stores_nothing(const NodeReport& report) {
   return report.oldest_write_ms == std::numeric_limits<std::uint32_t>::max();
 }
 
-// Returns a voter that is healthy and has all metadata, or kNone.
-raft::PeerId voter_that_stores(const Image& image, const std::vector<raft::PeerId>& voters,
-                               const std::map<NodeId, NodeReport>& reports) {
-  for (const raft::PeerId voter : voters) {
+// Returns the voters that can write and have all metadata.
+std::vector<raft::PeerId> voters_that_store(const Image& image, std::vector<raft::PeerId> voters,
+                                            const std::map<NodeId, NodeReport>& reports) {
+  std::erase_if(voters, [&](raft::PeerId voter) {
     const auto node = node_with(image, voter);
-    if (!node || !node->alive || !reports.contains(node->id)) continue;
+    if (!node || !node->alive || !reports.contains(node->id)) return true;
     const NodeReport& report = reports.at(node->id);
-    if (!stores_nothing(report) && !report.stopping && report.metadata_stopped.empty() &&
-        report.version == image.position)
-      return voter;
-  }
-  return raft::kNone;
+    return stores_nothing(report) || report.stopping || !report.metadata_stopped.empty() ||
+           report.version != image.position;
+  });
+  return voters;
 }
 
 }  // namespace
@@ -184,13 +183,7 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
     const std::lock_guard lock(mutex_);
     reports_[node] = report;
   }
-  // A controller with a full disk rejects new topics and subscriptions for the whole cluster.
-  if (node == options_.self && group_ != nullptr && stores_nothing(report)) {
-    std::unique_lock lock(mutex_);
-    const raft::PeerId to = voter_that_stores(*image_, voters_, reports_);
-    lock.unlock();
-    if (to != raft::kNone) group_->transfer_leader(to);
-  }
+  if (node == options_.self && stores_nothing(report)) leave_full_disk();
   act();
   if (!stands) {
     return fail(ErrorCode::kTimedOut, "the session of node " + std::to_string(node) +
@@ -201,6 +194,20 @@ Result<NodeSessions::Answer> ClusterController::heartbeat(NodeId node, std::uint
                 .tail = image_->position,
                 .session_ms = options_.failure_timeout.ms,
                 .astray = astray};
+}
+
+// A controller with a full disk rejects new topics and subscriptions for the whole cluster. Raft
+// drops proposals during a transfer, so a failed one is repeated only later, and with another
+// voter.
+void ClusterController::leave_full_disk() {
+  constexpr std::int64_t kTransferIntervalMs = 2'000;
+  if (group_ == nullptr || now_ms() < next_transfer_ms_) return;
+  std::unique_lock lock(mutex_);
+  const std::vector<raft::PeerId> candidates = voters_that_store(*image_, voters_, reports_);
+  lock.unlock();
+  if (candidates.empty()) return;
+  next_transfer_ms_ = now_ms() + kTransferIntervalMs;
+  group_->transfer_leader(candidates[transfers_++ % candidates.size()]);
 }
 
 // What a node is told of its image, and the log once for each that is found. Where it is this node

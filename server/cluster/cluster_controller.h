@@ -84,6 +84,7 @@ class ClusterController final : public NodeSessions {
  private:
   void tick();
   std::string tell_astray(NodeId node);
+  void leave_full_disk();
   void act();
   void look_at_group();
   void group_seen(const raft::NodeStatus& status);
@@ -104,6 +105,8 @@ class ClusterController final : public NodeSessions {
   bool changing_ = false;                      // a change of the group is under way
   std::map<raft::PeerId, net::Address> met_;   // those that the group was told of
   std::map<NodeId, std::int64_t> away_since_;  // of nodes that are not alive, in ms of BOOTTIME
+  std::int64_t next_transfer_ms_ = 0;          // of the leadership, away from a full disk
+  std::size_t transfers_ = 0;
 
   mutable std::mutex mutex_;
   Members members_;
