@@ -40,6 +40,8 @@ class FloorsTest(unittest.TestCase):
         sources = [
             "using Clock = std::chrono::steady_clock;",
             "system_clock::now();",
+            "net::Instant::clock::now();",
+            "RAND_bytes(bytes, 8);",
             "::clock_gettime(CLOCK_MONOTONIC, &now);",
             "time(nullptr);",
             "std::time(&now);",
@@ -68,6 +70,7 @@ class FloorsTest(unittest.TestCase):
 
     def test_only_simulated_layers_must_be_deterministic(self) -> None:
         simulated = ["server/app", "server/broker/group", "raft/core", "raft/host", "protocol/link", "clients/cpp/src"]
+        simulated += ["protocol/base", "protocol/batch", "protocol/frame", "clients/text"]
         real = ["server/stores", "raft/store", "storage", "protocol/net"]
         self.check(
             rejected={f"{folder}/a.h": "std::thread thread;" for folder in simulated},

@@ -7,7 +7,18 @@ rule in every build. Mutexes, atomics, durations and seeded generators are allow
 import pathlib
 import re
 
-SIMULATED = ("server/", "raft/core/", "raft/host/", "protocol/link/", "clients/cpp/src/")
+SIMULATED = (
+    "server/",
+    "raft/core/",
+    "raft/host/",
+    "storage/memory_logs.",
+    "protocol/base/",
+    "protocol/batch/",
+    "protocol/frame/",
+    "protocol/link/",
+    "clients/cpp/src/",
+    "clients/text/",
+)
 NOT_SIMULATED = ("server/stores/",)
 
 # The names that a file may use nevertheless. Everything else is still rejected there.
@@ -27,10 +38,10 @@ EXEMPT = {
 # Names that have no other meaning, however they are qualified.
 ANYWHERE = r"""
     (?:system|steady|high_resolution|utc|tai|gps|file)_clock(?!::(?:time_point|duration|to_time_t|from_time_t))
-  | clock_gettime | gettimeofday | timespec_get | getrusage | timer(?:fd)?_create | setitimer | __rdtscp? | uv_hrtime
+  | clock::now | clock_gettime | gettimeofday | timespec_get | getrusage | timer(?:fd)?_create | setitimer | __rdtscp? | uv_hrtime
   | this_thread | sched_yield | pthread_(?:create|join|self|cond_\w+|barrier_\w+) | thrd_\w+
   | (?:u|nano|clock_nano)sleep | sem_(?:timed|clock)?wait | pollfd | fd_set | epoll_p?wait | SYS_futex
-  | random_device | getrandom | getentropy | arc4random\w* | rand_r | [dejlmns]rand48 | srand(?:om)?
+  | random_device | RAND_(?:priv_)?bytes | getrandom | getentropy | arc4random\w* | rand_r | [dejlmns]rand48 | srand(?:om)?
 """
 IN_STD = r"""
     j?thread(?!::hardware_concurrency) | async | (?:shared_)?future | promise | packaged_task | condition_variable(?:_any)?
