@@ -1,4 +1,4 @@
-// Every bound of the system in one place (design: "Everything has one, in one header").
+// The limits that several modules share. A module defines its other limits itself.
 // Over a bound: back-pressure or a clear error, never growth.
 #pragma once
 
