@@ -13,6 +13,7 @@ cluster_sim_parts = {
     'nodes/choices.cc', 'nodes/clients.cc', 'nodes/cluster.cc', 'nodes/coordinator_checker.cc',
     'nodes/faults.cc', 'nodes/image_checker.cc',
     'nodes/log_checker.cc', 'nodes/machine.cc', 'nodes/operator.cc', 'nodes/scenario.cc',
+    'nodes/total_corruption.cc',
   ),
   'native': files(
     'native/clients.cc', 'native/deliveries.cc', 'native/ledger.cc', 'native/positions.cc',
@@ -21,8 +22,8 @@ cluster_sim_parts = {
   'kafka': files(
     'kafka/client.cc', 'kafka/compaction_workload.cc', 'kafka/connection.cc', 'kafka/fetcher.cc',
     'kafka/group.cc', 'kafka/group_member.cc', 'kafka/group_workload.cc', 'kafka/log_workload.cc',
-    'kafka/producer.cc', 'kafka/records.cc', 'kafka/transaction_workload.cc',
-    'kafka/transactional_producer.cc', 'kafka/workloads.cc',
+    'kafka/producer.cc', 'kafka/records.cc', 'kafka/share_workload.cc',
+    'kafka/transaction_workload.cc', 'kafka/transactional_producer.cc', 'kafka/workloads.cc',
   ),
   'main': files('main.cc'),
 }

@@ -87,10 +87,11 @@ class SimulatedDisk final : public Disk {
 
   std::optional<storage::LostStretch> corrupt_batch() override {
     const auto stretch = shard_->durable.pick_batch(device_.rng);
-    if (!stretch) return std::nullopt;
-    shard_->durable.lose(*stretch);
-    after(device_.rng.below(5 * kSecond), [shard = shard_] { shard->detect_corruption(); });
+    if (stretch) corrupt(*stretch);
     return stretch;
+  }
+  void corrupt_batch(storage::LogId log, Offset offset) override {
+    corrupt(shard_->durable.batch_at(log, offset));
   }
   bool has_corrupt_batch() override { return !durable().lost().empty(); }
 
@@ -100,6 +101,11 @@ class SimulatedDisk final : public Disk {
   }
 
  private:
+  void corrupt(const storage::LostStretch& stretch) {
+    shard_->durable.lose(stretch);
+    after(device_.rng.below(5 * kSecond), [shard = shard_] { shard->detect_corruption(); });
+  }
+
   static void format(const std::string& path, std::size_t number) {
     std::filesystem::create_directories(path);
     std::ofstream(path + "/FORMAT") << number;

@@ -41,6 +41,8 @@ class Disk : public server::NodeStorage {
   // Corrupts a random batch, which the next read of it or a scrub some seconds later detects.
   // Returns its offsets, or nothing if no batch is stored.
   virtual std::optional<storage::LostStretch> corrupt_batch() = 0;
+  // Does the same to the batch that contains `offset`, which must exist.
+  virtual void corrupt_batch(storage::LogId log, Offset offset) = 0;
   // Returns whether a corrupt batch has yet to be restored or deleted.
   virtual bool has_corrupt_batch() = 0;
 

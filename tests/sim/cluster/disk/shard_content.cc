@@ -49,9 +49,15 @@ std::optional<storage::LostStretch> ShardContent::pick_batch(Rng& rng) const {
   const auto& stored = logs_.at(id).batches;
   // Replication and consumers are most likely to need the newest batch.
   const std::size_t index = rng.one_in(3) ? stored.size() - 1 : rng.below(stored.size());
-  const storage::AppendInfo& before = stored[index == 0 ? 0 : index - 1].info;
-  return storage::LostStretch{id, stored[index].info.base, stored[index].info.end, before.epoch,
-                              before.append_time_us};
+  return batch_at(id, stored[index].info.base);
+}
+
+storage::LostStretch ShardContent::batch_at(storage::LogId log, Offset offset) const {
+  const MemoryLog& stored = logs_.at(log);
+  const auto found = stored.find(offset);
+  const storage::AppendInfo& before =
+      (found == stored.batches.begin() ? found : std::prev(found))->info;
+  return {log, found->info.base, found->info.end, before.epoch, before.append_time_us};
 }
 
 // Each lost offset gets an empty entry, because the restored batches can have other boundaries.

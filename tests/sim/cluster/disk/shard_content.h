@@ -27,6 +27,8 @@ class ShardContent final : public storage::MemoryLogs {
   std::vector<SharedBytes> batches(storage::LogId log, Offset from, Offset to) const;
 
   std::optional<storage::LostStretch> pick_batch(Rng& rng) const;
+  // The log must have a batch with that offset.
+  storage::LostStretch batch_at(storage::LogId log, Offset offset) const;
   // Destroys the batches in `stretch`, as far as they still exist, and adds them to lost().
   void lose(storage::LostStretch stretch);
 };

@@ -123,4 +123,14 @@ void Channel::forget_leader() {
   leader_epoch_ = -1;
 }
 
+void configure_group(Client& client, const std::string& group,
+                     const std::map<std::string, std::string>& settings) {
+  constexpr std::int8_t kGroupResource = 32;
+  api::IncrementalAlterConfigsRequest request;
+  request.resources.push_back({kGroupResource, group});
+  for (const auto& [name, value] : settings)
+    request.resources[0].configs.push_back({.name = name, .value = value});
+  Channel(client).retry(request, 1);
+}
+
 }  // namespace andyx::simulation::kafka

@@ -105,4 +105,8 @@ class Channel {
   std::uint64_t failures_ = 0, failures_in_a_row_ = 0;
 };
 
+// Retries until the settings are stored.
+void configure_group(Client& client, const std::string& group,
+                     const std::map<std::string, std::string>& settings);
+
 }  // namespace andyx::simulation::kafka

@@ -7,13 +7,8 @@
 namespace andyx::simulation::kafka {
 
 void Group::start(std::size_t members, Consume consume) {
-  constexpr std::int8_t kGroupResource = 32;
-  api::IncrementalAlterConfigsRequest request;
-  request.resources.push_back({kGroupResource, id_});
-  request.resources[0].configs.push_back(
-      {.name = "consumer.session.timeout.ms", .value = std::to_string(timeout_ms())});
   Client client(world_);
-  Channel(client).retry(request, 1);
+  configure_group(client, id_, {{"consumer.session.timeout.ms", std::to_string(timeout_ms())}});
 
   consume_ = std::move(consume);
   while (slots_.size() < members) slots_.push_back({fmt::format("{}-{}", id_, slots_.size())});

@@ -7,4 +7,4 @@ kafka_client_codecs = custom_target('kafka_client_codecs',
             'Produce', 'Fetch', 'ListOffsets', 'Metadata', 'CreateTopics', 'DeleteRecords',
             'IncrementalAlterConfigs', 'FindCoordinator', 'JoinGroup', 'SyncGroup', 'Heartbeat',
             'LeaveGroup', 'ConsumerGroupHeartbeat', 'OffsetCommit', 'OffsetFetch', 'InitProducerId',
-            'AddPartitionsToTxn', 'AddOffsetsToTxn', 'TxnOffsetCommit', 'EndTxn'])
+            'AddPartitionsToTxn', 'AddOffsetsToTxn', 'TxnOffsetCommit', 'EndTxn', 'ShareFetch'])

@@ -39,6 +39,7 @@ namespace andyx::simulation {
 std::vector<WorkloadKind> kafka_workloads() {
   return {{"kafka-log", kafka::create_log_workload},
           {"kafka-groups", kafka::create_group_workload},
+          {"share-groups", kafka::create_share_workload},
           {"kafka-transactions", kafka::create_transaction_workload},
           {"compaction", kafka::create_compaction_workload}};
 }

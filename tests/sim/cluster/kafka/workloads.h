@@ -37,6 +37,7 @@ class KafkaWorkload : public Workload {
 
 std::unique_ptr<Workload> create_log_workload(World& world);
 std::unique_ptr<Workload> create_group_workload(World& world);
+std::unique_ptr<Workload> create_share_workload(World& world);
 std::unique_ptr<Workload> create_transaction_workload(World& world);
 std::unique_ptr<Workload> create_compaction_workload(World& world);
 

@@ -78,7 +78,14 @@ void Topic::produce(client::Client& client, Outbox& outbox, Rng& rng) {
     entry.is_in_flight = false;
     entry.message->is_resent = true;
   }
-  auto producer = client.producer(producer_options(outbox.acks, rng));
+  client::ProducerOptions options = producer_options(outbox.acks, rng);
+  if (plan_.has_single_producers) {
+    options.name = current_process()->host();
+    options.instance = client::ProducerInstance::kSingle;
+  }
+  auto producer = client.producer(std::move(options));
+  // The server may not have noticed the end of the previous instance yet.
+  if (!producer && producer.error().code == ErrorCode::kProducerBusy) return;
   if (!producer) return check_error(world_, "open producer", producer.error());
   const std::uint64_t producer_id = ++last_id_;
   for (std::uint64_t burst = 0; !clients_.is_stopping();) {

@@ -15,6 +15,7 @@ struct TopicPlan {
   client::TopicSpec spec{};
   std::vector<client::Acks> producers = {client::Acks::kQuorum};
   bool has_message_ids = false, has_delays = false, has_large_messages = false;
+  bool has_single_producers = false;
 };
 
 // It must never be destroyed.

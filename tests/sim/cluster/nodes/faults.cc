@@ -5,6 +5,7 @@
 #include "server/app/metadata_recovery.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/partition/partition.h"
+#include "tests/sim/cluster/nodes/total_corruption.h"
 #include "tests/sim/cluster/runtime/network.h"
 
 namespace andyx::simulation {
@@ -536,6 +537,7 @@ std::span<const FaultKind> fault_kinds() {
       {"full-disk", break_disk<&Disk::fill, 6>, kAny, 300},
       {"starve-followers", starve_followers, kProcedure, 300, 2, 3},
       {"corrupt-disk", corrupt_disk, kFromHealthy, 200, 2, 3},
+      {"corrupt-all-replicas", corrupt_all_replicas, kAlone, 100, 1},
       {"wiped-disk", wipe_disk, kFromHealthy, 200, 2, 3},
       {"two-wiped-disks", wipe_two_disks, kAlone, 80, 1, 3},
       {"lost-follower", lose_follower, kFromHealthy, 0, kMany, 3},
