@@ -27,12 +27,16 @@ cluster_sim_parts = {
   ),
   'main': files('main.cc'),
 }
+cluster_sim_args = {
+  'runtime': ['-U_FORTIFY_SOURCE'],  # a fortified longjmp rejects a jump to another stack
+  'disk': rocksdb_args,  # it derives from a class of storage
+}
 cluster_sim_libs = []
 foreach name, sources : cluster_sim_parts
   # Optimizing the rest would take longer than it saves in tools/test.
   is_hot = name == 'runtime' and not sanitized
   cluster_sim_libs += static_library('andyx_simulated_' + name, sources, kafka_client_codecs,
-    cpp_args: name == 'disk' ? rocksdb_args : [],  # it derives from a class of storage
+    cpp_args: cluster_sim_args.get(name, []),
     override_options: is_hot ? sim_options : test_options,
     dependencies: [server_dep, clients_dep, sim_kit_dep, cli11, openssl, spdlog])
 endforeach

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include <cassert>
+#include <csetjmp>
 #include <deque>
 #include <utility>
 
@@ -25,6 +26,8 @@ struct Fiber {
   Process* process = nullptr;
   net::Task run;
   ucontext_t context{};
+  std::jmp_buf registers{};
+  bool has_registers = false;
   const void* stack = nullptr;
   std::size_t stack_bytes = 0;
   std::uint64_t resumptions = 0;  // events of an earlier wait are ignored
@@ -50,13 +53,21 @@ struct Scheduler {
 };
 Scheduler scheduler;
 
-void switch_fiber(Fiber& from, Fiber& to) {
+// After a longjmp, the sanitizer would forget which parts of the stack are poisoned.
+void switch_sanitized_fiber(Fiber& from, Fiber& to) {
   void* frames = nullptr;
-  if (__sanitizer_start_switch_fiber != nullptr)
-    __sanitizer_start_switch_fiber(from.has_ended ? nullptr : &frames, to.stack, to.stack_bytes);
+  __sanitizer_start_switch_fiber(from.has_ended ? nullptr : &frames, to.stack, to.stack_bytes);
   swapcontext(&from.context, &to.context);
-  if (__sanitizer_finish_switch_fiber != nullptr)
-    __sanitizer_finish_switch_fiber(frames, nullptr, nullptr);
+  __sanitizer_finish_switch_fiber(frames, nullptr, nullptr);
+}
+
+// Avoids swapcontext, whose system call for the signal mask would take a quarter of the time.
+void switch_fiber(Fiber& from, Fiber& to) {
+  if (__sanitizer_start_switch_fiber != nullptr) return switch_sanitized_fiber(from, to);
+  from.has_registers = true;
+  if (_setjmp(from.registers) != 0) return;
+  if (to.has_registers) _longjmp(to.registers, 1);
+  setcontext(&to.context);
 }
 
 void fiber_main() {
