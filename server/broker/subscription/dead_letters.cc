@@ -36,6 +36,19 @@ const SharedBytes* batch_with(const std::vector<SharedBytes>& batches, Offset of
   return found == batches.end() ? nullptr : &*found;
 }
 
+// Removes and returns the letters up to the next gap in their sequence, which is an empty batch.
+// They can be sent concurrently, because the target stores none of them without its predecessor.
+std::vector<SharedBytes> take_consecutive_letters(std::vector<SharedBytes>& batches) {
+  std::vector<SharedBytes> taken;
+  for (SharedBytes& bytes : batches) {
+    if (bytes.empty() && !taken.empty()) break;
+    if (bytes.empty()) continue;
+    if (!taken.empty()) batch::patch_server_fields(bytes.mutable_data(), 0, kFollowsWithoutGap, 0);
+    taken.push_back(std::exchange(bytes, {}));
+  }
+  return taken;
+}
+
 }  // namespace
 
 struct DeadLetters::Round {
@@ -192,30 +205,33 @@ void DeadLetters::store(const std::shared_ptr<Round>& round, const Topic& dead) 
   CoreLoop& home = partition_.loop();
   const auto& target = dead.partitions()[partition_.index() % dead.partitions().size()];
   auto all_stored = std::make_shared<OnLastRelease>(home, [this, round] {
-    if (!round->alive.expired()) finished(round);
+    if (round->alive.expired()) return;
+    if (std::ranges::all_of(round->batches, &SharedBytes::empty)) return finished(round);
+    send(round);
   });
+  std::vector<SharedBytes> letters = take_consecutive_letters(round->batches);
   if (target.main != home.node().config.node_id) {
     // Where it is by now, when this one is main no more: the next try sees that.
-    for (const SharedBytes& batch : round->batches) {
-      if (!batch.empty()) store_on_node(round, dead, target, batch, all_stored);
-    }
+    for (const SharedBytes& batch : letters) store_on_node(round, dead, target, batch, all_stored);
     return;
   }
   CoreLoop& owner = home.node().loop_of(target.partition_id);
   auto outcome = [round, all_stored, &home](const Status& stored) {
     if (stored) return;
-    home.net_loop().post([round, all_stored, error = stored.error()] { round->failed = error; });
+    home.net_loop().post([round, all_stored, error = stored.error()] {
+      if (!round->failed) round->failed = error;
+    });
   };
-  owner.net_loop().post([&owner, id = target.partition_id, round, outcome] {
-    auto* partition = owner.find_partition(id);
-    for (SharedBytes& batch : round->batches) {
-      if (batch.empty()) continue;
-      if (partition == nullptr)
-        outcome(fail(ErrorCode::kUnknownTopic, "the dead-letter topic was deleted"));
-      else
-        partition->produce_queue().append_internal(std::move(batch), outcome);
-    }
-  });
+  owner.net_loop().post(
+      [&owner, id = target.partition_id, letters = std::move(letters), outcome]() mutable {
+        auto* partition = owner.find_partition(id);
+        for (SharedBytes& batch : letters) {
+          if (partition == nullptr)
+            outcome(fail(ErrorCode::kUnknownTopic, "the dead-letter topic was deleted"));
+          else
+            partition->produce_queue().append_internal(std::move(batch), outcome);
+        }
+      });
 }
 
 void DeadLetters::store_on_node(const std::shared_ptr<Round>& round, const Topic& dead,
@@ -234,7 +250,7 @@ void DeadLetters::store_on_node(const std::shared_ptr<Round>& round, const Topic
   };
   call_node(partition_.loop(), target.main, fill, kStoreMs,
             [round, all_stored](const Result<NodeFrame>& stored) {
-              if (!stored) round->failed = stored.error();
+              if (!stored && !round->failed) round->failed = stored.error();
             });
 }
 

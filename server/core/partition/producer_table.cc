@@ -32,6 +32,10 @@ std::uint32_t content_of(const batch::Header& header) {
   return std::max(static_cast<std::uint32_t>(header.checksum), 1u);
 }
 
+bool may_follow_gap(const batch::Header& header) {
+  return header.producer_id >= kInternalProducers && header.base_offset != kFollowsWithoutGap;
+}
+
 bool is_kafka_sequence(ProducerId id, std::uint64_t sequence) {
   return id < kInternalProducers && sequence >= kFirstKafkaSequence;
 }
@@ -70,8 +74,7 @@ Result<ProducerTable::Verdict> ProducerTable::check(const batch::Header& header)
   }
   const auto found = producers_.find(header.producer_id);
   if (found == producers_.end()) {
-    if (header.sequence == 0 || header.is_kafka() || header.producer_id >= kInternalProducers)
-      return Verdict{};
+    if (header.sequence == 0 || header.is_kafka() || may_follow_gap(header)) return Verdict{};
     return fail(ErrorCode::kUnknownProducer,
                 describe(header) +
                     ": the producer is unknown on this partition, so its first batch must "
@@ -89,7 +92,7 @@ Result<ProducerTable::Verdict> ProducerTable::check(const batch::Header& header)
   const std::uint64_t expected =
       header.producer_epoch > producer.epoch ? 0 : producer.next_sequence;
   if (header.sequence == expected) return Verdict{};
-  if (header.sequence > expected && header.producer_id >= kInternalProducers) return Verdict{};
+  if (header.sequence > expected && may_follow_gap(header)) return Verdict{};
   if (header.sequence > expected)
     return fail(ErrorCode::kOutOfSequence,
                 describe(header) + ": expected sequence " + std::to_string(expected));

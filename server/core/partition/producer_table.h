@@ -26,6 +26,9 @@ namespace andyx::server {
 // Ids from here on are the server's own (dead letters): such a producer may begin at any sequence
 // and leave gaps; what is not above its last sequence is a duplicate.
 inline constexpr ProducerId kInternalProducers = ProducerId{1} << 63;
+// Such a producer sends this as the base offset of a batch that must not follow a gap. Otherwise,
+// the retry of a rejected predecessor would count as a duplicate. The main overwrites the field.
+inline constexpr Offset kFollowsWithoutGap = Offset{1} << 62;
 
 // The table widens Kafka's sequences so that they keep rising when they wrap around. They begin
 // here, which no native producer reaches, so a sequence also tells the protocol of its producer.

@@ -44,6 +44,19 @@ bool is_new(const ProducerTable& table, const batch::Header& h) {
   return verdict && !verdict->duplicate;
 }
 
+TEST_CASE("a dead letter is not stored before a predecessor that was rejected") {
+  constexpr ProducerId kLetters = kInternalProducers | 1;
+  const auto follower = [](std::uint64_t sequence) {
+    return header(kLetters, 0, sequence, kFollowsWithoutGap, 1);
+  };
+  ProducerTable table;
+  CHECK(code(table, follower(6)) == ErrorCode::kUnknownProducer);
+  table.record(header(kLetters, 0, 5, 0, 1));
+  CHECK(code(table, follower(7)) == ErrorCode::kOutOfSequence);
+  CHECK(is_new(table, follower(6)));
+  CHECK(is_new(table, header(kLetters, 0, 7, 0, 1)));  // after a letter that has expired
+}
+
 TEST_CASE("batches without a producer are always new and never remembered") {
   ProducerTable table;
   table.record(header(0, 0, 5, 0));
