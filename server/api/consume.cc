@@ -189,6 +189,15 @@ Result<Subscription*> may_open(Partition& partition, SubscriptionId id) {
               partition.describe() + " has no subscription with id " + std::to_string(id));
 }
 
+// Returns true if the internal log must commit a record before a stream opens. Without a lease,
+// that proves the main. In mode resilient, it keeps a crash from repeating the messages of several
+// streams.
+bool needs_record_first(Partition& partition, const SubscriptionRecord& subscription) {
+  return !partition.replicated_log(false).heard_controller() ||
+         (subscription.mode == protocol::SubscriptionMode::resilient &&
+          partition.cursor_log().has_unconfirmed(subscription.id));
+}
+
 struct StreamOpening : StreamRequest {
   TopicId topic = 0;
   SubscriptionId subscription = 0;
@@ -205,7 +214,7 @@ void open_stream(Session& session, const StreamOpening& request, bool proved_mai
         Partition& partition = **found;
         auto subscription = may_open(partition, request.subscription);
         if (!subscription) return done(std::unexpected(subscription.error()));
-        if (proved_main || partition.replicated_log(false).heard_controller())
+        if (proved_main || !needs_record_first(partition, (*subscription)->record()))
           return (*subscription)->open_stream(key, std::move(to), request.options, std::move(done));
         // By way of the session's loop: it may have ended meanwhile, or closed the stream, or given
         // its number to another one.

@@ -159,6 +159,24 @@ def test_a_paused_consumer_resumes_without_extra_failures(
     assert state(main, topic)["floor"] == MESSAGES
 
 
+def test_successive_ordered_consumers_do_not_add_up_unconfirmed_acknowledgements(nodes: Cluster, topic: str) -> None:
+    main = nodes[1]
+    main.cli("subscription", "create", topic, "ordered", "--from", "earliest")
+    stop_follower(nodes, topic)
+    with main.client() as client:
+        first = client.subscribe(topic, "ordered", answer_timeout_ms=500)
+        first.acknowledge(receive(first))
+        wait_for(lambda: "min-in-sync" in flush_error(first), "an unconfirmed acknowledgement")
+        with main.client(request_timeout_ms=3_000) as other, pytest.raises(andyx.Unavailable, match="min-in-sync"):
+            other.subscribe(topic, "ordered", take_over=True)
+        with contextlib.suppress(andyx.Error):
+            first.close()
+
+    nodes.start()
+    with main.client() as client, client.subscribe(topic, "ordered", take_over=True) as second:
+        assert receive(second).offset == 1
+
+
 def test_ack_timeouts_create_no_dead_letters_below_min_in_sync(nodes: Cluster, topic: str) -> None:
     main = nodes[1]
     stop_follower(nodes, topic)

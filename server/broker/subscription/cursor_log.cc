@@ -244,6 +244,11 @@ void CursorLog::changed(SubscriptionId subscription, Confirmed confirmed) {
   schedule();
 }
 
+bool CursorLog::has_unconfirmed(SubscriptionId subscription) const {
+  return dirty_.contains(subscription) ||
+         (round_ && std::ranges::count(round_->subscriptions, subscription) != 0);
+}
+
 void CursorLog::deleted(SubscriptionId subscription) {
   if (closed_) return;
   dirty_.erase(subscription);

@@ -86,6 +86,7 @@ class CursorLog final : private ReplicatedLog::Owner {
   // The subscription has changes to be written. `confirmed` (may be empty) when everything that it
   // has changed up to now is durable.
   void changed(SubscriptionId subscription, Confirmed confirmed);
+  bool has_unconfirmed(SubscriptionId subscription) const;
   void deleted(SubscriptionId subscription);
   // Rows of the due index were removed here up to `to`: the other copies are told, by a record of
   // its own where none has said it yet.
