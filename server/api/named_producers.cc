@@ -78,9 +78,10 @@ void settle(Opening opening, const ProducerOpened& producer, OpenDone done) {
     opening.who.producer_id = producer.id;
     places.add(opening.key, opening.who);
   } else if (!places.opened(opening.key, opening.who.connection, producer.id)) {
-    return done(fail(ErrorCode::kProducerFenced,
+    // No other producer has fenced this one, so its client must retry instead of stopping.
+    return done(fail(ErrorCode::kNotMain,
                      "producer " + opening.key.name +
-                         ": the same session has reopened it on another connection"));
+                         ": its registry has moved, or its session has sent another request"));
   }
   opening.here->net_loop().post(
       [opening = std::move(opening), producer, done = std::move(done)]() mutable {

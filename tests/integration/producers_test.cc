@@ -225,17 +225,42 @@ TEST_CASE("the same session is a reconnect: the same epoch, also while its old c
   CHECK(again.as<protocol::ProduceReply>()->base_offset() == 0);
 }
 
-TEST_CASE("a single producer reconnects while the main of another partition is down") {
+// The topic "tills" has one partition on each of two brokers. `home` registers its producers.
+struct TwoMains {
+  TwoMains() {
+    for (const char* role : {"metadata", "broker", "broker"})
+      cluster.add(role, {kLongFailureTimeout});
+    const Cli cli(cluster.node(2));
+    cli.ok({"topic", "create", "tills", "--partitions", "2", "--replication-factor", "1"});
+    cli.ok({"produce", "tills"}, "one\ntwo\n");  // waits for both mains
+    const Json partitions = cli.json({"topic", "describe", "tills"}).at("partitions");
+    home = partitions[0].at("main").get<NodeId>();
+    other = partitions[1].at("main").get<NodeId>();
+    REQUIRE(home != other);
+  }
+
   NodeGroup cluster;
-  cluster.add("metadata");
-  for (int i = 0; i < 2; ++i) cluster.add("broker");
-  const Cli cli(cluster.node(2));
-  cli.ok({"topic", "create", "tills", "--partitions", "2", "--replication-factor", "1"});
-  cli.ok({"produce", "tills"}, "one\ntwo\n");  // waits for both mains
-  const Json partitions = cli.json({"topic", "describe", "tills"}).at("partitions");
-  const auto home = partitions[0].at("main").get<NodeId>();
-  const auto other = partitions[1].at("main").get<NodeId>();
-  REQUIRE(home != other);
+  NodeId home = 0, other = 0;
+};
+
+TEST_CASE_FIXTURE(TwoMains, "a second copy of its own open does not fence a single producer") {
+  RawConnection first = open_connection(cluster.node(home));
+  RawConnection second = open_connection(cluster.node(home));
+  cluster.node(other).process().send_signal(SIGSTOP);  // Both requests wait for this main.
+  for (RawConnection* connection : {&first, &second}) {
+    const auto open = [](Builder& builder) {
+      return protocol::CreateProducerOpenDirect(builder, "p", "tills",
+                                                protocol::ProducerInstance::single, 5);
+    };
+    REQUIRE(connection->send(make_frame<protocol::ProducerOpen>(connection->next_id(), open)));
+    connection->ping();
+  }
+  cluster.node(other).process().send_signal(SIGCONT);
+  require_error(first.receive().value(), ErrorCode::kNotMain);
+  CHECK(opened_of(second.receive().value()).epoch > 0);
+}
+
+TEST_CASE_FIXTURE(TwoMains, "a single producer reconnects while another main is down") {
   RawConnection first = open_connection(cluster.node(home));
   const Opened who = opened_of(open_raw(first, "tills", 5));
 

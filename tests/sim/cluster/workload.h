@@ -25,6 +25,7 @@ struct Plan {
   // A disk can be wiped, corrupted or removed, but only while the other replicas are complete.
   // Topics with fewer than three replicas must not be used then.
   bool loses_disks = false;
+  bool recovers_metadata = false;    // by force, which fences `single` producers
   bool skips_days = false;           // the wall clocks jump by days while the clients are idle
   bool hits_only_followers = false;  // so no acks level may lose a message
 };

@@ -51,7 +51,7 @@ struct LogWorkload final : TopicWorkload {
     plan_.producers = {Acks::kQuorum, Acks::kQuorum};
     plan_.has_message_ids = rng_.one_in(2) && !world_.plan().skips_days;
     plan_.has_large_messages = true;
-    plan_.has_single_producers = rng_.one_in(4);
+    plan_.has_single_producers = rng_.one_in(4) && !world_.plan().recovers_metadata;
     create_topic(admin);
   }
 };
