@@ -180,7 +180,8 @@ void SubscriptionCore::apply(const CursorChange& change) {
   assert(change.kind != CursorChange::Kind::kDeleted);
   if (injected(InjectedFault::kCursorStateNotCarried) && change.kind == CursorChange::Kind::kUpdate)
     return;
-  if (change.kind == CursorChange::Kind::kState) {
+  // The floor of an update falls only if the record of a reset before it was corrupt.
+  if (change.kind == CursorChange::Kind::kState || change.floor < answered_.floor()) {
     answered_.reset(change.floor);
     history_.clear();
     rare_.reset();

@@ -118,6 +118,34 @@ TEST_CASE("a damaged answer is asked for again, and costs no other") {
   });
 }
 
+TEST_CASE("a corrupt record of a reset does not bring the earlier acknowledgements back") {
+  KeptDisk disk(DiskKind::kMemory);
+  Offset reset = 0;
+  {
+    PartitionHarness harness(disk.open());
+    harness.subscribe(protocol::StartKind::earliest, kMode);
+    harness.open();
+    produce(harness, 10);
+    const auto deliver_all = [&] {
+      attach(harness);
+      REQUIRE(harness.until([&] { return harness.subscription().core().stats().in_flight == 30; }));
+    };
+    deliver_all();
+    acknowledge(harness, {{0, 19}});
+    reset = harness.shard().log_state(internal_log(kPartition))->end_offset;
+    harness.run([&] { harness.subscription().reset(0, [](const Status&) {}); });
+    REQUIRE(harness.until([&] { return harness.partition().cursor_log().idle(); }));
+    deliver_all();
+    acknowledge(harness, {{0, 4}});
+  }
+  disk.damage(internal_log(kPartition), reset);
+  PartitionHarness harness(disk.open());
+  harness.subscribe(protocol::StartKind::earliest, kMode);
+  harness.open();
+  REQUIRE(harness.until([&] { return harness.subscription().ready(); }));
+  harness.run([&] { CHECK(harness.subscription().core().floor() == 5); });
+}
+
 TEST_CASE("a subscription whose beginning is damaged begins there again, not where the log ends") {
   KeptDisk disk(DiskKind::kMemory);
   {
