@@ -217,6 +217,11 @@ std::string ClusterController::tell_astray(NodeId node) {
   if (const std::string mine = core_.self_astray(); !mine.empty()) found = {{options_.self, mine}};
   {
     const std::lock_guard lock(mutex_);
+    // A node that learns of it while it starts exits, and the status must still say why.
+    for (const auto& [id, how] : astray_) {
+      if (const auto record = image_->find_node(id); record && !record->alive)
+        found.emplace(id, how);
+    }
     std::swap(astray_, found);
   }
   for (const auto& [id, how] : astray_) {

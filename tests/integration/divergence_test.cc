@@ -49,12 +49,13 @@ struct Fixture {
     const Json all = partitions();
     return std::ranges::count_if(all, [&](const Json& p) { return p.at("main") == node; });
   }
-  std::string note_of(NodeId node) const {
+  std::string note_of(NodeId node) const { return entry_of(node).at("note"); }
+  Json entry_of(NodeId node) const {
     const Json nodes = status().at("nodes");
     const auto found =
         std::ranges::find_if(nodes, [&](const Json& n) { return n.at("node_id") == node; });
     REQUIRE(found != nodes.end());
-    return found->at("note");
+    return *found;
   }
   // It is told while it starts, and ends, or a moment later, and goes on without leading: both say
   // why, and so does the cluster.
@@ -68,6 +69,11 @@ struct Fixture {
     CHECK(wait_until([&] { return mains_of(node) == 0; }));
     CHECK(status().at("status") == "partially-online");
     CHECK(status().at("controller") != node);
+  }
+  void check_note_after_end(NodeId node) {
+    if (cluster.node(node).running()) cluster.node(node).kill_now();
+    REQUIRE(wait_until([&] { return entry_of(node).at("status") == "offline"; }));
+    CHECK(note_of(node).contains(kAstray));
   }
 };
 
@@ -91,7 +97,7 @@ TEST_CASE_FIXTURE(Fixture,
   CHECK(split_lines(cli.ok({"read", "t"})).size() == 3);
 
   // It is not healed by a start: what it would heal from is what may be wrong.
-  if (cluster.node(odd).running()) cluster.node(odd).kill_now();
+  check_note_after_end(odd);
   start_astray(odd);
 }
 

@@ -246,7 +246,10 @@ Notes notes_of(const Image& image, const NodeRecord& node, const ClusterFacts& f
         "is waiting to be replaced, and the loss of its disk has been accepted: start it with an "
         "empty data directory");
   }
-  if (!node.alive) return notes;
+  if (!node.alive) {
+    if (facts.astray.contains(node.id)) notes.push_back(facts.astray.at(node.id));
+    return notes;
+  }
   if (is_stopping(node.id, facts)) notes.emplace_back("is shutting down");
   if (std::string why = why_it_leads_nothing(node.id, facts); !why.empty())
     notes.push_back(std::move(why));
