@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "tests/integration/support/environment.h"
+
 namespace andyx::test::fault {
 namespace {
 
@@ -11,7 +13,9 @@ constexpr std::uint32_t kPollMs = 50;
 constexpr std::uint32_t kAttachAgainMs = 100;
 constexpr std::uint32_t kConfirmMs = 10'000;
 constexpr std::size_t kSettledBeforeConfirm = 200;
-constexpr std::uint64_t kFarBehindMessages = 5'000;
+// A sanitized cluster confirms about 40 single acknowledgements per second, and the run waits for
+// all.
+const std::uint64_t kFarBehindMessages = server_is_sanitized() ? 200 : 5'000;
 constexpr std::uint64_t kLongestDelayMs = 50;
 
 }  // namespace

@@ -20,9 +20,12 @@ namespace andyx::storage::test {
 inline std::string payload_at(LogId log, Offset offset, std::size_t bytes) {
   std::string text = "log " + std::to_string(log) + " offset " + std::to_string(offset) + " ";
   std::uint64_t state = (std::uint64_t{log} << 32) ^ offset ^ 0x9E3779B97F4A7C15ull;
-  while (text.size() < bytes) {
+  const std::size_t prefix_bytes = text.size();
+  if (bytes > prefix_bytes) text.resize(bytes);
+  // Without optimization, push_back() would take half of the time of the storage tests.
+  for (char *at = text.data() + prefix_bytes, *end = text.data() + text.size(); at != end; ++at) {
     state = state * 6364136223846793005ull + 1442695040888963407ull;
-    text.push_back(static_cast<char>('a' + (state >> 60)));
+    *at = static_cast<char>('a' + (state >> 60));
   }
   return text;
 }
