@@ -38,7 +38,11 @@ class SeedsTest(unittest.TestCase):
         for line in lines:
             if arguments := line.partition("#")[0].strip():
                 with self.subTest(line):
-                    self.simulate(f"{arguments} --stop")
+                    counters = self.simulate(f"{arguments} --stop --counters")
+                    # A fault can decline to run, and the line would then guard nothing.
+                    for names in re.findall(r"--faults (\S+)", arguments):
+                        for name in names.split(","):
+                            self.assertIn(f" fault.{name}\n", counters)
 
     def test_bad_arguments_are_rejected(self):
         for arguments in ["--seed -1", "--runs 0", "--nodes 2", "--faults kil", "--workloads none", "--profile wild"]:
