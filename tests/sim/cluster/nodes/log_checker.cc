@@ -20,6 +20,19 @@ MainEpoch epoch_before(const server::LocalCopy& copy, Offset end) {
   return 0;
 }
 
+// Returns true if a running controller has not yet applied the election that ended `epoch`. With a
+// slow disk, it can apply its own decision later than the other nodes.
+bool can_renew_lease(const Cluster& cluster, TopicId topic, std::uint32_t index, MainEpoch epoch) {
+  return std::ranges::any_of(cluster.members(), [&](const Machine* member) {
+    const server::Node* const node = member->node();
+    if (node == nullptr || node->controller->epoch() == 0 || member->process()->is_paused())
+      return false;
+    const auto image = node->controller->image();
+    const server::PartitionRecord* const record = image->find_partition(topic, index);
+    return record != nullptr && record->main_epoch <= epoch;
+  });
+}
+
 }  // namespace
 
 storage::LogId LogChecker::Log::id() const {
@@ -92,7 +105,8 @@ void LogChecker::check_replica(const Log& log, const Machine& machine, server::P
 void LogChecker::check_main(const Log& log, const Machine& machine, const server::MainCore& main,
                             Known& known) {
   // With a lease, it would acknowledge writes with acks `main` that its successor never gets.
-  if (main.epoch() < log.record.main_epoch && main.record().replicated()) {
+  if (main.epoch() < log.record.main_epoch && main.record().replicated() &&
+      !can_renew_lease(cluster_, log.topic.id, log.record.index, main.epoch())) {
     const Time since = known.superseded_at.try_emplace(main.epoch(), now()).first->second;
     if (now() > since + machine.node()->config.failure_timeout.ms * kMs &&
         main.heard_controller(machine.process()->boottime_ns() / 1'000'000))
