@@ -56,6 +56,16 @@ std::uint64_t append_many(StorageShard& shard, LogId logs, Offset from, Offset t
   return bytes;
 }
 
+// A group commit is stored by log. Small ones keep a dropped log from leaving ranges that are long
+// enough for a hole, so that its space returns only if the other logs are copied.
+std::uint64_t append_interleaved(StorageShard& shard, LogId logs, Offset end, std::size_t payload) {
+  constexpr Offset kStep = 4;
+  std::uint64_t bytes = 0;
+  for (Offset from = 0; from < end; from += kStep)
+    bytes += append_many(shard, logs, from, std::min(from + kStep, end), payload);
+  return bytes;
+}
+
 }  // namespace
 
 TEST_CASE("each byte of a batch is written once, to the WAL") {
@@ -94,7 +104,7 @@ TEST_CASE("the space of a dropped log comes back, though it lies between the bat
   const ShardOptions options{.directory = directory.path(), .generation_bytes = kGeneration};
   {
     auto shard = open_or_fail(options);
-    const std::uint64_t bytes = append_many(*shard, 2, 0, kEnd, kPayload);
+    const std::uint64_t bytes = append_interleaved(*shard, 2, kEnd, kPayload);
     CHECK(bytes_on_disk(directory.path()) > bytes * 9 / 10);
     REQUIRE(shard->drop_log(1));
     const std::uint64_t bound = bytes / 2 * 3 / 2 + 2 * kGeneration;
@@ -190,7 +200,7 @@ TEST_CASE("advancing the start gives generations back, down to nothing") {
 TEST_CASE("logs stay readable while their batches are being moved") {
   const TempDir directory;
   auto shard = open_or_fail({.directory = directory.path(), .generation_bytes = 300'000});
-  append_many(*shard, 3, 0, 400, 3'000);
+  append_interleaved(*shard, 3, 400, 3'000);
   std::atomic<bool> stop{false};
   std::atomic<int> wrong{0};
   std::thread reader([&] {
