@@ -167,7 +167,7 @@ def test_successive_ordered_consumers_do_not_add_up_unconfirmed_acknowledgements
         first = client.subscribe(topic, "ordered", answer_timeout_ms=500)
         first.acknowledge(receive(first))
         wait_for(lambda: "min-in-sync" in flush_error(first), "an unconfirmed acknowledgement")
-        with main.client(request_timeout_ms=3_000) as other, pytest.raises(andyx.Unavailable, match="min-in-sync"):
+        with main.client(request_timeout_ms=3_000) as other, pytest.raises(andyx.Error, match="not_in_sync"):
             other.subscribe(topic, "ordered", take_over=True)
         with contextlib.suppress(andyx.Error):
             first.close()
