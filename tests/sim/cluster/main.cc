@@ -57,7 +57,7 @@ void add_options(CLI::App& app, Arguments& arguments) {
       ->check(CLI::IsMember(workloads));
   app.add_option(
          "--faults", scenario.faults,
-         "The kinds of faults, separated by commas. A deaf node receives nothing, a mute one sends nothing, and a lasting fault stays until all clients have advanced.")
+         "The kinds of faults, separated by commas. A deaf node receives nothing, a mute one sends nothing, and a lasting fault stays until all clients have advanced. kill-next-main needs another fault that causes an election.")
       ->delimiter(',')
       ->check(CLI::IsMember(fault_names()));
   app.add_option(
@@ -114,6 +114,10 @@ int run_seeds(const Arguments& arguments, const std::string& scenario) {
   }
   if (arguments.prints_counters) {
     for (const auto& [name, value] : total.counters) fmt::print("{:12} {}\n", value, name);
+  }
+  for (const std::string& name : arguments.scenario.faults) {
+    if (!total.counters.contains("fault." + name))
+      fmt::print("warning: the fault {} never occurred; add other faults or more runs\n", name);
   }
   fmt::print("{} faults in {:.0f} simulated seconds; {:.0f} simulated seconds per CPU second\n",
              faults_in(total.counters), total.simulated_seconds,

@@ -38,11 +38,10 @@ class SeedsTest(unittest.TestCase):
         for line in lines:
             if arguments := line.partition("#")[0].strip():
                 with self.subTest(line):
-                    counters = self.simulate(f"{arguments} --stop --counters")
-                    # A fault can decline to run, and the line would then guard nothing.
-                    for names in re.findall(r"--faults (\S+)", arguments):
-                        for name in names.split(","):
-                            self.assertIn(f" fault.{name}\n", counters)
+                    self.assertNotIn("never occurred", self.simulate(f"{arguments} --stop"))
+
+    def test_a_fault_that_never_occurs_is_reported(self):
+        self.assertIn("never occurred", self.simulate("--nodes 1 --seconds 1 --workloads log --faults move"))
 
     def test_bad_arguments_are_rejected(self):
         for arguments in ["--seed -1", "--runs 0", "--nodes 2", "--faults kil", "--workloads none", "--profile wild"]:
