@@ -116,7 +116,7 @@ int run_seeds(const Arguments& arguments, const std::string& scenario) {
     for (const auto& [name, value] : total.counters) fmt::print("{:12} {}\n", value, name);
   }
   for (const std::string& name : arguments.scenario.faults) {
-    if (!total.counters.contains("fault." + name))
+    if (failed == 0 && !total.counters.contains("fault." + name))
       fmt::print("warning: the fault {} never occurred; add other faults or more runs\n", name);
   }
   fmt::print("{} faults in {:.0f} simulated seconds; {:.0f} simulated seconds per CPU second\n",
