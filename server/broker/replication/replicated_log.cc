@@ -7,6 +7,7 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/log_source.h"
+#include "server/broker/partition/partition.h"
 #include "server/core/partition/state_keys.h"
 
 namespace andyx::server {
@@ -209,7 +210,13 @@ void ReplicatedLog::stood_down() {
   leads_ = false;
 }
 
-bool ReplicatedLog::heard_controller() const { return !main() || main_.heard_controller(); }
+bool ReplicatedLog::heard_controller() const {
+  if (main()) return main_.heard_controller();
+  if (!failed_) return true;  // A main without followers has no core, and cannot be replaced.
+  // A storage failure ends the core of every main, even if a follower can take over.
+  const Partition* const local = loop_.find_copy(partition_);
+  return local != nullptr && local->replication().replicas.size() == 1;
+}
 
 // ---- Appends ----
 

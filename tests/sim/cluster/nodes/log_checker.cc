@@ -96,6 +96,10 @@ void LogChecker::check_replica(const Log& log, const Machine& machine, server::P
   }
   if (replicated.main() != nullptr && !replicated.main()->resigned())
     check_main(log, machine, *replicated.main(), known);
+  // It would report offsets that its successor has committed as out of range.
+  if (replica.serving() && replicated.main() == nullptr && log.record.in_sync.size() > 1 &&
+      machine.node()->shard->status().error == ErrorCode::kStorageFailed)
+    require(!replicated.heard_controller(), "lease-after-storage-failure");
   if (!replica.serving() || replicated.epoch() < known.served_in) return;
   require(copy.committed >= known.served, "committed-offset-fell");
   known.served = copy.committed;
