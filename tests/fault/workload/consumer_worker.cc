@@ -13,10 +13,10 @@ constexpr std::uint32_t kPollMs = 50;
 constexpr std::uint32_t kAttachAgainMs = 100;
 constexpr std::uint32_t kConfirmMs = 10'000;
 constexpr std::size_t kSettledBeforeConfirm = 200;
-// A sanitized cluster confirms about 40 single acknowledgements per second, and the run waits for
-// all.
-const std::uint64_t kFarBehindMessages = server_is_sanitized() ? 200 : 5'000;
 constexpr std::uint64_t kLongestDelayMs = 50;
+
+// A sanitized cluster confirms about 40 single messages per second, and the run waits for all.
+std::uint64_t far_behind_messages() { return server_is_sanitized() ? 200 : 5'000; }
 
 }  // namespace
 
@@ -138,7 +138,7 @@ void ConsumerWorker::take(client::MessageBatch& batch) {
   }
   stage_.history.add_all(std::move(events));
   stage_.far_behind.at(subscription_) =
-      progress_.behind(stage_.acknowledged_ends) > kFarBehindMessages;
+      progress_.behind(stage_.acknowledged_ends) > far_behind_messages();
 }
 
 void ConsumerWorker::answer(const client::MessageBatch& batch) {
