@@ -243,7 +243,7 @@ struct TwoMains {
   NodeId home = 0, other = 0;
 };
 
-TEST_CASE_FIXTURE(TwoMains, "a second copy of its own open does not fence a single producer") {
+TEST_CASE_FIXTURE(TwoMains, "a repeated open request does not fence a single producer") {
   RawConnection first = open_connection(cluster.node(home));
   RawConnection second = open_connection(cluster.node(home));
   cluster.node(other).process().send_signal(SIGSTOP);  // Both requests wait for this main.

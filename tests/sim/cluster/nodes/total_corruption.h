@@ -5,7 +5,7 @@
 
 namespace andyx::simulation {
 
-// Uses a topic of its own, and checks what its readers get and what the cluster reports.
+// Uses a dedicated topic, and checks what its readers get and what the cluster reports.
 bool corrupt_all_replicas(const Fault& fault);
 
 }  // namespace andyx::simulation
