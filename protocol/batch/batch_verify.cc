@@ -9,6 +9,7 @@
 #include "protocol/batch/compression.h"
 #include "protocol/batch/key_hash.h"
 #include "protocol/batch/record_decode.h"
+#include "protocol/batch/scratch_buffer.h"
 
 namespace andyx::batch {
 namespace {
@@ -20,18 +21,12 @@ struct Fault {
   std::uint32_t record = 0;
 };
 
-// Scratch for decompressed bodies: grows to the largest body seen, at most kMaxBatchBytes.
-std::span<std::uint8_t> scratch(std::size_t size_bytes) {
-  thread_local std::vector<std::uint8_t> bytes;
-  if (bytes.size() < size_bytes) bytes.resize(size_bytes);
-  return std::span(bytes).first(size_bytes);
-}
-
 // The body as it was before compression: the batch's own bytes, or the scratch.
-Result<ByteSpan> plain_body(ByteSpan batch, const Header& header) {
+Result<ByteSpan> plain_body(ByteSpan batch, const Header& header, ScratchBuffer& scratch) {
   const ByteSpan stored = batch.subspan(body_offset(header));
   if (header.compression == Compression::kNone) return stored;
-  const auto plain = scratch(header.body_bytes);
+  scratch.grow(header.body_bytes);
+  const std::span plain(scratch.data(), header.body_bytes);
   if (auto status = decompress(header.compression, stored, plain); !status) {
     return std::unexpected(status.error());
   }
@@ -99,7 +94,8 @@ Result<Header> verify_batch(ByteSpan batch) {
     return fail(ErrorCode::kBadBatch,
                 "record batch: flag bit 3 (lost messages) is reserved for servers");
   }
-  const auto body = plain_body(batch, *header);
+  ScratchBuffer scratch;
+  const auto body = plain_body(batch, *header, scratch);
   if (!body) return std::unexpected(body.error());
   const Fault fault = check_records(batch.data() + kHeaderBytes, *header, *body);
   if (fault.what != nullptr) {
@@ -111,7 +107,8 @@ Result<Header> verify_batch(ByteSpan batch) {
 
 std::size_t largest_message_bytes(ByteSpan batch, const Header& header) {
   assert(header.kind == Kind::kNative);
-  const auto body = plain_body(batch, header);
+  ScratchBuffer scratch;
+  const auto body = plain_body(batch, header, scratch);
   assert(body);
   std::size_t largest = 0;
   for (std::uint32_t i = 0; i < header.count; ++i) {

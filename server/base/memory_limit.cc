@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/batch/batch_format.h"
 #include "server/base/process_info.h"
 
 namespace andyx::server {
@@ -19,12 +20,18 @@ std::size_t index_cache_bytes(const Config& config) {
                                    1'024 * limits::kMiB);
 }
 
+ScratchMemory scratch_memory(const Config& config) {
+  const std::uint64_t limit = memory_limit_bytes(config);
+  return {.small_bytes = std::min<std::uint64_t>(limit / 8 / config.cores, limits::kMaxBatchBytes),
+          .large_count = limit / 7 / batch::kMaxKafkaRecordsBytes};
+}
+
 // Each event loop keeps one buffer in which it decompresses batches to verify them. A third of what
 // remains is for the metadata, the storage engine and the allocator.
 std::size_t client_memory_bytes(const Config& config) {
   const std::uint64_t limit = memory_limit_bytes(config);
-  const std::uint64_t fixed =
-      config.tail_cache_bytes + index_cache_bytes(config) + config.cores * limits::kMaxBatchBytes;
+  const std::uint64_t fixed = config.tail_cache_bytes + index_cache_bytes(config) +
+                              config.cores * scratch_memory(config).small_bytes;
   return std::max((limit - std::min(fixed, limit)) / 3 * 2, limit / 4);
 }
 

@@ -17,6 +17,13 @@ std::uint64_t memory_limit_bytes(const Config& config);
 // Returns how much of the limit the cache of the storage index may take.
 std::size_t index_cache_bytes(const Config& config);
 
+// The buffers into which batches are decompressed.
+struct ScratchMemory {
+  std::size_t small_bytes = 0;  // each thread can keep a buffer of this size
+  std::size_t large_count = 0;  // the number of larger ones at a time
+};
+ScratchMemory scratch_memory(const Config& config);
+
 // Returns how much of the limit the requests and responses of clients may take.
 std::size_t client_memory_bytes(const Config& config);
 

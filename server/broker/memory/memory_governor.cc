@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "protocol/batch/scratch_buffer.h"
 #include "server/base/log.h"
 #include "server/base/memory_limit.h"
 #include "server/broker/core_loop.h"
@@ -44,6 +45,8 @@ MemoryGovernor::MemoryGovernor(MemoryBudget& budget, const Config& config)
       loops_(config.cores + 1),  // the last one serves HTTP
       window_(std::min(capacity_bytes_ / 16 * kWriteParts, limits::kMaxInFlightBytesPerNode)) {
   budget.set_capacity(capacity_bytes_);
+  const ScratchMemory scratch = scratch_memory(config);
+  batch::limit_large_scratch_buffers(scratch.small_bytes, scratch.large_count);
 }
 
 void MemoryGovernor::grant(std::uint64_t now_ms) {

@@ -67,7 +67,7 @@ class BatchEditor {
   SharedBytes stored_;
   Header header_;
   std::vector<RecordKey> records_;
-  KafkaDecompressor decompressor_;
+  KafkaDecompressor decompressor_{ScratchBuffer::Lifetime::kLong};
   ByteSpan kafka_records_;  // decompressed
   NativeTable table_;
   std::vector<std::uint8_t> native_body_, kept_, compressed_;

@@ -22,7 +22,6 @@ namespace andyx::batch {
 namespace {
 
 constexpr std::size_t kFirstBufferBytes = 64 * limits::kKiB;
-constexpr std::size_t kMaxKeptBufferBytes = 4 * limits::kMiB;
 
 constexpr int kGzipWindowBits = 16 + MAX_WBITS;  // the 16 selects gzip framing
 
@@ -33,11 +32,6 @@ constexpr std::size_t kMaxSnappyRatio = 22;     // three bytes copy at most 64
 constexpr std::array<std::uint8_t, 4> kLz4Magic = {0x04, 0x22, 0x4D, 0x18};
 constexpr std::uint8_t kLz4IndependentBlocks = 0x20;
 constexpr std::uint8_t kLz4Dictionary = 0x01;
-
-std::vector<std::uint8_t>& kept_buffer() {
-  thread_local std::vector<std::uint8_t> buffer;
-  return buffer;
-}
 
 bool starts_with(ByteSpan bytes, ByteSpan prefix) {
   return bytes.size() >= prefix.size() && std::ranges::equal(bytes.first(prefix.size()), prefix);
@@ -119,12 +113,6 @@ bool kafka_compress(KafkaCodec codec, ByteSpan input, std::vector<std::uint8_t>&
   return done && output.size() < input.size();
 }
 
-KafkaDecompressor::KafkaDecompressor() : buffer_(std::exchange(kept_buffer(), {})) {}
-
-KafkaDecompressor::~KafkaDecompressor() {
-  if (buffer_.size() <= kMaxKeptBufferBytes) kept_buffer() = std::move(buffer_);
-}
-
 Result<ByteSpan> KafkaDecompressor::decompress(KafkaCodec codec, ByteSpan input) {
   used_ = 0;
   Status done;
@@ -155,9 +143,7 @@ Status KafkaDecompressor::grow_beyond(std::size_t bytes) {
   if (bytes > kMaxKafkaRecordsBytes) return decompresses_too_far();
   if (bytes < buffer_.size()) return {};
   const std::size_t wanted = std::max({kFirstBufferBytes, 2 * buffer_.size(), bytes + 1});
-  const std::size_t size = std::min(wanted, kMaxKafkaRecordsBytes + 1);
-  buffer_.reserve(size);  // resize() alone might allocate twice the limit
-  buffer_.resize(size);
+  buffer_.grow(std::min(wanted, kMaxKafkaRecordsBytes + 1));
   return {};
 }
 

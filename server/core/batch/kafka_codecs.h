@@ -7,6 +7,7 @@
 
 #include "protocol/base/error.h"
 #include "protocol/base/shared_bytes.h"
+#include "protocol/batch/scratch_buffer.h"
 
 namespace andyx::batch {
 
@@ -20,10 +21,8 @@ bool kafka_compress(KafkaCodec codec, ByteSpan input, std::vector<std::uint8_t>&
 // Holds decompressed bytes. A thread reuses the memory of its previous instance unless it is large.
 class KafkaDecompressor {
  public:
-  KafkaDecompressor();
-  ~KafkaDecompressor();
-  KafkaDecompressor(const KafkaDecompressor&) = delete;
-  KafkaDecompressor& operator=(const KafkaDecompressor&) = delete;
+  explicit KafkaDecompressor(ScratchBuffer::Lifetime lifetime = ScratchBuffer::Lifetime::kShort)
+      : buffer_(lifetime) {}
 
   // Returns `input` itself for kNone, and otherwise bytes that are valid until the next call.
   // Accepts only what Kafka's own consumer can read: one gzip member, Snappy with or without xerial
@@ -40,7 +39,7 @@ class KafkaDecompressor {
   // Makes the buffer larger than `bytes`. Fails if `bytes` exceeds the limit.
   Status grow_beyond(std::size_t bytes);
 
-  std::vector<std::uint8_t> buffer_;
+  ScratchBuffer buffer_;
   std::size_t used_ = 0;
 };
 
