@@ -414,7 +414,8 @@ Status Server::start_loops() {
     loop_threads_.emplace_back("andyx-loop-" + std::to_string(loop->index()),
                                [loop = loop.get()] { loop->run(); });
   }
-  node_.producer_ids.start(*controller_, *node_.shard, *node_.read_pool);
+  node_.producer_ids.start(*controller_, *node_.shard, *node_.read_pool,
+                           !registration_->is_alone());
   // From here on images reach the loops through publish(). It runs on the control loop, so the
   // first image must be posted from there too: a later one could overtake it otherwise.
   std::vector<net::Promise<Status>> opened;

@@ -22,7 +22,8 @@ struct ProducerIdsRow {
 
 }  // namespace
 
-void ProducerIds::start(Controller& controller, storage::StorageShard& shard, ReadPool& pool) {
+void ProducerIds::start(Controller& controller, storage::StorageShard& shard, ReadPool& pool,
+                        bool has_controller) {
   controller_ = &controller;
   shard_ = &shard;
   pool_ = &pool;
@@ -34,16 +35,16 @@ void ProducerIds::start(Controller& controller, storage::StorageShard& shard, Re
     const std::lock_guard lock(mutex_);
     next_ = marked_ = row.used_to;
     end_ = row.end;
-    reserving_ = end_ - next_ <= limits::kProducerIdsKept / 2;
-    if (!reserving_) return;
+    reserving_ = true;
+    awaits_fresh_ = has_controller;
   }
   reserve();
 }
 
 void ProducerIds::take(Done<ProducerId> done) {
   std::unique_lock lock(mutex_);
-  const bool more =
-      end_ - next_ <= limits::kProducerIdsKept / 2 && !std::exchange(reserving_, true);
+  const bool more = (is_inherited_ || end_ - next_ <= limits::kProducerIdsKept / 2) &&
+                    !std::exchange(reserving_, true);
   const ProducerId id = next_ < marked_ ? next_++ : 0;
   if (id == 0) waiting_.push_back(std::move(done));
   const bool few = marked_ - next_ <= kMarkedAtOnce / 2 && marked_ < end_;
@@ -65,11 +66,14 @@ void ProducerIds::reserved(const Result<ProducerId>& first) {
   bool some = first.has_value();
   {
     const std::lock_guard lock(mutex_);
-    reserving_ = false;
+    reserving_ = awaits_fresh_ = false;
     if (first) {
+      is_inherited_ = false;
       next_ = marked_ = *first;
       end_ = next_ + limits::kProducerIdsKept;
     }
+    // Marking more after each failure would use up the ids.
+    if (!first && next_ < marked_) return;
     some = next_ < end_;
   }
   if (some) return mark();
@@ -82,7 +86,7 @@ void ProducerIds::mark() {
   ProducerId to = 0, end = 0;
   {
     const std::lock_guard lock(mutex_);
-    if (marked_ >= end_ || std::exchange(marking_, true)) return;
+    if (awaits_fresh_ || marked_ >= end_ || std::exchange(marking_, true)) return;
     to = std::min<ProducerId>(marked_ + kMarkedAtOnce, end_);
     end = end_;
   }

@@ -21,7 +21,11 @@ class ProducerIds {
  public:
   // Goes on with what the disk has of them, and reserves more. Blocks. All of it outlives this, and
   // what the controller answers.
-  void start(Controller& controller, storage::StorageShard& shard, ReadPool& pool);
+  //
+  // The disk may be a restored backup whose ids have been used since. They therefore serve only
+  // while there is no controller.
+  void start(Controller& controller, storage::StorageShard& shard, ReadPool& pool,
+             bool has_controller = true);
   // At once, as long as there are some.
   void take(Done<ProducerId> done);
 
@@ -39,6 +43,8 @@ class ProducerIds {
   // From next_ on they are free; below marked_ they are used, as the disk has it.
   ProducerId next_ = 0, marked_ = 0, end_ = 0;
   bool reserving_ = false, marking_ = false;
+  bool is_inherited_ = true;   // the ids are from an earlier process
+  bool awaits_fresh_ = false;  // those ids are held back until the controller has responded
   std::vector<Done<ProducerId>> waiting_;
 };
 

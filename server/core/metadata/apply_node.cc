@@ -236,15 +236,13 @@ Outcome PauseBalancingCommand::apply(Image& image, TimeUs) const {
   return {};
 }
 
-Outcome ReserveProducerIdsCommand::apply(Image& image, TimeUs) const {
+Outcome ReserveProducerIdsCommand::apply(Image& image, TimeUs time_us) const {
   if (count < 1 || count > limits::kMaxProducerIdsReserved) {
     return refused(ErrorCode::kBadArgument, "the number of producer ids to reserve must be 1 to " +
                                                 std::to_string(limits::kMaxProducerIdsReserved) +
                                                 ", but is " + std::to_string(count));
   }
-  const ProducerId first = image.next_producer_id;
-  image.next_producer_id += count;
-  return {.status = {}, .result = first};
+  return {.status = {}, .result = allocate_producer_ids(image, count, time_us)};
 }
 
 }  // namespace andyx::server

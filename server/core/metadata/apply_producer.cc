@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <limits>
 
 #include "data_generated.h"
@@ -61,7 +62,7 @@ ProducerRecord create(Image& image, Topic& topic, const std::string& name,
   record.instance = instance;
   record.created_us = time_us;
   if (record.instance == protocol::ProducerInstance::single) {
-    record.producer_id = image.next_producer_id++;
+    record.producer_id = allocate_producer_ids(image, 1, time_us);
     put_fence(topic, record.producer_id, 0);
   }
   return record;
@@ -73,6 +74,16 @@ void put(Image& image, Topic topic, ProducerRecord record) {
 }
 
 }  // namespace
+
+// A restored backup has no record of the ids that were allocated after it, but the clock has passed
+// them. Microseconds since 1970 are also exact as numbers in JavaScript.
+ProducerId allocate_producer_ids(Image& image, std::uint32_t count, TimeUs time_us) {
+  ProducerId first = image.next_producer_id;
+  if (image.feature_level >= FeatureLevel::kLongRunning && time_us > 0)
+    first = std::max(first, static_cast<ProducerId>(time_us));
+  image.next_producer_id = first + count;
+  return first;
+}
 
 Outcome CreateProducerCommand::apply(Image& image, TimeUs time_us) const {
   const auto topic = image.find_topic(topic_id);
@@ -120,7 +131,7 @@ Outcome OpenProducerCommand::apply(Image& image, TimeUs time_us) const {
   ProducerRecord record = there ? *there : create(image, changed, name, instance, time_us);
   if (!single) {
     if (!there) put(image, std::move(changed), std::move(record));
-    return {.status = {}, .result = image.next_producer_id++};
+    return {.status = {}, .result = allocate_producer_ids(image, 1, time_us)};
   }
   record.epoch += limits::kProducerEpochsPerOpen;
   record.session = session;
