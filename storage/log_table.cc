@@ -4,6 +4,8 @@
 #include <chrono>
 #include <string>
 
+#include "protocol/base/limits.h"
+
 namespace andyx::storage {
 namespace {
 
@@ -42,7 +44,10 @@ void extend_runs(RunList& runs, Generation generation, const AppendInfo& batch) 
       return;
     }
     const bool same = before.generation == generation && before.bytes < kMaxRunBytes;
-    if (same && before.end == batch.base) {
+    // Searches bisect a run by time, so a corrected clock starts a new one.
+    const bool time_falls =
+        batch.append_time_us < before.last_append_time_us - limits::kMaxClockErrorUs;
+    if (same && before.end == batch.base && !time_falls) {
       before.end = batch.end;
       before.last_append_time_us = std::max(before.last_append_time_us, batch.append_time_us);
       before.bytes += batch.size_bytes;

@@ -181,16 +181,21 @@ Result<std::uint64_t> MemoryLogs::bytes_below(LogId log, Offset to) {
   return bytes;
 }
 
-Result<Offset> MemoryLogs::find_time(LogId log, TimeUs time_us) {
+Result<Offset> MemoryLogs::find_time(LogId log, TimeUs time_us, TimeUs future_us) {
   const std::lock_guard lock(mutex_);
   ++reads_;
   const MemoryLog* found = find_log(log);
   if (found == nullptr) return Offset{0};
+  std::optional<Offset> first;
   for (auto it = found->find(found->state.start_offset); it != found->batches.end(); ++it) {
-    if (it->info.append_time_us >= time_us)
-      return std::max(it->info.base, found->state.start_offset);
+    if (it->info.append_time_us < time_us) {
+      first.reset();
+      continue;
+    }
+    if (!first) first = std::max(it->info.base, found->state.start_offset);
+    if (it->info.append_time_us <= future_us) break;
   }
-  return found->state.end_offset;
+  return first.value_or(found->state.end_offset);
 }
 
 Result<std::vector<TimedStretch>> MemoryLogs::producer_times(LogId log, Offset from, Offset to) {

@@ -20,7 +20,7 @@ class RocksdbShard final : public StorageShard {
 
   Status submit(WriteGroup group, WriteObserver& observer) override;
   Result<std::vector<SharedBytes>> read(LogId log, Offset from, std::size_t max_bytes) override;
-  Result<Offset> find_time(LogId log, TimeUs time_us) override;
+  Result<Offset> find_time(LogId log, TimeUs time_us, TimeUs future_us) override;
   Result<std::vector<TimedStretch>> producer_times(LogId log, Offset from, Offset to) override;
   Result<Sized> find_size(LogId log, std::uint64_t max_bytes) override;
   Result<std::uint64_t> bytes_from(LogId log, Offset from) override;
@@ -95,10 +95,10 @@ Result<std::vector<SharedBytes>> RocksdbShard::read(LogId log, Offset from, std:
   return LogReader(core_->database(), core_->table()).read(log, from, max_bytes);
 }
 
-Result<Offset> RocksdbShard::find_time(LogId log, TimeUs time_us) {
+Result<Offset> RocksdbShard::find_time(LogId log, TimeUs time_us, TimeUs future_us) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
-  return LogLookup(core_->database(), core_->table(), log).find_time(time_us);
+  return LogLookup(core_->database(), core_->table(), log).find_time(time_us, future_us);
 }
 
 Result<std::vector<TimedStretch>> RocksdbShard::producer_times(LogId log, Offset from, Offset to) {

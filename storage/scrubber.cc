@@ -37,6 +37,7 @@ bool Scrubber::rest(std::uint64_t ms) {
 void Scrubber::run() {
   while (rest(std::min(kLookMs, period_ms_))) {
     const bool begins = progress_.next == 0;
+    progress_.begun_us = std::min(progress_.begun_us, wall_time_us());  // it may have been ahead
     const TimeUs due_us = progress_.begun_us + static_cast<TimeUs>(period_ms_) * 1'000;
     if (begins && progress_.begun_us != 0 && wall_time_us() < due_us) continue;
     if (begins) progress_.begun_us = wall_time_us();

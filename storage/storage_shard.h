@@ -174,7 +174,10 @@ class StorageShard {
 
   // Offset of the first batch whose append time is >= time_us (its base offset; end_offset when
   // none). Blocks.
-  virtual Result<Offset> find_time(LogId log, TimeUs time_us) = 0;
+  //
+  // A time after `future_us` comes from a wrong clock. Such a batch counts as being as old as the
+  // next batch that has a valid time, if there is one.
+  virtual Result<Offset> find_time(LogId log, TimeUs time_us, TimeUs future_us = INT64_MAX) = 0;
 
   // Returns stretches that cover the readable batches in [from, to), in order. Their number is
   // logarithmic in the length of the range. The first and the last may reach beyond the range or

@@ -63,6 +63,9 @@ inline constexpr std::uint32_t kMaxQuotaWaitMs = 20'000;
 inline constexpr std::size_t kMaxLateBytesPerNode = 64 * kMiB;
 inline constexpr std::uint32_t kMailboxMessages = 64 * 1024;
 
+// A stored time that is further ahead of the clock than this comes from a clock that was wrong.
+inline constexpr std::int64_t kMaxClockErrorUs = 300'000'000;
+
 // Partitions and subscriptions.
 inline constexpr std::uint32_t kProducerBatchesRemembered = 10;
 inline constexpr std::uint32_t kMaxProducersPerPartition = 100'000;

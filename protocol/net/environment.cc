@@ -1,5 +1,7 @@
 #include "protocol/net/environment.h"
 
+#include <cstdlib>
+
 #include "protocol/net/local.h"
 #include "protocol/net/system_environment.h"
 
@@ -22,7 +24,15 @@ Environment& environment() { return *thread_environment; }
 
 void set_environment(Environment& replacement) { thread_environment = &replacement; }
 
-std::int64_t wall_time_us() { return environment().wall_time_us(); }
+std::int64_t wall_time_us() {
+  Environment& current = environment();
+  const std::int64_t own_us = current.wall_time_us();
+  const std::int64_t offset_us = current.agreed_clock_offset_us.load(std::memory_order_relaxed);
+  if (offset_us == 0) return own_us;
+  const std::int64_t agreed_us =
+      offset_us + static_cast<std::int64_t>(current.boottime_ns() / 1'000);
+  return std::abs(own_us - agreed_us) <= kClockToleranceUs ? own_us : agreed_us;
+}
 
 std::uint64_t monotonic_ns() { return environment().monotonic_ns(); }
 

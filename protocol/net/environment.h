@@ -6,6 +6,7 @@
 // must outlive them. All functions can be called on any thread.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -20,6 +21,8 @@
 namespace andyx::net {
 
 enum class ThreadId : std::uintptr_t {};  // zero is no thread
+
+inline constexpr std::int64_t kClockToleranceUs = 10'000'000;
 
 struct ResourceUsage {
   std::uint64_t cpu_us = 0;  // of all threads
@@ -77,6 +80,10 @@ class Environment {
   virtual Result<std::unique_ptr<Connection>> take_over(Loop& loop, int socket,
                                                         SharedBytes unread) = 0;
   virtual void close_socket(int socket) = 0;
+
+  // The time that a cluster has agreed on minus the boot time, or 0 if there is none. While this
+  // wall clock is more than kClockToleranceUs off, net::wall_time_us() returns the agreed time.
+  std::atomic<std::int64_t> agreed_clock_offset_us{0};
 };
 
 // Returns the environment of the calling thread.

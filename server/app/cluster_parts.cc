@@ -229,6 +229,7 @@ void ClusterParts::start(std::function<void(const Error&)> rejected,
   inputs.rejected = std::move(rejected);
   watch_ = std::make_unique<MemberWatch>(loop_, *node_.introductions, link_options(node_),
                                          std::move(inputs));
+  clock_ = std::make_unique<ClockWatch>(loop_, *links_, node_.config.node_id, node_.clock);
   use_addresses();
   cluster_->start();
   heartbeats_->start();
@@ -237,6 +238,7 @@ void ClusterParts::start(std::function<void(const Error&)> rejected,
 void ClusterParts::image(const std::shared_ptr<const Image>& image) {
   node_.introductions->with([&](Whereabouts& whereabouts) { whereabouts.image(image); });
   use_addresses();
+  if (clock_) clock_->set_image(image);
   cluster_->image(image);
   progress_.applied(image->position);
   others_ = other_nodes(*image, node_.config.node_id);
@@ -295,6 +297,7 @@ void ClusterParts::close() {
   link_.close();
   heartbeats_.reset();
   watch_.reset();
+  clock_.reset();
   leaving_.reset();
   cluster_->stop();
   links_.reset();

@@ -13,6 +13,7 @@
 #include "protocol/net/loop.h"
 #include "server/broker/node.h"
 #include "server/broker/replication/node_replication.h"
+#include "server/cluster/clock_watch.h"
 #include "server/cluster/cluster_controller.h"
 #include "server/cluster/controller_link.h"
 #include "server/cluster/heartbeats.h"
@@ -83,6 +84,7 @@ class ClusterParts {
   std::unique_ptr<ClusterController> cluster_;
   std::unique_ptr<Heartbeats> heartbeats_;
   std::unique_ptr<MemberWatch> watch_;
+  std::unique_ptr<ClockWatch> clock_;
   std::unique_ptr<NodeReplication> replication_;
   ZoneAnnouncer zone_announcer_;
   KafkaAnnouncer kafka_announcer_;

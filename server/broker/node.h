@@ -14,6 +14,7 @@
 #include "protocol/net/loop.h"
 #include "protocol/tls/tls.h"
 #include "server/base/audit_log.h"
+#include "server/base/clock_status.h"
 #include "server/base/config.h"
 #include "server/base/expired_messages.h"
 #include "server/base/memory_budget.h"
@@ -103,6 +104,7 @@ struct Node {
   std::atomic<std::uint64_t> next_connection_id{1};
   std::atomic<std::uint32_t> connections{0};
   ExpiredMessages expired;
+  ClockStatus clock;
   Allowances allowances;
 
   // What it tells other nodes of its Raft peer: 1 + its group; 0: it runs none.

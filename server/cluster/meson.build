@@ -1,6 +1,7 @@
 # Between the nodes of a cluster: connections, and what runs over them on the control loop.
 cluster_sources = files(
   'cluster_controller.cc',
+  'clock_watch.cc',
   'controller_link.cc',
   'fallback_metadata_log.cc',
   'heartbeats.cc',

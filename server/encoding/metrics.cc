@@ -53,6 +53,10 @@ void write_node(MetricText& text, const Node& node) {
   text.add(1, {{"version", ANDYX_VERSION}});
   text.family("andyx_uptime_seconds", kGauge, "Time since this server started.");
   text.add(static_cast<double>(net::monotonic_ns() - node.started_ns) / 1e9);
+  text.family(
+      "andyx_clock_error_seconds", kGauge,
+      "How far this node's clock is ahead of the other nodes, or 0 if it is within 10 seconds.");
+  text.add(static_cast<double>(node.clock.error_us) / 1e6);
   text.family("andyx_memory_bytes", kGauge, "Resident memory of the server process.");
   text.add(number(rss_bytes()));
   text.family("andyx_cpu_seconds", kCounter, "CPU time used by all threads of the server.");

@@ -6,6 +6,7 @@
 #include "server/api/erasure.h"
 #include "server/broker/activity/activity_report.h"
 #include "server/broker/core_loop.h"
+#include "server/cluster/clock_watch.h"
 #include "server/native/client_connection.h"
 #include "server/native/handlers.h"
 
@@ -151,9 +152,9 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
   });
 }
 
-void handle(Admitted<Action::kPing>, const protocol::Ping&, Reply reply) {
-  reply.body(protocol::Body::Pong, [](flatbuffers::FlatBufferBuilder& builder) {
-    return protocol::CreatePong(builder, net::wall_time_us());
+void handle(Admitted<Action::kPing> admitted, const protocol::Ping&, Reply reply) {
+  reply.body(protocol::Body::Pong, [&](flatbuffers::FlatBufferBuilder& builder) {
+    return make_pong(builder, admitted.session().node_id() != 0);
   });
 }
 

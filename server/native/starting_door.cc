@@ -10,6 +10,7 @@
 #include "protocol/link/frame_connection.h"
 #include "protocol/net/certified.h"
 #include "server/broker/node.h"
+#include "server/cluster/clock_watch.h"
 #include "server/cluster/introductions.h"
 #include "server/native/reply.h"
 
@@ -64,9 +65,8 @@ class StartingDoor::Caller final : public link::FrameHandler {
     }
     if (const auto* piece = root.body_as_Authenticate()) return authenticate(root, *piece);
     if (root.body_type() == protocol::Body::Ping) {
-      return respond(root, protocol::Body::Pong, [](auto& builder) {
-        return protocol::CreatePong(builder, net::wall_time_us());
-      });
+      return respond(root, protocol::Body::Pong,
+                     [](auto& builder) { return make_pong(builder, true); });
     }
     const auto* probe = root.body_as_NodeProbe();
     if (probe == nullptr)

@@ -49,6 +49,26 @@ std::optional<TimedBatch> peek_batch(Database& database, LogId log, const Run& r
   return peeked;
 }
 
+// Returns the first run or summary from `from` on that does not start in the future. It searches a
+// summary only if the next one does not start in the future, so it visits few nodes.
+Result<std::optional<Run>> find_end_of_future(LogView& view, Offset from, TimeUs future_us) {
+  while (true) {
+    std::optional<Run> found;
+    std::optional<Offset> skipped;
+    ANDYX_TRY(view.walk(from, [&](const Run& node, std::uint8_t level) {
+      if (node.first_append_time_us <= future_us) {
+        found = node;
+        return Step::kStop;
+      }
+      if (level > 0 && node.first <= from) return Step::kDescend;
+      skipped = level > 0 ? std::optional(node.first) : std::nullopt;
+      return Step::kNext;
+    }));
+    if (!skipped) return found;
+    from = *skipped;
+  }
+}
+
 }  // namespace
 
 // The first attempt takes no lock, because the writer would then wait for this thread's reads.
@@ -62,7 +82,7 @@ std::invoke_result_t<Look, LogView&> LogLookup::consistently(const Look& look) {
   return look(second);
 }
 
-Result<Offset> LogLookup::find_time(TimeUs time_us) {
+Result<Offset> LogLookup::find_time(TimeUs time_us, TimeUs future_us) {
   Offset from = 0;
   for (int moves = 0; moves <= LogReader::kAttempts;) {
     std::uint64_t version = 0;
@@ -80,6 +100,15 @@ Result<Offset> LogLookup::find_time(TimeUs time_us) {
       return found;
     });
     ANDYX_TRY(run);
+    if (run->last_append_time_us > future_us) {
+      const auto next = consistently(
+          [&](LogView& view) { return find_end_of_future(view, run->end, future_us); });
+      ANDYX_TRY(next);
+      if (*next && (*next)->first_append_time_us < time_us) {
+        from = std::max((*next)->first, run->end);
+        continue;
+      }
+    }
     if (run->first == run->end || run->first_append_time_us >= time_us) return run->first;
     auto found = find_time_in(*run, version, time_us);
     if (found ? *found < run->end : found.error().code != ErrorCode::kCorrupt) return found;

@@ -14,7 +14,7 @@ class LogLookup {
   LogLookup(Database& database, LogTable& table, LogId log)
       : database_(database), table_(table), log_(log) {}
 
-  Result<Offset> find_time(TimeUs time_us);
+  Result<Offset> find_time(TimeUs time_us, TimeUs future_us);
   Result<std::vector<TimedStretch>> producer_times(Offset from, Offset to);
   Result<StorageShard::Sized> find_size(std::uint64_t max_bytes);
   Result<std::uint64_t> bytes_from(Offset from);

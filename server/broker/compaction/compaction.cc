@@ -78,6 +78,7 @@ void Compaction::request() {
 
 bool Compaction::every_second(TimeUs now_us, std::size_t& reads_left) {
   if (!enabled()) return false;
+  if (!partition_.loop().node().clock.is_trusted) return true;
   if (reads_left > 0 && look(now_us)) --reads_left;
   if (reads_left > 0 && !polling_ && !partition_.removed() && core_.begin_poll(facts(), now_us)) {
     --reads_left;

@@ -33,7 +33,7 @@ Result<LogMeasure> measure_log(storage::StorageShard& shard, PartitionId partiti
   const LogSource source(shard, log);
   const storage::LogState state = source.state();
   LogMeasure measure{.limit = request.to, .log_bytes = state.bytes};
-  if (request.appended_before_us && state.last_append_time_us >= *request.appended_before_us) {
+  if (request.appended_before_us) {
     const auto young = source.find_time(*request.appended_before_us);
     if (!young) return std::unexpected(young.error());
     measure.limit = std::min(measure.limit, *young);

@@ -59,7 +59,7 @@ void DueIndex::resume(Offset end, DueKey removed_to) {
   summary_ = DueSummary(end);
   counted_to_.reset();
   added_meanwhile_.reset();
-  passed_ = {};
+  passed_ = unclaimed_to_ = {};
   removed_to_ = removed_to;
   clean_to_ = {};  // messages that came late to this copy may have rows anywhere below
 }
@@ -199,7 +199,7 @@ bool DueIndex::every_second(TimeUs now_us, bool anybody, std::size_t& reads_left
     if (!reading_) count_rows(reads_left);
     return true;
   }
-  if (!anybody) passed_ = std::max(passed_, end_of(now_us));
+  unclaimed_to_ = anybody || !loop_.node().clock.is_trusted ? DueKey{} : end_of(now_us);
   remove_passed();
   return !summary_.empty();
 }
@@ -222,7 +222,7 @@ void DueIndex::count_rows(std::size_t& reads_left) {
 
 void DueIndex::remove_passed() {
   if (closed_ || reading_ || loop_.draining() || partition_.core().failed()) return;
-  DueKey target = passed_;
+  DueKey target = std::max(passed_, unclaimed_to_);
   if (const auto needed = partition_.subscriptions().first_uncounted_row())
     target = std::min(target, before(*needed));
   if (!summary_.complete() || summary_.empty() || clean_to_ >= target) return;
@@ -233,7 +233,8 @@ void DueIndex::remove_passed() {
   }
   added_meanwhile_.reset();
   read_in_background(clean_to_, target, kRemoveRows, [this, target](Chunk& chunk) {
-    if (!closed_) remove_rows(chunk, target);
+    const bool is_claimed = target > passed_ && !partition_.subscriptions().empty();
+    if (!closed_ && !is_claimed) remove_rows(chunk, target);
   });
 }
 
@@ -241,7 +242,8 @@ void DueIndex::remove_rows(const Chunk& chunk, DueKey target) {
   const bool all = !chunk.next || target < *chunk.next;
   const DueKey to = all ? target : chunk.rows.back();
   if (chunk.rows.empty()) return raise_clean_to(to);
-  removed_to_ = std::max(removed_to_, to);
+  // The target of a main can come from a wrong clock, and this position never returns.
+  removed_to_ = std::max(removed_to_, closed_ ? to : chunk.rows.back());
   std::vector<storage::StatePut> puts{
       {storage::Table::kCursor, due_removed_key(partition_.id()), encode_due_key(removed_to_)}};
   for (const DueKey& row : chunk.rows)

@@ -108,7 +108,8 @@ class DueIndex {
   DueSummary summary_;
   std::optional<DueKey> counted_to_;  // while rows are being counted
   DueKey passed_;
-  DueKey clean_to_;                        // no rows up to here
+  DueKey unclaimed_to_;  // without subscriptions, rows are removed as they become due
+  DueKey clean_to_;      // no rows up to here
   std::optional<DueKey> added_meanwhile_;  // the lowest one, while passed rows are being removed
   DueKey removed_to_;                      // what was removed lies up to here
   bool reading_ = false;                   // in the background

@@ -13,6 +13,7 @@
 #include "protocol/base/error.h"
 #include "protocol/base/limits.h"
 #include "protocol/batch/batch_reader.h"
+#include "protocol/net/loop.h"
 #include "storage/storage_shard.h"
 
 namespace andyx::server {
@@ -50,7 +51,9 @@ class LogSource {
   Result<std::vector<SharedBytes>> read(Offset from, std::size_t max_bytes) const {
     return shard_->read(log_, from, max_bytes);
   }
-  Result<Offset> find_time(TimeUs time_us) const { return shard_->find_time(log_, time_us); }
+  Result<Offset> find_time(TimeUs time_us) const {
+    return shard_->find_time(log_, time_us, net::wall_time_us() + limits::kMaxClockErrorUs);
+  }
   Result<std::vector<storage::TimedStretch>> producer_times(Offset from, Offset to) const {
     return shard_->producer_times(log_, from, to);
   }

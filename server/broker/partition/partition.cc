@@ -135,6 +135,15 @@ void Partition::apply_topic(const std::shared_ptr<const Topic>& topic) {
 
 // ---- Batches on their way to storage ----
 
+// Earlier versions rely on append times that never fall.
+TimeUs Partition::read_clock() {
+  const TimeUs now_us = net::wall_time_us();
+  if (now_us < core_.last_append_time_us() && loop_.node().clock.is_trusted &&
+      loop_.image().feature_level >= FeatureLevel::kLongRunning)
+    core_.follow_clock(now_us);
+  return now_us;
+}
+
 void Partition::append(const PartitionCore::Produced& produced, const batch::Header& header,
                        SharedBytes batch, protocol::Acks acks, std::uint64_t token) {
   assert(is_main() && !produced.duplicate);

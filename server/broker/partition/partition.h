@@ -107,6 +107,8 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   void snapshot_producers() { producer_snapshot_.request(); }
   void drop_cached_below(Offset offset) { cache_.drop_below(offset); }
 
+  // Returns the time for the next batch.
+  TimeUs read_clock();
   // Of the produce queue: a batch with its place in the log, to storage and to the other copies.
   void append(const PartitionCore::Produced& produced, const batch::Header& header,
               SharedBytes batch, protocol::Acks acks, std::uint64_t token);

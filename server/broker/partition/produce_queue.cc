@@ -90,7 +90,7 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
   }
   std::vector<std::uint64_t> ids;
   if (core_.dedup().on()) ids = message_ids(batch.span(), header);
-  auto produced = core_.produce(header, epoch, net::wall_time_us(), ids);
+  auto produced = core_.produce(header, epoch, partition_.read_clock(), ids);
   if (!produced) {
     const ErrorCode code = produced.error().code;
     const bool gap = code == ErrorCode::kOutOfSequence || code == ErrorCode::kUnknownProducer;
@@ -171,7 +171,7 @@ void ProduceQueue::append_internal(SharedBytes batch, StatusDone stored) {
   if (!header) return stored(std::unexpected(header.error()));
   constexpr auto kAcks = protocol::Acks::quorum;
   if (auto may = may_take(*header, kAcks); !may) return stored(may);
-  auto produced = core_.produce(*header, 0, net::wall_time_us());
+  auto produced = core_.produce(*header, 0, partition_.read_clock());
   if (!produced) {
     if (produced.error().code == ErrorCode::kDuplicateUnknown) return stored({});
     return stored(std::unexpected(produced.error()));

@@ -343,7 +343,8 @@ ProducerSnapshot::Captured ProducerSnapshot::capture(bool is_corrupt) {
     puts.push_back(skipped_ranges_row(id, next.skipped));
   next.has_skipped_row = !next.skipped.empty();
 
-  if (std::exchange(changed_, false)) table.evict_idle(net::wall_time_us());
+  if (partition_.loop().node().clock.is_trusted && std::exchange(changed_, false))
+    table.evict_idle(net::wall_time_us());
   if (!may_write_deltas() || is_mostly_obsolete()) table.discard_changes();
   const bool is_full = !table.tracks_changes();
   const auto bytes = may_write_deltas() ? table.take_delta(end) : table.encode(end);

@@ -52,6 +52,7 @@ Result<RetentionCore::Found> find_all(const LogSource& source, const RetentionCo
 
 void Retention::every_second(TimeUs now_us, std::size_t& reads_left) {
   if (!core_.active()) return;
+  if (!loop_.node().clock.is_trusted) now_us = 0;  // only the size limit applies
   core_.clock(now_us);
   advance();  // as far as answers have come
   if (looking_ || reads_left == 0 || loop_.draining()) return;

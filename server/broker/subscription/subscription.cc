@@ -784,15 +784,14 @@ void Subscription::mature() {
   partition_.subscriptions().count_delayed();
   partition_.due_index().read(
       core_.due_cursor(), until_us, room,
-      [this, alive = std::weak_ptr(alive_), room, until_us](Result<std::vector<DueKey>> found) {
+      [this, alive = std::weak_ptr(alive_)](Result<std::vector<DueKey>> found) {
         if (alive.expired()) return;
         scanning_due_ = false;
-        const bool all = found && found->size() < room;
-        matured(all ? DueKey{until_us, kNoOffset} : DueKey{}, std::move(found));
+        matured(std::move(found));
       });
 }
 
-void Subscription::matured(DueKey cursor, Result<std::vector<DueKey>> due) {
+void Subscription::matured(Result<std::vector<DueKey>> due) {
   if (!due) {
     log::error("cannot look up delayed messages; retrying", {{"partition", partition_.describe()},
                                                              {"subscription", record_->name},
@@ -804,10 +803,9 @@ void Subscription::matured(DueKey cursor, Result<std::vector<DueKey>> due) {
   if (const std::size_t room = core_.mature_room(); due->size() > room) {
     if (room == 0) return;
     due->resize(room);
-    cursor = {};
   }
-  if (cursor == DueKey{}) cursor = due->back();
-  core_.mature(*due, cursor);
+  // The cursor never returns, so it follows the messages and not the clock, which may be wrong.
+  if (!due->empty()) core_.mature(*due, due->back());
   make_matured_durable();
 }
 

@@ -141,7 +141,7 @@ class Subscription {
   void end_retired();
   void end_outdated();
   void mature();
-  void matured(DueKey cursor, Result<std::vector<DueKey>> due);
+  void matured(Result<std::vector<DueKey>> due);
   void make_matured_durable();
   void due_passed_by_all();
   void later(std::function<void()> run);

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "protocol/base/injected_fault.h"
+#include "protocol/base/limits.h"
 
 namespace andyx::server {
 namespace {
@@ -29,6 +30,12 @@ void CleanHistory::limit_to(Offset offset) {
   if (first == entries_.end()) return;
   first->offset = offset;
   entries_.erase(std::next(first), entries_.end());
+}
+
+void CleanHistory::follow_clock(TimeUs now_us) {
+  for (Entry& entry : entries_) {
+    if (entry.time_us > now_us + limits::kMaxClockErrorUs) entry.time_us = now_us;
+  }
 }
 
 Offset CleanHistory::expired(TimeUs now_us, TimeUs retention_us) const {

@@ -17,6 +17,8 @@ class CleanHistory {
   bool add(Offset offset, TimeUs now_us, TimeUs retention_us);
   // Forgets what it knows above `offset`.
   void limit_to(Offset offset);
+  // Replaces the times that come from a clock that was ahead.
+  void follow_clock(TimeUs now_us);
 
   Offset newest() const { return entries_.empty() ? 0 : entries_.back().offset; }
   // Returns the offset below which every copy has been clean for the whole retention.

@@ -4,6 +4,7 @@
 #include <cassert>
 
 #include "protocol/base/injected_fault.h"
+#include "protocol/base/limits.h"
 
 namespace andyx::server {
 namespace {
@@ -96,7 +97,8 @@ std::optional<CompactionCore::Cause> CompactionCore::cause_to_measure(const LogF
   if (expirable_to(facts, now_us) != 0) return Cause::kAutomatic;
   if (facts.stable <= from) return std::nullopt;
   const bool known = measured_ && measured_->start == facts.start && measured_->from == from &&
-                     measured_->measure.oldest_dirty_us != 0;
+                     measured_->measure.oldest_dirty_us != 0 &&
+                     measured_->measure.oldest_dirty_us <= now_us + limits::kMaxClockErrorUs;
   if (known && !is_due(facts, backlog_bytes(facts), now_us)) return std::nullopt;
   return Cause::kAutomatic;
 }
@@ -104,6 +106,7 @@ std::optional<CompactionCore::Cause> CompactionCore::cause_to_measure(const LogF
 std::optional<MeasureRequest> CompactionCore::look(const LogFacts& facts, TimeUs now_us) {
   if (work_ || !settings_.enabled()) return std::nullopt;
   history_.limit_to(marks_.clean);
+  history_.follow_clock(now_us);
   if (requested_ || now_us >= held_until_us_) held_to_ = 0;
   const auto cause = cause_to_measure(facts, now_us);
   if (!cause) return std::nullopt;

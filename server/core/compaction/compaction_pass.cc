@@ -254,6 +254,7 @@ bool CompactionPass::keeps(const SharedBytes& bytes, const batch::Header& header
   TimeUs needed_until_us = delivery_time_us(bytes, header, record);
   // After a restart, the message ids of the deduplication window are read from the log.
   if ((header.flags & batch::kFlagMessageIds) != 0 &&
+      header.append_time_us <= plan_.now_us + limits::kMaxClockErrorUs &&
       batch::message_id_hash(bytes.span(), index_in(header, record)) != 0)
     needed_until_us = std::max(needed_until_us, header.append_time_us + plan_.dedup_window_us);
   if (range_.expires || needed_until_us <= plan_.now_us) return false;

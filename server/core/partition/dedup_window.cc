@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <unordered_set>
 
 #include "protocol/base/limits.h"
@@ -44,6 +45,11 @@ std::vector<RepeatedMessage> DedupWindow::find(std::span<const std::uint64_t> id
 void DedupWindow::record(std::span<const std::uint64_t> ids, Offset base_offset,
                          TimeUs append_time_us) {
   if (!on()) return;
+  // An entry from a clock that was ahead would keep all later ones from expiring.
+  for (Entry& entry : std::views::reverse(entries_)) {
+    if (entry.append_time_us <= append_time_us + limits::kMaxClockErrorUs) break;
+    entry.append_time_us = append_time_us;
+  }
   for (std::size_t i = 0; i < ids.size(); ++i) {
     if (ids[i] == 0) continue;
     entries_.push_back({ids[i], base_offset + i, append_time_us});

@@ -98,6 +98,7 @@ void PartitionCore::replicated(const batch::Header& header,
   dedup_.expire(header.append_time_us);
   dedup_.record(message_ids, header.base_offset, header.append_time_us);
   end_ = header.end_offset();
+  if (!header.lost()) follow_clock(header.append_time_us);
   last_append_time_us_ = std::max(last_append_time_us_, header.append_time_us);
 }
 

@@ -10,6 +10,7 @@
 
 #include "protocol/base/error.h"
 #include "protocol/base/ids.h"
+#include "protocol/base/limits.h"
 #include "protocol/batch/batch_reader.h"
 #include "server/core/partition/dedup_window.h"
 #include "server/core/partition/producer_table.h"
@@ -62,6 +63,11 @@ class PartitionCore {
   // The shard has stopped (kStorageFailed): appends in flight are maybe stored, the partition takes
   // no more. Final: the partition is opened anew after recovery.
   void storage_failed();
+
+  // Lets append times return to the clock if the last one was taken from a clock that was wrong.
+  void follow_clock(TimeUs now_us) {
+    if (last_append_time_us_ > now_us + limits::kMaxClockErrorUs) last_append_time_us_ = now_us;
+  }
 
   // Retention moved the start of the log. Never back.
   void start_advanced(Offset start);

@@ -325,7 +325,13 @@ std::size_t ProducerTable::evict_idle(TimeUs now_us) {
   std::size_t evicted = 0;
   for (auto id = by_use_.begin(); id != by_use_.end();) {
     const auto oldest = producers_.find(*id);
-    if (now_us - oldest->second.last_append_time_us < kIdleUs) break;
+    TimeUs& used_us = oldest->second.last_append_time_us;
+    if (used_us > now_us + limits::kMaxClockErrorUs) {  // the clock was wrong
+      used_us = now_us;
+      ++id;
+      continue;
+    }
+    if (now_us - used_us < kIdleUs) break;
     if (transactions_.is_open(*id)) {
       ++id;
       continue;

@@ -9,7 +9,7 @@ void RetentionCore::Expiry::set_ms(std::int64_t wanted_ms) {
 }
 
 void RetentionCore::Expiry::appended(TimeUs append_time_us) {
-  if (known && !oldest_us) oldest_us = append_time_us;
+  if (known) oldest_us = std::min(oldest_us.value_or(append_time_us), append_time_us);
 }
 
 std::optional<TimeUs> RetentionCore::Expiry::look(TimeUs now_us) const {

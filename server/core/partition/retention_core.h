@@ -1,7 +1,7 @@
 // When the oldest messages of a partition go. Pure: no I/O, no clock; says what has to be looked up
 // in storage and takes the answers. One thread (the partition's loop).
 //
-// Judged by append time alone, which never decreases within a partition: a wall clock that jumps
+// Judged by append time alone, as LogSource::find_time() interprets it: a wall clock that jumps
 // back deletes nothing early. One that jumps forward does expire what is old by it; when it comes
 // back, what has not gone by then stays. A batch has one
 // append time: it goes when all of its messages have expired. Size counts the bytes of whole

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/limits.h"
 #include "server/core/subscription/subscription_core.h"
 
 namespace andyx::server {
@@ -53,7 +54,7 @@ void DelayedCounter::begin_scan(DueKey now, Cores cores) {
     core->begin_recount(counted_end_);  // it has no messages yet, so there is nothing to read
     core->end_recount();
   }
-  if (recount) {
+  if (recount || horizon_.at_us > now.at_us + limits::kMaxClockErrorUs) {
     for (SubscriptionCore* core : cores) core->begin_recount(counted_end_);
     scan_ = Scan{.rest = {}, .end = counted_end_};
     lowest_counted_ = kNoOffset;

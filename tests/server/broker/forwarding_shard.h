@@ -16,8 +16,8 @@ class ForwardingShard : public storage::StorageShard {
                                         std::size_t max_bytes) override {
     return disk().read(log, from, max_bytes);
   }
-  Result<Offset> find_time(storage::LogId log, TimeUs time_us) override {
-    return disk().find_time(log, time_us);
+  Result<Offset> find_time(storage::LogId log, TimeUs time_us, TimeUs future_us) override {
+    return disk().find_time(log, time_us, future_us);
   }
   Result<Sized> find_size(storage::LogId log, std::uint64_t max_bytes) override {
     return disk().find_size(log, max_bytes);

@@ -30,7 +30,7 @@ class HeldShard final : public storage::StorageShard {
   }
 
   Result<std::vector<SharedBytes>> read(storage::LogId, Offset, std::size_t) override { return {}; }
-  Result<Offset> find_time(storage::LogId, TimeUs) override { return Offset{0}; }
+  Result<Offset> find_time(storage::LogId, TimeUs, TimeUs) override { return Offset{0}; }
   std::vector<storage::LostStretch> lost() const override { return {}; }
   Status restore(storage::LogId, std::vector<SharedBytes>) override { return {}; }
   Status replace(storage::Replacement, const std::atomic<bool>&) override { return {}; }

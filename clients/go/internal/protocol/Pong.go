@@ -65,8 +65,20 @@ func (rcv *Pong) SlowedBy() []byte {
 	return nil
 }
 
+func (rcv *Pong) ClusterTimeUs() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *Pong) MutateClusterTimeUs(n int64) bool {
+	return rcv._tab.MutateInt64Slot(10, n)
+}
+
 func PongStart(builder *flatbuffers.Builder) {
-	builder.StartObject(3)
+	builder.StartObject(4)
 }
 func PongAddTimeUs(builder *flatbuffers.Builder, timeUs int64) {
 	builder.PrependInt64Slot(0, timeUs, 0)
@@ -76,6 +88,9 @@ func PongAddSlowedMs(builder *flatbuffers.Builder, slowedMs uint32) {
 }
 func PongAddSlowedBy(builder *flatbuffers.Builder, slowedBy flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(2, flatbuffers.UOffsetT(slowedBy), 0)
+}
+func PongAddClusterTimeUs(builder *flatbuffers.Builder, clusterTimeUs int64) {
+	builder.PrependInt64Slot(3, clusterTimeUs, 0)
 }
 func PongEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

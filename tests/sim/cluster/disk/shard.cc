@@ -50,8 +50,8 @@ class SimulatedShard final : public storage::StorageShard {
     }
     return read_disk(&ShardContent::read, log, from, max_bytes);
   }
-  Result<Offset> find_time(LogId log, TimeUs time_us) override {
-    return read_disk(&ShardContent::find_time, log, time_us);
+  Result<Offset> find_time(LogId log, TimeUs time_us, TimeUs future_us) override {
+    return read_disk(&ShardContent::find_time, log, time_us, future_us);
   }
   Result<std::vector<storage::TimedStretch>> producer_times(LogId log, Offset from,
                                                             Offset to) override {

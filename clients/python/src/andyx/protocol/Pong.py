@@ -45,7 +45,14 @@ class Pong(object):
             return self._tab.String(o + self._tab.Pos)
         return None
 
-def PongStart(builder): builder.StartObject(3)
+    # Pong
+    def ClusterTimeUs(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(10))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Int64Flags, o + self._tab.Pos)
+        return 0
+
+def PongStart(builder): builder.StartObject(4)
 def Start(builder):
     return PongStart(builder)
 def PongAddTimeUs(builder, timeUs): builder.PrependInt64Slot(0, timeUs, 0)
@@ -57,6 +64,9 @@ def AddSlowedMs(builder, slowedMs):
 def PongAddSlowedBy(builder, slowedBy): builder.PrependUOffsetTRelativeSlot(2, flatbuffers.number_types.UOffsetTFlags.py_type(slowedBy), 0)
 def AddSlowedBy(builder, slowedBy):
     return PongAddSlowedBy(builder, slowedBy)
+def PongAddClusterTimeUs(builder, clusterTimeUs): builder.PrependInt64Slot(3, clusterTimeUs, 0)
+def AddClusterTimeUs(builder, clusterTimeUs):
+    return PongAddClusterTimeUs(builder, clusterTimeUs)
 def PongEnd(builder): return builder.EndObject()
 def End(builder):
     return PongEnd(builder)

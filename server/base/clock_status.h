@@ -1,0 +1,22 @@
+// What a node knows about its wall clock. ClockWatch writes it, and any thread can read it.
+#pragma once
+
+#include <atomic>
+#include <string_view>
+
+#include "protocol/base/ids.h"
+
+namespace andyx::server {
+
+inline constexpr std::string_view kWrongClockRemedy =
+    "Synchronize the clocks of all nodes, for example with NTP.";
+
+struct ClockStatus {
+  // While this is false, the node has not compared its clock with the others yet, so nothing
+  // expires.
+  std::atomic<bool> is_trusted{true};
+  // How far the clock is ahead of the other nodes, or 0 if it is within the tolerance.
+  std::atomic<TimeUs> error_us{0};
+};
+
+}  // namespace andyx::server
