@@ -39,6 +39,7 @@ type PartitionInfo struct {
 
 	Discarded          uint64 // an upper bound on the acknowledged messages that failovers discarded
 	ExpiredDeadLetters uint64 // in a dead-letter topic: unhandled dead letters that hard or size retention deleted
+	HeldBackBy         string // the subscription or Kafka group for which soft retention keeps expired messages
 }
 
 // TopicSpec describes a topic to create.
@@ -508,7 +509,7 @@ func partitionInfo(in *protocol.PartitionInfo) PartitionInfo {
 		MinInSync: in.MinInSync(), StartOffset: in.StartOffset(), CommittedOffset: in.CommittedOffset(), Bytes: in.Bytes(),
 		ReplicaOffsets: numbers(in.ReplicaOffsetsLength(), in.ReplicaOffsets), Note: string(in.Note()), Lost: in.Lost(),
 		LostRanges: entries(in.LostRangesLength(), in.LostRanges, offsetRange), Damaged: numbers(in.DamagedLength(), in.Damaged),
-		Discarded: in.Discarded(), ExpiredDeadLetters: in.ExpiredDeadLetters(),
+		Discarded: in.Discarded(), ExpiredDeadLetters: in.ExpiredDeadLetters(), HeldBackBy: string(in.HeldBackBy()),
 	}
 }
 

@@ -126,6 +126,8 @@ std::string deletion_lines(const client::TopicInfo& topic) {
     if (p.expired_dead_letters > 0)
       lines += note_line(where + "hard or size retention deleted " +
                          counted(p.expired_dead_letters, "unhandled dead letter"));
+    if (!p.held_back_by.empty())
+      lines += note_line(where + "soft retention is held back by " + p.held_back_by);
   }
   return lines;
 }
@@ -197,7 +199,8 @@ std::string topic_json(const client::TopicInfo& topic) {
                                       {"lost_ranges", lost_ranges(p)},
                                       {"damaged", p.damaged},
                                       {"discarded", p.discarded},
-                                      {"expired_dead_letters", p.expired_dead_letters}});
+                                      {"expired_dead_letters", p.expired_dead_letters},
+                                      {"held_back_by", p.held_back_by}});
   }
   return json_line(json);
 }

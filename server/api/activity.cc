@@ -141,18 +141,24 @@ void subscription_history(Admitted<Action::kSubscriptionDescribe> admitted, Hist
     return read_history(here, {.topics = {(*topic)->id}, .reader = (*record)->id}, range,
                         std::move(done));
   }
-  find_groups(here, (*topic)->id,
-              [&here, topic = *topic, name, range,
-               done = std::move(done)](const Result<KnownGroups>& groups) mutable {
-                // The history is available even while the group's coordinator is not.
-                if (groups &&
-                    std::ranges::count((*groups)->of(topic->id), name, &GroupOnTopic::name) == 0) {
-                  return done(fail(ErrorCode::kUnknownSubscription,
-                                   "no Kafka group named " + name + " reads " + topic->name.url()));
-                }
-                read_history(here, {.topics = {topic->id}, .reader = reader_of_group(name)}, range,
-                             std::move(done));
-              });
+  here.node().group_positions.latest(
+      here, [&here, topic = *topic, name, range,
+             done = std::move(done)](const Result<KnownGroups>& groups) mutable {
+        // The history is available even while the group's coordinator is not.
+        const GroupOnTopic* group = groups ? (*groups)->find(topic->id, name) : nullptr;
+        if (groups && group == nullptr) {
+          return done(fail(ErrorCode::kUnknownSubscription,
+                           "no Kafka group named " + name + " reads " + topic->name.url()));
+        }
+        if (groups && !is_among((*groups)->charted(*topic), *group)) {
+          done = [done = std::move(done)](Result<ClusterHistory> history) mutable {
+            if (history) std::ranges::fill(history->points, HistoryPoint{});  // not recorded
+            done(std::move(history));
+          };
+        }
+        read_history(here, {.topics = {topic->id}, .reader = reader_of_group(name)}, range,
+                     std::move(done));
+      });
 }
 
 ActivityState TopicSurvey::of(TopicId topic, ReaderId reader) const {

@@ -10,6 +10,7 @@
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/group_coordinators.h"
 #include "server/broker/group/image_catalog.h"
+#include "server/broker/session.h"
 
 namespace andyx::server {
 namespace {
@@ -54,6 +55,7 @@ void find_group_coordinator(Admitted<Action::kGroupDescribe> admitted, Done<Node
 
 void join_group(Admitted<Action::kGroupConsume> admitted, GroupJoinRequest request,
                 Done<GroupJoinResult> done) {
+  admitted.session().usage().take_group_request(admitted.resource().path);
   on_group_coordinator<GroupJoinResult>(
       admitted, GroupUse::kWrite, std::move(done),
       [request = std::move(request)](GroupCoordinator& coordinator, const GroupKey& key,
@@ -92,6 +94,7 @@ void leave_group(Admitted<Action::kGroupConsume> admitted, std::vector<MemberIde
 
 void send_member_heartbeat(Admitted<Action::kGroupConsume> admitted, MemberHeartbeat request,
                            Done<HeartbeatResult> done) {
+  if (request.epoch == 0) admitted.session().usage().take_group_request(admitted.resource().path);
   ask_group_coordinator<HeartbeatResult>(
       admitted, GroupUse::kWrite, std::move(done),
       [request = std::move(request)](GroupCoordinator& coordinator, const GroupKey& key) {
@@ -101,6 +104,7 @@ void send_member_heartbeat(Admitted<Action::kGroupConsume> admitted, MemberHeart
 
 void commit_group_offsets(Admitted<Action::kGroupConsume> admitted, GroupCommitRequest request,
                           Done<GroupOutcome> done) {
+  admitted.session().usage().take_group_request(admitted.resource().path);
   ask_group_coordinator<GroupOutcome>(
       admitted, GroupUse::kWrite, std::move(done),
       [request = std::move(request)](GroupCoordinator& coordinator, const GroupKey& key) mutable {

@@ -36,13 +36,9 @@ Done<std::vector<GroupView>> for_session(const Admission& admitted,
 
 }  // namespace
 
-void list_groups(const Admission& admitted, GroupQuery query, Done<std::vector<GroupView>> done) {
-  collect_groups(admitted.loop(), std::move(query), for_session(admitted, std::move(done)));
-}
-
-void list_local_groups(Admitted<Action::kGroupList> admitted, GroupQuery query,
+void list_local_groups(Admitted<Action::kGroupList> admitted, const GroupQuery& query,
                        Done<std::vector<GroupView>> done) {
-  collect_local_groups(admitted.loop(), std::move(query), for_session(admitted, std::move(done)));
+  collect_local_groups(admitted.loop(), query, for_session(admitted, std::move(done)));
 }
 
 void list_groups_here(FromNode admitted, std::uint32_t partition, GroupQuery query, GroupKey after,

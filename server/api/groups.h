@@ -13,16 +13,10 @@
 
 namespace andyx::server {
 
-// Returns the groups that match `query`, from any node and in the order of their keys, or an error
+// Returns the matching groups that this node coordinates, in the order of their keys, or an error
 // if a coordinator is unavailable. The result contains only the groups that the session may see,
 // and only their offsets on topics that it may see.
-//
-// The token can be that of any action, so that the groups can be added to the result of another
-// operation, such as a list of subscriptions.
-void list_groups(const Admission& admitted, GroupQuery query, Done<std::vector<GroupView>> done);
-
-// Does the same for only the groups that this node coordinates.
-void list_local_groups(Admitted<Action::kGroupList> admitted, GroupQuery query,
+void list_local_groups(Admitted<Action::kGroupList> admitted, const GroupQuery& query,
                        Done<std::vector<GroupView>> done);
 
 // Returns the groups after `after` in one partition of the group topic whose main is this node.

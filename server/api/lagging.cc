@@ -5,11 +5,13 @@
 #include <functional>
 #include <map>
 #include <span>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "frame_generated.h"
 #include "protocol/base/blocked_reason.h"
+#include "server/api/read_budget.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/group/group_lag.h"
 #include "server/broker/over_mains.h"
@@ -49,6 +51,12 @@ class Gathering {
   void add(NodeId node, const Result<NodeFrame>& answer) {
     const auto* reply = answer ? answer->frame->body_as_LaggingReply() : nullptr;
     if (reply == nullptr) return silent_.push_back(node);
+    if (const auto* warnings = reply->warnings()) {
+      using flatbuffers::GetString;
+      for (const auto* one : *warnings)
+        add_warning({GetString(one->code()), GetString(one->subject()), GetString(one->tenant()),
+                     GetString(one->summary()), GetString(one->remedy())});
+    }
     if (reply->subscriptions() == nullptr) return;
     for (const auto* one : *reply->subscriptions()) {
       const auto topic = image_->find_topic(one->topic_id());
@@ -61,10 +69,14 @@ class Gathering {
            .blocked = one->blocked() == nullptr ? "" : one->blocked()->str()});
     }
   }
+  void add_warning(const NodeWarning& warning) {
+    warnings_.try_emplace({warning.code, warning.subject}, warning);
+  }
 
   Lagging release() {
     Lagging lagging{.subscriptions = {}, .silent = std::move(silent_)};
     for (auto& [id, one] : found_) lagging.subscriptions.push_back(std::move(one));
+    for (auto& [id, one] : warnings_) lagging.warnings.push_back(std::move(one));
     std::ranges::sort(lagging.subscriptions, is_worse);
     return lagging;
   }
@@ -73,6 +85,7 @@ class Gathering {
   const std::shared_ptr<const Image> image_;
   std::map<std::pair<TopicId, std::string>, LaggingSubscription> found_;
   std::vector<NodeId> silent_;
+  std::map<std::pair<std::string, std::string>, NodeWarning> warnings_;
 };
 
 using Keep = std::shared_ptr<void>;
@@ -141,40 +154,56 @@ void look_at(CoreLoop& loop, Part& part, const Keep& keep) {
   }
 }
 
-// Adds an entry for each partition of this loop in which a Kafka group lags.
+// Adds an entry for each Kafka group that may lag in a partition of this loop.
 void look_at_groups(CoreLoop& loop, const GroupsByTopic& groups, Part& part, const Keep& keep) {
-  std::size_t ages = 0;
+  ReadBudget reads;
+  std::unordered_map<const GroupOnTopic*, LaggingSubscription*> entries;
   for (const auto& [id, partition] : loop.partitions()) {
-    if (!partition->is_main()) continue;
-    for (const GroupOnTopic& group : groups.of(partition->topic_id())) {
-      const GroupLag lag = group_lag(*partition, group);
-      auto topic = loop.image().find_topic(partition->topic_id());
-      if (lag.messages == 0 || !topic) continue;
-      LaggingSubscription entry{.topic = std::move(topic), .name = group.name};
-      auto add = [&part, &source = *partition, entry = std::move(entry), lag,
-                  with_age = ++ages <= kMostAges, keep](std::uint64_t messages) mutable {
+    const auto topic = loop.image().find_topic(partition->topic_id());
+    if (!partition->is_main() || !topic) continue;
+    reads.next_partition();
+    for (const auto& group : groups.monitored(*topic)) {
+      const GroupLag lag = group_lag(*partition, *group);
+      if (lag.messages == 0) continue;
+      LaggingSubscription*& entry = entries[group.get()];
+      if (entry == nullptr)
+        entry = &part.emplace_back(LaggingSubscription{.topic = topic, .name = group->name});
+      auto add = [&told = *entry, &source = *partition, lag,
+                  with_age = is_age_known(*partition, lag.next) || reads.take(),
+                  keep](std::uint64_t messages) {
         if (messages == 0) return;
-        LaggingSubscription& told = part.emplace_back(std::move(entry));
-        told.lag_messages = messages;
-        told.blocked = group_state(source, lag, messages);
+        told.lag_messages += messages;
+        merge_blocked(told.blocked, group_state(source, lag, messages));
         if (with_age)
-          find_age(source, lag.next, [&told, keep](std::uint64_t ms) { told.lag_ms = ms; });
+          find_age(source, lag.next,
+                   [&told, keep](std::uint64_t ms) { told.lag_ms = std::max(told.lag_ms, ms); });
       };
       measure_lag_from(*partition, lag.next, std::move(add));
     }
   }
 }
 
+// Shortens a sorted list to kMostLagging, so that one topic does not displace all others.
+void keep_worst_of_each_topic(std::vector<LaggingSubscription>& all) {
+  if (all.size() <= kMostLagging) return;
+  alternate_topics(all);
+  all.resize(kMostLagging);
+}
+
 void lagging_on_node(CoreLoop& here, LaggingDone done) {
   const auto parts = std::make_shared<std::vector<Part>>(here.node().loops.size());
   const Keep all = std::make_shared<OnLastRelease>(
-      here, [parts, image = here.image_pointer(), done = std::move(done)]() mutable {
+      here,
+      [parts, &node = here.node(), image = here.image_pointer(), done = std::move(done)]() mutable {
         Gathering sum(std::move(image));
         for (Part& part : *parts) {
-          for (LaggingSubscription& one : part) sum.add(std::move(one));
+          for (LaggingSubscription& one : part) {
+            if (one.lag_messages > 0) sum.add(std::move(one));
+          }
         }
         Lagging lagging = sum.release();
-        if (lagging.subscriptions.size() > kMostLagging) lagging.subscriptions.resize(kMostLagging);
+        keep_worst_of_each_topic(lagging.subscriptions);
+        lagging.warnings = warnings_of(node);
         done(std::move(lagging));
       });
   here.node().group_positions.recent(here, [&here, parts, all](const Result<KnownGroups>& found) {
@@ -190,6 +219,17 @@ void lagging_on_node(CoreLoop& here, LaggingDone done) {
 
 }  // namespace
 
+void alternate_topics(std::vector<LaggingSubscription>& all) {
+  std::map<TopicId, std::size_t> counts;
+  std::multimap<std::size_t, LaggingSubscription> ranked;
+  for (LaggingSubscription& one : all) {
+    const std::size_t rank = counts[one.topic->id]++;
+    ranked.emplace(rank, std::move(one));
+  }
+  all.clear();
+  for (auto& [rank, one] : ranked) all.push_back(std::move(one));
+}
+
 void lagging_here(FromNode admitted, LaggingDone done) {
   lagging_on_node(admitted.loop(), std::move(done));
 }
@@ -201,13 +241,15 @@ void lagging_everywhere(Admitted<Action::kOverview> admitted, LaggingDone done) 
       here, [found, done = std::move(done)]() mutable { done(found->release()); });
   lagging_on_node(here, [found, all](Lagging lagging) {
     for (LaggingSubscription& one : lagging.subscriptions) found->add(std::move(one));
+    for (const NodeWarning& warning : lagging.warnings) found->add_warning(warning);
   });
   if (here.links() == nullptr) return;
   const auto question = [](flatbuffers::FlatBufferBuilder& builder) {
     return node_body(protocol::Body::LaggingList, protocol::CreateLaggingList(builder));
   };
   for (const NodeRecord& node : here.image().nodes) {
-    const bool serves = node.alive && (node.roles & kBrokerRole) != 0;
+    const bool serves = node.alive && ((node.roles & kBrokerRole) != 0 ||
+                                       node.id == here.node().controller->leader());
     if (!serves || node.id == here.node().config.node_id) continue;
     here.links()->call_able(
         node.id, kTellsLagging, question, limits::kNodeGatherMs,

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "server/api/admission.h"
+#include "server/api/node_warnings.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
@@ -28,9 +29,13 @@ struct LaggingSubscription {
 struct Lagging {
   std::vector<LaggingSubscription> subscriptions;
   std::vector<NodeId> silent;  // brokers that did not answer
+  std::vector<NodeWarning> warnings{};
 };
 
 inline constexpr std::size_t kMostLagging = 500;  // that a node tells
+
+// Moves the first entry of each topic to the front, then the second of each, and so on.
+void alternate_topics(std::vector<LaggingSubscription>& all);
 
 using LaggingDone = std::move_only_function<void(Lagging)>;
 void lagging_here(FromNode admitted, LaggingDone done);  // on the mains of this node

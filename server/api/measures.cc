@@ -5,6 +5,7 @@
 
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/api/compaction.h"
+#include "server/api/read_budget.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/group/group_lag.h"
 #include "server/broker/partition/partition.h"
@@ -14,10 +15,6 @@
 
 namespace andyx::server {
 namespace {
-
-// Of the oldest unanswered messages that are not in memory, for each loop and look. Subscriptions
-// beyond it say how many messages they lag, and neither bytes nor time.
-constexpr std::size_t kMostDiskReads = 1'000;
 
 using Keep = std::shared_ptr<void>;
 
@@ -67,6 +64,8 @@ class Look {
   }
 
  private:
+  using Readers = std::vector<SubscriptionMeasures*>;
+
   TopicMeasures& measures_of(TopicId id) {
     TopicMeasures& topic = to_.topics[id];
     if (!topic.topic) topic.topic = loop_.image().find_topic(id);
@@ -90,24 +89,54 @@ class Look {
         topic.replica_lag_messages = std::max(topic.replica_lag_messages, committed - durable);
     }
     if (each_partition_) topic.each.push_back({partition.index(), start, committed});
+    for (ReadBudget* budget : {&subscription_reads_, &age_reads_, &size_reads_})
+      budget->next_partition();
     for (const auto& [id, subscription] : partition.subscriptions())
       look_at(partition, *subscription, topic.subscriptions[id]);
-    if (groups_ == nullptr) return;
-    for (const GroupOnTopic& group : groups_->of(partition.topic_id()))
-      look_at(partition, group, topic.groups[group.name]);
+    if (groups_ != nullptr) look_at_groups(partition, topic);
   }
 
-  void look_at(Partition& partition, const GroupOnTopic& group, SubscriptionMeasures& to) {
-    const GroupLag lag = group_lag(partition, group);
-    to.name = group.name;
-    measure_lag_from(partition, lag.next,
-                     [&to, keep = keep_](std::uint64_t messages) { to.lag_messages += messages; });
-    if (lag.messages == 0 || ++reads_ > kMostDiskReads) return;
-    find_age(partition, lag.next,
-             [&to, keep = keep_](std::uint64_t ms) { to.lag_ms = std::max(to.lag_ms, ms); });
-    partition.reader().bytes_from(lag.next, [&to, keep = keep_](Result<std::uint64_t> bytes) {
-      if (bytes) to.lag_bytes += *bytes;
+  // Groups at the same offset share their reads.
+  void look_at_groups(Partition& partition, TopicMeasures& topic) {
+    const auto monitored = groups_->monitored(*topic.topic);
+    topic.unmonitored_groups = groups_->of(partition.topic_id()).size() - monitored.size();
+    Readers& all = readers_[partition.topic_id()];
+    while (all.size() < monitored.size()) {
+      const std::string& name = monitored[all.size()]->name;
+      all.emplace_back(&topic.groups[name])->name = name;
+    }
+    std::vector<Offset> offsets;  // the most relevant one is first
+    std::map<Offset, Readers> at;
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      const GroupLag lag = group_lag(partition, *monitored[i]);
+      if (lag.messages == 0) continue;
+      Readers& readers = at[lag.next];
+      if (readers.empty()) offsets.push_back(lag.next);
+      readers.push_back(all[i]);
+    }
+    for (const Offset next : offsets) look_at(partition, next, at[next]);
+  }
+
+  void look_at(Partition& partition, Offset next, const Readers& readers) {
+    measure_lag_from(partition, next, [readers, keep = keep_](std::uint64_t messages) {
+      for (SubscriptionMeasures* to : readers) to->lag_messages += messages;
     });
+    if (is_age_known(partition, next) || age_reads_.take()) {
+      find_age(partition, next, [readers, keep = keep_](std::uint64_t ms) {
+        for (SubscriptionMeasures* to : readers) to->lag_ms = std::max(to->lag_ms, ms);
+      });
+    } else {
+      for (SubscriptionMeasures* to : readers) to->has_age = false;
+    }
+    if (size_reads_.take()) {
+      partition.reader().bytes_from(next,
+                                    [readers, keep = keep_](const Result<std::uint64_t>& bytes) {
+                                      for (SubscriptionMeasures* to : readers)
+                                        to->lag_bytes += bytes.value_or(0);
+                                    });
+    } else {
+      for (SubscriptionMeasures* to : readers) to->has_bytes = false;
+    }
   }
 
   void look_at(Partition& partition, Subscription& subscription, SubscriptionMeasures& to) {
@@ -119,9 +148,13 @@ class Look {
     to.in_flight += stats.in_flight;
     to.waiting_redelivery += stats.waiting_redelivery;
     to.delayed += stats.delayed;
-    if (stats.lag == 0 || ++reads_ > kMostDiskReads) return;
+    if (stats.lag == 0) return;
+    if (!subscription_reads_.take()) {
+      to.has_bytes = to.has_age = false;
+      return;
+    }
     subscription.find_lag_start([&partition, &to, keep = keep_](LagStart start) {
-      const TimeUs age_us = std::max<TimeUs>(net::wall_time_us() - start.since_us, 0);
+      const TimeUs age_us = std::max<TimeUs>(net::wall_time_us() - start.since_us, 1'000);
       to.lag_ms = std::max(to.lag_ms, static_cast<std::uint64_t>(age_us) / 1'000);
       partition.reader().bytes_from(start.offset, [&to, keep](Result<std::uint64_t> bytes) {
         if (bytes) to.lag_bytes += *bytes;
@@ -134,7 +167,8 @@ class Look {
   const GroupsByTopic* const groups_;  // null if a coordinator is unavailable
   LoopMeasures& to_;
   const Keep keep_;
-  std::size_t reads_ = 0;
+  ReadBudget subscription_reads_, age_reads_, size_reads_;
+  std::map<TopicId, Readers> readers_;  // in the order of GroupsByTopic::monitored()
 };
 
 void join(SubscriptionMeasures& sum, SubscriptionMeasures&& one) {
@@ -145,6 +179,8 @@ void join(SubscriptionMeasures& sum, SubscriptionMeasures&& one) {
   sum.in_flight += one.in_flight;
   sum.waiting_redelivery += one.waiting_redelivery;
   sum.delayed += one.delayed;
+  sum.has_bytes = sum.has_bytes && one.has_bytes;
+  sum.has_age = sum.has_age && one.has_age;
 }
 
 void join(TopicMeasures& to, TopicMeasures&& from) {
@@ -158,6 +194,7 @@ void join(TopicMeasures& to, TopicMeasures&& from) {
   to.waiting_dead_letters += from.waiting_dead_letters;
   join(to.compaction, from.compaction);
   to.counts += from.counts;
+  to.unmonitored_groups = std::max(to.unmonitored_groups, from.unmonitored_groups);
   to.each.insert(to.each.end(), from.each.begin(), from.each.end());
   for (auto& [id, one] : from.subscriptions) join(to.subscriptions[id], std::move(one));
   for (auto& [name, one] : from.groups) join(to.groups[name], std::move(one));

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,7 @@ struct SubscriptionMeasures {
   std::uint64_t lag_messages = 0, lag_bytes = 0;
   std::uint64_t lag_ms = 0;  // of the oldest unanswered message
   std::uint64_t in_flight = 0, waiting_redelivery = 0, delayed = 0;
+  bool has_bytes = true, has_age = true;  // false if a partition was not examined
 };
 
 struct PartitionMeasures {
@@ -47,6 +49,7 @@ struct TopicMeasures {
   std::uint64_t stored_messages = 0, stored_bytes = 0;
   std::uint64_t replica_lag_messages = 0;  // of the copy that is most behind
   std::uint64_t lost_messages = 0, waiting_dead_letters = 0;
+  std::optional<std::size_t> unmonitored_groups;
   CompactionMeasures compaction;
   TopicCounts counts;
   std::map<SubscriptionId, SubscriptionMeasures> subscriptions;

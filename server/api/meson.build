@@ -23,6 +23,7 @@ api_sources = files(
   'metadata_source.cc',
   'named_producers.cc',
   'node_overview.cc',
+  'node_warnings.cc',
   'offsets.cc',
   'operate.cc',
   'password_check.cc',

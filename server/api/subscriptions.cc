@@ -8,6 +8,7 @@
 #include "server/api/at_position.h"
 #include "server/broker/follow.h"
 #include "server/broker/group/group_lag.h"
+#include "server/broker/group/group_losses.h"
 #include "server/broker/partition/visible_lag.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
@@ -70,6 +71,7 @@ void look_at_group(Partition& partition, const GroupOnTopic& group, Subscription
   view.stats.committed = lag.next + lag.messages;
   view.stats.floor = lag.next;
   view.stats.lag = lag.messages;
+  view.stats.expired = expired_for_group(partition, group);
   view.blocked = lag.blocked;
   if (lag.messages == 0) return;
   measure_lag_from(partition, lag.next, [&partition, lag, &view, keep](std::uint64_t messages) {
@@ -197,9 +199,8 @@ SubscriptionRecord record_of(const GroupOnTopic& group) {
 
 Result<Describing> find_group(std::shared_ptr<const Topic> topic, const GroupsByTopic& groups,
                               const std::string& name) {
-  const auto of_topic = groups.of(topic->id);
-  const auto group = std::ranges::find(of_topic, name, &GroupOnTopic::name);
-  if (group == of_topic.end()) {
+  const GroupOnTopic* const group = groups.find(topic->id, name);
+  if (group == nullptr) {
     return fail(ErrorCode::kUnknownSubscription,
                 "no Kafka group named " + name + " reads " + topic->name.url());
   }
@@ -221,25 +222,25 @@ void find_any(CoreLoop& here, std::string_view topic, std::string_view name,
   if (!is_kafka_group(name)) return done(find(here, topic, name));
   const auto found = here.image().topic_named(topic);
   if (!found) return done(std::unexpected(found.error()));
-  find_groups(here, (*found)->id,
-              [topic = *found, name = std::string(name),
-               done = std::move(done)](const Result<KnownGroups>& groups) mutable {
-                if (!groups) return done(std::unexpected(groups.error()));
-                done(find_group(std::move(topic), **groups, name));
-              });
+  here.node().group_positions.latest(
+      here, [topic = *found, name = std::string(name),
+             done = std::move(done)](const Result<KnownGroups>& groups) mutable {
+        if (!groups) return done(std::unexpected(groups.error()));
+        done(find_group(std::move(topic), **groups, name));
+      });
 }
 
 // Adds the members of a share group, which its group coordinator knows.
 void find_share_members(CoreLoop& here, const Describing& to, net::Task done) {
-  find_groups(
-      here, to->topic->id, [to, done = std::move(done)](const Result<KnownGroups>& groups) mutable {
+  here.node().group_positions.latest(
+      here, [to, done = std::move(done)](const Result<KnownGroups>& groups) mutable {
         if (!groups) {
           to->consumers.note = "the group's coordinator is unavailable: " + groups.error().message;
           return done();
         }
-        const auto found = (*groups)->share_members.find({to->topic->id, to->record->name});
-        if (found == (*groups)->share_members.end()) return done();
-        for (const GroupOnTopic::Member& member : found->second)
+        const GroupOnTopic* found = (*groups)->find(to->topic->id, to->record->name);
+        if (found == nullptr) return done();
+        for (const GroupOnTopic::Member& member : found->members)
           to->consumers.consumers.push_back({.name = member.name, .address = member.address});
         done();
       });
@@ -346,8 +347,7 @@ void list_subscriptions(Admitted<Action::kSubscriptionList> admitted,
     for (const SubscriptionRecord& record : topic->subscriptions)
       list.records.push_back(with_group_settings(here.image(), *topic, record));
     if (groups) {
-      for (const GroupOnTopic& group : (*groups)->of(topic->id))
-        list.records.push_back(record_of(group));
+      for (const auto& group : (*groups)->of(topic->id)) list.records.push_back(record_of(*group));
     }
     std::ranges::sort(list.records, {}, &SubscriptionRecord::name);
     done(std::move(list));

@@ -27,7 +27,8 @@ PartitionDescription describe(Partition& partition) {
           lost.count(),
           lost.ranges(),
           partition.loop().healing().damaged_copies(partition.id()),
-          partition.cursor_log().expired_dead_letters().count};
+          partition.cursor_log().expired_dead_letters().count,
+          partition.retention().held_back_by()};
 }
 
 NotOpen tell_why(const std::shared_ptr<Partitions>& partitions) {
@@ -43,6 +44,7 @@ PartitionDescription read_info(const protocol::PartitionInfo& info) {
                            .note = info.note() ? info.note()->str() : std::string(),
                            .lost = info.lost(),
                            .expired_dead_letters = info.expired_dead_letters()};
+  if (const auto* reader = info.held_back_by()) out.held_back_by = reader->str();
   if (const auto* offsets = info.replica_offsets())
     out.replica_offsets.assign(offsets->begin(), offsets->end());
   if (const auto* damaged = info.damaged()) out.damaged.assign(damaged->begin(), damaged->end());

@@ -30,6 +30,7 @@ struct PartitionDescription {
   std::vector<OffsetRange> lost_ranges;
   std::vector<NodeId> damaged;
   std::uint64_t expired_dead_letters = 0;
+  std::string held_back_by{};
 };
 
 struct TopicDescription {

@@ -12,6 +12,7 @@ base_sources = files(
   'config_options.cc',
   'disk_trial.cc',
   'kafka_config.cc',
+  'limit_monitor.cc',
   'memory_limit.cc',
   'metadata_arguments.cc',
   'process_info.cc',

@@ -172,6 +172,7 @@ void CoreLoop::every_second() {
   topic_counters_.drop_deleted(*image_);
   healing_.look();
   groups_.every_second();
+  upkeep_.every_second();
   tend_watched();
 }
 

@@ -17,6 +17,7 @@
 #include "server/broker/access.h"
 #include "server/broker/door.h"
 #include "server/broker/group/group_coordinators.h"
+#include "server/broker/group/group_lag.h"
 #include "server/broker/image_waiters.h"
 #include "server/broker/loop_counters.h"
 #include "server/broker/loop_load.h"
@@ -27,6 +28,7 @@
 #include "server/broker/replication/healing.h"
 #include "server/broker/replication/pull_sessions.h"
 #include "server/broker/session.h"
+#include "server/broker/state_upkeep.h"
 #include "server/broker/subscription/coordinator.h"
 #include "server/broker/topic_counters.h"
 #include "server/core/partition/tail_cache.h"
@@ -82,6 +84,7 @@ class CoreLoop {
   FormerMains& former_mains() { return former_mains_; }
   HandOvers& hand_overs() { return hand_overs_; }
   GroupCoordinators& groups() { return groups_; }
+  AppendTimes& append_times() { return append_times_; }
   const Access& access() const { return access_; }
   FailedAttempts& failed_attempts() { return failed_attempts_; }
   const Image& image() const { return *image_; }
@@ -205,6 +208,8 @@ class CoreLoop {
   std::uint64_t bytes_since_snapshots_ = 0;
   std::atomic<std::uint64_t> turned_ms_{0};
   LoopLoad load_{*this};
+  StateUpkeep upkeep_{*this};
+  AppendTimes append_times_;
   net::Task drained_, closed_;
   bool draining_ = false;
   bool final_snapshots_ = false;

@@ -17,6 +17,7 @@
 #include "server/base/clock_status.h"
 #include "server/base/config.h"
 #include "server/base/expired_messages.h"
+#include "server/base/limit_monitor.h"
 #include "server/base/memory_budget.h"
 #include "server/base/service_hold.h"
 #include "server/broker/allowance.h"
@@ -105,6 +106,8 @@ struct Node {
   std::atomic<std::uint32_t> connections{0};
   ExpiredMessages expired;
   ClockStatus clock;
+  LimitMonitor limit_monitor;
+  std::atomic<std::uint64_t> metadata_store_repairs{0};
   Allowances allowances;
 
   // What it tells other nodes of its Raft peer: 1 + its group; 0: it runs none.

@@ -13,6 +13,8 @@ TopicCounts& TopicCounts::operator+=(const TopicCounts& other) {
     sum.dead_lettered += counts.dead_lettered;
     sum.expired += counts.expired;
   }
+  for (const auto& [name, partitions] : other.expired_by_group)
+    expired_by_group[name].insert(partitions.begin(), partitions.end());
   return *this;
 }
 

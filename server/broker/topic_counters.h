@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <string>
 #include <unordered_map>
 
 #include "server/core/metadata/image.h"
@@ -54,6 +55,8 @@ struct TopicCounts {
   TrafficCounts traffic;
   std::uint64_t expired_dead_letters = 0;
   std::map<SubscriptionId, SubscriptionCounts> subscriptions;
+  // By Kafka group and partition, for at most twice as many groups as are monitored.
+  std::map<std::string, std::map<std::uint32_t, std::uint64_t>> expired_by_group;
   // For the traffic history. operator+= ignores these, and the `recent` of each subscription.
   TrafficCounts sampled;             // `traffic` at the latest sample
   RecentLatency published, fetched;  // `fetched`: by Kafka consumers

@@ -122,6 +122,20 @@ void Usage::take_request(const Place& place, std::size_t bytes) {
   }
 }
 
+void Usage::take_group_request(std::string_view name_space) {
+  if (!counts()) return;
+  for (const Share* share : {&user_, &share_of(tenant_in(name_space))})
+    use(*share, &Quotas::requests, 1);
+}
+
+bool Usage::group_requests_wait(std::string_view name_space) {
+  const auto is_exceeded = [](const Share& share) {
+    return share.allowance() &&
+           share.allowance()->paid_ns(quota_of(&Quotas::requests)) > net::monotonic_ns();
+  };
+  return counts() && (is_exceeded(user_) || is_exceeded(share_of(tenant_in(name_space))));
+}
+
 void Usage::take_answer(TopicId topic, std::size_t bytes) {
   if (!counts()) return;
   use(user_, &Quotas::bytes_out, bytes);

@@ -32,6 +32,11 @@ class Usage {
   // The connection has to do with `place`. kLimitReached: it is one too many.
   Status enter(const Place& place);
   void take_request(const Place& place, std::size_t bytes);
+  // The commits and joins of Kafka groups count toward the request quotas of the user and the
+  // tenant, and wait only for those. Otherwise, a consumer that is throttled for its bytes could
+  // not commit.
+  void take_group_request(std::string_view name_space);
+  bool group_requests_wait(std::string_view name_space);
   // Bytes for the client. `topic`: whose messages they are; 0: none.
   void take_answer(TopicId topic, std::size_t bytes);
   // Somebody else speaks, or the metadata say other things of quotas.

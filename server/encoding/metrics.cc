@@ -2,11 +2,13 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "protocol/auth/dead_letter_topic.h"
 #include "server/api/measures.h"
+#include "server/api/node_warnings.h"
 #include "server/base/log_upkeep.h"
 #include "server/base/process_info.h"
 #include "server/broker/compaction/cleaner.h"
@@ -261,6 +263,7 @@ void write_memory(MetricText& text, const Node& node, const NodeMeasures& measur
   std::uint64_t cached_bytes = 0;
   for (const LoopMeasures& loop : measures.loops) cached_bytes += loop.cached_bytes;
   text.add(number(cached_bytes), {{"kind", "cache"}});
+  text.add(number(governor.group_bytes()), {{"kind", "groups"}});
   text.family("andyx_memory_disconnects", kCounter,
               "Number of stalled clients that were disconnected to free memory.");
   text.add(number(governor.disconnects()));
@@ -285,6 +288,15 @@ void write_quotas(MetricText& text, const Node& node) {
         text.add(number(waits), {{"owner", allowance->owner()}, {"quota", quota.key}});
     }
   }
+}
+
+void write_limits(MetricText& text, const Session& session) {
+  std::vector<LimitUse> uses = session.loop().node().limit_monitor.fullest();
+  std::erase_if(uses, [&](const LimitUse& use) { return !shows_warnings_of(session, use.tenant); });
+  text.family("andyx_limit_usage_ratio", kGauge,
+              "Fraction of a limit that a tenant uses, where it is closest to that limit.");
+  for (const LimitUse& use : uses)
+    text.add(use.ratio(), {{"tenant", use.tenant}, {"limit", limit_text(use.kind).name}});
 }
 
 struct Shown {
@@ -376,16 +388,24 @@ void write_compaction(MetricText& text, const std::vector<Shown>& topics) {
        [](Replicas r) { return number(r.failing); });
 }
 
+// A lag has an age and a size, so a zero means that the read has failed.
+std::optional<double> if_known(const SubscriptionMeasures& one, bool was_examined, double value) {
+  if (one.lag_messages == 0) return value;
+  return was_examined && value > 0 ? std::optional(value) : std::nullopt;
+}
+
 void write_subscriptions(MetricText& text, const std::vector<Shown>& topics) {
   const auto each = [&](const char* name, const char* help, auto value) {
     text.family(name, kGauge, help);
     const bool of_groups_too = std::string_view(name).starts_with("andyx_subscription_lag_");
     for (const Shown& topic : topics) {
-      for (const auto& [id, one] : topic.measures->subscriptions)
-        text.add(value(one), {{"topic", topic.path}, {"subscription", one.name}});
+      const auto add = [&](const SubscriptionMeasures& one) {
+        if (const std::optional<double> known = value(one))
+          text.add(*known, {{"topic", topic.path}, {"subscription", one.name}});
+      };
+      for (const auto& [id, one] : topic.measures->subscriptions) add(one);
       if (!of_groups_too) continue;
-      for (const auto& [group, one] : topic.measures->groups)
-        text.add(value(one), {{"topic", topic.path}, {"subscription", group}});
+      for (const auto& [group, one] : topic.measures->groups) add(one);
     }
   };
   using One = const SubscriptionMeasures&;
@@ -395,10 +415,10 @@ void write_subscriptions(MetricText& text, const std::vector<Shown>& topics) {
        [](One s) { return number(s.lag_messages); });
   each("andyx_subscription_lag_bytes",
        "Bytes stored from the oldest unacknowledged message to the end of each partition.",
-       [](One s) { return number(s.lag_bytes); });
+       [](One s) { return if_known(s, s.has_bytes, number(s.lag_bytes)); });
   each("andyx_subscription_lag_seconds",
        "Age of the oldest unacknowledged message. A delayed message counts from its delivery time.",
-       [](One s) { return seconds(s.lag_ms); });
+       [](One s) { return if_known(s, s.has_age, seconds(s.lag_ms)); });
   each("andyx_subscription_in_flight_messages",
        "Number of messages that were delivered to consumers and are not acknowledged yet.",
        [](One s) { return number(s.in_flight); });
@@ -430,6 +450,23 @@ void write_subscription_counters(MetricText& text, const std::vector<Shown>& top
        "Number of messages that retention deleted on this node before the subscription had "
        "acknowledged them.",
        &SubscriptionCounts::expired);
+  for (const Shown& topic : topics) {
+    const auto& counts = topic.measures->counts.expired_by_group;
+    for (const auto& [group, one] : topic.measures->groups) {
+      std::uint64_t expired = 0;
+      if (const auto found = counts.find(group); found != counts.end()) {
+        for (const auto& [partition, count] : found->second) expired += count;
+      }
+      text.add(number(expired), {{"topic", topic.path}, {"subscription", group}});
+    }
+  }
+  text.family(
+      "andyx_topic_unmonitored_groups", kGauge,
+      "Number of Kafka groups without members that have no metrics, because the topic has too many.");
+  for (const Shown& topic : topics) {
+    if (const auto count = topic.measures->unmonitored_groups)
+      text.add(number(*count), {{"topic", topic.path}});
+  }
 }
 
 void write_partitions(MetricText& text, const std::vector<Shown>& topics) {
@@ -473,6 +510,7 @@ void render_metrics(Admitted<Action::kMetrics> admitted, MetricsFormat format, R
             write_memory(text, loop.node(), measures);
             // Names of tenants and users are for those who operate the cluster.
             if (still->access().shows_all_quotas(*still)) write_quotas(text, loop.node());
+            write_limits(text, *still);
             write_offline_partitions(text, *still);
             write_topics(text, topics);
             write_compaction(text, topics);

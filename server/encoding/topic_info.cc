@@ -8,12 +8,13 @@ namespace andyx::server {
 Made<protocol::TopicInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
                                     const TopicDescription& topic,
                                     const std::vector<std::uint32_t>* only) {
-  std::vector<flatbuffers::Offset<flatbuffers::String>> notes;
+  std::vector<flatbuffers::Offset<flatbuffers::String>> notes, readers;
   std::vector<std::vector<Offset>> offsets;
   std::vector<flatbuffers::Offset<flatbuffers::Vector<const protocol::OffsetRange*>>> lost;
   std::vector<flatbuffers::Offset<flatbuffers::Vector<NodeId>>> damaged;
   for (const PartitionDescription& one : topic.partitions) {
     notes.push_back(one.note.empty() ? 0 : builder.CreateSharedString(one.note));
+    readers.push_back(one.held_back_by.empty() ? 0 : builder.CreateSharedString(one.held_back_by));
     offsets.push_back(one.replica_offsets);
     std::vector<protocol::OffsetRange> ranges;
     for (const OffsetRange& range : one.lost_ranges) ranges.emplace_back(range.first, range.last);
@@ -28,6 +29,7 @@ Made<protocol::TopicInfo> make_info(flatbuffers::FlatBufferBuilder& builder,
         partition.add_committed_offset(one.committed);
         partition.add_bytes(one.bytes);
         if (!notes[index].IsNull()) partition.add_note(notes[index]);
+        if (!readers[index].IsNull()) partition.add_held_back_by(readers[index]);
         partition.add_lost(one.lost);
         partition.add_expired_dead_letters(one.expired_dead_letters);
         if (!lost[index].IsNull()) partition.add_lost_ranges(lost[index]);

@@ -100,8 +100,10 @@ void complete_subscription_rows(AdminCall& call, Listing& listing, const TopicSu
   for (ListedRow& row : listing.rows) {
     const ActivityState state = survey.of(row.topic, row.reader);
     const bool complete = state.partitions == row.partitions;
-    const std::string_view without_lag =
+    std::string_view without_lag =
         complete ? "nothing to deliver" : "the main of a partition did not respond";
+    if (!row.is_monitored)
+      without_lag = "not monitored, because the topic has too many idle groups";
     const BlockedReason blocked =
         blocked_reason(state.lag_messages > 0 ? state.blocked : without_lag);
     row.json.emplace("consumer_count", state.consumers);  // unless a Kafka group has provided it
@@ -112,6 +114,7 @@ void complete_subscription_rows(AdminCall& call, Listing& listing, const TopicSu
          {"blocked", blocked.text},
          {"blocked_code", blocked.code},
          {"complete", complete}});
+    if (!row.is_charted) row.json.erase("lag_ms");
   }
   respond_with_rows(call, "subscriptions", listing, {{"silent_nodes", survey.silent}});
 }
@@ -151,9 +154,10 @@ void add_subscription_details(ListedRow& row, const Topic& topic, std::string_vi
                               const GroupsByTopic& groups) {
   row.topic = topic.id;
   row.partitions = topic.partitions().size();
-  const auto kafka_groups = groups.of(topic.id);
-  if (const auto group = std::ranges::find(kafka_groups, name, &GroupOnTopic::name);
-      group != kafka_groups.end()) {
+  const GroupOnTopic* const group = groups.find(topic.id, name);
+  if (group != nullptr && !group->is_share) {
+    row.is_monitored = is_among(groups.monitored(topic), *group);
+    row.is_charted = is_among(groups.charted(topic), *group);
     row.reader = reader_of_group(name);
     row.json.update({{"type", "kafka-group"}, {"consumer_count", group->members.size()}});
   } else if (const auto found = find_subscription(topic, name)) {
@@ -162,9 +166,7 @@ void add_subscription_details(ListedRow& row, const Topic& topic, std::string_vi
     row.json["type"] = tools::type_choices().word_of(
         record.delivery.queue ? client::SubscriptionType::kQueue
                               : static_cast<client::SubscriptionType>(record.type));
-    if (const auto members = groups.share_members.find({topic.id, record.name});
-        members != groups.share_members.end())
-      row.json["consumer_count"] = members->second.size();
+    if (group != nullptr) row.json["consumer_count"] = group->members.size();
   }
 }
 

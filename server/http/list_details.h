@@ -36,6 +36,7 @@ struct ListedRow {
   ReaderId reader = kWholeTopic;
   std::size_t partitions = 0;
   std::uint64_t retention_ms = ~std::uint64_t{0};  // the shorter time limit, for sorting
+  bool is_monitored = true, is_charted = true;     // see GroupsByTopic
 };
 
 struct Listing {

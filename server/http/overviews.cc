@@ -228,8 +228,7 @@ Result<SharedListing> list_subscriptions_of_all(Session& session, const Request&
                     NameList names;
                     for (const SubscriptionRecord& record : topic.subscriptions)
                       names.emplace_back(record.name);
-                    for (const GroupOnTopic& group : groups.of(topic.id))
-                      names.emplace_back(group.name);
+                    for (const auto& group : groups.of(topic.id)) names.emplace_back(group->name);
                     std::ranges::sort(names);
                     return names;
                   });

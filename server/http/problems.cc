@@ -224,6 +224,12 @@ std::string problems_json(const client::ClusterStatus& cluster, const TopicFindi
                           const TopicSurvey& survey) {
   ClusterProblems problems;
   add_cluster_problems(cluster, survey.silent, problems);
+  for (const NodeWarning& one : findings.lagging.warnings) {
+    problems.push_back({.code = one.code,
+                        .summary = as_sentence(one.summary),
+                        .remedy = one.remedy,
+                        .subject = one.subject});
+  }
   std::uint64_t dead_letters = 0;
   for (const auto& [id, source] : findings.dead_letter_topics) {
     const std::uint64_t waiting = survey.of(id).waiting_dead_letters;
@@ -257,6 +263,10 @@ SharedFindings visible_findings(const Session& session, Lagging lagging) {
   std::erase_if(lagging.subscriptions, [&session](const LaggingSubscription& one) {
     return one.lag_ms < kLongLagMs || tracks_dead_letters(one.name) ||
            !session.access().shows(session, *one.topic);
+  });
+  if (lagging.subscriptions.size() > kMaxProblemsShown) alternate_topics(lagging.subscriptions);
+  std::erase_if(lagging.warnings, [&session](const NodeWarning& one) {
+    return !shows_warnings_of(session, one.tenant);
   });
   findings->lagging = std::move(lagging);
   for (const Topic& topic : session.image().topics) {

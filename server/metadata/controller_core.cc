@@ -1,10 +1,13 @@
 #include "server/metadata/controller_core.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cassert>
 #include <utility>
 
 #include "protocol/base/limits.h"
+#include "server/base/limit_monitor.h"
 #include "server/core/metadata/apply.h"
 #include "server/metadata/snapshot.h"
 
@@ -33,6 +36,19 @@ Status check_not_removed(const Image& image, const Wish& wish, NodeId controller
   return fail(ErrorCode::kNodeConflict,
               "node " + std::to_string(node->node_id) + " was removed from the cluster",
               "To add it again, run andyx-server metadata rejoin, and start the node.");
+}
+
+// Only the controller checks this, so the entries of earlier versions still apply.
+Status check_tenant_limits(MetadataUsage& usage, std::shared_ptr<const Image> before,
+                           std::shared_ptr<const Image> after) {
+  usage.update(std::move(before));
+  const auto exceeded = usage.update(std::move(after));
+  if (!exceeded) return {};
+  const LimitText& text = limit_text(exceeded->kind);
+  return fail(ErrorCode::kLimitReached,
+              fmt::format("tenant {} can have at most {} {}", exceeded->tenant, exceeded->limit,
+                          text.subject),
+              std::string(text.remedy));
 }
 
 }  // namespace
@@ -139,6 +155,7 @@ ControllerCompletion ControllerCore::evaluate(const Proposal& proposal,
   }
   completion.status = applied->outcome.status;
   completion.result = applied->outcome.result;
+  if (completion.status) completion.status = check_tenant_limits(usage_, draft_, applied->image);
   if (!completion.status) return completion;  // refused before it is written: the log stays clean
   draft_ = std::move(applied->image);
   completion.image = draft_;

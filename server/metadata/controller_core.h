@@ -17,6 +17,7 @@
 
 #include "protocol/base/error.h"
 #include "server/core/metadata/image.h"
+#include "server/core/metadata/metadata_usage.h"
 #include "server/core/metadata/proposal.h"
 #include "server/metadata/metadata_log.h"
 
@@ -154,6 +155,8 @@ class ControllerCore {
 
   std::shared_ptr<const Image> image_ = std::make_shared<const Image>();  // durable, published
   std::shared_ptr<const Image> draft_;  // image_ with the batch applied
+
+  MetadataUsage usage_;
 
   std::deque<Proposal> waiting_;
   std::vector<InBatch> batch_;

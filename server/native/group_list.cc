@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/api/groups.h"
+#include "server/broker/group/group_listing.h"
 #include "server/core/group/group_record.h"
 #include "server/native/handlers.h"
 
@@ -14,7 +15,8 @@ void handle(FromNode admitted, const protocol::GroupList& body, Reply reply) {
       {.topic = body.topic_id(),
        .name_space = std::string(field_text(body.name_space())),
        .members = body.members(),
-       .offsets = body.offsets()},
+       .offsets = body.offsets(),
+       .since = read_group_cursor(body.cursor())},
       {std::string(field_text(body.after_name_space())),
        std::string(field_text(body.after_group()))},
       [reply = std::move(reply)](Result<GroupPage> page) mutable {
@@ -22,8 +24,10 @@ void handle(FromNode admitted, const protocol::GroupList& body, Reply reply) {
         const std::string groups = encode_group_views(std::move(page->groups));
         reply.body(protocol::Body::GroupListReply, [&](flatbuffers::FlatBufferBuilder& builder) {
           const auto* bytes = reinterpret_cast<const std::uint8_t*>(groups.data());
+          const auto cursor = write_group_cursor(builder, page->cursor);
           return protocol::CreateGroupListReply(builder, builder.CreateVector(bytes, groups.size()),
-                                                page->more);
+                                                page->more, cursor, page->is_reset,
+                                                page->metadata_position);
         });
       });
 }

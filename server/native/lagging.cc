@@ -17,7 +17,14 @@ void handle(FromNode admitted, const protocol::LaggingList&, Reply reply) {
             builder, one.topic->id, one.name.c_str(), one.lag_messages, one.lag_ms, one.in_flight,
             one.blocked.c_str()));
       }
-      return protocol::CreateLaggingReplyDirect(builder, &all);
+      std::vector<flatbuffers::Offset<protocol::NodeWarning>> warnings;
+      warnings.reserve(lagging.warnings.size());
+      for (const NodeWarning& one : lagging.warnings) {
+        warnings.push_back(protocol::CreateNodeWarningDirect(
+            builder, one.code.c_str(), one.subject.c_str(), one.tenant.c_str(), one.summary.c_str(),
+            one.remedy.c_str()));
+      }
+      return protocol::CreateLaggingReplyDirect(builder, &all, &warnings);
     });
   });
 }

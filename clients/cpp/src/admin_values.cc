@@ -106,7 +106,8 @@ PartitionInfo topic_partition(const protocol::PartitionInfo& in) {
           .lost_ranges = values(in.lost_ranges(), offset_range),
           .damaged = values(in.damaged()),
           .discarded = in.discarded(),
-          .expired_dead_letters = in.expired_dead_letters()};
+          .expired_dead_letters = in.expired_dead_letters(),
+          .held_back_by = text(in.held_back_by())};
 }
 
 ConsumerInfo attached_consumer(const protocol::ConsumerInfo& in) {

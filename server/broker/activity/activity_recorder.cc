@@ -91,8 +91,8 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
         sample_subscription(*partition, *subscription);
         ++visits;
       }
-      for (const GroupOnTopic& group : groups->of(partition->topic_id())) {
-        sample_group(*partition, group);
+      for (const auto& group : groups->charted(partition->topic())) {
+        sample_group(*partition, *group);
         ++visits;
       }
     }
@@ -143,12 +143,12 @@ class ActivityRecorder::LoopSampler : public std::enable_shared_from_this<LoopSa
     const ReaderId reader = reader_of_group(group.name);
     const GroupLag lag = group_lag(partition, group);
     const ReaderPosition now{.oldest = lag.next,
-                             .has_committed = group.offsets.contains(partition.index())};
+                             .has_committed = group.offset_of(partition.index()).has_value()};
     const ReaderPosition before = previous_position(partition, reader);
     const Offset start = partition.core().start_offset(), end = lag.next + lag.messages;
     // Retention also advances the position, but only up to the start of the log.
     if (const Offset from = std::max(before.oldest, start);
-        before.has_committed && from < now.oldest) {
+        before.has_committed && now.has_committed && from < now.oldest) {
       const auto messages = static_cast<float>(now.oldest - from);
       const float average_bytes =
           static_cast<float>(partition.stored_bytes()) / static_cast<float>(end - start);

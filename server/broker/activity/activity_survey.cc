@@ -50,11 +50,11 @@ void survey_partition(Partition& partition, const GroupsByTopic& groups, StatesB
     }
     measure_subscription_lag(partition, reader, add_lag_to(state, subscription->record().name));
   }
-  for (const GroupOnTopic& group : groups.of(id)) {
-    const GroupLag lag = group_lag(partition, group);
+  for (const auto& group : groups.monitored(partition.topic())) {
+    const GroupLag lag = group_lag(partition, *group);
     ActivityState& state =
-        count_in(reader_of_group(group.name), lag.messages > 0 ? lag.blocked : "");
-    measure_lag_from(partition, lag.next, add_lag_to(state, group.name));
+        count_in(reader_of_group(group->name), lag.messages > 0 ? lag.blocked : "");
+    measure_lag_from(partition, lag.next, add_lag_to(state, group->name));
   }
 }
 

@@ -7,8 +7,10 @@
 #include <vector>
 
 #include "protocol/batch/batch_builder.h"
+#include "protocol/net/environment.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/transaction/markers.h"
 #include "server/broker/transaction/transaction_calls.h"
@@ -24,16 +26,25 @@ constexpr std::uint64_t kGroupWriteTimeoutMs = 5'000;
 // Members are not blamed for their silence while a write or the loop stalls for this long.
 constexpr std::uint64_t kGroupStallMs = 1'000;
 constexpr std::uint64_t kGroupReloadAfterMs = 250;
-constexpr std::uint64_t kGroupExpiryEveryMs = 30'000;
 constexpr std::uint64_t kProducerIdRetryMs = 250;
 constexpr std::uint64_t kOffsetMarkerCheckMs = 5'000;
 constexpr std::size_t kMaxLostOffsetMarkersPerCheck = 64;
 
-GroupOptions group_options_of(const Config& config) {
+// A tenant can use this part of memory-limit. It is divided among all coordinators, because one
+// node may have to run all of them.
+std::size_t tenant_ceiling_bytes(const Node& node, std::size_t divisor) {
+  return node.governor->limit_bytes() / divisor / kGroupPartitions;
+}
+
+GroupOptions group_options_of(const Node& node) {
+  const Config& config = node.config;
   const auto retention_ms = std::min<std::uint64_t>(config.kafka.offsets_retention_ms,
                                                     std::numeric_limits<TimeUs>::max() / 1'000);
   return {.initial_delay_ms = config.kafka.rebalance_delay_ms,
-          .offsets_retention_us = static_cast<TimeUs>(retention_ms) * 1'000};
+          .offsets_retention_us = static_cast<TimeUs>(retention_ms) * 1'000,
+          .max_bytes = tenant_ceiling_bytes(node, 5),
+          .max_member_bytes = std::max(tenant_ceiling_bytes(node, 8), limits::kMaxMessageBytes),
+          .instance = net::environment().random() | 1};
 }
 
 TransactionOptions transaction_options_of(Partition& partition) {
@@ -43,7 +54,8 @@ TransactionOptions transaction_options_of(Partition& partition) {
   return {.max_timeout_ms = static_cast<std::int32_t>(node.config.kafka.transaction_max_timeout_ms),
           .expiration_us = static_cast<TimeUs>(expiration_ms) * 1'000,
           .first_connection = node.next_connection_id.load(),
-          .coordinator_epoch = partition.core().epoch()};
+          .coordinator_epoch = partition.core().epoch(),
+          .max_bytes = tenant_ceiling_bytes(node, 5)};
 }
 
 // Logs the real cause, because the producer's error (fenced) wrongly suggests a second producer.
@@ -73,8 +85,9 @@ const StoredTransaction* find_stored(const std::vector<StoredTransaction>& known
 GroupCoordinator::GroupCoordinator(Partition& partition)
     : loop_(partition.loop()),
       partition_(partition.shared_from_this()),
-      table_(group_options_of(loop_.node().config)),
-      transactions_(transaction_options_of(partition)) {}
+      table_(group_options_of(loop_.node())),
+      transactions_(transaction_options_of(partition)),
+      memory_(loop_.node().governor->charge_groups()) {}
 
 GroupTime GroupCoordinator::now() const { return {loop_.net_loop().now_ms(), net::wall_time_us()}; }
 
@@ -143,7 +156,7 @@ void GroupCoordinator::sync(const GroupKey& key, GroupSyncRequest request,
 
 TransactionTime GroupCoordinator::transaction_time() const {
   const GroupTime time = now();
-  return {time.steady_ms, time.wall_us};
+  return {time.steady_ms, time.wall_us, may_expire(time.wall_us)};
 }
 
 void GroupCoordinator::transact(TransactionRequest request, Done<TransactionGrant> done) {
@@ -307,6 +320,10 @@ Result<Offset> GroupCoordinator::restore(const std::vector<SharedBytes>& batches
 void GroupCoordinator::serve() {
   phase_ = Phase::kServing;
   ticked_ms_ = loop_.net_loop().now_ms();
+  if (table_.bytes() + transactions_.bytes() > 0)
+    loaded_until_us_ = partition_->core().last_append_time_us();
+  noted_running_us_ = loaded_until_us_.value_or(net::wall_time_us());
+  follow_topics();
   table_.restart_timers(now());
   transactions_.start(transaction_time());
   flush();
@@ -335,7 +352,9 @@ void GroupCoordinator::write() {
   write_began_ms_ = loop_.net_loop().now_ms();
   const std::vector<std::string> records = journal_.begin_write(partition_->core().end_offset());
   for (const std::string& record : records) {
-    batch::BatchBuilder builder;
+    // The members of a large group repeat the same topics.
+    batch::BatchBuilder builder(record.size() > 2 * limits::kMiB ? batch::Compression::kZstd
+                                                                 : batch::Compression::kNone);
     if (const Status added = builder.add({.payload = record, .time_us = net::wall_time_us()});
         !added)
       return written(added, true);
@@ -386,19 +405,17 @@ void GroupCoordinator::run_timers() {
       time.steady_ms - std::exchange(ticked_ms_, time.steady_ms) > kGroupStallMs;
   const bool write_stalls = journal_.writing() && time.steady_ms - write_began_ms_ > kGroupStallMs;
   transactions_.expire_waiters(transaction_time());
+  follow_topics();
+  report_usage(time);
   if (loop_stalled || write_stalls || !check_writable()) {
     timers_suspended_ = true;
     return flush();
   }
   if (std::exchange(timers_suspended_, false)) table_.restart_timers(time);
   table_.tick(time);
+  note_running(time.wall_us);
   transactions_.tick(transaction_time());
-  if (time.steady_ms >= next_expiry_ms_) {
-    next_expiry_ms_ =
-        time.steady_ms + std::min<std::uint64_t>(kGroupExpiryEveryMs,
-                                                 loop_.node().config.kafka.offsets_retention_ms);
-    table_.expire(time, topic_paths());
-  }
+  expire(time);
   flush();
   if (time.steady_ms >= next_marker_check_ms_) {
     next_marker_check_ms_ = time.steady_ms + kOffsetMarkerCheckMs;
@@ -412,6 +429,7 @@ void GroupCoordinator::close(const Error& reason) {
   if (closed_) return;
   closed_ = reason;
   alive_.reset();
+  loop_.node().limit_monitor.report(LimitMonitor::Source::kCoordinator, partition_->index(), {});
   closed_ms_ = loop_.net_loop().now_ms();
   journal_.fail(
       {ErrorCode::kTimedOut, "the request may or may not have taken effect: " + reason.message});

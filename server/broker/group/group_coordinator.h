@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "protocol/base/shared_bytes.h"
+#include "server/base/memory_budget.h"
 #include "server/core/group/group_journal.h"
 #include "server/runtime/done.h"
 
@@ -98,6 +99,13 @@ class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
   void serve();
   void run_timers();
 
+  // In group_coordinator_upkeep.cc.
+  bool may_expire(TimeUs now_us) const;
+  void note_running(TimeUs now_us);
+  void follow_topics();
+  void expire(GroupTime time);
+  void report_usage(GroupTime time);
+
   TransactionTime transaction_time() const;
   void flush_transactions();
   void complete(const TransactionDecision& decision);
@@ -124,10 +132,15 @@ class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
   std::uint64_t next_ticket_ = 1;
   bool write_scheduled_ = false;
   bool timers_suspended_ = false;
-  std::uint64_t write_began_ms_ = 0, ticked_ms_ = 0, next_expiry_ms_ = 0, closed_ms_ = 0;
+  std::uint64_t write_began_ms_ = 0, ticked_ms_ = 0, closed_ms_ = 0;
   std::vector<OffsetTransaction> pending_before_;  // at the last check for lost markers
   std::uint64_t next_marker_check_ms_ = 0;
   std::optional<Error> closed_;
+  MemoryCharge memory_;
+  std::optional<TimeUs> loaded_until_us_;  // the log's last write, until note_running() has seen it
+  TimeUs noted_running_us_ = 0, expired_at_us_ = 0, logged_ids_us_ = 0;
+  std::uint64_t followed_position_ = 0, topics_version_ = 0, deleted_topics_ = 0,
+                next_report_ms_ = 0;
 };
 
 }  // namespace andyx::server

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/batch/batch_reader.h"
+#include "server/broker/core_loop.h"
 #include "server/broker/group/group_positions.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/partition/visible_lag.h"
@@ -12,23 +13,39 @@ namespace andyx::server {
 namespace {
 
 constexpr std::size_t kAgeSearchBytes = 65'536;
+constexpr std::size_t kMaxAppendTimes = 65'536;
+
+AppendTimes::key_type append_time_key(const Partition& partition, Offset offset) {
+  return {partition.id(), partition.core().epoch(), offset};
+}
+
+std::uint64_t age_ms_of(TimeUs stored_us) {
+  return static_cast<std::uint64_t>(std::max<TimeUs>(net::wall_time_us() - stored_us, 1'000)) /
+         1'000;
+}
 
 // Reports the age of the first batch that has messages, or else of the last batch that was read.
 void read_age(Partition& partition, Offset offset, std::size_t max_bytes,
               std::function<void(std::uint64_t)> found) {
-  partition.reader().peek(
-      offset, max_bytes, [found = std::move(found)](Result<std::vector<SharedBytes>> batches) {
-        if (!batches || batches->empty()) return;
-        TimeUs stored_us = 0;
-        for (const SharedBytes& bytes : *batches) {
-          const auto header = batch::read_header(bytes.span());
-          if (!header) return;
-          stored_us = header->append_time_us;
-          if (header->records() > 0) break;
-        }
-        const TimeUs age_us = std::max<TimeUs>(net::wall_time_us() - stored_us, 1'000);
-        found(static_cast<std::uint64_t>(age_us) / 1'000);
-      });
+  AppendTimes& times = partition.loop().append_times();
+  const auto key = append_time_key(partition, offset);
+  if (const auto known = times.find(key); known != times.end())
+    return found(age_ms_of(known->second));
+  partition.reader().peek(offset, max_bytes,
+                          [&times, key, is_cached = partition.reader().cached(offset) != nullptr,
+                           found = std::move(found)](Result<std::vector<SharedBytes>> batches) {
+                            if (!batches || batches->empty()) return;
+                            TimeUs stored_us = 0;
+                            for (const SharedBytes& bytes : *batches) {
+                              const auto header = batch::read_header(bytes.span());
+                              if (!header) return;
+                              stored_us = header->append_time_us;
+                              if (header->records() > 0) break;
+                            }
+                            if (times.size() >= kMaxAppendTimes) times.clear();
+                            if (!is_cached) times.emplace(key, stored_us);
+                            found(age_ms_of(stored_us));
+                          });
 }
 
 }  // namespace
@@ -36,10 +53,7 @@ void read_age(Partition& partition, Offset offset, std::size_t max_bytes,
 GroupLag group_lag(Partition& partition, const GroupOnTopic& group) {
   const Offset start = partition.core().start_offset();
   const Offset end = std::max(start, partition.core().committed_offset());
-  const auto committed = group.offsets.find(partition.index());
-  const bool has_offset = committed != group.offsets.end() && committed->second >= 0;
-  const Offset next =
-      has_offset ? std::clamp(static_cast<Offset>(committed->second), start, end) : start;
+  const Offset next = std::clamp(group.offset_of(partition.index()).value_or(end), start, end);
   const bool assigned = std::ranges::any_of(group.members, [&](const GroupOnTopic::Member& one) {
     return std::ranges::find(one.partitions, partition.index()) != one.partitions.end();
   });
@@ -54,6 +68,11 @@ std::string_view group_state(Partition& partition, const GroupLag& lag, std::uin
       lag.next <= stable && stable + messages <= partition.core().committed_offset();
   const bool waits = lag.blocked.empty() && is_at_stable && is_held_by_transaction(partition);
   return waits ? kWaitsForTransaction : lag.blocked;
+}
+
+bool is_age_known(Partition& partition, Offset offset) {
+  return partition.reader().cached(offset) != nullptr ||
+         partition.loop().append_times().contains(append_time_key(partition, offset));
 }
 
 void find_age(Partition& partition, Offset offset, std::function<void(std::uint64_t)> found) {

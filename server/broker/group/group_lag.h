@@ -5,7 +5,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string_view>
+#include <tuple>
 
 #include "protocol/base/ids.h"
 
@@ -15,7 +17,7 @@ class Partition;
 struct GroupOnTopic;
 
 struct GroupLag {
-  Offset next = 0;  // the start of the log if the group has not committed an offset here
+  Offset next = 0;  // the end of the log if the group has not committed an offset here
   std::uint64_t messages = 0;
   std::string_view blocked;  // a text of protocol/base/blocked_reason.h
 };
@@ -23,6 +25,12 @@ GroupLag group_lag(Partition& partition, const GroupOnTopic& group);
 
 // Returns the state to show, given the number of `messages` that measure_lag_from() has counted.
 std::string_view group_state(Partition& partition, const GroupLag& lag, std::uint64_t messages);
+
+// The append times at which groups stand, so that a group that does not move causes no reads. Each
+// loop has one, which is cleared when it is full.
+using AppendTimes = std::map<std::tuple<PartitionId, MainEpoch, Offset>, TimeUs>;
+// Returns whether find_age() probably needs no read from disk.
+bool is_age_known(Partition& partition, Offset offset);
 
 // Calls `found` with the age of the message at `offset`, possibly later. It is not called if the
 // message cannot be read.

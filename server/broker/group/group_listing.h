@@ -3,7 +3,11 @@
 // Thread: any core loop (`here`), where `done` is called too, possibly before the call returns.
 #pragma once
 
+#include <flatbuffers/flatbuffers.h>
+
 #include <cstdint>
+#include <functional>
+#include <span>
 #include <vector>
 
 #include "server/core/group/group_view.h"
@@ -13,22 +17,26 @@ namespace andyx::server {
 
 class CoreLoop;
 
-// Returns the committed state of the groups that match `query`, in the order of their keys.
-//
-// If no Kafka client has ever used a group, `done` is called immediately with an empty list.
-// Otherwise, the call sends a request to the main of each of the 16 partitions of the group topic,
-// and writes nothing. A caller that needs many topics should therefore query all of them once.
-//
-// The list is never partial. A coordinator that is loading or failing over is retried for about two
-// seconds, and then the call fails with that coordinator's error.
-void collect_groups(CoreLoop& here, GroupQuery query, Done<std::vector<GroupView>> done);
+// Passes the committed changes of all coordinators since their `cursors` to `visit`, page by page.
+// A coordinator that is loading or failing over is retried for about two seconds, and then the call
+// fails with that coordinator's error. It writes nothing.
+using VisitGroupPage = std::function<void(std::uint32_t partition, GroupPage& page)>;
+void read_group_changes(CoreLoop& here, std::span<const GroupCursor> cursors, VisitGroupPage visit,
+                        StatusDone done);
 
 // Returns the groups after `after` in one partition of the group topic whose main is this node.
 // Unlike above, `done` may be called on any loop.
 void read_group_page(CoreLoop& here, std::uint32_t partition, GroupQuery query, GroupKey after,
                      Done<GroupPage> done);
 
-// As collect_groups(), but only from the coordinators on this node.
-void collect_local_groups(CoreLoop& here, GroupQuery query, Done<std::vector<GroupView>> done);
+// Returns the matching groups of the coordinators on this node, in the order of their keys.
+void collect_local_groups(CoreLoop& here, const GroupQuery& query,
+                          Done<std::vector<GroupView>> done);
+
+// These convert a cursor to and from a field of a frame, which may be absent.
+using GroupCursorField = flatbuffers::Vector<std::uint64_t>;
+flatbuffers::Offset<GroupCursorField> write_group_cursor(flatbuffers::FlatBufferBuilder& builder,
+                                                         const std::optional<GroupCursor>& cursor);
+std::optional<GroupCursor> read_group_cursor(const GroupCursorField* field);
 
 }  // namespace andyx::server

@@ -1,57 +1,31 @@
-// How far the Kafka groups have read each topic. Lists, metrics and soft retention need this for
-// many topics, so they share one recent result instead of querying the coordinators for each.
+// How far the Kafka groups have read each topic. Lists, metrics and soft retention share one copy,
+// which is updated on demand with the changes since its last update. An update fails if a
+// coordinator is unavailable.
 //
 // Thread: any core loop (`here`). One object serves the node.
 #pragma once
 
+#include <array>
 #include <cstdint>
-#include <limits>
-#include <map>
 #include <memory>
 #include <mutex>
-#include <span>
-#include <string>
-#include <unordered_map>
-#include <utility>
 #include <vector>
 
-#include "protocol/base/ids.h"
+#include "server/base/memory_budget.h"
+#include "server/broker/group/group_index.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
 
 class CoreLoop;
 
-// A group that has committed an offset on a topic, or that has been assigned one of its partitions.
-struct GroupOnTopic {
-  struct Member {
-    std::string name, address;
-    std::vector<std::uint32_t> partitions;
-  };
-
-  std::string name;  // as it is shown among the topic's subscriptions, such as kafka:billing
-  std::map<std::uint32_t, std::int64_t> offsets{};  // by partition
-  std::vector<Member> members{};
-};
-
-struct GroupsByTopic {
-  std::unordered_map<TopicId, std::vector<GroupOnTopic>> topics;
-  // A share group is a real subscription. These are its members, by its topic and its name.
-  std::map<std::pair<TopicId, std::string>, std::vector<GroupOnTopic::Member>> share_members;
-  // When the query started, by net::boottime_ns(). The result includes every commit that was
-  // confirmed before. The default is for a cluster without groups, which needs no query.
-  std::uint64_t queried_ns = std::numeric_limits<std::uint64_t>::max();
-
-  std::span<const GroupOnTopic> of(TopicId topic) const;
-};
 using KnownGroups = std::shared_ptr<const GroupsByTopic>;
-
-// Queries the coordinators now, for one topic or (0) for all. Fails if one of them is unavailable.
-void find_groups(CoreLoop& here, TopicId topic, Done<KnownGroups> done);
 
 class GroupPositions {
  public:
-  // Calls `done` on `here`, possibly immediately, with a result that is at most a second old.
+  // These call `done` on `here`, possibly immediately. The first result includes every commit that
+  // was confirmed before the call, and the second is at most a second old.
+  void latest(CoreLoop& here, Done<KnownGroups> done);
   void recent(CoreLoop& here, Done<KnownGroups> done);
   // Returns a result that is a few seconds old at most, or null while there is none. Never waits,
   // but starts a query for later calls.
@@ -62,13 +36,23 @@ class GroupPositions {
     CoreLoop* loop;
     Done<KnownGroups> done;
   };
-  using Waiters = std::vector<Waiter>;
+  struct Update {
+    std::vector<Waiter> waiters, later;  // `later` needs an update that has not started yet
+  };
 
   KnownGroups not_older_than(CoreLoop& here, std::uint64_t max_age_ms);
+  void await(CoreLoop& here, bool needs_latest, Done<KnownGroups> done);
+  void start(CoreLoop& here, const std::shared_ptr<Update>& update);
+  void finish(CoreLoop& here, const std::shared_ptr<Update>& update,
+              const Result<KnownGroups>& groups);
 
   std::mutex mutex_;
   KnownGroups known_;
-  std::weak_ptr<Waiters> waiters_;  // owned by the query in flight
+  std::weak_ptr<Update> update_;  // owned by the query in flight
+  // Only that query uses these.
+  GroupIndex index_;
+  std::array<GroupCursor, kGroupPartitions> cursors_{};
+  MemoryCharge memory_;
 };
 
 }  // namespace andyx::server

@@ -91,6 +91,7 @@ void MemoryGovernor::short_tick(CoreLoop& loop, std::uint64_t oldest_write_us) {
   }
   if (loop.index() == 0) {
     adjust_write_window();
+    adjust_shares();
     report_overload(now_ms);
   }
   grant(now_ms);
@@ -150,6 +151,15 @@ void MemoryGovernor::adjust_write_window() {
   window_.adjust({.disk_late = disk_late_.exchange(false, std::memory_order_relaxed),
                   .requests_waited = new_waits || write.has_waiters()});
   write.set_limit(window_.bytes());
+}
+
+void MemoryGovernor::adjust_shares() {
+  const std::size_t bytes = std::min(group_bytes(), capacity_bytes_ / 4 * 3);
+  if (std::exchange(adjusted_for_bytes_, bytes) == bytes) return;
+  const std::size_t part = (capacity_bytes_ - bytes) / 16;
+  gate(Share::kReceive).set_limit(part * kReceiveParts);
+  gate(Share::kProxy).set_limit(part * kProxyParts);
+  gate(Share::kSend).set_limit(part * kSendParts);
 }
 
 void MemoryGovernor::report_overload(std::uint64_t now_ms) {

@@ -62,6 +62,10 @@ class MemoryGovernor {
     return budget_.used_bytes(MemoryKind::kThrottled) > max_throttled_bytes_;
   }
 
+  // Counts Kafka groups and transactional ids. The shares of clients shrink as these grow.
+  [[nodiscard]] MemoryCharge charge_groups() { return groups_.charge(MemoryKind::kRequests); }
+  std::size_t group_bytes() const { return groups_.used_bytes(); }
+
   // Grants memory that was freed, at the end of the loop's turn. On the thread of `loop`.
   void memory_freed(CoreLoop& loop);
   // Reports how long a write took.
@@ -92,6 +96,7 @@ class MemoryGovernor {
   void shrink_receive_buffers(LoopState& state);
   void disconnect_stalled(LoopState& state, Direction direction, std::uint64_t now_ms);
   void adjust_write_window();
+  void adjust_shares();
   void report_overload(std::uint64_t now_ms);
 
   MemoryBudget& budget_;
@@ -100,6 +105,7 @@ class MemoryGovernor {
   // Reservations are counted apart from the buffers of connections that wait for one. Those buffers
   // could otherwise fill the share, and no request would ever be received completely.
   MemoryBudget reservations_;
+  MemoryBudget groups_;
   std::array<MemoryGate, kShareNames.size()> gates_;
   std::vector<LoopState> loops_;  // by the index of the loop
   std::atomic<std::uint64_t> fastest_write_us_{std::numeric_limits<std::uint64_t>::max()};
@@ -108,6 +114,7 @@ class MemoryGovernor {
 
   // These belong to the first loop.
   WriteWindow window_;
+  std::size_t adjusted_for_bytes_ = 0;
   std::uint64_t write_waits_ = 0;
   std::uint64_t overloaded_until_ms_ = 0, next_warning_ms_ = 0;
   bool warned_ = false;

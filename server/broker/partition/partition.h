@@ -67,6 +67,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   ProduceQueue& produce_queue() { return produce_queue_; }
   PartitionTransactions& transactions() { return transactions_; }
   const AbortIndex& aborts() const { return aborts_; }
+  const Retention& retention() const { return retention_; }
   Compaction& compaction() { return compaction_; }
   ProducerSnapshot& producer_snapshot() { return producer_snapshot_; }
   DiscardWatch& discards() { return discards_; }
@@ -105,6 +106,9 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   // The topic is gone: answers everybody, frees the space.
   void close_deleted();
   void snapshot_producers() { producer_snapshot_.request(); }
+  void expire_producers(TimeUs now_us) {
+    if (core_.durable_offset() == core_.end_offset()) core_.producers().evict_idle(now_us);
+  }
   void drop_cached_below(Offset offset) { cache_.drop_below(offset); }
 
   // Returns the time for the next batch.

@@ -7,7 +7,6 @@
 #include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/group/group_lag.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/log_source.h"
 #include "server/broker/partition/partition.h"
@@ -95,11 +94,15 @@ Offset Retention::soft_limit() {
 }
 
 void Retention::advance() {
-  const Offset needed = soft_limit();
+  const Offset needed = soft_limit(), before = partition_.core().start_offset();
+  const bool has_markers = partition_.reader().has_transactions();
   if (is_dead_letter_topic(partition_.topic_name()))
     advance_dead_letter_topic(needed);
   else
     partition_.advance_start(core_.start(needed));
+  if (const Offset after = partition_.core().start_offset(); after > needed)
+    group_losses_.add({before, after, has_markers});
+  group_losses_.count_if_due();
 }
 
 void Retention::advance_dead_letter_topic(Offset needed) {
@@ -162,13 +165,37 @@ Offset Retention::lowest_needed() const {
   return lowest;
 }
 
-std::optional<DeletionCandidate::Groups> Retention::read_groups() const {
+std::optional<DeletionCandidate::Groups> Retention::read_groups() {
   const KnownGroups groups = loop_.node().group_positions.if_known(loop_);
   if (!groups) return std::nullopt;
+  // A group that has not committed here may still read from the start.
+  const Offset start = partition_.core().start_offset();
+  const auto needed_by = [&](const GroupOnTopic& group) {
+    return std::max(start, group.offset_of(partition_.index()).value_or(start));
+  };
+  // An abandoned group blocks for days, and the other groups need no visit meanwhile.
+  if (const GroupOnTopic* blocking = groups->find(partition_.topic_id(), blocking_group_);
+      blocking != nullptr && needed_by(*blocking) == start)
+    return DeletionCandidate::Groups{start, groups->queried_ns};
+  blocking_group_.clear();
   Offset lowest = kNoOffset;
-  for (const GroupOnTopic& group : groups->of(partition_.topic_id()))
-    lowest = std::min(lowest, group_lag(partition_, group).next);
+  for (const auto& group : groups->of(partition_.topic_id())) {
+    lowest = std::min(lowest, needed_by(*group));
+    if (lowest > start) continue;
+    blocking_group_ = group->name;
+    break;
+  }
   return DeletionCandidate::Groups{lowest, groups->queried_ns};
+}
+
+std::string Retention::held_back_by() const {
+  const Offset start = partition_.core().start_offset();
+  if (core_.soft_start() <= start) return {};
+  for (const auto& [id, subscription] : partition_.subscriptions()) {
+    if (!subscription->started() || subscription->core().oldest_unanswered() <= start)
+      return subscription->record().name;
+  }
+  return blocking_group_;
 }
 
 }  // namespace andyx::server

@@ -9,7 +9,9 @@
 
 #include <cstddef>
 #include <optional>
+#include <string>
 
+#include "server/broker/group/group_losses.h"
 #include "server/core/partition/deletion_candidate.h"
 #include "server/core/partition/retention_core.h"
 
@@ -26,7 +28,7 @@ OffsetSet handled_dead_letters(Partition& partition);
 class Retention {
  public:
   Retention(CoreLoop& loop, Partition& partition, Offset end)
-      : loop_(loop), partition_(partition), core_(end) {}
+      : loop_(loop), partition_(partition), core_(end), group_losses_(partition) {}
 
   // The log ends at `end`, and may be another one than before; without a policy.
   void restart(Offset end) {
@@ -46,13 +48,16 @@ class Retention {
   }
   // `reads_left`: how many jobs the read pool may still be given in this second.
   void every_second(TimeUs now_us, std::size_t& reads_left);
+  // Returns the subscription or Kafka group for which soft retention keeps expired messages, if
+  // any.
+  std::string held_back_by() const;
 
  private:
   void look_up(const RetentionCore::Look& look);
   void advance();
   Offset soft_limit();
   Offset lowest_needed() const;
-  std::optional<DeletionCandidate::Groups> read_groups() const;
+  std::optional<DeletionCandidate::Groups> read_groups();
   void advance_dead_letter_topic(Offset needed);
   void log_expired_dead_letters();
 
@@ -60,6 +65,8 @@ class Retention {
   Partition& partition_;
   RetentionCore core_;
   DeletionCandidate candidate_;
+  GroupLosses group_losses_;
+  std::string blocking_group_;  // it needed the start of the log when the groups were last read
   bool looking_ = false;
   std::uint64_t life_ = 0;
   std::uint64_t unlogged_dead_letters_ = 0;

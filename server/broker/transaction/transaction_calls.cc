@@ -62,6 +62,8 @@ class CoordinatorCall : public std::enable_shared_from_this<CoordinatorCall<Body
 
 // Reads some partitions of the group topic concurrently, page by page.
 struct TransactionCollection : std::enable_shared_from_this<TransactionCollection> {
+  static constexpr std::size_t kMaxListed = 500'000;
+
   TransactionCollection(CoreLoop& loop, Done<std::vector<StoredTransaction>> then)
       : here(loop), done(std::move(then)) {}
 
@@ -80,6 +82,11 @@ struct TransactionCollection : std::enable_shared_from_this<TransactionCollectio
     if (!page) {
       error = std::move(page.error());
       error->message = "cannot list the transactions: " + error->message;
+    } else if (found.size() + page->transactions.size() > kMaxListed) {
+      error =
+          Error{.code = ErrorCode::kLimitReached,
+                .message = "more than " + std::to_string(kMaxListed) + " transactional ids match",
+                .specific_remedy = "List only open transactions, or describe single ids."};
     } else if (!page->transactions.empty()) {
       request.after = page->transactions.back().key;
       std::ranges::move(page->transactions, std::back_inserter(found));

@@ -1,8 +1,8 @@
 // Decides what a coordinator writes to its partition of the group topic, and when it may respond.
 //
 // One write is in flight at a time, and it carries all changes since the previous one. When the log
-// has grown enough, a snapshot follows the changes. Once that is committed, the log is trimmed to
-// the snapshot before it, so that a corrupt snapshot loses nothing.
+// has grown enough, the next writes also carry a snapshot, in parts. Once that is committed, the
+// log is trimmed to the snapshot before it, so that a corrupt snapshot loses nothing.
 //
 // Pure; one thread. The tables must outlive it.
 #pragma once
@@ -51,8 +51,12 @@ class GroupJournal {
   using OnDecision = std::function<void(TransactionDecision)>;
   void await_transactions(const OnReply& on_reply, const OnDecision& on_decision);
 
+  // The end of the grace period after a long stop. Every write stores it.
+  TimeUs grace_until_us() const { return grace_until_us_; }
+  void set_grace_until(TimeUs time_us) { grace_until_us_ = time_us; }
+
   bool writing() const { return write_.has_value(); }
-  bool wants_write() const { return !write_ && (has_changes() || !waiting_.empty()); }
+  bool wants_write() const { return !write_ && (has_changes() || !waiting_.empty() || snapshot_); }
   // Returns the records to append at `log_end`, one message each. Requires wants_write().
   std::vector<std::string> begin_write(Offset log_end);
   // Confirms the write, all of which is committed. Returns where the log may begin from now on.
@@ -67,6 +71,16 @@ class GroupJournal {
     std::optional<Offset> snapshot_start{};
   };
 
+  struct Snapshot {
+    Offset start = 0;
+    bool has_groups = false;  // all of them are written
+    std::optional<GroupKey> next_group{};
+    TransactionKey after_id{};
+  };
+
+  Status restore_fragment(const GroupRecord& record);
+  bool is_snapshot_due() const;
+  void add_snapshot_part(std::vector<std::string>& records);
   bool has_changes() const {
     return table_.has_changes() || (transactions_ != nullptr && transactions_->has_changes());
   }
@@ -74,7 +88,10 @@ class GroupJournal {
   GroupTable& table_;
   TransactionTable* transactions_ = nullptr;
   std::size_t snapshot_after_bytes_;
-  std::size_t bytes_since_snapshot_ = 0;
+  std::size_t bytes_since_snapshot_ = 0, bytes_between_snapshots_ = 0;
+  std::optional<Snapshot> snapshot_;  // the one that is being written
+  std::string fragments_;             // of the record that is being restored
+  TimeUs grace_until_us_ = 0;
   std::optional<Offset> last_snapshot_;  // where it begins
   std::optional<Write> write_;
   std::vector<Confirmed> waiting_;  // for the next write

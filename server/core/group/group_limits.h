@@ -1,5 +1,4 @@
-// The bounds of Kafka groups. The state of one group always fits into one message of the group
-// topic, and its view into one frame. Constants.
+// The bounds of one Kafka group. Constants.
 #pragma once
 
 #include <cstddef>
@@ -16,6 +15,8 @@ inline constexpr std::size_t kMaxGroupProtocols = 32;  // that one member offers
 // Of all members of a group together: their ids and protocol metadata, and their assignments.
 inline constexpr std::size_t kMaxGroupMemberBytes = 4 * kMiB;
 inline constexpr std::size_t kMaxGroupAssignmentBytes = 3 * kMiB;
+// Replaces kMaxGroupMemberBytes at feature level 2, where a group need not fit into one message.
+inline constexpr std::size_t kMaxFragmentedGroupMemberBytes = 64 * kMiB;
 inline constexpr std::int32_t kMinSessionTimeoutMs = 1'000;
 inline constexpr std::int32_t kMaxSessionTimeoutMs = 1'800'000;
 // Of the topics that a consumer group with KIP-848, or a share group, subscribes to.
@@ -24,8 +25,5 @@ inline constexpr std::size_t kMaxGroupPatternBytes = 4'096;
 
 inline constexpr std::size_t kMaxGroupOffsets = 100'000;
 inline constexpr std::size_t kMaxOffsetMetadataBytes = 4'096;
-
-// The memory for all groups in one partition of the group topic.
-inline constexpr std::size_t kMaxGroupTableBytes = 32 * kMiB;
 
 }  // namespace andyx::limits

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/limits.h"
 #include "server/core/metadata/table_bytes.h"
 
 namespace andyx::server {
@@ -88,6 +89,20 @@ std::size_t stored_bytes(const GroupChange& change) {
     for (const StoredName& id : group.removed) bytes += 40 + id.text.size();
   }
   return bytes;
+}
+
+void add_offset_changes(std::vector<GroupChange>& changes, const GroupChange& like,
+                        std::vector<CommittedOffset> offsets) {
+  constexpr std::size_t kOffsetChangeBytes = limits::kMiB;
+  std::size_t bytes = kOffsetChangeBytes;
+  for (CommittedOffset& offset : offsets) {
+    if (bytes >= kOffsetChangeBytes) {
+      changes.push_back(like);
+      bytes = 0;
+    }
+    bytes += stored_bytes(offset);
+    changes.back().offsets.push_back(std::move(offset));
+  }
 }
 
 std::string encode_group_record(const GroupRecord& record) { return table::to_bytes(record); }

@@ -138,6 +138,11 @@ struct GroupRecord {
   std::vector<GroupChange> changes{};  // none in a record that only proves who is main
   Offset snapshot_start = kNoOffset;   // set in the last record of a snapshot
   std::vector<StoredTransactionChange> transactions{};
+  TimeUs grace_until_us = 0;  // nothing expires before this time
+  // A record that is too large for a message is split into fragments, which requires feature
+  // level 2. It is applied with its last fragment.
+  std::string fragment{};
+  std::uint64_t fragment_position = 0, fragmented_bytes = 0;
 
   bool operator==(const GroupRecord&) const = default;
 };
@@ -148,6 +153,10 @@ std::size_t stored_bytes(const StoredMember& member);    // without its assignme
 std::size_t stored_bytes(const StoredConsumer& member);  // without its partitions
 std::size_t stored_bytes(const GroupSubscription& subscription);
 std::size_t stored_bytes(const GroupChange& change);
+
+// Appends copies of `like` that hold the offsets, split so that each change fits into a record.
+void add_offset_changes(std::vector<GroupChange>& changes, const GroupChange& like,
+                        std::vector<CommittedOffset> offsets);
 
 std::string encode_group_record(const GroupRecord& record);
 // Returns kCorrupt, or kUnsupportedVersion if the record has a change from a later version.

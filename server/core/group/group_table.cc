@@ -11,10 +11,14 @@
 namespace andyx::server {
 namespace {
 
-constexpr std::size_t kGroupBytes = 640;        // of a group without members and offsets
-constexpr std::size_t kModernGroupBytes = 512;  // in addition
-// A group without members and offsets remains visible for this long.
-constexpr TimeUs kKeepEmptyGroupUs = TimeUs{600} * 1'000'000;
+constexpr std::size_t kModernGroupBytes = 512;  // in addition to group_bytes()
+constexpr std::size_t kProducerBytes = 160;
+constexpr std::size_t kMaxDeletedGroupsRemembered = 1'024;
+
+// Returns the memory of a group without members and offsets.
+std::size_t group_bytes(const GroupKey& key) {
+  return 900 + 2 * (key.name_space.size() + key.id.size());
+}
 
 GroupChange members_change(const GroupKey& key, StoredGroup members) {
   GroupChange change{.kind = GroupChange::Kind::kClassicGroup, .key = key};
@@ -66,33 +70,77 @@ GroupError check_group_id(const std::string& id) {
 
 // ---- Bookkeeping ----
 
-std::size_t GroupTable::room_bytes() const {
-  return options_.max_bytes - std::min(options_.max_bytes, bytes_);
+std::size_t GroupTable::bytes() const {
+  return stored_.total() + live_.total() + kProducerBytes * producers_.size();
 }
 
-ClassicGroup::Context GroupTable::context(GroupTime now) {
-  return {now, options_.initial_delay_ms, room_bytes(), results_};
+void GroupTable::report_usage(std::vector<LimitUse>& uses) const {
+  stored_.report(LimitKind::kGroupOffsets, uses);
+  live_.report(LimitKind::kGroupMembers, uses);
+}
+
+bool GroupTable::has_room_for(const GroupKey& key) const {
+  return groups_.contains(key) ||
+         stored_.room(tenant_in(key.name_space)) >= group_bytes(key) + kModernGroupBytes;
+}
+
+ClassicGroup::Context GroupTable::context(const GroupKey& key, GroupTime now) {
+  return {now, options_.initial_delay_ms, live_.room(tenant_in(key.name_space)), results_,
+          max_group_member_bytes_};
 }
 
 GroupTable::Groups::iterator GroupTable::find_or_add(const GroupKey& key) {
   const auto [group, added] = groups_.try_emplace(key);
-  if (added) recount(group);
+  if (added) touch(group);
   return group;
 }
 
 void GroupTable::erase(Groups::iterator group) {
-  bytes_ -= group->second.counted_bytes;
-  changed_groups_.erase(group->first);
+  const auto& [key, state] = *group;
+  stored_.change(tenant_in(key.name_space), state.stored_bytes, 0);
+  live_.change(tenant_in(key.name_space), state.live_bytes, 0);
+  changed_groups_.erase(key);
+  in_use_.erase(key);
+  by_version_.erase(state.version);
+  by_due_.erase({state.due_us, state.version});
+  ++deletions_;
+  deleted_.push_back(key);
+  if (deleted_.size() > kMaxDeletedGroupsRemembered) deleted_.pop_front();
   groups_.erase(group);
 }
 
-void GroupTable::recount(Groups::iterator group) {
+// Returns whether the size of the members has changed.
+bool GroupTable::recount(Groups::iterator group) {
   auto& [key, state] = *group;
-  const std::size_t bytes = kGroupBytes + key.name_space.size() + key.id.size() +
-                            state.classic.protocol_type().size() + state.classic.bytes() +
-                            (state.modern ? kModernGroupBytes + state.modern->bytes() : 0) +
-                            state.offsets.bytes();
-  bytes_ = bytes_ - std::exchange(state.counted_bytes, bytes) + bytes;
+  const std::size_t stored = group_bytes(key) + state.classic.protocol_type().size() +
+                             (state.modern ? kModernGroupBytes : 0) +
+                             state.offsets.committed_bytes();
+  const std::size_t live = state.classic.bytes() + (state.modern ? state.modern->bytes() : 0) +
+                           state.offsets.pending_bytes();
+  stored_.change(tenant_in(key.name_space), std::exchange(state.stored_bytes, stored), stored);
+  live_.change(tenant_in(key.name_space), state.live_bytes, live);
+  return std::exchange(state.live_bytes, live) != live;
+}
+
+// Notes a change for the ledgers, for readers and for the expiry.
+void GroupTable::touch(Groups::iterator group) {
+  recount(group);
+  auto& [key, state] = *group;
+  by_version_.erase(state.version);
+  by_due_.erase({state.due_us, state.version});
+  state.version = ++version_;
+  by_version_.emplace_hint(by_version_.end(), state.version, group);
+  // It waits for the next pass, or groups that change all the time would keep this one from ending.
+  set_due(state, is_expiring_ ? pass_began_us_ + 1 : 0);
+  if (state.unused())
+    in_use_.erase(key);
+  else
+    in_use_.insert(key);
+  assert(by_version_.size() == groups_.size());
+}
+
+void GroupTable::topics_changed() {
+  for (auto next = in_use_.begin(); next != in_use_.end();) touch(groups_.find(*next++));
 }
 
 void GroupTable::members_changed(Groups::iterator group, GroupTime now) {
@@ -101,9 +149,9 @@ void GroupTable::members_changed(Groups::iterator group, GroupTime now) {
     make_classic(group, std::move(*classic));
     state.classic.restart_timers(now);
   }
-  recount(group);
   if (state.modern ? state.modern->has_change() : state.classic.take_changed())
     changed_groups_.insert(group->first);
+  if (recount(group) || changed_groups_.contains(group->first)) touch(group);
   next_deadline_ms_ = std::min(next_deadline_ms_, state.modern ? state.modern->next_deadline_ms()
                                                                : state.classic.next_deadline_ms());
 }
@@ -116,7 +164,7 @@ void GroupTable::make_classic(Groups::iterator group, StoredGroup classic) {
 
 ModernGroup::Context GroupTable::modern_context(const GroupKey& key, GroupTime now) const {
   assert(catalog_);
-  return {now, room_bytes(), key, *catalog_};
+  return {now, live_.room(tenant_in(key.name_space)), key, *catalog_, max_group_member_bytes_};
 }
 
 // ---- The log ----
@@ -156,7 +204,7 @@ void GroupTable::restore(GroupChange change) {
     case Kind::kTransactionAborted:
       break;
   }
-  recount(group);
+  touch(group);
 }
 
 // The members come last, because a group may have been deleted and created again.
@@ -171,13 +219,25 @@ std::vector<GroupChange> GroupTable::take_changes() {
 }
 
 std::vector<GroupChange> GroupTable::snapshot() const {
+  std::optional<GroupKey> next;
+  return snapshot_part(next, SIZE_MAX);
+}
+
+// The pending offsets come first, because a marker between the parts can commit them.
+std::vector<GroupChange> GroupTable::snapshot_part(std::optional<GroupKey>& next,
+                                                   std::size_t max_bytes) const {
   std::vector<GroupChange> changes;
-  changes.reserve(groups_.size());
-  for (const auto& [key, group] : groups_) {
+  if (!next) snapshot_producers(changes);
+  auto at = next ? groups_.lower_bound(*next) : groups_.begin();
+  for (std::size_t bytes = 0; at != groups_.end() && bytes < max_bytes; ++at) {
+    const auto& [key, group] = *at;
     changes.push_back(group.modern ? members_change(key, group.modern->stored())
                                    : members_change(key, group.classic.stored()));
+    if (!injected(InjectedFault::kGroupSnapshotLacksOffsets))
+      add_offset_changes(changes, {.key = key}, fetch(key, std::nullopt));
+    bytes += group.stored_bytes + group.live_bytes;
   }
-  if (!injected(InjectedFault::kGroupSnapshotLacksOffsets)) snapshot_offsets(changes);
+  next = at == groups_.end() ? std::nullopt : std::optional(at->first);
   return changes;
 }
 
@@ -189,6 +249,10 @@ void GroupTable::join(const GroupKey& key, GroupTicket ticket, GroupJoinRequest 
     results_.joins.emplace_back(ticket, GroupJoinResult{.error = error});
     return;
   }
+  if (!has_room_for(key)) {
+    results_.joins.emplace_back(ticket, GroupJoinResult{.error = GroupError::kGroupTooLarge});
+    return;
+  }
   const bool existed = groups_.contains(key);
   const auto group = find_or_add(key);
   Group& state = group->second;
@@ -198,7 +262,7 @@ void GroupTable::join(const GroupKey& key, GroupTicket ticket, GroupJoinRequest 
     results_.joins.emplace_back(
         ticket, state.modern->join_classic(std::move(request), modern_context(key, now)));
   } else {
-    state.classic.join(ticket, std::move(request), context(now));
+    state.classic.join(ticket, std::move(request), context(key, now));
   }
   members_changed(group, now);
   if (!existed && state.unused()) erase(group);
@@ -214,7 +278,7 @@ void GroupTable::sync(const GroupKey& key, GroupTicket ticket, GroupSyncRequest 
   if (const auto& modern = group->second.modern)
     results_.syncs.emplace_back(ticket, modern->sync_classic(request, modern_context(key, now)));
   else
-    group->second.classic.sync(ticket, std::move(request), context(now));
+    group->second.classic.sync(ticket, std::move(request), context(key, now));
   members_changed(group, now);
 }
 
@@ -237,7 +301,7 @@ GroupOutcome GroupTable::leave(const GroupKey& key, std::span<const MemberIdenti
   Group& state = group->second;
   for (std::size_t i = 0; i < members.size(); ++i) {
     outcome.items[i] = state.modern ? state.modern->leave(members[i], now)
-                                    : state.classic.leave(members[i], context(now));
+                                    : state.classic.leave(members[i], context(key, now));
   }
   members_changed(group, now);
   return outcome;
@@ -267,6 +331,11 @@ HeartbeatResult GroupTable::heartbeat(const GroupKey& key, const MemberHeartbeat
   if (request.epoch != 0) {
     return {.error = GroupError::kUnknownMember,
             .message = "The member is not in the group, and must join it again."};
+  }
+  if (!has_room_for(key)) {
+    return {.error = GroupError::kGroupTooLarge,
+            .message =
+                "The groups of this tenant have reached their memory limit. Delete unused groups."};
   }
 
   // The group is created or changes its protocol only if it accepts the member.
@@ -302,7 +371,7 @@ GroupError GroupTable::check_empty_share_group(const GroupKey& key, bool create,
     return group->second.unused() ? GroupError::kNone : GroupError::kNotEmpty;
   }
   if (!create) return GroupError::kUnknownGroup;
-  if (room_bytes() == 0) return GroupError::kGroupTooLarge;
+  if (!has_room_for(key)) return GroupError::kGroupTooLarge;
   const auto added = find_or_add(key);
   added->second.modern = std::make_unique<ModernGroup>(GroupType::kShare, 0, now.wall_us);
   members_changed(added, now);
@@ -312,7 +381,8 @@ GroupError GroupTable::check_empty_share_group(const GroupKey& key, bool create,
 // ---- Time ----
 
 void GroupTable::restart_timers(GroupTime now) {
-  for (auto& [key, group] : groups_) {
+  for (const GroupKey& key : in_use_) {
+    Group& group = groups_.at(key);
     group.classic.restart_timers(now);
     if (group.modern) group.modern->restart_timers(now);
   }
@@ -322,29 +392,13 @@ void GroupTable::restart_timers(GroupTime now) {
 void GroupTable::tick(GroupTime now) {
   if (now.steady_ms < next_deadline_ms_) return;
   next_deadline_ms_ = kNoGroupDeadline;
-  for (auto group = groups_.begin(); group != groups_.end(); ++group) {
-    if (group->second.unused()) continue;
+  for (auto next = in_use_.begin(); next != in_use_.end();) {
+    const auto group = groups_.find(*next++);
     if (const auto& modern = group->second.modern)
       modern->tick(now);
     else
-      group->second.classic.tick(context(now));
+      group->second.classic.tick(context(group->first, now));
     members_changed(group, now);
-  }
-}
-
-void GroupTable::expire(GroupTime now, const TopicPaths& paths) {
-  expire_producers(now);
-  for (auto next = groups_.begin(); next != groups_.end();) {
-    const auto group = next++;
-    expire_offsets(group, now, paths);
-    const Group& state = group->second;
-    if (!state.unused() || !state.offsets.empty() ||
-        now.wall_us - state.emptied_us() < kKeepEmptyGroupUs)
-      continue;
-    // The positions of a share group are its subscriptions, which only an administrator deletes.
-    if (state.type() != GroupType::kShare ||
-        (catalog_ && !catalog_->has_share_subscriptions(group->first)))
-      delete_group(group->first);
   }
 }
 

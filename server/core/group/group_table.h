@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -19,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/core/base/tenant_ledger.h"
 #include "server/core/group/classic_group.h"
 #include "server/core/group/group_limits.h"
 #include "server/core/group/modern_group.h"
@@ -30,7 +32,16 @@ struct GroupOptions {
   std::uint32_t initial_delay_ms = 0;  // how long an empty group waits for a further member
   // How long offsets are kept after their last commit, and after the last member has left.
   TimeUs offsets_retention_us = TimeUs{7} * 24 * 3'600 * 1'000'000;
-  std::size_t max_bytes = limits::kMaxGroupTableBytes;
+  // The ceilings of one tenant (see TenantLedger). They are separate, so that abandoned groups do
+  // not stop running ones.
+  std::size_t max_bytes = 32 * limits::kMiB;         // groups and committed offsets
+  std::size_t max_member_bytes = 32 * limits::kMiB;  // members and pending offsets
+  std::uint64_t instance = 1;  // differs between the tables that a reader can meet; not 0
+};
+
+struct GroupExpiry {
+  std::vector<std::pair<GroupKey, std::size_t>> groups;  // with the number of their expired offsets
+  bool more = false;
 };
 
 // Returns the path of a topic, nothing if it was deleted, or an empty string if it is newer than
@@ -49,7 +60,11 @@ GroupError check_group_id(const std::string& id);
 
 class GroupTable {
  public:
-  explicit GroupTable(const GroupOptions& options) : options_(options) {}
+  explicit GroupTable(const GroupOptions& options)
+      : options_(options), stored_(options.max_bytes), live_(options.max_member_bytes) {}
+
+  // Accepts groups that do not fit into one message, which requires feature level 2.
+  void allow_large_groups() { max_group_member_bytes_ = limits::kMaxFragmentedGroupMemberBytes; }
 
   // Applies a change from the log. Call restart_timers() after the last one.
   void restore(GroupChange change);
@@ -104,8 +119,12 @@ class GroupTable {
   // Handles session and rebalance timeouts. It is cheap if none has passed.
   void tick(GroupTime now);
   // Deletes expired offsets, the offsets of deleted topics, and groups that have nothing left. It
-  // visits every offset.
-  void expire(GroupTime now, const TopicPaths& paths);
+  // visits only groups that have changed or are due, and stops after a few milliseconds of work.
+  GroupExpiry expire(GroupTime now, const TopicPaths& paths);
+  // Makes the next calls of expire() look for deleted topics in all groups.
+  void topics_deleted();
+  // Reports the groups with members as changed, because their views depend on the topics.
+  void topics_changed();
 
   // ---- Output.
   GroupResults take_results() { return std::exchange(results_, {}); }
@@ -113,15 +132,24 @@ class GroupTable {
   std::vector<GroupChange> take_changes();
   // Returns the changes that create the present state.
   std::vector<GroupChange> snapshot() const;
+  // Returns about `max_bytes` of a snapshot, and sets `next` to where it continues. The first part
+  // has no `next`, and the last one leaves none. Other changes may be written between the parts.
+  std::vector<GroupChange> snapshot_part(std::optional<GroupKey>& next,
+                                         std::size_t max_bytes) const;
 
-  std::size_t bytes() const { return bytes_; }
+  std::size_t bytes() const;
+  void report_usage(std::vector<LimitUse>& uses) const;
 
  private:
+  static constexpr TimeUs kNeverUs = INT64_MAX;
+
   struct Group {
     ClassicGroup classic;                 // empty while the group is a modern one
     std::unique_ptr<ModernGroup> modern;  // null while it is a classic one
     OffsetStore offsets;
-    std::size_t counted_bytes = 0;  // its part of bytes_
+    std::size_t stored_bytes = 0, live_bytes = 0;  // its parts of the two ledgers
+    std::uint64_t version = 0;                     // of its last change
+    TimeUs due_us = 0;                             // nothing in it expires earlier
 
     GroupType type() const { return modern ? modern->type() : GroupType::kClassic; }
     bool unused() const { return modern ? modern->unused() : classic.unused(); }
@@ -142,29 +170,50 @@ class GroupTable {
 
   Groups::iterator find_or_add(const GroupKey& key);
   void erase(Groups::iterator group);
-  void recount(Groups::iterator group);
+  bool recount(Groups::iterator group);
+  void touch(Groups::iterator group);
+  bool has_room_for(const GroupKey& key) const;
   void members_changed(Groups::iterator group, GroupTime now);
   void make_classic(Groups::iterator group, StoredGroup classic);
-  std::size_t room_bytes() const;
-  ClassicGroup::Context context(GroupTime now);
+  ClassicGroup::Context context(const GroupKey& key, GroupTime now);
   ModernGroup::Context modern_context(const GroupKey& key, GroupTime now) const;
 
   static GroupError check_committer(Group& group, const GroupCommitRequest& request, GroupTime now);
   bool has_ended(OffsetTransaction transaction) const;
-  Producer& find_or_add_producer(ProducerId id);
   void put_pending(Groups::iterator group, OffsetTransaction transaction,
                    const CommittedOffset& offset);
   bool apply_marker(const GroupChange& marker);
-  void snapshot_offsets(std::vector<GroupChange>& changes) const;
+  void snapshot_producers(std::vector<GroupChange>& changes) const;
   void erase_offsets(Groups::iterator group, std::vector<CommittedOffset> offsets);
-  void expire_offsets(Groups::iterator group, GroupTime now, const TopicPaths& paths);
+
+  void set_due(Group& group, TimeUs due_us);
+  TimeUs expire_offsets(Groups::iterator group, GroupTime now, const TopicPaths& paths,
+                        GroupExpiry& expiry);
+  void expire_group(Groups::iterator group, GroupTime now, const TopicPaths& paths,
+                    GroupExpiry& expiry);
   void expire_producers(GroupTime now);
+  void sweep(const TopicPaths& paths);
+
+  GroupPage list_changes(GroupCursor since, const TopicPaths& paths) const;
+  static GroupView view_of(const Groups::value_type& entry, const GroupQuery& query,
+                           const TopicPaths& paths, std::size_t& bytes);
 
   GroupOptions options_;
   std::shared_ptr<const GroupCatalog> catalog_;
   Groups groups_;
   std::map<ProducerId, Producer> producers_;
-  std::size_t bytes_ = 0;
+  TenantLedger stored_, live_;
+  std::size_t max_group_member_bytes_ = limits::kMaxGroupMemberBytes;
+  // These three have at most one entry for each group.
+  std::set<GroupKey> in_use_;
+  std::map<std::uint64_t, Groups::iterator> by_version_;
+  std::set<std::pair<TimeUs, std::uint64_t>> by_due_;  // with the version
+  std::uint64_t version_ = 0, deletions_ = 0;
+  std::deque<GroupKey> deleted_;  // the latest ones; a reader that has missed others starts again
+  GroupKey sweep_next_;
+  std::size_t sweep_laps_ = 0;  // how often the sweep has yet to reach the last group
+  TimeUs pass_began_us_ = 0;    // of the expiry, which can take several calls
+  bool is_expiring_ = false;
   std::uint64_t next_deadline_ms_ = kNoGroupDeadline;  // no group has an earlier one
   std::vector<GroupChange> changes_;
   std::set<GroupKey> changed_groups_;  // whose members must be written

@@ -1,4 +1,4 @@
-// The offsets of a GroupTable: commits, transactions, deletion and expiry.
+// The offsets of a GroupTable: commits, transactions and deletion.
 #include <algorithm>
 
 #include "server/core/group/consumer_protocol.h"
@@ -6,26 +6,6 @@
 
 namespace andyx::server {
 namespace {
-
-constexpr std::size_t kOffsetChangeBytes = limits::kMiB;
-constexpr std::size_t kProducerBytes = 160;
-// A marker can overtake offsets only while they wait for the transaction coordinator, which takes
-// seconds at most.
-constexpr TimeUs kKeepMarkerUs = TimeUs{600} * 1'000'000;
-
-// Appends copies of `like` that hold the offsets, split so that each change fits into a record.
-void add_offset_changes(std::vector<GroupChange>& changes, const GroupChange& like,
-                        std::vector<CommittedOffset> offsets) {
-  std::size_t bytes = kOffsetChangeBytes;
-  for (CommittedOffset& offset : offsets) {
-    if (bytes >= kOffsetChangeBytes) {
-      changes.push_back(like);
-      bytes = 0;
-    }
-    bytes += stored_bytes(offset);
-    changes.back().offsets.push_back(std::move(offset));
-  }
-}
 
 GroupChange marker_change(OffsetTransaction transaction, bool commit, TimeUs ended_us) {
   return {.kind = commit ? GroupChange::Kind::kTransactionCommitted
@@ -78,9 +58,13 @@ GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request,
   if (is_pending && has_ended(transaction)) return {.error = GroupError::kTransactionEnded};
   const bool existed = groups_.contains(key);
   if (!existed && request.generation >= 0) return {.error = GroupError::kIllegalGeneration};
+  if (!has_room_for(key)) return {.error = GroupError::kTooManyOffsets};
   const auto group = find_or_add(key);
   GroupOutcome outcome{.error = check_committer(group->second, request, now)};
-  if (outcome.error != GroupError::kNone) return outcome;
+  if (outcome.error != GroupError::kNone) {
+    if (!existed) erase(group);
+    return outcome;
+  }
   // An earlier transaction is still open only if its marker was lost with corrupt data.
   if (const auto found = producers_.find(transaction.producer);
       is_pending && found != producers_.end() && found->second.open != transaction.number)
@@ -90,12 +74,14 @@ GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request,
   const auto& modern = group->second.modern;
   const PartitionSet recreated =
       modern && catalog_ ? modern->find_recreated(request, *catalog_) : PartitionSet{};
+  const std::string_view tenant = tenant_in(key.name_space);
   std::vector<CommittedOffset> accepted;
   for (CommittedOffset& offset : request.offsets) {
     const ProducerId producer = is_pending ? transaction.producer : 0;
-    outcome.items.push_back(has_partition(recreated, partition_key(offset.of))
-                                ? GroupError::kTopicDeleted
-                                : offsets.check(offset, producer, room_bytes()));
+    outcome.items.push_back(
+        has_partition(recreated, partition_key(offset.of))
+            ? GroupError::kTopicDeleted
+            : offsets.check(offset, producer, {stored_.room(tenant), live_.room(tenant)}));
     if (outcome.items.back() != GroupError::kNone) continue;
     offset.committed_us = offsets.next_time_us(offset.of, now.wall_us);
     if (is_pending)
@@ -105,6 +91,7 @@ GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request,
     recount(group);
     accepted.push_back(std::move(offset));
   }
+  if (!accepted.empty()) touch(group);
   if (!existed && accepted.empty()) erase(group);
   add_offset_changes(changes_,
                      {.kind = is_pending ? GroupChange::Kind::kOffsetsPending
@@ -127,8 +114,8 @@ std::vector<CommittedOffset> GroupTable::fetch(
   for (const TopicPartition partition : partitions) {
     if (require_stable && offsets.has_pending(partition))
       found.push_back({.of = partition, .is_unstable = true});
-    else if (const CommittedOffset* offset = offsets.find(partition))
-      found.push_back(*offset);
+    else if (auto offset = offsets.find(partition))
+      found.push_back(std::move(*offset));
   }
   return found;
 }
@@ -141,15 +128,9 @@ bool GroupTable::has_ended(OffsetTransaction transaction) const {
          (transaction.number <= found->second.ended || transaction.number < found->second.open);
 }
 
-GroupTable::Producer& GroupTable::find_or_add_producer(ProducerId id) {
-  const auto [producer, added] = producers_.try_emplace(id);
-  if (added) bytes_ += kProducerBytes;
-  return producer->second;
-}
-
 void GroupTable::put_pending(Groups::iterator group, OffsetTransaction transaction,
                              const CommittedOffset& offset) {
-  Producer& producer = find_or_add_producer(transaction.producer);
+  Producer& producer = producers_[transaction.producer];
   producer.open = transaction.number;
   producer.groups.insert(group->first);
   group->second.offsets.put_pending(transaction.producer, offset);
@@ -172,7 +153,7 @@ std::vector<OffsetTransaction> GroupTable::pending_transactions() const {
 // Returns false if the marker is a late or repeated one.
 bool GroupTable::apply_marker(const GroupChange& marker) {
   const auto [id, number] = marker.transaction;
-  Producer& producer = find_or_add_producer(id);
+  Producer& producer = producers_[id];
   if (number <= producer.ended) return false;
   producer.ended = number;
   producer.ended_us = marker.ended_us;
@@ -184,16 +165,12 @@ bool GroupTable::apply_marker(const GroupChange& marker) {
     const auto group = groups_.find(key);
     if (group == groups_.end()) continue;
     group->second.offsets.end_transaction(id, commit);
-    recount(group);
+    touch(group);
   }
   return true;
 }
 
-void GroupTable::snapshot_offsets(std::vector<GroupChange>& changes) const {
-  for (const auto& [key, group] : groups_) {
-    add_offset_changes(changes, {.kind = GroupChange::Kind::kOffsetsCommitted, .key = key},
-                       fetch(key, std::nullopt));
-  }
+void GroupTable::snapshot_producers(std::vector<GroupChange>& changes) const {
   for (const auto& [id, producer] : producers_) {
     // The outcome does not matter, because that transaction has no pending offsets.
     if (producer.ended != 0)
@@ -210,26 +187,13 @@ void GroupTable::snapshot_offsets(std::vector<GroupChange>& changes) const {
   }
 }
 
-// This is not written, because a new coordinator finds the same producers to be idle.
-void GroupTable::expire_producers(GroupTime now) {
-  bytes_ -=
-      kProducerBytes * std::erase_if(producers_, [&](const auto& each) {
-        const auto has_pending = [&](const GroupKey& key) {
-          const auto group = groups_.find(key);
-          return group != groups_.end() && !group->second.offsets.pending_of(each.first).empty();
-        };
-        return now.wall_us - each.second.ended_us >= kKeepMarkerUs &&
-               std::ranges::none_of(each.second.groups, has_pending);
-      });
-}
-
 // ---- Deleting ----
 
 void GroupTable::erase_offsets(Groups::iterator group, std::vector<CommittedOffset> offsets) {
   std::erase_if(offsets, [&](const CommittedOffset& offset) {
     return !group->second.offsets.erase(offset.of);
   });
-  recount(group);
+  if (!offsets.empty()) touch(group);
   add_offset_changes(changes_, {.kind = GroupChange::Kind::kOffsetsDeleted, .key = group->first},
                      std::move(offsets));
 }
@@ -253,26 +217,6 @@ GroupOutcome GroupTable::delete_offsets(const GroupKey& key,
   }
   erase_offsets(group, std::move(deleted));
   return outcome;
-}
-
-void GroupTable::expire_offsets(Groups::iterator group, GroupTime now, const TopicPaths& paths) {
-  const Group& state = group->second;
-  if (state.offsets.empty()) return;
-  const auto subscribed = state.subscribed_paths(group->first, paths);
-  // During a classic rebalance, members may be missing whose subscriptions count.
-  const GroupState phase = state.classic.state();
-  const bool is_settled = phase == GroupState::kEmpty || phase == GroupState::kStable;
-  std::vector<CommittedOffset> expired;
-  TopicId topic = 0;
-  std::optional<std::string> path;
-  for (const CommittedOffset* offset : state.offsets.list()) {
-    if (std::exchange(topic, offset->of.topic) != offset->of.topic) path = paths(topic);
-    const TimeUs idle_us = now.wall_us - std::max(offset->committed_us, state.emptied_us());
-    if (!path || (idle_us >= options_.offsets_retention_us && is_settled && subscribed &&
-                  !subscribed->contains(*path) && !state.offsets.has_pending(offset->of)))
-      expired.push_back({.of = offset->of});
-  }
-  erase_offsets(group, std::move(expired));
 }
 
 }  // namespace andyx::server

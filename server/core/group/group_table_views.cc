@@ -1,5 +1,6 @@
 // What a GroupTable reports about its groups.
 #include <algorithm>
+#include <iterator>
 
 #include "server/core/group/consumer_protocol.h"
 #include "server/core/group/group_table.h"
@@ -58,9 +59,14 @@ class MemberViews {
 
  private:
   void add_member(const StoredMember& member) {
+    member_bytes_ += 64 + member.member_id.size() + member.instance_id.size() +
+                     member.client_id.size() + member.client_host.size();
+    if (member_bytes_ > limits::kMaxGroupMemberBytes) {  // the view must fit into a frame
+      assignment_bytes_ = kShownAssignmentBytes;
+      return;
+    }
     view_.members.push_back(
         {member.member_id, member.instance_id, member.client_id, member.client_host, {}});
-    member_bytes_ += stored_bytes(member);
   }
 
   void add_topic(AssignedTopic topic) {
@@ -98,13 +104,9 @@ GroupView summary_of(const GroupKey& key, const ModernGroup& members) {
 std::vector<CommittedOffset> show_offsets(const OffsetStore& store, TopicId only,
                                           const TopicPaths& paths) {
   std::vector<CommittedOffset> shown;
-  TopicId topic = 0;
-  bool exists = false;
-  for (const CommittedOffset* offset : store.list(only)) {
-    if (std::exchange(topic, offset->of.topic) != offset->of.topic)
-      exists = paths(topic).has_value();
-    if (exists)
-      shown.push_back({offset->of, offset->offset, offset->leader_epoch, {}, offset->committed_us});
+  for (const TopicId topic : store.topics()) {
+    if ((only == 0 || topic == only) && paths(topic))
+      std::ranges::move(store.list(topic), std::back_inserter(shown));
   }
   return shown;
 }
@@ -130,18 +132,32 @@ std::optional<DescribedModernGroup> GroupTable::describe_modern(const GroupKey& 
   return group->second.modern->describe();
 }
 
+// Adds about the size of the view to `bytes`.
+GroupView GroupTable::view_of(const Groups::value_type& entry, const GroupQuery& query,
+                              const TopicPaths& paths, std::size_t& bytes) {
+  const auto& [key, group] = entry;
+  GroupView view = group.modern ? summary_of(key, *group.modern) : summary_of(key, group.classic);
+  MemberViews members(view);
+  if (query.members && group.modern) members.add(*group.modern, paths);
+  if (query.members && !group.modern) members.add(group.classic);
+  if (query.offsets) view.offsets = show_offsets(group.offsets, query.topic, paths);
+  bytes += 128 + key.name_space.size() + key.id.size() + view.protocol_type.size() +
+           view.protocol.size() + members.bytes() + 48 * view.offsets.size();
+  return view;
+}
+
 GroupPage GroupTable::list(const GroupQuery& query, const GroupKey& after,
                            const TopicPaths& paths) const {
+  if (query.since) return list_changes(*query.since, paths);
   GroupPage page;
   const std::string topic_path = query.topic == 0 ? "" : paths(query.topic).value_or("");
   std::size_t bytes = 0;
-  for (auto at = groups_.upper_bound(after); at != groups_.end(); ++at) {
+  auto at = after.name_space < query.name_space ? groups_.lower_bound({query.name_space, ""})
+                                                : groups_.upper_bound(after);
+  for (; at != groups_.end(); ++at) {
     const auto& [key, group] = *at;
-    if (!query.name_space.empty() && key.name_space != query.name_space) continue;
-    std::vector<CommittedOffset> offsets;
-    if (query.offsets || query.topic != 0)
-      offsets = show_offsets(group.offsets, query.topic, paths);
-    if (query.topic != 0 && offsets.empty() &&
+    if (!query.name_space.empty() && key.name_space != query.name_space) break;
+    if (query.topic != 0 && show_offsets(group.offsets, query.topic, paths).empty() &&
         !(group.modern ? is_assigned(*group.modern, query.topic)
                        : is_assigned(key, group.classic, topic_path)))
       continue;
@@ -149,15 +165,31 @@ GroupPage GroupTable::list(const GroupQuery& query, const GroupKey& after,
       page.more = true;
       break;
     }
-    GroupView view = group.modern ? summary_of(key, *group.modern) : summary_of(key, group.classic);
-    MemberViews members(view);
-    if (query.members && group.modern) members.add(*group.modern, paths);
-    if (query.members && !group.modern) members.add(group.classic);
-    if (query.offsets) view.offsets = std::move(offsets);
-    bytes += 128 + key.name_space.size() + key.id.size() + view.protocol_type.size() +
-             view.protocol.size() + members.bytes() + 48 * view.offsets.size();
-    page.groups.push_back(std::move(view));
+    page.groups.push_back(view_of(*at, query, paths, bytes));
   }
+  return page;
+}
+
+// The deletions come first, because a group may have been created again.
+GroupPage GroupTable::list_changes(GroupCursor since, const TopicPaths& paths) const {
+  GroupPage page;
+  page.is_reset =
+      since.table != options_.instance || deletions_ - since.deletions > deleted_.size();
+  if (page.is_reset) since = {.table = options_.instance, .deletions = deletions_};
+  std::size_t bytes = 0;
+  for (; since.deletions < deletions_; ++since.deletions) {
+    const GroupKey& key = deleted_[deleted_.size() - (deletions_ - since.deletions)];
+    page.groups.push_back({.key = key});
+    bytes += 128 + key.name_space.size() + key.id.size();
+  }
+  auto at = by_version_.upper_bound(since.version);
+  for (; at != by_version_.end() && bytes < kGroupPageBytes; ++at) {
+    page.groups.push_back(view_of(*at->second, {}, paths, bytes));
+    since.version = at->first;
+  }
+  page.more = at != by_version_.end();
+  page.cursor = since;
+  page.metadata_position = catalog_ ? catalog_->position() : 0;
   return page;
 }
 

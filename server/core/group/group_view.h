@@ -3,6 +3,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -98,6 +99,12 @@ struct GroupView {
   bool operator==(const GroupView&) const = default;
 };
 
+// How far a reader has followed the changes of one coordinator.
+struct GroupCursor {
+  std::uint64_t table = 0;  // GroupOptions::instance; 0: it has read nothing
+  std::uint64_t version = 0, deletions = 0;
+};
+
 struct GroupQuery {
   // Selects the groups that have offsets on this topic or a member that is assigned to it, and only
   // their offsets on this topic; 0: all.
@@ -105,12 +112,18 @@ struct GroupQuery {
   std::string name_space{};  // only the groups of this namespace; empty: all
   bool members = true;
   bool offsets = true;
+  // Selects all groups that have changed since then instead. A deleted group has the state kDead.
+  std::optional<GroupCursor> since{};
 };
 
 // A part of a coordinator's result that fits into one frame.
 struct GroupPage {
   std::vector<GroupView> groups;
   bool more = false;
+  // These are set if the query has a cursor, unless the coordinator runs a version before 0.4.0.
+  std::optional<GroupCursor> cursor{};
+  bool is_reset = false;  // the reader must first forget all groups of this coordinator
+  std::uint64_t metadata_position = 0;  // at which all topics of these groups are known
 };
 
 }  // namespace andyx::server

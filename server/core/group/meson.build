@@ -8,6 +8,7 @@ group_core_sources = files(
   'group_settings.cc',
   'group_subscriptions.cc',
   'group_table.cc',
+  'group_table_expiry.cc',
   'group_table_offsets.cc',
   'group_table_views.cc',
   'group_view.cc',

@@ -222,16 +222,16 @@ ModernGroup::Rejection ModernGroup::check_limits(const StoredConsumer& wanted,
   }
 
   std::size_t grown = needed - std::min(needed, freed);
-  if (member_bytes_ + subscriptions_.bytes() + grown > limits::kMaxGroupMemberBytes) {
+  if (member_bytes_ + subscriptions_.bytes() + grown > context.max_member_bytes) {
     return too_large(
         fmt::format("The members of a group and their subscriptions cannot take more "
                     "than {} bytes.",
-                    limits::kMaxGroupMemberBytes));
+                    context.max_member_bytes));
   }
   if (type_ == GroupType::kConsumer && partitions > subscriptions_.partitions())
     grown += kAssignedPartitionBytes * (partitions - subscriptions_.partitions());
   if (grown <= context.room_bytes) return std::nullopt;
-  return too_large("The coordinator has no memory left for its groups. Delete unused groups.");
+  return too_large("The members of this tenant's groups have reached their memory limit.");
 }
 
 GroupError ModernGroup::leave(const MemberIdentity& identity, GroupTime now) {

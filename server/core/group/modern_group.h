@@ -46,6 +46,7 @@ class ModernGroup {
     std::size_t room_bytes;  // by how much bytes() may grow
     const GroupKey& key;
     const GroupCatalog& catalog;
+    std::size_t max_member_bytes;
   };
 
   // Creates an empty group.
@@ -95,6 +96,7 @@ class ModernGroup {
   std::int32_t epoch() const { return epoch_; }
   const std::string& assignor() const { return assignor_; }
   TimeUs emptied_us() const { return emptied_us_; }
+  void set_emptied_us(TimeUs time_us) { emptied_us_ = time_us; }
   std::size_t member_count() const { return members_.size(); }
   bool unused() const { return members_.empty(); }
   std::size_t bytes() const;

@@ -8,91 +8,145 @@
 namespace andyx::server {
 namespace {
 
-// Adds or replaces an offset in either map, and updates `bytes`.
-template <typename Map>
-void put_offset(Map& map, const typename Map::key_type& key, const CommittedOffset& offset,
-                std::size_t& bytes) {
-  const auto [at, added] = map.try_emplace(key, offset);
-  if (!added) {
-    bytes -= stored_bytes(at->second);
-    at->second = offset;
-  }
-  bytes += stored_bytes(offset);
+constexpr std::size_t kPackedOffsetBytes = 28;  // with the spare capacity of its vector
+constexpr std::size_t kOffsetTopicBytes = 256;
+
+std::size_t offset_metadata_bytes(const std::string& metadata) {
+  return metadata.empty() ? 0 : 80 + metadata.size();
 }
 
 }  // namespace
 
-GroupError OffsetStore::check(const CommittedOffset& offset, ProducerId producer,
-                              std::size_t room_bytes) const {
+GroupError OffsetStore::check(const CommittedOffset& offset, ProducerId producer, Room room) const {
   if (offset.metadata.size() > limits::kMaxOffsetMetadataBytes)
     return GroupError::kMetadataTooLarge;
-  const CommittedOffset* before = find(offset.of);
-  if (before == nullptr && offsets_.size() >= limits::kMaxGroupOffsets)
+  // The metadata of Kafka Streams varies in length, which must not stop a group at the limit.
+  constexpr std::size_t kToleratedMetadataBytes = 128;
+  std::size_t needed = offset_metadata_bytes(offset.metadata);
+  if (const auto before = find(offset.of)) {
+    const bool is_tolerated =
+        !before->metadata.empty() && offset.metadata.size() <= kToleratedMetadataBytes;
+    needed -= is_tolerated ? needed : std::min(needed, offset_metadata_bytes(before->metadata));
+  } else if (count_ >= limits::kMaxGroupOffsets) {
     return GroupError::kTooManyOffsets;
-  if (producer != 0) {
-    const auto pending = pending_.find({offset.of, producer});
-    before = pending == pending_.end() ? nullptr : &pending->second;
-    if (before == nullptr && pending_.size() >= limits::kMaxGroupOffsets)
-      return GroupError::kTooManyOffsets;
+  } else {
+    needed += kPackedOffsetBytes + (topics_.contains(offset.of.topic) ? 0 : kOffsetTopicBytes);
   }
-  const std::size_t freed = before == nullptr ? 0 : stored_bytes(*before);
-  return stored_bytes(offset) <= room_bytes + freed ? GroupError::kNone
-                                                    : GroupError::kTooManyOffsets;
+  if (needed > room.committed_bytes) return GroupError::kTooManyOffsets;
+  if (producer == 0) return GroupError::kNone;
+  const auto pending = pending_.find({offset.of, producer});
+  if (pending == pending_.end() && pending_.size() >= limits::kMaxGroupOffsets)
+    return GroupError::kTooManyOffsets;
+  const std::size_t freed = pending == pending_.end() ? 0 : stored_bytes(pending->second);
+  return stored_bytes(offset) <= room.pending_bytes + freed ? GroupError::kNone
+                                                            : GroupError::kTooManyOffsets;
 }
 
 TimeUs OffsetStore::next_time_us(TopicPartition of, TimeUs now_us) const {
-  if (const CommittedOffset* committed = find(of))
-    now_us = std::max(now_us, committed->committed_us + 1);
+  if (const auto committed = find(of)) now_us = std::max(now_us, committed->committed_us + 1);
   for (auto at = pending_.lower_bound({of, 0}); at != pending_.end() && at->first.first == of; ++at)
     now_us = std::max(now_us, at->second.committed_us + 1);
   return now_us;
 }
 
+void OffsetStore::set_metadata(TopicPartition of, const std::string& metadata) {
+  if (const auto before = metadata_.extract(of))
+    committed_bytes_ -= offset_metadata_bytes(before.mapped());
+  if (!metadata.empty()) metadata_.emplace(of, metadata);
+  committed_bytes_ += offset_metadata_bytes(metadata);
+}
+
 void OffsetStore::put(const CommittedOffset& offset) {
-  put_offset(offsets_, offset.of, offset, bytes_);
+  set_metadata(offset.of, offset.metadata);
+  std::vector<Packed>& offsets = topics_[offset.of.topic];
+  const Packed packed{offset.of.partition, offset.leader_epoch, offset.offset, offset.committed_us};
+  const auto at = std::ranges::lower_bound(offsets, packed.partition, {}, &Packed::partition);
+  if (at != offsets.end() && at->partition == packed.partition) {
+    *at = packed;
+    return;
+  }
+  ++count_;
+  committed_bytes_ += kPackedOffsetBytes + (offsets.empty() ? kOffsetTopicBytes : 0);
+  const auto index = at - offsets.begin();
+  if (offsets.size() == offsets.capacity())
+    offsets.reserve(offsets.size() + offsets.size() / 6 + 2);
+  offsets.insert(offsets.begin() + index, packed);
 }
 
 void OffsetStore::put_pending(ProducerId producer, const CommittedOffset& offset) {
-  put_offset(pending_, {offset.of, producer}, offset, bytes_);
+  const auto [at, added] = pending_.try_emplace({offset.of, producer}, offset);
+  if (!added) pending_bytes_ -= stored_bytes(std::exchange(at->second, offset));
+  pending_bytes_ += stored_bytes(offset);
 }
 
 void OffsetStore::end_transaction(ProducerId producer, bool commit) {
   for (const CommittedOffset& offset : pending_of(producer)) {
-    bytes_ -= stored_bytes(offset);
+    pending_bytes_ -= stored_bytes(offset);
     pending_.erase({offset.of, producer});
-    const CommittedOffset* committed = find(offset.of);
-    if (commit && (committed == nullptr || committed->committed_us < offset.committed_us))
-      put(offset);
+    const auto committed = find(offset.of);
+    if (commit && (!committed || committed->committed_us < offset.committed_us)) put(offset);
   }
 }
 
 bool OffsetStore::erase(TopicPartition of) {
-  const std::size_t before = bytes_;
-  if (const auto committed = offsets_.extract(of)) bytes_ -= stored_bytes(committed.mapped());
+  const bool had_pending = has_pending(of);
   for (auto at = pending_.lower_bound({of, 0}); at != pending_.end() && at->first.first == of;) {
-    bytes_ -= stored_bytes(at->second);
+    pending_bytes_ -= stored_bytes(at->second);
     at = pending_.erase(at);
   }
-  return bytes_ < before;
+  if (!find(of)) return had_pending;
+  set_metadata(of, {});
+  std::vector<Packed>& offsets = topics_.at(of.topic);
+  offsets.erase(std::ranges::lower_bound(offsets, of.partition, {}, &Packed::partition));
+  --count_;
+  committed_bytes_ -= kPackedOffsetBytes + (offsets.empty() ? kOffsetTopicBytes : 0);
+  if (offsets.size() < offsets.capacity() / 2) offsets.shrink_to_fit();
+  if (offsets.empty()) topics_.erase(of.topic);
+  return true;
 }
 
-const CommittedOffset* OffsetStore::find(TopicPartition of) const {
-  const auto found = offsets_.find(of);
-  return found == offsets_.end() ? nullptr : &found->second;
+// The times also decide whether a pending offset replaces a committed one.
+std::vector<CommittedOffset> OffsetStore::follow_clock(TimeUs now_us) {
+  std::vector<CommittedOffset> changed;
+  for (auto& [topic, offsets] : topics_) {
+    for (Packed& packed : offsets) {
+      const TopicPartition of{topic, packed.partition};
+      if (packed.committed_us <= now_us + limits::kMaxClockErrorUs || has_pending(of)) continue;
+      packed.committed_us = now_us;
+      changed.push_back(*find(of));
+    }
+  }
+  return changed;
 }
 
-std::vector<const CommittedOffset*> OffsetStore::list(TopicId topic) const {
-  std::vector<const CommittedOffset*> found;
-  for (auto at = offsets_.lower_bound({topic, 0});
-       at != offsets_.end() && (topic == 0 || at->first.topic == topic); ++at)
-    found.push_back(&at->second);
-  return found;
+std::optional<CommittedOffset> OffsetStore::find(TopicPartition of) const {
+  const auto topic = topics_.find(of.topic);
+  if (topic == topics_.end()) return std::nullopt;
+  const auto at = std::ranges::lower_bound(topic->second, of.partition, {}, &Packed::partition);
+  if (at == topic->second.end() || at->partition != of.partition) return std::nullopt;
+  const auto metadata = metadata_.find(of);
+  return CommittedOffset{of, at->offset, at->leader_epoch,
+                         metadata == metadata_.end() ? std::string() : metadata->second,
+                         at->committed_us};
+}
+
+std::vector<CommittedOffset> OffsetStore::list(TopicId topic) const {
+  std::vector<CommittedOffset> listed;
+  const auto found = topics_.find(topic);
+  if (found == topics_.end()) return listed;
+  listed.reserve(found->second.size());
+  for (const Packed& each : found->second)
+    listed.push_back(
+        {{topic, each.partition}, each.offset, each.leader_epoch, {}, each.committed_us});
+  return listed;
 }
 
 std::vector<TopicPartition> OffsetStore::partitions() const {
   std::vector<TopicPartition> all;
-  all.reserve(offsets_.size() + pending_.size());
-  for (const auto& [of, offset] : offsets_) all.push_back(of);
+  all.reserve(count_ + pending_.size());
+  for (const auto& [topic, offsets] : topics_) {
+    for (const Packed& packed : offsets) all.push_back({topic, packed.partition});
+  }
   for (const auto& [key, offset] : pending_) all.push_back(offset.of);
   return all;
 }

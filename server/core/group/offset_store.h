@@ -5,6 +5,9 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
+#include <ranges>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -14,10 +17,13 @@ namespace andyx::server {
 
 class OffsetStore {
  public:
-  // Returns whether put(), or put_pending() if `producer` is not 0, would stay within the limits
-  // and use at most `room_bytes` more memory.
-  GroupError check(const CommittedOffset& offset, ProducerId producer,
-                   std::size_t room_bytes) const;
+  // By how much committed_bytes() and pending_bytes() may grow.
+  struct Room {
+    std::size_t committed_bytes = 0, pending_bytes = 0;
+  };
+
+  // Returns whether put(), or put_pending() if `producer` is not 0, would stay within the limits.
+  GroupError check(const CommittedOffset& offset, ProducerId producer, Room room) const;
   // Returns the time for a new offset: `now_us`, or more if that is needed to make it the latest.
   TimeUs next_time_us(TopicPartition of, TimeUs now_us) const;
   void put(const CommittedOffset& offset);
@@ -27,21 +33,37 @@ class OffsetStore {
   // Erases the committed offset and all pending ones. Returns false if there were none.
   bool erase(TopicPartition of);
 
-  const CommittedOffset* find(TopicPartition of) const;  // null if none is committed
-  // Returns the committed offsets on `topic`, or on all topics if it is 0, in ascending order.
-  std::vector<const CommittedOffset*> list(TopicId topic = 0) const;
+  // Replaces the commit times that come from a clock that was ahead, and returns those offsets.
+  std::vector<CommittedOffset> follow_clock(TimeUs now_us);
+
+  std::optional<CommittedOffset> find(TopicPartition of) const;
+  // Returns the topics with committed offsets, in ascending order.
+  auto topics() const { return std::views::keys(topics_); }
+  // Returns the committed offsets on a topic in ascending order, without their metadata.
+  std::vector<CommittedOffset> list(TopicId topic) const;
   // Returns the partitions of all committed and pending offsets, possibly with repetitions.
   std::vector<TopicPartition> partitions() const;
   bool has_pending(TopicPartition of) const;
   std::vector<CommittedOffset> pending_of(ProducerId producer) const;
 
-  bool empty() const { return offsets_.empty() && pending_.empty(); }
-  std::size_t bytes() const { return bytes_; }
+  bool empty() const { return topics_.empty() && pending_.empty(); }
+  std::size_t committed_bytes() const { return committed_bytes_; }
+  std::size_t pending_bytes() const { return pending_bytes_; }
 
  private:
-  std::map<TopicPartition, CommittedOffset> offsets_;
+  struct Packed {
+    std::uint32_t partition = 0;
+    std::int32_t leader_epoch = 0;
+    std::int64_t offset = 0;
+    TimeUs committed_us = 0;
+  };
+
+  void set_metadata(TopicPartition of, const std::string& metadata);
+
+  std::map<TopicId, std::vector<Packed>> topics_;   // each in the order of partitions
+  std::map<TopicPartition, std::string> metadata_;  // only if it is not empty
   std::map<std::pair<TopicPartition, ProducerId>, CommittedOffset> pending_;
-  std::size_t bytes_ = 0;
+  std::size_t count_ = 0, committed_bytes_ = 0, pending_bytes_ = 0;
 };
 
 }  // namespace andyx::server

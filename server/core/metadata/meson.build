@@ -25,6 +25,7 @@ metadata_core_sources = files(
   'identity.cc',
   'image.cc',
   'level_path.cc',
+  'metadata_usage.cc',
   'node_loads.cc',
   'partition_list.cc',
   'partition_replication.cc',

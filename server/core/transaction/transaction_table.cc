@@ -4,8 +4,8 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cstdlib>
 #include <limits>
-#include <ranges>
 
 #include "protocol/base/injected_fault.h"
 
@@ -15,14 +15,9 @@ namespace {
 using State = TransactionState;
 using Kind = TransactionRequest::Kind;
 
-constexpr std::size_t kTransactionPageBytes = limits::kMiB;
 constexpr std::uint64_t kWriteCompletionWithinMs = 1'000;
-constexpr std::uint64_t kIdExpiryEveryMs = 30'000, kIdEvictionEveryMs = 1'000;
-
-// The entry has the key twice.
-std::size_t id_bytes(const TransactionKey& key) {
-  return 256 + 2 * (key.name_space.size() + key.id.size());
-}
+constexpr TimeUs kIdExpiryEveryUs = 30'000'000;
+constexpr std::size_t kMaxIdsExpiredAtOnce = 1'000;
 
 bool is_completing(State state) {
   return state == State::kPrepareCommit || state == State::kPrepareAbort;
@@ -85,18 +80,13 @@ bool matches(const TransactionQuery& query, const StoredTransaction& stored) {
 // ---- The log ----
 
 void TransactionTable::restore(StoredTransaction stored) {
-  if (const auto known = entries_.find(stored.key); known != entries_.end()) erase(known);
-  if (stored.state == State::kDead) return;
-  bytes_ += id_bytes(stored.key);
-  participants_ += stored.participants.size();
-  if (is_open(stored.state)) open_.insert(stored.key);
-  Entry& entry = entries_[stored.key];
-  entry = {.stored = std::move(stored), .connection = options_.first_connection};
+  if (open_.contains(stored.key)) take(stored.key);
+  if (stored.state == State::kDead) return ids_.erase(stored.key);
+  keep({.stored = std::move(stored), .connection = options_.first_connection});
 }
 
 void TransactionTable::start(TransactionTime now) {
-  for (const TransactionKey& key : open_) {
-    Entry& entry = entries_.at(key);
+  for (auto& [key, entry] : open_) {
     const std::int64_t timeout_ms = entry.stored.timeout_ms;
     const std::int64_t elapsed_ms = (now.wall_us - entry.stored.started_us) / 1'000;
     entry.deadline_ms = now.steady_ms + static_cast<std::uint64_t>(std::clamp<std::int64_t>(
@@ -109,21 +99,9 @@ void TransactionTable::start(TransactionTime now) {
 std::vector<StoredTransaction> TransactionTable::take_changes() {
   must_write_ = false;
   std::vector<StoredTransaction> changes;
-  for (const TransactionKey& key : std::exchange(changed_, {})) {
-    const auto entry = entries_.find(key);
-    changes.push_back(entry != entries_.end()
-                          ? entry->second.stored
-                          : StoredTransaction{.key = key, .state = State::kDead});
-  }
+  for (const TransactionKey& key : std::exchange(changed_, {}))
+    changes.push_back(find(key).value_or(StoredTransaction{.key = key, .state = State::kDead}));
   return changes;
-}
-
-std::vector<StoredTransaction> TransactionTable::snapshot() const {
-  std::vector<StoredTransaction> all;
-  if (injected(InjectedFault::kSnapshotLacksProducers)) return all;
-  all.reserve(entries_.size());
-  for (const auto& [key, entry] : entries_) all.push_back(entry.stored);
-  return all;
 }
 
 void TransactionTable::changed(StoredTransaction& stored, TransactionTime now) {
@@ -133,11 +111,34 @@ void TransactionTable::changed(StoredTransaction& stored, TransactionTime now) {
   ++change_count_;
 }
 
-void TransactionTable::erase(Entries::iterator entry) {
-  bytes_ -= id_bytes(entry->first);
-  participants_ -= entry->second.stored.participants.size();
-  open_.erase(entry->first);
-  entries_.erase(entry);
+// Returns an id for a change. Its transaction does not count as open until keep() is called.
+std::optional<TransactionTable::Entry> TransactionTable::take(const TransactionKey& key) {
+  auto open = open_.extract(key);
+  if (!open) return ids_.find(key);
+  open_count_.change(tenant_in(key.name_space), 1, 0);
+  participants_.change(tenant_in(key.name_space), open.mapped().stored.participants.size(), 0);
+  return std::move(open.mapped());
+}
+
+void TransactionTable::keep(Entry entry) {
+  ids_.put(entry);
+  if (!is_open(entry.stored.state)) return;
+  TransactionKey key = entry.stored.key;
+  open_count_.change(tenant_in(key.name_space), 0, 1);
+  participants_.change(tenant_in(key.name_space), 0, entry.stored.participants.size());
+  open_.emplace(std::move(key), std::move(entry));
+}
+
+std::optional<StoredTransaction> TransactionTable::find(const TransactionKey& key) const {
+  if (const auto open = open_.find(key); open != open_.end()) return open->second.stored;
+  auto entry = ids_.find(key);
+  return entry ? std::optional(std::move(entry->stored)) : std::nullopt;
+}
+
+void TransactionTable::report_usage(std::vector<LimitUse>& uses) const {
+  ids_.ledger().report(LimitKind::kTransactionalIds, uses);
+  open_count_.report(LimitKind::kOpenTransactions, uses);
+  participants_.report(LimitKind::kTransactionPartitions, uses);
 }
 
 // ---- Requests that wait ----
@@ -225,12 +226,19 @@ TransactionTable::Outcome TransactionTable::apply(const TransactionRequest& requ
                             options_.max_timeout_ms, request.timeout_ms),
                 "Lower transaction.timeout.ms, or raise --kafka-transaction-max-timeout-ms.");
   }
-  const auto found = entries_.find(request.key);
-  if (found == entries_.end()) {
+  std::optional<Entry> entry = take(request.key);
+  if (!entry) {
     if (request.kind == Kind::kInit) return create(request, now);
     return fail(ErrorCode::kUnknownTransaction, "the transactional id does not exist");
   }
-  Entry& entry = found->second;
+  Outcome outcome = apply_to(*entry, request, now);
+  keep(std::move(*entry));
+  return outcome;
+}
+
+TransactionTable::Outcome TransactionTable::apply_to(Entry& entry,
+                                                     const TransactionRequest& request,
+                                                     TransactionTime now) {
   switch (request.kind) {
     case Kind::kInit:
       return init(entry, request, now);
@@ -249,27 +257,29 @@ TransactionTable::Outcome TransactionTable::apply(const TransactionRequest& requ
 
 TransactionTable::Outcome TransactionTable::create(const TransactionRequest& request,
                                                    TransactionTime now) {
-  const auto is_full = [&] { return bytes_ + id_bytes(request.key) > options_.max_bytes; };
-  if (is_full() && now.steady_ms >= next_eviction_ms_) {
-    next_eviction_ms_ = now.steady_ms + kIdEvictionEveryMs;
-    delete_idle(now.wall_us - options_.min_idle_us, entries_.size() / 16 + 1);
+  const std::string_view tenant = tenant_in(request.key.name_space);
+  const std::size_t bytes = TransactionalIds::bytes_of(request.key);
+  // Only the tenant's own ceiling makes ids expire early, and not what other tenants use.
+  for (std::size_t freed = 0; freed < kMaxIdsExpiredAtOnce; ++freed) {
+    if (ids_.ledger().used(tenant) + bytes <= options_.max_bytes ||
+        delete_idle(tenant, options_.min_idle_us, 1, now) == 0)
+      break;
   }
-  if (is_full()) {
-    return fail(ErrorCode::kLimitReached,
-                fmt::format("the coordinator already has {} recently used transactional ids",
-                            entries_.size()),
-                "Reuse transactional ids instead of creating one for each transaction.");
+  if (bytes > ids_.ledger().room(tenant)) {
+    return fail(
+        ErrorCode::kLimitReached,
+        fmt::format("the transactional ids of tenant {} have reached their memory limit", tenant),
+        "Reuse transactional ids instead of creating one for each transaction.");
   }
   const ProducerId id = take_producer_id();
   if (id == 0) return std::nullopt;
-  bytes_ += id_bytes(request.key);
-  Entry& entry = entries_[request.key];
-  entry = {.stored = {.key = request.key,
-                      .producer = {id, 0},
-                      .previous = request.producer,
-                      .timeout_ms = request.timeout_ms},
-           .connection = request.connection};
+  Entry entry{.stored = {.key = request.key,
+                         .producer = {id, 0},
+                         .previous = request.producer,
+                         .timeout_ms = request.timeout_ms},
+              .connection = request.connection};
   changed(entry.stored, now);
+  ids_.put(entry);
   return grant_of(entry.stored);
 }
 
@@ -317,11 +327,14 @@ TransactionTable::Outcome TransactionTable::add(Entry& entry, const TransactionR
                             limits::kMaxTransactionParticipants),
                 "Write to fewer partitions in each transaction.");
   }
-  if ((starts && open_.size() >= options_.max_open) ||
-      participants_ + added.size() > options_.max_participants) {
-    return fail(ErrorCode::kTransactionBusy,
-                fmt::format("the coordinator already has {} open transactions with {} partitions",
-                            open_.size(), participants_));
+  const std::string_view tenant = tenant_in(stored.key.name_space);
+  if ((starts && open_count_.room(tenant) == 0) ||
+      stored.participants.size() + added.size() > participants_.room(tenant)) {
+    return fail(
+        ErrorCode::kTransactionBusy,
+        fmt::format(
+            "tenant {} already has {} open transactions with {} partitions at this coordinator",
+            tenant, open_count_.used(tenant), participants_.used(tenant)));
   }
   if (starts) {
     stored.state = State::kOngoing;
@@ -332,9 +345,7 @@ TransactionTable::Outcome TransactionTable::add(Entry& entry, const TransactionR
     stored.started_us = now.wall_us;
     entry.deadline_ms = now.steady_ms + static_cast<std::uint64_t>(stored.timeout_ms);
     next_deadline_ms_ = std::min(next_deadline_ms_, entry.deadline_ms);
-    open_.insert(stored.key);
   }
-  participants_ += added.size();
   std::ranges::inplace_merge(
       stored.participants,
       stored.participants.insert(stored.participants.end(), added.begin(), added.end()));
@@ -433,15 +444,16 @@ void TransactionTable::request_markers(const StoredTransaction& stored) {
 // again. Usually the start of the next transaction replaces it.
 void TransactionTable::markers_written(const TransactionKey& key, TransactionNumber number,
                                        TransactionTime now) {
-  const auto found = entries_.find(key);
-  if (found == entries_.end()) return;
-  StoredTransaction& stored = found->second.stored;
-  if (stored.number != number || !is_completing(stored.state)) return;
+  const auto found = open_.find(key);
+  if (found == open_.end() || found->second.stored.number != number ||
+      !is_completing(found->second.stored.state))
+    return;
+  Entry entry = *take(key);
+  StoredTransaction& stored = entry.stored;
   stored.state =
       stored.state == State::kPrepareCommit ? State::kCompleteCommit : State::kCompleteAbort;
   stored.updated_us = now.wall_us;
-  participants_ -= std::exchange(stored.participants, std::vector<ParticipantId>()).size();
-  open_.erase(key);
+  keep(std::move(entry));
   if (changed_.empty()) write_by_ms_ = now.steady_ms + kWriteCompletionWithinMs;
   changed_.insert(key);
   retry_waiters(key, now);
@@ -452,69 +464,68 @@ void TransactionTable::markers_written(const TransactionKey& key, TransactionNum
 void TransactionTable::tick(TransactionTime now) {
   if (now.steady_ms >= next_deadline_ms_ && !injected(InjectedFault::kTransactionsNeverExpire))
     abort_overdue(now);
-  if (now.steady_ms >= next_expiry_ms_) {
-    next_expiry_ms_ =
-        now.steady_ms +
-        std::min(kIdExpiryEveryMs, static_cast<std::uint64_t>(options_.expiration_us / 1'000));
-    delete_idle(now.wall_us - options_.expiration_us, entries_.size());
-  }
+  if (now.may_expire &&
+      std::abs(now.wall_us - expired_at_us_) >=
+          std::min(kIdExpiryEveryUs, options_.expiration_us) &&
+      delete_idle({}, options_.expiration_us, kMaxIdsExpiredAtOnce, now) < kMaxIdsExpiredAtOnce)
+    expired_at_us_ = now.wall_us;
   if (!changed_.empty() && now.steady_ms >= write_by_ms_) must_write_ = true;
 }
 
 void TransactionTable::abort_overdue(TransactionTime now) {
   next_deadline_ms_ = std::numeric_limits<std::uint64_t>::max();
-  for (const TransactionKey& key : open_) {
-    Entry& entry = entries_.at(key);
+  for (auto& [key, entry] : open_) {
     if (entry.stored.state != State::kOngoing) continue;
     if (now.steady_ms < entry.deadline_ms || !abort_and_fence(entry.stored, now))
       next_deadline_ms_ = std::min(next_deadline_ms_, entry.deadline_ms);
+    else
+      ids_.put(entry);
   }
 }
 
-// Deletes the least recently used ids first.
-void TransactionTable::delete_idle(TimeUs used_before_us, std::size_t at_most) {
-  std::vector<Entries::iterator> idle;
-  for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
-    const StoredTransaction& stored = entry->second.stored;
-    if (!is_open(stored.state) && stored.updated_us <= used_before_us) idle.push_back(entry);
-  }
-  std::ranges::stable_sort(idle, {}, [](auto entry) { return entry->second.stored.updated_us; });
-  for (const auto entry : idle | std::views::take(at_most)) {
-    changed_.insert(entry->first);
+// Returns the number of deleted ids.
+std::size_t TransactionTable::delete_idle(std::string_view tenant, TimeUs idle_us,
+                                          std::size_t at_most, TransactionTime now) {
+  const std::vector<TransactionKey> deleted = ids_.expire(tenant, now.wall_us, idle_us, at_most);
+  for (const TransactionKey& key : deleted) {
+    ++expired_[key.name_space];
+    changed_.insert(key);
     must_write_ = true;
-    erase(entry);
   }
+  return deleted.size();
 }
 
 // ---- Lists ----
 
-TransactionPage TransactionTable::list(const TransactionQuery& query,
-                                       const TransactionKey& after) const {
+TransactionPage TransactionTable::list(const TransactionQuery& query, const TransactionKey& after,
+                                       std::size_t max_bytes) const {
   TransactionPage page;
   std::size_t bytes = 0;
-  const auto show = [&](const Entry& entry) {
-    if (!matches(query, entry.stored)) return;
-    page.more = bytes >= kTransactionPageBytes;
-    if (page.more) return;
-    page.transactions.push_back(entry.stored);
-    bytes += id_bytes(entry.stored.key) + 24 * entry.stored.participants.size();
+  const auto show = [&](const StoredTransaction& stored) {
+    if (!matches(query, stored)) return true;
+    page.more = bytes >= max_bytes;
+    if (page.more) return false;
+    page.transactions.push_back(stored);
+    bytes +=
+        256 + stored.key.name_space.size() + stored.key.id.size() + 24 * stored.participants.size();
+    return true;
   };
   if (!query.id.empty()) {
-    const auto found = entries_.find({query.name_space, query.id});
-    if (found != entries_.end()) show(found->second);
+    if (const auto stored = find({query.name_space, query.id})) show(*stored);
   } else if (query.open_only) {
-    for (auto key = open_.upper_bound(after); key != open_.end() && !page.more; ++key)
-      show(entries_.at(*key));
+    for (auto open = open_.upper_bound(after); open != open_.end() && !page.more; ++open)
+      show(open->second.stored);
   } else {
-    for (auto entry = entries_.upper_bound(after); entry != entries_.end() && !page.more; ++entry)
-      show(entry->second);
+    ids_.for_each(query, after, [&](const StoredTransaction& stored) {
+      return show(is_open(stored.state) ? open_.at(stored.key).stored : stored);
+    });
   }
   return page;
 }
 
 OpenTransactions TransactionTable::open_transactions() const {
   OpenTransactions open;
-  for (const TransactionKey& key : open_) open.add({1, entries_.at(key).stored.started_us});
+  for (const auto& [key, entry] : open_) open.add({1, entry.stored.started_us});
   return open;
 }
 

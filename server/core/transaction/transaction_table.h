@@ -19,6 +19,7 @@
 #include "protocol/base/error.h"
 #include "protocol/base/limits.h"
 #include "server/core/transaction/transaction_frames.h"
+#include "server/core/transaction/transactional_ids.h"
 
 namespace andyx::limits {
 
@@ -34,6 +35,7 @@ namespace andyx::server {
 struct TransactionTime {
   std::uint64_t steady_ms = 0;  // for timeouts
   TimeUs wall_us = 0;           // for what must survive a failover
+  bool may_expire = true;       // false during a grace period, and while the clock is not trusted
 };
 
 struct TransactionOptions {
@@ -45,8 +47,9 @@ struct TransactionOptions {
 
   // Kafka's epochs have 15 bits, and the last one is reserved for markers.
   std::uint32_t max_epoch = 32'766;
-  // If the ids need more memory, those that have been idle for longest expire early, but none
-  // before `min_idle_us`.
+  // This, `max_open` and `max_participants` are the ceilings of one tenant (see TenantLedger). If
+  // its ids need more memory, those that have been idle for longest expire early, but none before
+  // `min_idle_us`.
   std::size_t max_bytes = 8 * limits::kMiB;
   TimeUs min_idle_us = TimeUs{3'600} * 1'000'000;
   std::size_t max_open = 4'096;
@@ -87,7 +90,11 @@ struct OpenTransactions {
 
 class TransactionTable {
  public:
-  explicit TransactionTable(const TransactionOptions& options) : options_(options) {}
+  explicit TransactionTable(const TransactionOptions& options)
+      : options_(options),
+        ids_(options.max_bytes),
+        open_count_(options.max_open),
+        participants_(options.max_participants) {}
 
   // Applies a change from the log. Call start() after the last one.
   void restore(StoredTransaction stored);
@@ -116,23 +123,22 @@ class TransactionTable {
   // Rejects the requests that have waited for too long. Unlike tick(), it causes no write.
   void expire_waiters(TransactionTime now);
 
-  // Returns the matching ids with keys after `after`, up to about a mebibyte.
-  TransactionPage list(const TransactionQuery& query, const TransactionKey& after) const;
+  // Returns the matching ids with keys after `after`, up to about `max_bytes`.
+  TransactionPage list(const TransactionQuery& query, const TransactionKey& after,
+                       std::size_t max_bytes = limits::kMiB) const;
   OpenTransactions open_transactions() const;
 
   TransactionResults take_results() { return std::exchange(results_, {}); }
   bool has_changes() const { return must_write_; }
   std::vector<StoredTransaction> take_changes();
-  std::vector<StoredTransaction> snapshot() const;
-  std::size_t bytes() const { return bytes_; }
+  std::vector<StoredTransaction> snapshot() const { return list({}, {}, SIZE_MAX).transactions; }
+  std::size_t bytes() const { return ids_.ledger().total(); }
+  void report_usage(std::vector<LimitUse>& uses) const;
+  // Returns the number of ids that have expired since the last call, by namespace.
+  std::map<std::string, std::size_t> take_expired() { return std::exchange(expired_, {}); }
 
  private:
-  struct Entry {
-    StoredTransaction stored;
-    std::uint64_t deadline_ms = 0;  // of an ongoing transaction
-    std::uint64_t connection = 0;   // the newest that has changed it in this epoch
-  };
-  using Entries = std::map<TransactionKey, Entry>;
+  using Entry = TransactionalIds::Entry;
   struct Waiter {
     TransactionTicket ticket;
     TransactionRequest request;
@@ -144,6 +150,7 @@ class TransactionTable {
   bool try_request(const Waiter& waiter, TransactionTime now);
   void retry_waiters(const TransactionKey& key, TransactionTime now);
   Outcome apply(const TransactionRequest& request, TransactionTime now);
+  Outcome apply_to(Entry& entry, const TransactionRequest& request, TransactionTime now);
   Outcome create(const TransactionRequest& request, TransactionTime now);
   Outcome init(Entry& entry, const TransactionRequest& request, TransactionTime now);
   Outcome add(Entry& entry, const TransactionRequest& request, TransactionTime now);
@@ -157,19 +164,23 @@ class TransactionTable {
   void request_markers(const StoredTransaction& stored);
   void changed(StoredTransaction& stored, TransactionTime now);
   void abort_overdue(TransactionTime now);
-  void delete_idle(TimeUs used_before_us, std::size_t at_most);
-  void erase(Entries::iterator entry);
+  std::size_t delete_idle(std::string_view tenant, TimeUs idle_us, std::size_t at_most,
+                          TransactionTime now);
+  std::optional<Entry> take(const TransactionKey& key);
+  void keep(Entry entry);
+  std::optional<StoredTransaction> find(const TransactionKey& key) const;
 
   TransactionOptions options_;
-  Entries entries_;
-  std::set<TransactionKey> open_;
-  std::size_t bytes_ = 0, participants_ = 0;
+  TransactionalIds ids_;
+  std::map<TransactionKey, Entry> open_;  // these are also in `ids_`
+  TenantLedger open_count_, participants_;
+  std::map<std::string, std::size_t> expired_;
   std::map<TransactionKey, std::vector<Waiter>> waiters_;  // each in the order of arrival
   std::size_t waiter_count_ = 0;
   ProducerId spare_id_ = 0;
   bool needs_ids_ = false;
   std::uint64_t next_deadline_ms_ = 0;  // no transaction has an earlier one
-  std::uint64_t next_expiry_ms_ = 0, next_eviction_ms_ = 0;
+  TimeUs expired_at_us_ = 0;
   // Completions are among the changes, but cause a write only at `write_by_ms_`.
   std::set<TransactionKey> changed_;
   bool must_write_ = false;

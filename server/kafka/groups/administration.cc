@@ -150,7 +150,7 @@ void describe_groups(ExchangePtr exchange, wire::DescribeGroupsRequest request) 
 
 // Clients ask every broker, and join the lists.
 void list_groups(ExchangePtr exchange, wire::ListGroupsRequest request) {
-  GroupQuery query{.name_space = exchange->name_space(), .members = false, .offsets = false};
+  const GroupQuery query{.name_space = exchange->name_space(), .members = false, .offsets = false};
   auto admitted = admit_group<Action::kGroupList>(*exchange, {});
   auto done = [exchange = std::move(exchange),
                request = std::move(request)](Result<std::vector<GroupView>> groups) {
@@ -182,7 +182,7 @@ void list_groups(ExchangePtr exchange, wire::ListGroupsRequest request) {
     exchange->respond(response);
   };
   if (!admitted) return done(std::unexpected(admitted.error()));
-  list_local_groups(std::move(*admitted), std::move(query), std::move(done));
+  list_local_groups(std::move(*admitted), query, std::move(done));
 }
 
 void delete_groups(ExchangePtr exchange, wire::DeleteGroupsRequest request) {

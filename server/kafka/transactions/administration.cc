@@ -216,7 +216,9 @@ void list_transactions(ExchangePtr exchange, wire::ListTransactionsRequest reque
       [exchange, response = std::move(response),
        filter = std::move(filter)](Result<std::vector<StoredTransaction>> found) mutable {
         if (!found) {
-          response.error_code = wire::ErrorCode::kCoordinatorLoadInProgress;
+          response.error_code = found.error().code == ErrorCode::kLimitReached
+                                    ? wire::ErrorCode::kPolicyViolation
+                                    : wire::ErrorCode::kCoordinatorLoadInProgress;
           return exchange->respond(response);
         }
         const TimeUs now_us = net::wall_time_us();

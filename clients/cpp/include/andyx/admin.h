@@ -41,6 +41,8 @@ struct PartitionInfo {
   std::uint64_t discarded = 0;
   // In a dead-letter topic: unhandled dead letters that hard or size retention deleted.
   std::uint64_t expired_dead_letters = 0;
+  // The subscription or Kafka group for which soft retention keeps expired messages, if any.
+  std::string held_back_by{};
 };
 
 struct TopicSpec {

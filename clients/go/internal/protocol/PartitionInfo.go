@@ -360,8 +360,16 @@ func (rcv *PartitionInfo) MutateExpiredDeadLetters(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(42, n)
 }
 
+func (rcv *PartitionInfo) HeldBackBy() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(44))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func PartitionInfoStart(builder *flatbuffers.Builder) {
-	builder.StartObject(20)
+	builder.StartObject(21)
 }
 func PartitionInfoAddPartition(builder *flatbuffers.Builder, partition uint32) {
 	builder.PrependUint32Slot(0, partition, 0)
@@ -443,6 +451,9 @@ func PartitionInfoAddDiscarded(builder *flatbuffers.Builder, discarded uint64) {
 }
 func PartitionInfoAddExpiredDeadLetters(builder *flatbuffers.Builder, expiredDeadLetters uint64) {
 	builder.PrependUint64Slot(19, expiredDeadLetters, 0)
+}
+func PartitionInfoAddHeldBackBy(builder *flatbuffers.Builder, heldBackBy flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(20, flatbuffers.UOffsetT(heldBackBy), 0)
 }
 func PartitionInfoEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

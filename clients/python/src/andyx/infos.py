@@ -52,6 +52,8 @@ class PartitionInfo:
     """An upper bound on the number of acknowledged messages that failovers discarded."""
     expired_dead_letters: int = 0
     """In a dead-letter topic, the unhandled dead letters that hard or size retention deleted."""
+    held_back_by: str = ""
+    """The subscription or Kafka group for which soft retention keeps expired messages, if any."""
 
 
 @dataclasses.dataclass(frozen=True)

@@ -301,7 +301,14 @@ class PartitionInfo(object):
             return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
         return 0
 
-def PartitionInfoStart(builder): builder.StartObject(20)
+    # PartitionInfo
+    def HeldBackBy(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(44))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+def PartitionInfoStart(builder): builder.StartObject(21)
 def Start(builder):
     return PartitionInfoStart(builder)
 def PartitionInfoAddPartition(builder, partition): builder.PrependUint32Slot(0, partition, 0)
@@ -385,6 +392,9 @@ def AddDiscarded(builder, discarded):
 def PartitionInfoAddExpiredDeadLetters(builder, expiredDeadLetters): builder.PrependUint64Slot(19, expiredDeadLetters, 0)
 def AddExpiredDeadLetters(builder, expiredDeadLetters):
     return PartitionInfoAddExpiredDeadLetters(builder, expiredDeadLetters)
+def PartitionInfoAddHeldBackBy(builder, heldBackBy): builder.PrependUOffsetTRelativeSlot(20, flatbuffers.number_types.UOffsetTFlags.py_type(heldBackBy), 0)
+def AddHeldBackBy(builder, heldBackBy):
+    return PartitionInfoAddHeldBackBy(builder, heldBackBy)
 def PartitionInfoEnd(builder): return builder.EndObject()
 def End(builder):
     return PartitionInfoEnd(builder)

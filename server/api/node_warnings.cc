@@ -1,0 +1,39 @@
+#include "server/api/node_warnings.h"
+
+#include <fmt/format.h>
+
+#include <cstdlib>
+
+#include "server/broker/access.h"
+#include "server/broker/node.h"
+#include "server/broker/session.h"
+
+namespace andyx::server {
+
+std::vector<NodeWarning> warnings_of(const Node& node) {
+  constexpr std::size_t kMaxWarnings = 100;
+  std::vector<NodeWarning> warnings;
+  if (const TimeUs error_us = node.clock.error_us; error_us != 0) {
+    const NodeId id = node.config.node_id;
+    warnings.push_back(
+        {"wrong_clock", std::to_string(id), "",
+         fmt::format("the clock of node {} is {} seconds {} the other nodes", id,
+                     std::abs(error_us) / 1'000'000, error_us > 0 ? "ahead of" : "behind"),
+         std::string(kWrongClockRemedy)});
+  }
+  for (const LimitUse& use : node.limit_monitor.fullest()) {
+    if (!is_nearly_reached(use) || warnings.size() >= kMaxWarnings) continue;
+    const LimitText& text = limit_text(use.kind);
+    warnings.push_back({"limit_nearly_reached", fmt::format("{}:{}", use.tenant, text.name),
+                        use.tenant, describe_limit_use(use), std::string(text.remedy)});
+  }
+  return warnings;
+}
+
+bool shows_warnings_of(const Session& session, const std::string& tenant) {
+  const Access& access = session.access();
+  return tenant.empty() || access.shows_all_quotas(session) ||
+         (tenant != "*" && access.shows(session, LevelPath{Level::kTenant, tenant}));
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,34 @@
+// Reports the use of the limits that concern a loop's partitions, and expires their idle producers
+// even if nothing is written. The first loop of the controller also reports the limits of the
+// metadata.
+//
+// Thread: its loop. Owned by CoreLoop.
+#pragma once
+
+#include <cstdint>
+
+#include "server/core/metadata/metadata_usage.h"
+
+namespace andyx::server {
+
+class CoreLoop;
+
+class StateUpkeep {
+ public:
+  explicit StateUpkeep(CoreLoop& loop) : loop_(loop) {}
+
+  // Visits each partition once every 10 seconds.
+  void every_second();
+
+ private:
+  void expire_producers();
+  void report_partitions();
+  void report_metadata();
+
+  CoreLoop& loop_;
+  MetadataUsage metadata_;
+  std::uint64_t seconds_ = 0;
+  TimeUs expired_at_us_ = 0;
+};
+
+}  // namespace andyx::server
