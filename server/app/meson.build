@@ -22,6 +22,7 @@ app_sources = files(
   'server.cc',
   'service_notifier.cc',
   'storage_watch.cc',
+  'store_repair_link.cc',
   'metadata_move.cc',
   'stopped_node.cc',
   'stored_metadata.cc',

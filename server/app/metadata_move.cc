@@ -18,6 +18,7 @@
 #include "server/metadata/image_backup.h"
 #include "server/metadata/recovered_image.h"
 #include "server/metadata/snapshot.h"
+#include "server/stores/metadata_copy.h"
 #include "server/stores/open_store.h"
 
 namespace andyx::server {
@@ -110,13 +111,25 @@ Status retire(MetadataStore& store) {
                          "Stop all metadata nodes, then run the command again.");
 }
 
+// Returns the newer of the node's two copies, or null if it has none.
+Result<std::shared_ptr<const Image>> read_kept(const StoppedNode& directory) {
+  auto applied = read_applied_image(*directory.shard);
+  MetadataCopy copy({.read = [&](const std::string& key) {
+    return directory.shard->get(storage::Table::kMeta, key);
+  }});
+  if (!copy.load() || copy.head().end <= (applied && *applied ? (*applied)->position : 0))
+    return applied;
+  auto copied = copy.image();
+  return copied && (*copied)->cluster_id == directory.membership->cluster_id ? copied : applied;
+}
+
 // Of "kept" and "backup:FILE", which may lack something that was decided since: so what was given
 // out then is not given out again. Nothing: `from` is neither.
 Result<std::optional<Metadata>> read_other(const std::string& from, const StoppedNode& directory) {
   constexpr std::string_view kBackup = "backup:";
   std::shared_ptr<const Image> image;
   if (from == "kept") {
-    auto kept = read_applied_image(*directory.shard);
+    auto kept = read_kept(directory);
     if (!kept) return std::unexpected(kept.error());
     if (!*kept)
       return fail(ErrorCode::kBadArgument, "this node has no local copy of the metadata",
@@ -188,7 +201,7 @@ Result<std::string> to_store(const Metadata& from, const MetadataStoreConfig& co
                          .ttl_ms = 0};
   const ImageSnapshotBytes snapshot{from.image->position, encode_snapshot(*from.image)};
   if (auto put = put_parts(**store, snapshot, [] {}); !put) return std::unexpected(put.error());
-  if (auto begun = (*store)->begin_anew(claim, snapshot.position); !begun)
+  if (auto begun = (*store)->begin_anew(claim, snapshot.position, std::nullopt); !begun)
     return std::unexpected(begun.error());
   const auto written = read_store(**store);
   if (!written) return std::unexpected(written.error());

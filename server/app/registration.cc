@@ -35,17 +35,21 @@ Status Registration::register_node() {
     registered.set(std::move(status));
   });
   const bool moving = entry_.moving();
-  const Error waiting{
-      .code = ErrorCode::kUnreachable,
-      .message =
-          moving
-              ? "the node has a new address, and waits for a majority of the voters at the addresses in --join"
-              : "the node is starting and waits for a controller to register it",
-      .specific_remedy =
-          moving ? "Set --join to the current addresses of all nodes, and start them."
-                 : "Start the metadata voters. If this node was removed from the cluster, run "
-                   "andyx-server metadata rejoin. If a majority of the voters is permanently "
-                   "lost, run andyx-server metadata force-recover."};
+  Error waiting{.code = ErrorCode::kUnreachable,
+                .message = "the node is starting and waits for a controller to register it",
+                .specific_remedy =
+                    "Start the nodes with the metadata role. If they use a database, check it."};
+  if (moving) {
+    waiting.message = std::string("the node has a new address, and waits for ") +
+                      (node_.raft != nullptr ? "a majority of the voters" : "a controller") +
+                      " at the addresses in --join";
+    waiting.specific_remedy = "Set --join to the current addresses of all nodes, and start them.";
+  } else if (node_.raft != nullptr) {
+    waiting.specific_remedy =
+        "Start the metadata voters. If this node was removed from the cluster, run "
+        "andyx-server metadata rejoin. If a majority of the voters is permanently "
+        "lost, run andyx-server metadata force-recover.";
+  }
   node_.hold.hold(waiting);
   const auto began = net::steady_now();
   auto say_at = began + kSayAgain;

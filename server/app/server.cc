@@ -305,7 +305,7 @@ Result<std::unique_ptr<MetadataLog>> Server::open_metadata(ControllerOptions& op
     return parts_->remote_log();
   }
   if (!node_.config.metadata_store.is_raft()) {
-    auto stored = open_stored_metadata(node_.config, options.node, *node_.shard, ask);
+    auto stored = open_stored_metadata(node_, options.node, ask);
     if (!stored) return std::unexpected(stored.error());
     node_.cluster_id = stored->membership.cluster_id;
     node_.metadata_store = std::move(stored->store);

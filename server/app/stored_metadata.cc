@@ -4,9 +4,13 @@
 #include <chrono>
 #include <utility>
 
+#include "protocol/base/try.h"
 #include "protocol/net/threads.h"
 #include "server/app/applied_metadata.h"
+#include "server/app/store_repair_link.h"
 #include "server/base/log.h"
+#include "server/broker/node.h"
+#include "server/cluster/introductions.h"
 #include "server/stores/open_store.h"
 #include "server/stores/store_metadata_log.h"
 
@@ -60,8 +64,10 @@ Status check_store_is_unused(const Config& config, const Uuid& cluster_id) {
               "andyx-server metadata fork on it to make it part of an independent cluster.");
 }
 
-Result<StoredMetadata> open_stored_metadata(const Config& config, const NodeSpec& node,
-                                            storage::StorageShard& shard, const JoinCluster& join) {
+Result<StoredMetadata> open_stored_metadata(Node& host, const NodeSpec& node,
+                                            const JoinCluster& join) {
+  const Config& config = host.config;
+  storage::StorageShard& shard = *host.shard;
   const auto in_raft = is_in_raft(shard);
   if (!in_raft) return std::unexpected(in_raft.error());
   if (*in_raft) {
@@ -93,8 +99,15 @@ Result<StoredMetadata> open_stored_metadata(const Config& config, const NodeSpec
     store = await_metadata_store(config.metadata_store, cluster);
   }
   if (!store) return std::unexpected(store.error());
-  if (!away) {
-    if (auto fits = check_content(**store, **membership, known); !fits)
+  if (!away &&
+      (!met || host.introductions->with([](const Whereabouts& all) { return all.moving(); })))
+    ANDYX_TRY(check_content(**store, **membership, known));
+  const auto link = std::make_shared<StoreRepairLink>(host);
+  store = make_repairing_store(std::move(*store), link->options((*membership)->cluster_id, known));
+  if (!away && met) {
+    // The node must run for a repair, which the store reports as being unreachable.
+    if (auto fits = check_content(**store, **membership, known);
+        !fits && fits.error().code != ErrorCode::kUnreachable)
       return std::unexpected(fits.error());
   }
   if (!met) {
@@ -105,7 +118,8 @@ Result<StoredMetadata> open_stored_metadata(const Config& config, const NodeSpec
   std::string description = (*store)->name();
   description += away ? ", which was unreachable when this node started" : ": " + (*store)->worth();
   return StoredMetadata{
-      open_store_metadata_log(std::move(*store), {.node = node.node_id, .known = known}),
+      open_store_metadata_log(std::move(*store), {.node = node.node_id, .known = known},
+                              [link] { link->close(); }),
       **membership, std::move(description)};
 }
 

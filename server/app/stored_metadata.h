@@ -10,6 +10,8 @@
 
 namespace andyx::server {
 
+struct Node;
+
 // How long a controller may be silent before another node takes its place.
 inline constexpr std::uint32_t kStoreClaimMs = 1'000;
 
@@ -20,9 +22,10 @@ struct StoredMetadata {
 };
 
 // Blocks. kBadArgument: the store would lose what it confirms, or the node keeps its metadata in
-// Raft; kDataLoss: the store has less than this node has seen, or nothing of its cluster.
-Result<StoredMetadata> open_stored_metadata(const Config& config, const NodeSpec& node,
-                                            storage::StorageShard& shard, const JoinCluster& join);
+// Raft; kDataLoss: the store has less than this node has seen, or nothing of its cluster, and
+// cannot be repaired.
+Result<StoredMetadata> open_stored_metadata(Node& host, const NodeSpec& node,
+                                            const JoinCluster& join);
 
 // Returns kNodeConflict if a controller is renewing its claim in the cluster's database. Blocks for
 // the duration of a claim. Succeeds immediately if this node does not use a database.

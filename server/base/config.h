@@ -59,6 +59,7 @@ struct MetadataStoreConfig {
   std::string certificate{}, key{};      // PEM files that this node shows to Redis; empty: none
   std::string sentinel_password_file{};  // empty: none
   bool assume_durable = false;           // the operator vouches for settings that cannot be queried
+  bool repair = true;                    // write the metadata back if the store loses changes
 
   bool is_raft() const { return url == "raft"; }
 };

@@ -277,6 +277,10 @@ void add_store_options(CLI::App& app, MetadataStoreConfig& store) {
   group.flag("--metadata-store-assume-durable", store.assume_durable,
              "Use a store whose durability settings cannot be queried, such as a managed Redis "
              "without CONFIG. You must make sure that it syncs each write before it responds.");
+  group.boolean(
+      "--metadata-store-repair", store.repair,
+      "Whether the nodes write their copy of the metadata back if the store loses changes. "
+      "If false, they stop serving until you repair the store.");
 }
 
 void add_http_options(CLI::App& app, RawOptions& raw) {

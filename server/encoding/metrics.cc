@@ -75,6 +75,9 @@ void write_node(MetricText& text, const Node& node) {
   text.family("andyx_metadata_version", kGauge,
               "Version of the cluster metadata that this node has applied.");
   text.add(number(node.controller->image()->position));
+  text.family("andyx_metadata_store_repairs", kCounter,
+              "Number of times this node repaired a metadata store that had lost changes.");
+  text.add(number(node.metadata_store_repairs));
   text.family("andyx_controller_epoch", kGauge,
               "Epoch in which this node was elected controller, or 0 if it is not the controller.");
   text.add(number(node.controller->epoch()));

@@ -116,8 +116,10 @@ class BoundedStore final : public MetadataStore {
   Status trim(Position before) override {
     return within<Status>([=](MetadataStore& store) { return store.trim(before); });
   }
-  Status begin_anew(const StoreClaim& claim, Position snapshot) override {
-    return within<Status>([=](MetadataStore& store) { return store.begin_anew(claim, snapshot); });
+  Status begin_anew(const StoreClaim& claim, Position snapshot,
+                    const std::optional<StoreHead>& seen) override {
+    return within<Status>(
+        [=](MetadataStore& store) { return store.begin_anew(claim, snapshot, seen); });
   }
 
   std::string name() const override { return name_; }

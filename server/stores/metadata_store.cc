@@ -16,4 +16,10 @@ Status put_parts(MetadataStore& store, const ImageSnapshotBytes& snapshot,
   return {};
 }
 
+std::unexpected<Error> lost_metadata(const MetadataStore& store, const std::string& evidence) {
+  return fail(ErrorCode::kDataLoss, store.name() + " has lost committed metadata: " + evidence,
+              "Stop all metadata nodes. Then, on the node with the highest version, run: "
+              "andyx-server metadata copy --from kept --to STORE --force");
+}
+
 }  // namespace andyx::server

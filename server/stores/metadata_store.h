@@ -68,7 +68,9 @@ class MetadataStore {
   virtual Result<std::optional<ImageSnapshotBytes>> get_snapshot() = 0;
   virtual Status trim(Position before) = 0;
   // Instead of all that is there: the log goes on behind this snapshot, whose parts are there.
-  virtual Status begin_anew(const StoreClaim& claim, Position snapshot) = 0;
+  // If `seen` is given, it fails unless the store still has that token and end.
+  virtual Status begin_anew(const StoreClaim& claim, Position snapshot,
+                            const std::optional<StoreHead>& seen) = 0;
 
   // For an operator: which one it is, without passwords, and what its durability is worth.
   virtual std::string name() const = 0;
@@ -77,6 +79,9 @@ class MetadataStore {
 
 // Of the user of a database, asked for at each connection: it may have changed.
 using StorePassword = std::function<Result<std::string>()>;
+
+// Returns kDataLoss, with the remedy for a manual repair.
+std::unexpected<Error> lost_metadata(const MetadataStore& store, const std::string& evidence);
 
 // All parts of a snapshot, the last one shorter than kSnapshotPartBytes. `between` them others may
 // use the store.

@@ -42,7 +42,8 @@ class OdbcStore final : public MetadataStore {
         "snapshot_position FROM andyx_metadata WHERE cluster_id = ?",
         {cluster_});
     if (!found) return std::unexpected(found.error());
-    if (found->rows.empty())
+    has_row_ = !found->rows.empty();  // otherwise, the next call finds an empty store
+    if (!has_row_)
       return fail(ErrorCode::kDataLoss,
                   name() + ": this cluster's row is missing from the table andyx_metadata");
     const auto& row = found->rows.front();
@@ -163,14 +164,21 @@ class OdbcStore final : public MetadataStore {
     return now->snapshot >= snapshot ? Status{} : upload_lost(name());
   }
 
-  Status begin_anew(const StoreClaim& claim, Position snapshot) override {
+  Status begin_anew(const StoreClaim& claim, Position snapshot,
+                    const std::optional<StoreHead>& seen) override {
     if (!upload_.is_complete(snapshot)) return upload_lost(name());
     const std::uint64_t none = 0, position = snapshot + 1;
+    SqlStep replace{
+        "UPDATE andyx_metadata SET token = ?, epoch = ?, holder = ?, beats = ?, "
+        "start_position = ?, end_position = ?, snapshot_position = ? WHERE cluster_id = ?",
+        {claim.token, claim.epoch, none, none, snapshot, snapshot, position, cluster_},
+        1};
+    if (seen) {
+      replace.sql += " AND token = ? AND end_position = ?";
+      replace.values.insert(replace.values.end(), {seen->claim.token, seen->end});
+    }
     const auto begun = transact(
-        {{"UPDATE andyx_metadata SET token = ?, epoch = ?, holder = ?, beats = ?, "
-          "start_position = ?, end_position = ?, snapshot_position = ? WHERE cluster_id = ?",
-          {claim.token, claim.epoch, none, none, snapshot, snapshot, position, cluster_},
-          1},
+        {replace,
          {"DELETE FROM andyx_metadata_entries WHERE cluster_id = ?", {cluster_}},
          {"DELETE FROM andyx_metadata_snapshots WHERE cluster_id = ? AND snapshot_position <> ?",
           {cluster_, upload_.id}},

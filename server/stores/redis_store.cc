@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/core/metadata/uuid.h"
 #include "server/stores/connect_pause.h"
@@ -60,10 +61,10 @@ class RedisStore final : public MetadataStore {
 
   Result<StoreHead> head() override {
     auto reply = call({"HMGET", key_, "format", "token", "epoch", "holder", "ttl", "beats", "start",
-                       "end", "snapshot"});
+                       "end", "snapshot", "unsaved"});
     if (!reply) return std::unexpected(reply.error());
     const auto& fields = (*reply)->element;
-    if ((*reply)->elements != 9) return unexpected_reply();
+    if ((*reply)->elements != 10) return unexpected_reply();
     const auto format = number_of(*fields[0]);
     if (format > kMetadataStoreFormat) {
       return fail(ErrorCode::kUnsupportedVersion,
@@ -81,6 +82,7 @@ class RedisStore final : public MetadataStore {
     head.start = number_of(*fields[6]);
     head.end = number_of(*fields[7]);
     if (fields[8]->type != REDIS_REPLY_NIL) head.snapshot = number_of(*fields[8]);
+    if (number_of(*fields[9]) != 0) ANDYX_TRY(save());
     if (auto committed = commit_up_to(head.end); !committed)
       return std::unexpected(committed.error());
     return head;
@@ -198,22 +200,29 @@ class RedisStore final : public MetadataStore {
                 target_.text() + ": could not trim the log because of repeated concurrent changes");
   }
 
-  Status begin_anew(const StoreClaim& claim, Position snapshot) override {
+  Status begin_anew(const StoreClaim& claim, Position snapshot,
+                    const std::optional<StoreHead>& seen) override {
     if (!upload_.is_complete(snapshot)) return upload_lost(name());
     const std::string image = image_key(snapshot), at = std::to_string(snapshot);
     const auto before = head();
     if (!before) return std::unexpected(before.error());
     const Position old = before->snapshot.value_or(snapshot);
+    Fields expected;
+    if (seen)
+      expected = {{"token", seen->claim.token},
+                  {"end", seen->end == 0 ? "" : std::to_string(seen->end)}};
     const auto begun =
-        change({},
+        change(expected,
                {{"RENAME", upload_key(), image},
                 {"PERSIST", image},
                 {"DEL", key_, old == snapshot ? key_ : image_key(old)},
                 {"HSET", key_, "token", claim.token, "epoch", std::to_string(claim.epoch), "format",
                  std::to_string(kMetadataStoreFormat), "start", at, "end", at, "snapshot", at,
-                 "image", image}},
+                 "image", image, "unsaved", server_.is_garnet ? "1" : "0"}},
                Kind::kPublishUpload);
-    return begun ? Status{} : std::unexpected(begun.error());
+    ANDYX_TRY(begun);
+    if (!*begun) return fail(ErrorCode::kOverloaded, name() + " was changed by another node");
+    return server_.is_garnet ? save() : Status{};
   }
 
   std::string name() const override {
@@ -263,6 +272,14 @@ class RedisStore final : public MetadataStore {
     else
       connection_.reset();
     return committed;
+  }
+
+  // After a loss, Garnet's append-only file has a point beyond which no restart replays. Only a
+  // checkpoint gets past it. Every node that finds the field "unsaved" takes one before it writes.
+  Status save() {
+    ANDYX_TRY(call({"SAVE"}));
+    ANDYX_TRY(call({"HDEL", key_, "unsaved"}));
+    return {};
   }
 
   // WAIT covers only what precedes the last write of the same connection.

@@ -36,12 +36,6 @@ Error for_now(Error error) {
   return error;
 }
 
-std::unexpected<Error> lost_metadata(const MetadataStore& store, const std::string& evidence) {
-  return fail(ErrorCode::kDataLoss, store.name() + " has lost committed metadata: " + evidence,
-              "Stop all metadata nodes. Then, on the node with the highest version, run: "
-              "andyx-server metadata copy --from kept --to STORE --force");
-}
-
 // The work, on two threads that hold on to it: a database that hangs must not keep the node from
 // stopping.
 class StoreLog : public std::enable_shared_from_this<StoreLog> {
@@ -494,8 +488,14 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
 
 class StoreMetadataLog final : public MetadataLog {
  public:
-  explicit StoreMetadataLog(std::shared_ptr<StoreLog> log) : log_(std::move(log)) { log_->start(); }
-  ~StoreMetadataLog() override { log_->stop(); }
+  StoreMetadataLog(std::shared_ptr<StoreLog> log, std::function<void()> on_closed)
+      : log_(std::move(log)), on_closed_(std::move(on_closed)) {
+    log_->start();
+  }
+  ~StoreMetadataLog() override {
+    log_->stop();
+    if (on_closed_) on_closed_();
+  }
 
   void campaign(NodeId node, std::uint32_t ttl_ms, LogDone<Result<ControllerEpoch>> done) override {
     log_->submit(std::move(done),
@@ -536,13 +536,16 @@ class StoreMetadataLog final : public MetadataLog {
 
  private:
   const std::shared_ptr<StoreLog> log_;
+  const std::function<void()> on_closed_;
 };
 
 }  // namespace
 
 std::unique_ptr<MetadataLog> open_store_metadata_log(std::unique_ptr<MetadataStore> store,
-                                                     StoreLogOptions options) {
-  return std::make_unique<StoreMetadataLog>(std::make_shared<StoreLog>(std::move(store), options));
+                                                     StoreLogOptions options,
+                                                     std::function<void()> on_closed) {
+  return std::make_unique<StoreMetadataLog>(std::make_shared<StoreLog>(std::move(store), options),
+                                            std::move(on_closed));
 }
 
 }  // namespace andyx::server

@@ -25,7 +25,9 @@ struct StoreLogOptions {
   std::uint32_t poll_ms = 25;
 };
 
+// The destructor calls `on_closed`. The store can outlive that call if it hangs.
 std::unique_ptr<MetadataLog> open_store_metadata_log(std::unique_ptr<MetadataStore> store,
-                                                     StoreLogOptions options);
+                                                     StoreLogOptions options,
+                                                     std::function<void()> on_closed = {});
 
 }  // namespace andyx::server

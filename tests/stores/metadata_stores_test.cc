@@ -200,7 +200,9 @@ class HangingStore : public MetadataStore {
   Status put_snapshot(Position) override { return {}; }
   Result<std::optional<ImageSnapshotBytes>> get_snapshot() override { return std::nullopt; }
   Status trim(Position) override { return {}; }
-  Status begin_anew(const StoreClaim&, Position) override { return {}; }
+  Status begin_anew(const StoreClaim&, Position, const std::optional<StoreHead>&) override {
+    return {};
+  }
   std::string name() const override { return "one that hangs"; }
   std::string worth() const override { return "nothing"; }
 

@@ -73,7 +73,7 @@ TEST_CASE("each transaction on SQL Server is one batch that contains its own com
   check_batches(2);  // one deletes abandoned parts
   CHECK(store->put_snapshot(5));
   check_batches(1);
-  CHECK(store->begin_anew({.token = "copy"}, 5));
+  CHECK(store->begin_anew({.token = "copy"}, 5, std::nullopt));
   check_batches(1);
   CHECK(store->trim(5));
   check_batches(1);

@@ -121,7 +121,10 @@ void check_snapshot_writers(const std::string& url) {
 
   // metadata copy --force replaces a snapshot that has the same position.
   REQUIRE(first->put_part(9, 0, entry("forced")));
-  REQUIRE(first->begin_anew({.token = "copy", .epoch = 2}, 9));
+  StoreHead outdated = *first->head();
+  ++outdated.end;
+  CHECK_FALSE(first->begin_anew({.token = "copy", .epoch = 2}, 9, outdated));
+  REQUIRE(first->begin_anew({.token = "copy", .epoch = 2}, 9, *first->head()));
   CHECK((stored() == entry("forced")));
 }
 

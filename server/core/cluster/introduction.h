@@ -29,6 +29,20 @@ Endpoint endpoint_of(const NodeRecord& record);
 std::string address_of(const Endpoint& endpoint);  // HOST:PORT
 bool same_address(const Endpoint& a, const Endpoint& b);
 
+// How a node's copy of the metadata compares with the database that stores the metadata.
+struct StoreReport {
+  Position version = 0;          // the newest one that the node has seen
+  std::uint64_t chain_hash = 0;  // at that version; 0: unknown
+  ControllerEpoch epoch = 0;
+  bool sees_store = false;  // the next two describe the database as the node has last read it
+  std::string store_token{};
+  Position store_version = 0;
+  bool wants_repair = false;
+  bool can_repair = false;  // its copy reaches `version`, and continues the history in the database
+
+  bool operator==(const StoreReport&) const = default;
+};
+
 struct NodeCard {
   Endpoint endpoint;
   std::uint8_t roles = kAllRoles;
@@ -44,6 +58,7 @@ struct NodeCard {
   bool has_controller = false;
   std::string join;  // its join list, sorted
   Uuid fork_of;      // the cluster that its data directory was copied from, until it has a new one
+  StoreReport store{};
 };
 
 struct Probe {
