@@ -357,8 +357,14 @@ Error Partition::not_main() const {
 Status Partition::check_not_isolated() const {
   const ReplicationControl* const control = loop_.node().replication;
   if (control == nullptr || !control->is_isolated_from(record_)) return {};
-  return fail(ErrorCode::kNotMain,
-              describe() + ": this node is cut off, and may no longer be the main");
+  // Without another node to try, a client that gets its metadata from this one would stay here.
+  NodeId other = record_.eligible.empty() ? 0 : record_.eligible.front();
+  for (const NodeId node : record_.in_sync) {
+    if (node != record_.main) other = node;
+  }
+  return std::unexpected(Error{ErrorCode::kNotMain,
+                               describe() + ": this node is cut off, and may no longer be the main",
+                               other});
 }
 
 void Partition::adopt(const ReplicationRecord& record) {

@@ -241,6 +241,8 @@ void ClusterCore::raise_feature_level(std::int64_t now_ms) {
 }
 
 void ClusterCore::expire_sessions(std::int64_t now_ms) {
+  // The other nodes disconnect from a controller that has removed itself.
+  if (!image_->find_node(options_.self)) return;
   for (const auto& [node, session] : sessions_) {
     // Who is about to stop, and leads nothing any more, leaves every set before it pulls no more:
     // so nobody waits for it.

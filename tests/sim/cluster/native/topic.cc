@@ -63,6 +63,10 @@ client::ProducerOptions Topic::producer_options(client::Acks acks, Rng& rng) con
       // A partition that has lost all of a producer's batches does not know the producer.
       const bool may_be_unknown = acks == client::Acks::kNone && may_lose(acks);
       if (batch.error->code == ErrorCode::kUnknownProducer && may_be_unknown) return;
+      // After a day without traffic, it cannot tell whether a resent batch is a duplicate.
+      if (batch.error->code == ErrorCode::kUnknownProducer && world_.plan().skips_days &&
+          batch.error->stored == Storedness::kMaybeStored)
+        return;
       return check_error(world_, "send", *batch.error);
     }
     note("{}/{}: {} acknowledged at {}", plan_.name, batch.partition, batch.count,
