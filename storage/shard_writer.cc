@@ -164,7 +164,8 @@ void ShardWriter::drain() {
     if (!tasks.empty()) wait_for_sync();
     for (const auto& task : tasks) (*task)();
     tasks.clear();
-    if (generation_full() && !health_.fenced()) try_cut();
+    // No further write may come that would retry a postponed rollover.
+    if (generation_full() && !health_.fenced()) wait_for_room();
     if (abandoned_) return;
   }
 }
