@@ -149,3 +149,23 @@ groups:
         annotations:
           summary: "Replicas or metadata voters are not spread over the zones, so the loss of one zone may stop writes"
           action: "Run andyx-cli cluster status. Restart the offline nodes, and resume balancing if it is paused."
+      - alert: AndyXLimitNearlyReached
+        expr: max by (tenant, limit) (andyx_limit_usage_ratio{job="andyx"}) >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Tenant {{ $labels.tenant }} uses {{ $value | humanizePercentage }} of its limit {{ $labels.limit }}"
+          action: "Delete what the tenant no longer uses, and make its applications reuse their ids. For groups and transactional ids, you can also raise memory-limit. See docs/operate/limits-and-expiry.md."
+      - alert: AndyXClockWrong
+        expr: andyx_clock_error_seconds{job="andyx"} != 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} disagrees with the other nodes"
+          action: "Synchronize the clocks of all nodes, for example with NTP."
+      - alert: AndyXMetadataStoreRepaired
+        expr: increase(andyx_metadata_store_repairs_total{job="andyx"}[1h]) > 0 or (andyx_metadata_store_repairs_total{job="andyx"} > 0 and andyx_uptime_seconds{job="andyx"} < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "The metadata store lost confirmed changes, and {{ $labels.instance }} restored them"
+          action: "Check why the database lost data."
