@@ -18,7 +18,7 @@ constexpr std::uint32_t kClockPingTimeoutMs = 2'000;
 constexpr std::uint64_t kClockWarnAfterMs = 2'000;
 constexpr std::uint64_t kClockWarnEveryMs = 3'600'000;
 // A node that reaches no other one must not suspend its retention forever.
-constexpr std::uint64_t kTrustOwnClockAfterMs = 600'000;
+constexpr std::uint64_t kTrustOwnClockAfterMs = 120'000;
 
 TimeUs boottime_us() { return static_cast<TimeUs>(net::boottime_ns() / 1'000); }
 TimeUs own_clock_offset_us() { return net::environment().wall_time_us() - boottime_us(); }

@@ -169,12 +169,13 @@ TEST_CASE("who is known by a certificate has to connect with another one when it
 
 }  // namespace
 
-TEST_CASE("append times never go back, and look-ups by time go on") {
+TEST_CASE("append times go back only with a large correction, and look-ups by time go on") {
   Running running;
   Reader consumer(*running.client, {});
   TimeUs last_us = 0, highest_us = 0;
   int sent = 0;
-  for (const TimeUs by_us : {TimeUs{0}, 3 * kHour, -6 * kHour, 4 * kHour, -kHour, 2 * kMinute}) {
+  for (const TimeUs by_us :
+       {TimeUs{0}, 3 * kHour, -4 * kMinute, 10 * kMinute, -4 * kMinute, 2 * kMinute}) {
     running.clock.jump(by_us);
     highest_us = std::max(highest_us, running.clock.now_us());
     for (int i = 0; i < 3; ++i) {
@@ -196,10 +197,13 @@ TEST_CASE("append times never go back, and look-ups by time go on") {
   REQUIRE(found.has_value());
   CHECK(found->offset == 3);  // the first one after the first jump
   running.server.kill_now();
-  running.clock.jump(-24 * kHour);
   running.server.start();
   CHECK(running.produce("after a restart").append_time_us >= last_us);
   CHECK(consumer.take() == "after a restart");
+  running.clock.jump(-24 * kHour);
+  const TimeUs corrected_us = running.produce("after a correction").append_time_us;
+  CHECK(corrected_us <= running.clock.now_us());
+  CHECK(consumer.take() == "after a correction");
 }
 
 TEST_CASE("delayed messages follow the wall clock, ahead and back: each once, none lost") {

@@ -184,12 +184,12 @@ TEST_CASE("metadata are not moved from under a controller that does nothing but 
 TEST_CASE("a store that falls back to older metadata is noticed, and costs no message") {
   RedisServer redis;
   ThreeNodes nodes;
-  const Words store{"--metadata-store", redis.url()};
+  const Words store{"--metadata-store", redis.url(), "--metadata-store-repair", "false"};
   const std::string http = "127.0.0.1:" + std::to_string(free_port());
   const auto ready = [&] {
     return run_command({.argv = {"curl", "--silent", "--max-time", "20", http + "/readyz"}}).out;
   };
-  nodes.start(1, {"--metadata-store", redis.url(), "--http-listen", http});
+  nodes.start(1, with(store, {"--http-listen", http}));
   for (const int id : {2, 3}) nodes.start(id, store);
   const Cli cli(nodes.node(1));
   REQUIRE(wait_until([&] { return cli.json({"cluster", "status"}).at("status") == "online"; }));

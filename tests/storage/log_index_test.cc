@@ -153,6 +153,19 @@ TEST_CASE("the estimated time of a lost batch does not hide the batches before i
   CHECK(shard->find_time(1, 250) == 12);
 }
 
+TEST_CASE("batches from the future are as old as the next batch with a valid time") {
+  constexpr TimeUs kNowUs = 1'000, kYearUs = 31'536'000'000'000;
+  const TempDir directory(TempDir::kMemory);
+  const auto shard = open_or_fail({.directory = directory.path()});
+  Offset end = 0;
+  for (const TimeUs time_us : {TimeUs{100}, kYearUs, TimeUs{200}, TimeUs{300}, kYearUs})
+    REQUIRE(append(*shard, 1, end++, {.append_time_us = time_us}) == ErrorCode::kOk);
+  CHECK(shard->find_time(1, 50, kNowUs) == 0);
+  CHECK(shard->find_time(1, 150, kNowUs) == 1);
+  CHECK(shard->find_time(1, 250, kNowUs) == 3);
+  CHECK(shard->find_time(1, 350, kNowUs) == 4);
+}
+
 // A directory of format 4 that needs two steps to migrate.
 struct Unmigrated {
   static constexpr LogId kManyLogs = 1'000;

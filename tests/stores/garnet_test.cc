@@ -6,7 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "tests/integration/support/cli.h"
 #include "tests/integration/support/three_nodes.h"
+#include "tests/integration/support/wait_until.h"
 #include "tests/stores/store_checks.h"
 
 namespace andyx::server::test::garnet_test {
@@ -15,8 +17,6 @@ namespace {
 using andyx::test::RedisServer;
 using andyx::test::with;
 using andyx::test::Words;
-
-std::string metadata_key() { return "andyx:{" + std::string(kTestCluster) + "}"; }
 
 Words safe_settings() {
   return {"appendonly=yes", "aof-commit-wait=yes", "aof-null-device=no", "logdir=/data"};
@@ -32,15 +32,16 @@ class MockGarnet final : public andyx::test::Database {
   std::string url(const std::string& host, std::uint16_t port) const override {
     return redis_.url(host, port);
   }
-  void lose_uncommitted_changes() const {
-    redis_.ask({"DEL", metadata_key()});
-    redis_.ask({"COPY", "committed", metadata_key()});
+  void imitate(const char* event) const {
+    REQUIRE(andyx::test::run_command({.argv = {"redis-cli", "-p", port_text(), "MOCK", event}})
+                .out.starts_with("OK"));
   }
+  void lose_uncommitted_changes() const { imitate("RESTART"); }
 
  private:
   Words command() const override {
     return with({"/usr/bin/python3", required_variable("ANDYX_MOCK_GARNET"), port_text(),
-                 std::to_string(redis_.port()), metadata_key()},
+                 std::to_string(redis_.port())},
                 settings_);
   }
   bool serves() const override {
@@ -86,6 +87,53 @@ TEST_CASE("an entry that a node has seen is committed, even if its writer never 
   SUBCASE("the entries") { REQUIRE(reader->read(0, 10)->size() == 2); }
   garnet.lose_uncommitted_changes();
   CHECK(reader->head()->end == 2);
+}
+
+TEST_CASE("the nodes repair each kind of loss, and the repair survives the next restart") {
+  const RedisServer redis;
+  const MockGarnet garnet(redis, safe_settings());
+  const Words store{"--metadata-store", garnet.url()};
+  andyx::test::ThreeNodes nodes;
+  for (const int id : {1, 2, 3}) nodes.start(id, store);
+  const andyx::test::Cli cli(nodes.node(1));
+  const auto create = [&](const std::string& tenant) {
+    REQUIRE(andyx::test::wait_until([&] {
+      cli.run({"tenant", "create", tenant});
+      return cli.run({"tenant", "list"}).out.contains(tenant);
+    }));
+  };
+  std::string key = redis.ask({"KEYS", "andyx:{*}"});
+  std::erase(key, '\n');
+  for (const std::string loss : {"CRASH-IN-EXEC", "SPLIT-CHECKPOINT", "TORN-WRITE"}) {
+    CAPTURE(loss);
+    garnet.imitate(loss.c_str());
+    create("lost-" + loss);
+    const bool all_crash = loss == "TORN-WRITE";
+    if (all_crash) {
+      for (const int id : {1, 2, 3}) nodes.node(id).kill_now();
+    }
+    garnet.imitate("RESTART");
+    if (all_crash) {
+      for (const int id : {1, 2, 3}) nodes.start(id, store);
+    }
+    create("after-" + loss);
+    CHECK(cli.ok({"tenant", "list"}).contains("lost-" + loss));
+    const std::string repaired_at = redis.ask({"HGET", key, "start"});
+    CHECK(std::stoull(repaired_at) > 0);
+    CHECK(redis.ask({"-n", "1", "HGET", key, "start"}) == repaired_at);
+  }
+}
+
+TEST_CASE("another node takes the checkpoint if a repair was interrupted before it") {
+  const RedisServer redis;
+  const MockGarnet garnet(redis, safe_settings());
+  const auto store = must_open(store_at(garnet.url()));
+  garnet.imitate("TORN-WRITE");
+  claim_and_append(*store);
+  redis.ask({"HSET", "andyx:{" + std::string(kTestCluster) + "}", "unsaved", "1"});
+  REQUIRE(store->head());
+  garnet.imitate("RESTART");
+  CHECK(store->head()->end == 2);
 }
 
 }  // namespace

@@ -79,7 +79,7 @@ TEST_CASE("common mistakes with Redis have a specific remedy") {
 TEST_CASE("a single node whose store loses data serves its topics and reports the repair") {
   RedisServer redis;
   andyx::test::ThreeNodes nodes;
-  nodes.start(1, {"--metadata-store", redis.url()});
+  nodes.start(1, {"--metadata-store", redis.url(), "--metadata-store-repair", "false"});
   const andyx::test::Cli cli(nodes.node(1));
   redis.keep_copy();
   cli.ok({"topic", "create", "orders"});

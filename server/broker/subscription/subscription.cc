@@ -774,7 +774,7 @@ void Subscription::end_outdated() {
 // Delayed messages whose time has come: found in the partition's index, noted durably, then
 // delivered.
 void Subscription::mature() {
-  if (scanning_due_ || !ready_) return;
+  if (scanning_due_ || !ready_ || !partition_.loop().node().clock.is_trusted) return;
   const std::size_t room = core_.mature_room();
   if (room == 0) return;
   const TimeUs until_us = net::wall_time_us();

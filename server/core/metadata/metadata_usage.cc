@@ -9,10 +9,12 @@
 namespace andyx::server {
 namespace {
 
-// A user or token belongs to a tenant if all of its grants are inside that tenant.
+// A user or token belongs to a tenant if all of its grants are inside that tenant. Without grants,
+// its Kafka namespace decides.
 std::string_view tenant_of_identity(const Identity& identity) {
   const Grants& grants = identity.spec.grants;
-  const std::string_view tenant = grants.empty() ? "" : tenant_in(grants.front().place);
+  const std::string_view tenant =
+      tenant_in(grants.empty() ? identity.spec.kafka_namespace : grants.front().place);
   const auto is_inside = [&](const Grant& grant) { return tenant_in(grant.place) == tenant; };
   return !tenant.contains('*') && std::ranges::all_of(grants, is_inside) ? tenant : "";
 }

@@ -24,7 +24,8 @@ SKIP_STATUS = 77
 
 
 def compile_all(*, engines: bool) -> None:
-    builds: list[Callable[[], object]] = [franz, sync_library, java_clients, partial(released_client, "go")]
+    builds: list[Callable[[], object]] = [franz, sync_library, clock_library, java_clients]
+    builds.append(partial(released_client, "go"))
     if engines:
         builds += [partial(java_application, program) for program in JAVA_ENGINES]
     for build in builds:
@@ -40,7 +41,15 @@ def franz() -> Path:
 
 
 def sync_library() -> Path:
-    source, name = PROGRAMS / "delayed_sync.cc", "delayed_sync.so"
+    return _shared_library(PROGRAMS / "delayed_sync.cc")
+
+
+def clock_library() -> Path:
+    return _shared_library(packages.REPOSITORY / "tests/integration/support/clock_shim.cc")
+
+
+def _shared_library(source: Path) -> Path:
+    name = source.with_suffix(".so").name
     return _cached([source], lambda to: [packages.program("c++"), "-shared", "-fPIC", "-o", to / name, source]) / name
 
 

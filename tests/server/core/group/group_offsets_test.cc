@@ -34,7 +34,7 @@ TEST_CASE("only members of the present generation commit, unless the group is em
   CHECK(group.commit("b", 3) == GroupError::kRebalanceInProgress);
 }
 
-TEST_CASE("a full table rejects new offsets and members, but accepts progress") {
+TEST_CASE("a full table rejects new offsets and groups, but accepts progress") {
   TestGroup group({.max_bytes = 2'000});
   std::uint32_t count = 0;
   while (count < 100 && group.commit("", -1, {.of = {kOrders, count}}) == GroupError::kNone)
@@ -43,6 +43,9 @@ TEST_CASE("a full table rejects new offsets and members, but accepts progress") 
   CHECK(group.table.bytes() <= 2'000);
   CHECK(group.commit("", -1, {.of = {kOrders, count}}) == GroupError::kTooManyOffsets);
   CHECK(group.commit("", -1, {.of = {kOrders, 0}, .offset = 9}) == GroupError::kNone);
+  group.join("a");
+  CHECK(group.joined.at("a").error == GroupError::kNone);
+  group.key.id = "new";
   group.join("a");
   CHECK(group.joined.at("a").error == GroupError::kGroupTooLarge);
 }

@@ -138,7 +138,7 @@ TEST_CASE("a pattern is matched again only if the topics or permissions have cha
 }
 
 TEST_CASE("a member past a limit is rejected, and the others keep their partitions") {
-  TestModernGroup group({.max_bytes = 8'000});
+  TestModernGroup group({.max_member_bytes = 8'000});
   group.catalog->set(2, limits::kMaxGroupPartitions);
   group.catalog->set(3, 1'000);
   group.send(group.joining("a"));
@@ -239,6 +239,7 @@ TEST_CASE("every member of a share group gets every partition, and no other type
   group.pass(600'000);
   for (const bool has_subscriptions : {true, false}) {
     group.catalog->has_subscriptions = has_subscriptions;
+    group.table.topics_deleted();
     group.table.expire(group.now, [](TopicId) { return "a/b/c/t1"; });
     CHECK(group.table.check_empty_share_group(group.key, false, group.now) ==
           (has_subscriptions ? GroupError::kNone : GroupError::kUnknownGroup));

@@ -198,7 +198,7 @@ TEST_CASE("an idle id expires, but not one whose markers are outstanding") {
 }
 
 TEST_CASE("a full table gives up its oldest idle id, but no recent one") {
-  Fixture test({.max_bytes = 600, .min_idle_us = 60'000'000});
+  Fixture test({.max_bytes = 500, .min_idle_us = 60'000'000});
   for (const char* id : {"y", "x", "z"}) {
     test.key.id = id;
     CHECK(test.send(Kind::kInit, {}) == (*id == 'z' ? ErrorCode::kLimitReached : ErrorCode::kOk));
@@ -209,6 +209,24 @@ TEST_CASE("a full table gives up its oldest idle id, but no recent one") {
   const TransactionPage page = test.table.list({}, {});
   REQUIRE(page.transactions.size() == 2);
   CHECK(page.transactions[0].key.id == "x");
+}
+
+TEST_CASE("a tenant at its limit neither expires nor excludes the ids of another") {
+  Fixture test({.max_bytes = 20'000, .min_idle_us = 1'000'000, .max_open = 8});
+  const TransactionKey own = test.key;
+  test.send(Kind::kInit, {});
+  const TransactionProducer idle = test.granted;
+  for (int i = 0; i < 500; ++i) {
+    test.key = {"noisy/app/jobs", std::to_string(i)};
+    REQUIRE(test.send(Kind::kInit, {}) == ErrorCode::kOk);
+    test.send(Kind::kAdd, test.granted);
+    test.pass(100);
+  }
+  CHECK(test.table.bytes() <= 20'000 + TransactionalIds::bytes_of(own));
+  test.key = own;
+  CHECK(test.send(Kind::kAdd, idle) == ErrorCode::kOk);
+  test.key.id = "new";
+  CHECK(test.send(Kind::kInit, {}) == ErrorCode::kOk);
 }
 
 TEST_CASE("open transactions and their participants are bounded") {

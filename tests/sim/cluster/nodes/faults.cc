@@ -142,6 +142,33 @@ bool misadjust_clock(const Fault& fault) {
   return true;
 }
 
+// The checkers allow for no error here, because the other nodes outvote this clock.
+bool set_wrong_clock(const Fault& fault) {
+  Process* const process = fault.victim().process();
+  if (process == nullptr || fault.cluster.members().size() < 3) return false;
+  sleep(kSecond);  // until a node that has just started has compared its clock
+  const auto hours =
+      static_cast<std::int64_t>(fault.rng.between(1, 9'000)) * (fault.rng.one_in(3) ? -1 : 1);
+  process->set_wall_clock_error_us(hours * 3'600'000'000);
+  fault.hold(fmt::format("{} by {} hours", process->host(), hours), 15 * kSecond);
+  process->set_wall_clock_error_us(0);
+  return true;
+}
+
+bool stop_for_days(const Fault& fault) {
+  const Time days = fault.rng.between(1, 40);
+  const std::vector<Machine*> members = shuffled_members(fault);
+  fault.clients.set_idle(true);
+  sleep(30 * kSecond);
+  for (Machine* member : members) member->stop();
+  milestone("{}: {} days", fault.name, days);
+  advance_wall_clocks(days * 86'400 * kSecond);
+  for (Machine* member : members) member->release();
+  sleep(60 * kSecond);
+  fault.clients.set_idle(false);
+  return true;
+}
+
 bool idle_for_days(const Fault& fault) {
   const Time days = fault.rng.between(1, 10);
   milestone("idle for {} days", days);
@@ -516,6 +543,8 @@ std::span<const FaultKind> fault_kinds() {
       {"pause", pause_node},
       {"busy-machine", delay_threads},
       {"clock-error", misadjust_clock, kAny, 200},
+      {"wrong-clock", set_wrong_clock, kAlone, 200, 2, 3},
+      {"long-stop", stop_for_days, kAlone, 80, 1},
       {"idle", idle_for_days, kAlone, 100, 1, 1, true},
 
       {"isolate", isolate_node<Blocked::kBoth>, kAny, 300},

@@ -1,0 +1,144 @@
+// Large and old tables: their changes, snapshots in parts, and the cost of their expiry.
+#include <random>
+
+#include "server/core/group/group_journal.h"
+#include "tests/seed.h"
+#include "tests/server/core/group/test_group.h"
+
+namespace andyx::server::group_test::aging {
+namespace {
+
+constexpr std::uint64_t kDayMs = 86'400'000;
+
+std::optional<std::string> any_path(TopicId) { return "t/p/c/topic"; }
+
+void expire_all(TestGroup& group, const TopicPaths& paths = any_path) {
+  while (group.table.expire(group.now, paths).more) {
+  }
+}
+
+// Commits, deletes and ends transactions in random groups.
+struct RandomGroups : TestGroup {
+  std::uint32_t below(std::uint32_t bound) { return static_cast<std::uint32_t>(random() % bound); }
+  void step() {
+    key.id = std::to_string(below(40));
+    pass(1);
+    GroupCommitRequest request{.offsets = {{.of = {1 + below(3), below(5)}, .offset = below(100)}}};
+    const std::uint32_t kind = below(10);
+    if (kind == 0) {
+      table.delete_group(key);
+    } else if (kind == 1) {
+      table.end_transaction({7, number++}, below(2) == 0, now);
+    } else {
+      if (kind < 6) request.transaction = {7, number};
+      table.commit(key, request, now);
+    }
+  }
+
+  std::mt19937 random{andyx::test::printed_seed()};
+  TransactionNumber number = 1;
+};
+
+TEST_CASE_FIXTURE(RandomGroups,
+                  "a reader of changes ends up with the same groups, however far it falls behind") {
+  std::map<GroupKey, GroupView> known;
+  GroupCursor cursor;
+  int resets = 0;
+  for (int round = 0; round < 100; ++round) {
+    for (std::uint32_t left = round == 50 ? 20'000 : below(20); left > 0; --left) step();
+    const GroupPage page = table.list({.since = cursor}, {}, any_path);
+    if (page.is_reset) known.clear();
+    resets += page.is_reset ? 1 : 0;
+    for (const GroupView& view : page.groups) {
+      known[view.key] = view;
+      if (view.state == GroupState::kDead) known.erase(view.key);
+    }
+    cursor = page.cursor.value_or(GroupCursor{});
+    REQUIRE(std::ranges::equal(std::views::values(known), table.list({}, {}, any_path).groups));
+    REQUIRE(table.list({.since = cursor}, {}, any_path).groups.empty());
+  }
+  CHECK(resets == 2);
+}
+
+TEST_CASE_FIXTURE(RandomGroups,
+                  "one snapshot in parts restores the table, whatever happens between the parts") {
+  GroupJournal journal(table, 4'096);
+  std::vector<std::string> log;
+  for (int snapshots = 0; snapshots < 10;) {
+    step();
+    if (!journal.wants_write()) continue;
+    for (std::string& record : journal.begin_write(log.size())) log.push_back(std::move(record));
+    journal.write_committed();
+    const Offset start = decode_group_record(span_of(log.back()))->snapshot_start;
+    if (start == kNoOffset) continue;
+    ++snapshots;
+    CHECK(log.size() - start > 10);
+    GroupTable loaded({});
+    GroupJournal loading(loaded);
+    for (Offset i = start; i < log.size(); ++i) REQUIRE(loading.restore(span_of(log[i])));
+    REQUIRE(loaded.snapshot() == table.snapshot());
+  }
+}
+
+TEST_CASE_FIXTURE(TestGroup,
+                  "a group that exceeds a message is restored completely or not at all") {
+  GroupJoinRequest large = request("a");
+  large.protocols[0].metadata.resize(10 * limits::kMiB);
+  join(large);
+  CHECK(joined.at("a").error == GroupError::kGroupTooLarge);
+  table.allow_large_groups();
+  join(large);
+  const auto records = GroupJournal(table, SIZE_MAX / 8).begin_write(0);
+  REQUIRE(records.size() == 3);
+  GroupTable loaded({});
+  GroupJournal loading(loaded);
+  for (const std::size_t index : {0U, 1U, 0U, 2U, 1U, 2U})
+    REQUIRE(loading.restore(span_of(records[index])));
+  CHECK(loaded.bytes() == 0);
+  for (const std::string& record : records) REQUIRE(loading.restore(span_of(record)));
+  CHECK(loaded.snapshot() == table.snapshot());
+}
+
+TEST_CASE_FIXTURE(TestGroup, "the expiry visits no abandoned group before it is due") {
+  for (int i = 0; i < 2'000; ++i) {
+    key.id = std::to_string(i);
+    commit("", -1);
+  }
+  expire_all(*this);
+  pass(6 * kDayMs);
+  int lookups = 0;
+  expire_all(*this, [&](TopicId topic) {
+    ++lookups;
+    return any_path(topic);
+  });
+  CHECK(lookups == 0);
+  SUBCASE("by their age") {
+    pass(kDayMs);
+    expire_all(*this);
+  }
+  SUBCASE("with their topic") {
+    table.topics_deleted();
+    expire_all(*this, [](TopicId) { return std::nullopt; });
+  }
+  CHECK(table.bytes() == 0);
+}
+
+TEST_CASE_FIXTURE(TestGroup,
+                  "a group from a clock that was ahead expires a week after the correction") {
+  const TimeUs correct_us = now.wall_us;
+  pass(365 * kDayMs);
+  commit("", -1);
+  join("a");
+  leave({"a"});
+  expire_all(*this);
+  now.wall_us = correct_us;
+  for (const std::uint64_t days : {0U, 6U, 1U}) {
+    CHECK(table.bytes() > 0);
+    pass(days * kDayMs);
+    expire_all(*this);
+  }
+  CHECK(table.bytes() == 0);
+}
+
+}  // namespace
+}  // namespace andyx::server::group_test::aging
