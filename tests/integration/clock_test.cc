@@ -169,7 +169,7 @@ TEST_CASE("who is known by a certificate has to connect with another one when it
 
 }  // namespace
 
-TEST_CASE("append times go back only with a large correction, and look-ups by time go on") {
+TEST_CASE("append times go back only with a large correction, and lookups by time continue") {
   Running running;
   Reader consumer(*running.client, {});
   TimeUs last_us = 0, highest_us = 0;
