@@ -37,7 +37,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full in less than four hours"
-          action: "Shorten retention or add a node. Run andyx-cli subscription list to check whether a lagging subscription is holding back soft retention."
+          action: "Shorten retention or add a node. Run andyx-cli topic describe to check who is holding back soft retention."
       - alert: AndyXOverloaded
         expr: avg_over_time(andyx_overloaded{job="andyx"}[5m]) > 0.5
         for: 5m

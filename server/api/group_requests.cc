@@ -19,31 +19,44 @@ GroupKey group_key_of(const Admission& admitted) {
   return {std::string(admitted.resource().path), std::string(admitted.resource().name)};
 }
 
+// Only requests that can create groups or members wait for the request quota. If the commits of a
+// member waited, its heartbeats would queue behind them, and it would lose its partitions. Its
+// fetches are throttled instead.
+enum class GroupQuota : std::uint8_t { kExempt, kCounts, kWaits };
+
 // Calls `work(coordinator, key, done)` on the coordinator's loop.
 template <typename T, typename Work>
-void on_group_coordinator(const Admission& admitted, GroupUse use, Done<T> done, Work work) {
+void on_group_coordinator(const Admission& admitted, GroupUse use, Done<T> done, Work work,
+                          GroupQuota quota = GroupQuota::kExempt) {
   GroupKey key = group_key_of(admitted);
   const std::uint32_t partition = group_partition(key, kGroupPartitions);
-  with_group_coordinator(
-      admitted.loop(), partition, use,
-      [key = std::move(key), image = admitted.loop().image_pointer(), done = std::move(done),
-       work = std::move(work)](Result<GroupCoordinator*> found) mutable {
-        if (!found) return done(std::unexpected(std::move(found.error())));
-        GroupTable& table = (*found)->table();
-        if (table.catalog() == nullptr || table.catalog()->position() < image->position)
-          table.set_catalog(std::make_shared<const ImageCatalog>(std::move(image)));
-        work(**found, key, std::move(done));
-      });
+  auto run = [key = std::move(key), image = admitted.loop().image_pointer(), done = std::move(done),
+              work = std::move(work)](Result<GroupCoordinator*> found) mutable {
+    if (!found) return done(std::unexpected(std::move(found.error())));
+    GroupTable& table = (*found)->table();
+    if (table.catalog() == nullptr || table.catalog()->position() < image->position)
+      table.set_catalog(std::make_shared<const ImageCatalog>(std::move(image)));
+    work(**found, key, std::move(done));
+  };
+  auto start = [&loop = admitted.loop(), partition, use, run = std::move(run)]() mutable {
+    with_group_coordinator(loop, partition, use, std::move(run));
+  };
+  if (quota == GroupQuota::kExempt) return start();
+  admitted.session().usage().take_group_request(admitted.resource().path,
+                                                quota == GroupQuota::kWaits, std::move(start));
 }
 
 // Responds with the result of `work(coordinator, key)`.
 template <typename T, typename Work>
-void ask_group_coordinator(const Admission& admitted, GroupUse use, Done<T> done, Work work) {
-  on_group_coordinator<T>(admitted, use, std::move(done),
-                          [use, work = std::move(work)](GroupCoordinator& coordinator,
-                                                        const GroupKey& key, Done<T> then) mutable {
-                            coordinator.respond<T>(use, work(coordinator, key), std::move(then));
-                          });
+void ask_group_coordinator(const Admission& admitted, GroupUse use, Done<T> done, Work work,
+                           GroupQuota quota = GroupQuota::kExempt) {
+  on_group_coordinator<T>(
+      admitted, use, std::move(done),
+      [use, work = std::move(work)](GroupCoordinator& coordinator, const GroupKey& key,
+                                    Done<T> then) mutable {
+        coordinator.respond<T>(use, work(coordinator, key), std::move(then));
+      },
+      quota);
 }
 
 }  // namespace
@@ -55,13 +68,15 @@ void find_group_coordinator(Admitted<Action::kGroupDescribe> admitted, Done<Node
 
 void join_group(Admitted<Action::kGroupConsume> admitted, GroupJoinRequest request,
                 Done<GroupJoinResult> done) {
-  admitted.session().usage().take_group_request(admitted.resource().path);
+  const GroupQuota quota =
+      request.member.member_id.empty() ? GroupQuota::kWaits : GroupQuota::kCounts;
   on_group_coordinator<GroupJoinResult>(
       admitted, GroupUse::kWrite, std::move(done),
       [request = std::move(request)](GroupCoordinator& coordinator, const GroupKey& key,
                                      Done<GroupJoinResult> then) mutable {
         coordinator.join(key, std::move(request), std::move(then));
-      });
+      },
+      quota);
 }
 
 void sync_group(Admitted<Action::kGroupConsume> admitted, GroupSyncRequest request,
@@ -94,22 +109,27 @@ void leave_group(Admitted<Action::kGroupConsume> admitted, std::vector<MemberIde
 
 void send_member_heartbeat(Admitted<Action::kGroupConsume> admitted, MemberHeartbeat request,
                            Done<HeartbeatResult> done) {
-  if (request.epoch == 0) admitted.session().usage().take_group_request(admitted.resource().path);
+  const GroupQuota quota = request.epoch == 0 ? GroupQuota::kWaits : GroupQuota::kExempt;
   ask_group_coordinator<HeartbeatResult>(
       admitted, GroupUse::kWrite, std::move(done),
       [request = std::move(request)](GroupCoordinator& coordinator, const GroupKey& key) {
         return coordinator.table().heartbeat(key, request, coordinator.now());
-      });
+      },
+      quota);
 }
 
 void commit_group_offsets(Admitted<Action::kGroupConsume> admitted, GroupCommitRequest request,
                           Done<GroupOutcome> done) {
-  admitted.session().usage().take_group_request(admitted.resource().path);
+  // A transaction has already waited, like every request of a producer.
+  const GroupQuota quota = request.generation < 0 && request.transaction.number == 0
+                               ? GroupQuota::kWaits
+                               : GroupQuota::kCounts;
   ask_group_coordinator<GroupOutcome>(
       admitted, GroupUse::kWrite, std::move(done),
       [request = std::move(request)](GroupCoordinator& coordinator, const GroupKey& key) mutable {
         return coordinator.table().commit(key, std::move(request), coordinator.now());
-      });
+      },
+      quota);
 }
 
 void fetch_group_offsets(Admitted<Action::kGroupDescribe> admitted,

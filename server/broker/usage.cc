@@ -1,6 +1,7 @@
 #include "server/broker/usage.h"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "server/base/log.h"
@@ -122,18 +123,23 @@ void Usage::take_request(const Place& place, std::size_t bytes) {
   }
 }
 
-void Usage::take_group_request(std::string_view name_space) {
-  if (!counts()) return;
-  for (const Share* share : {&user_, &share_of(tenant_in(name_space))})
+void Usage::take_group_request(std::string_view name_space, bool waits,
+                               std::move_only_function<void()> start) {
+  if (!counts()) return start();
+  std::uint64_t until_ns = 0;
+  for (const Share* share : {&user_, &share_of(tenant_in(name_space))}) {
     use(*share, &Quotas::requests, 1);
-}
-
-bool Usage::group_requests_wait(std::string_view name_space) {
-  const auto is_exceeded = [](const Share& share) {
-    return share.allowance() &&
-           share.allowance()->paid_ns(quota_of(&Quotas::requests)) > net::monotonic_ns();
-  };
-  return counts() && (is_exceeded(user_) || is_exceeded(share_of(tenant_in(name_space))));
+    if (share->allowance())
+      until_ns = std::max(until_ns, share->allowance()->paid_ns(quota_of(&Quotas::requests)));
+  }
+  const std::uint64_t now_ns = net::monotonic_ns();
+  if (!waits || until_ns <= now_ns) return start();
+  assert(!waiting_group_request_);
+  waiting_group_request_ = std::make_shared<std::move_only_function<void()>>(std::move(start));
+  CoreLoop& loop = session_.loop();
+  loop.deadlines().add(loop.net_loop().now_ms() + (until_ns - now_ns) / 1'000'000,
+                       std::shared_ptr<bool>(waiting_group_request_, nullptr),
+                       [this] { (*std::exchange(waiting_group_request_, nullptr))(); });
 }
 
 void Usage::take_answer(TopicId topic, std::size_t bytes) {

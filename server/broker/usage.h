@@ -6,6 +6,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -32,11 +33,11 @@ class Usage {
   // The connection has to do with `place`. kLimitReached: it is one too many.
   Status enter(const Place& place);
   void take_request(const Place& place, std::size_t bytes);
-  // The commits and joins of Kafka groups count toward the request quotas of the user and the
-  // tenant, and wait only for those. Otherwise, a consumer that is throttled for its bytes could
-  // not commit.
-  void take_group_request(std::string_view name_space);
-  bool group_requests_wait(std::string_view name_space);
+  // Counts a commit or a join toward the request quotas of the user and the tenant, and calls
+  // `start`. With `waits`, it does so only once those quotas allow it, and not if the session ends
+  // before. At most one request of a session may wait.
+  void take_group_request(std::string_view name_space, bool waits,
+                          std::move_only_function<void()> start);
   // Bytes for the client. `topic`: whose messages they are; 0: none.
   void take_answer(TopicId topic, std::size_t bytes);
   // Somebody else speaks, or the metadata say other things of quotas.
@@ -83,6 +84,7 @@ class Usage {
   std::uint64_t until_ns_ = 0;  // 0: it does not wait
   std::shared_ptr<Allowance> waits_for_;
   const QuotaKey* quota_ = nullptr;  // of that one
+  std::shared_ptr<std::move_only_function<void()>> waiting_group_request_;
 };
 
 }  // namespace andyx::server

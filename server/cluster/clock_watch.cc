@@ -78,7 +78,7 @@ void ClockWatch::tick() {
                  {"remedy", "If the new time is wrong, correct the clock."}});
     }
   }
-  if (loop_.now_ms() >= trust_from_ms_) status_.is_trusted = true;
+  if (loop_.now_ms() >= trust_from_ms_ && !wrong_since_ms_) status_.is_trusted = true;
   if (image_ && !round_ && loop_.now_ms() >= next_round_ms_) start_round();
 }
 

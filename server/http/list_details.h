@@ -15,7 +15,7 @@
 #include "server/http/input.h"
 
 namespace andyx::server {
-struct GroupsByTopic;
+class GroupsByTopic;
 }
 
 namespace andyx::server::http {

@@ -75,7 +75,11 @@ Status MetadataCopy::set_epoch(ControllerEpoch epoch) {
 
 Status MetadataCopy::compact(const ImageSnapshotBytes& snapshot) {
   Head next = head_;
-  next.first = std::exchange(next.snapshot, snapshot.position);
+  // Each repair adds a snapshot, and a later loss can reach back beyond several of those.
+  constexpr Position kMinEntriesKept = 1'000;
+  next.first =
+      std::clamp(head_.end - std::min(head_.end, kMinEntriesKept), head_.first, head_.snapshot);
+  next.snapshot = snapshot.position;
   return replace_snapshot(next, snapshot.bytes, next.first);
 }
 

@@ -41,7 +41,7 @@ class MetadataCopy {
   Status append(const std::vector<EntryBytes>& entries);
   Status set_epoch(ControllerEpoch epoch);
   // Replaces the snapshot with a later one of this history, and drops the entries before the old
-  // one.
+  // one unless they are recent.
   Status compact(const ImageSnapshotBytes& snapshot);
   // Replaces everything.
   Status reset(std::uint64_t store_id, const std::optional<ImageSnapshotBytes>& snapshot);

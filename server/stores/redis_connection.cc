@@ -15,7 +15,7 @@ namespace andyx::server {
 namespace {
 
 constexpr long kConnectMs = 1'000;
-constexpr int kSilenceMs = 1'500;
+constexpr int kSilenceMs = 1'500, kSlowSilenceMs = 60'000;
 constexpr std::size_t kReceiveBytes = 65'536;
 
 std::string part_of(CURLU* url, CURLUPart part) {
@@ -185,6 +185,13 @@ Result<std::vector<RedisReply>> RedisConnection::call_all(const std::vector<Word
   return replies;
 }
 
+Result<RedisReply> RedisConnection::call_slow(const Words& words) {
+  is_slow_call_ = true;
+  auto reply = call(words);
+  is_slow_call_ = false;
+  return reply;
+}
+
 Status RedisConnection::refusal(const std::vector<RedisReply>& replies, std::size_t count) const {
   for (std::size_t i = 0; i < count; ++i) {
     const redisReply& reply = *replies[i];
@@ -211,7 +218,7 @@ Status RedisConnection::wait(short events) const {
   curl_socket_t socket = CURL_SOCKET_BAD;
   curl_easy_getinfo(curl_, CURLINFO_ACTIVESOCKET, &socket);
   pollfd ready{.fd = socket, .events = events, .revents = 0};
-  if (poll(&ready, 1, kSilenceMs) > 0) return {};
+  if (poll(&ready, 1, is_slow_call_ ? kSlowSilenceMs : kSilenceMs) > 0) return {};
   return fail(ErrorCode::kTimedOut, where_ + " did not respond in time");
 }
 

@@ -53,6 +53,8 @@ class RedisConnection {
   // kTimedOut, kConnectionLost and kCorrupt the connection is of no use.
   using Words = std::vector<std::string_view>;
   Result<RedisReply> call(const Words& words);
+  // Does the same for a command that can take a minute.
+  Result<RedisReply> call_slow(const Words& words);
   // Sent together, which costs one way there and back. All are done, or tried: the error is the
   // first one's.
   Result<std::vector<RedisReply>> call_all(const std::vector<Words>& requests);
@@ -73,6 +75,7 @@ class RedisConnection {
   std::array<char, 256> curl_error_{};
   bool may_need_certificate_;  // TLS without a client certificate, and no response yet
   redisReader* reader_;
+  bool is_slow_call_ = false;
 };
 
 }  // namespace andyx::server

@@ -277,7 +277,15 @@ class RedisStore final : public MetadataStore {
   // After a loss, Garnet's append-only file has a point beyond which no restart replays. Only a
   // checkpoint gets past it. Every node that finds the field "unsaved" takes one before it writes.
   Status save() {
-    ANDYX_TRY(call({"SAVE"}));
+    ANDYX_TRY(connect());
+    ANDYX_TRY(leave_transaction());
+    // This also fails while another node's checkpoint is in progress.
+    if (const auto saved = connection_->call_slow({"SAVE"}); !saved) {
+      connection_.reset();
+      return fail(
+          ErrorCode::kUnreachable, "cannot save the repaired metadata: " + saved.error().message,
+          "If this persists, check Garnet's disk, and that the user is permitted to run SAVE.");
+    }
     ANDYX_TRY(call({"HDEL", key_, "unsaved"}));
     return {};
   }

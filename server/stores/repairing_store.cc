@@ -34,6 +34,9 @@ class RepairingStore final : public MetadataStore {
     publish();
     if (usable) return *seen_;
     may_have_lost_ = true;
+    // After a power cut, the store can take longer to start than the nodes.
+    if (!verified_token_)
+      await_controller_until_ms_ = net::boottime_ms() + options_.await_controller_ms;
     followed_end_.reset();
     return std::unexpected(std::move(usable.error()));
   }
@@ -42,6 +45,7 @@ class RepairingStore final : public MetadataStore {
     if (loss_) return std::unexpected(*loss_);
     if (next.holder != 0 && may_have_lost_ && options_.repairs) ANDYX_TRY(check_nobody_is_ahead());
     auto claimed = store_->claim(seen, next);
+    if (claimed == true) own_token_ = next.token;
     if (claimed == true && copy_.load()) ANDYX_TRY(copy_.set_epoch(next.epoch));
     return claimed;
   }
@@ -208,7 +212,7 @@ class RepairingStore final : public MetadataStore {
 
   // A node that has missed the lost entries cannot see the loss, and would continue without them.
   Status check_nobody_is_ahead() {
-    if (!seen_ || seen_->claim.holder == options_.node) return {};
+    if (!seen_ || seen_->claim.token == own_token_) return {};
     const auto others = ask_others();
     ANDYX_TRY(others);
     for (const auto& [node, other] : *others) {
@@ -274,7 +278,8 @@ class RepairingStore final : public MetadataStore {
       if (rank(node, *other) > rank(best.first, best.second)) best = {node, *other};
     }
     if (!best.second.can_repair)
-      return waiting("the newest copy does not reach back to the version in the store");
+      return waiting(
+          "no copy reaches back to the version in the store, so it is repaired only if you empty it");
     if (best.first != options_.node)
       return waiting(fmt::format("node {} will repair it", best.first));
     return {};
@@ -298,7 +303,8 @@ class RepairingStore final : public MetadataStore {
   const std::unique_ptr<MetadataStore> store_;
   const StoreRepairOptions options_;
   MetadataCopy copy_;
-  const std::uint64_t await_controller_until_ms_;
+  std::uint64_t await_controller_until_ms_;
+  std::optional<std::string> own_token_;       // of the last claim by this process
   std::optional<StoreHead> seen_;              // empty if the last attempt to read it has failed
   std::optional<std::string> verified_token_;  // under which the histories were last compared
   std::optional<Position> followed_end_;       // of the previous head, unless that has failed

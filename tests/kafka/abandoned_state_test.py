@@ -86,6 +86,30 @@ def test_the_request_quota_throttles_commits(start_node: Callable[..., Node], to
     wait_for(is_throttled)
 
 
+def test_the_request_quota_does_not_delay_the_commits_of_members(start_node: Callable[..., Node], topic: str, group: str) -> None:
+    node = start_node()
+    node.create_topic(topic)
+    join = JoinGroupRequest(group_id=group, session_timeout_ms=60_000, rebalance_timeout_ms=60_000, protocol_type="other")
+    join.protocols = [JoinGroupRequest.JoinGroupRequestProtocol(name="range", metadata=b"")]
+    joined = coordinator_of(node, group).request(join, 3)
+    node.request(SyncGroupRequest(group_id=group, generation_id=joined.generation_id, member_id=joined.member_id), 3)
+    node.cli("tenant", "settings", "default", "--set", "quota-requests=1")
+    request = commit_request(group, topic, {0: 0}, member_id=joined.member_id, generation_id_or_member_epoch=joined.generation_id)
+    with node.connect() as connection:
+        for _ in range(200):
+            connection.send(request, 8)
+        wait_for(lambda: sum(metrics(node, "andyx_quota_waits_total", "tenant default")) > 150, "the commits")
+        assert all(partition_errors(connection.receive()) == [0] for _ in range(200))
+
+
+def test_an_offset_beyond_the_end_does_not_count_as_caught_up(node: Node, topic: str, group: str) -> None:
+    node.cli("produce", topic, stdin="order\n" * 100)
+    assert commit(coordinator_of(node, group), group, topic, {0: 500}) == [0]
+    assert wait_for(lambda: metrics(node, "andyx_subscription_lag_messages", topic)) == [100]
+    node.cli("retention", "set", topic, "--soft", "1s")
+    assert wait_for(lambda: node.partitions(topic)[0]["held_back_by"], "retention") == f"kafka:{group}"
+
+
 def test_100_members_on_2000_topics_survive_a_restart(start_node: Callable[..., Node], group: str) -> None:
     node = start_node("--memory-limit", "4GB")
     coordinator_of(node, group)

@@ -6,6 +6,7 @@
 #include <map>
 #include <thread>
 
+#include "storage/files/table_sum.h"
 #include "tests/seed.h"
 #include "tests/storage/files/support/damage.h"
 #include "tests/storage/support/open.h"
@@ -425,9 +426,17 @@ TEST_CASE("whatever happens to one file of RocksDB's, or of the shard's own, cos
     return name.ends_with(".sst") || name.starts_with("MANIFEST-") || name == "CURRENT" ||
            name == "FORMAT" || name == "watermark";
   };
+  // The kill can interrupt a flush, which leaves a table like this one. It has no checksum yet, and
+  // RocksDB deletes it.
+  for (const char* folder : {"/db", "/copy/db"})
+    std::ofstream(shard.killed() + folder + "/000999.sst") << "the first block";
   std::size_t tried = 0;
   for (const std::string& path : files_in(shard.killed(), "")) {
-    if (!has_copy(files::test::name_of(path))) continue;
+    const std::string name = files::test::name_of(path);
+    if (!has_copy(name)) continue;
+    const bool is_unfinished =
+        name.ends_with(".sst") &&
+        files::test::read(files::sum_path(shard.killed() + "/copy/db/" + name)).empty();
     for (const files::test::Damage damage : files::test::kDamages) {
       const std::string work = shard.fresh();
       const std::string file = moved_to(path, shard.killed(), work);
@@ -449,6 +458,8 @@ TEST_CASE("whatever happens to one file of RocksDB's, or of the shard's own, cos
       const bool unused =
           file.ends_with("/watermark") &&
           (damage == files::test::Damage::kBit || damage == files::test::Damage::kLastSector);
+      if (name == "000999.sst") CHECK_FALSE(said);
+      if (is_unfinished) continue;
       CHECK(said == !unused);
       ++tried;
     }

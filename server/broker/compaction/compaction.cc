@@ -72,7 +72,8 @@ void Compaction::request() {
   if (!enabled()) return;
   core_.request();
   // Otherwise, the next tick starts the pass. By then, the newest messages are usually committed.
-  if (partition_.core().committed_offset() == partition_.core().end_offset())
+  if (partition_.core().committed_offset() == partition_.core().end_offset() &&
+      partition_.loop().node().clock.is_trusted)
     look(net::wall_time_us());
 }
 

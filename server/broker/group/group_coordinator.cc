@@ -323,6 +323,8 @@ void GroupCoordinator::serve() {
   if (table_.bytes() + transactions_.bytes() > 0)
     loaded_until_us_ = partition_->core().last_append_time_us();
   noted_running_us_ = loaded_until_us_.value_or(net::wall_time_us());
+  // The first write ends the gap in the log, so it must include the grace period.
+  if (check_writable()) note_running(net::wall_time_us());
   follow_topics();
   table_.restart_timers(now());
   transactions_.start(transaction_time());

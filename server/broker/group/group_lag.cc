@@ -50,10 +50,18 @@ void read_age(Partition& partition, Offset offset, std::size_t max_bytes,
 
 }  // namespace
 
+std::optional<Offset> group_position(Partition& partition, const GroupOnTopic& group) {
+  const PartitionCore& log = partition.core();
+  const auto offset = group.offset_of(partition.index());
+  if (offset && (*offset < log.start_offset() || *offset > log.end_offset()))
+    return log.start_offset();
+  return offset;
+}
+
 GroupLag group_lag(Partition& partition, const GroupOnTopic& group) {
   const Offset start = partition.core().start_offset();
   const Offset end = std::max(start, partition.core().committed_offset());
-  const Offset next = std::clamp(group.offset_of(partition.index()).value_or(end), start, end);
+  const Offset next = std::min(group_position(partition, group).value_or(end), end);
   const bool assigned = std::ranges::any_of(group.members, [&](const GroupOnTopic::Member& one) {
     return std::ranges::find(one.partitions, partition.index()) != one.partitions.end();
   });

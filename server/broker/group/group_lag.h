@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string_view>
 #include <tuple>
 
@@ -15,6 +16,11 @@ namespace andyx::server {
 
 class Partition;
 struct GroupOnTopic;
+
+// Returns the group's committed offset, limited to the log. An offset beyond the end stems from
+// before a restore or a data loss, and counts as the start, because it proves nothing about this
+// log.
+std::optional<Offset> group_position(Partition& partition, const GroupOnTopic& group);
 
 struct GroupLag {
   Offset next = 0;  // the end of the log if the group has not committed an offset here

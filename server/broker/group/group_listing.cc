@@ -98,7 +98,12 @@ class GroupCollection : public std::enable_shared_from_this<GroupCollection> {
     const bool more = page->more && !page->groups.empty();
     if (more && !page->cursor) read.after = page->groups.back().key;
     visit_(read.partition, *page);
-    if (more) return request_next(std::move(read));
+    // Groups can change faster than they are read. The next query continues from the cursor.
+    constexpr std::uint64_t kMaxChangesReadMs = 30'000;
+    if (more && page->cursor && here_.net_loop().now_ms() - began_ms_ > kMaxChangesReadMs)
+      status_ = fail(ErrorCode::kTimedOut, "this node is still catching up with the Kafka groups");
+    else if (more)
+      return request_next(std::move(read));
     finish_one();
   }
 
@@ -119,6 +124,7 @@ class GroupCollection : public std::enable_shared_from_this<GroupCollection> {
   }
 
   CoreLoop& here_;
+  const std::uint64_t began_ms_ = here_.net_loop().now_ms();
   const VisitGroupPage visit_;
   StatusDone done_;
   std::size_t unfinished_ = 1;  // the partitions, and start() itself

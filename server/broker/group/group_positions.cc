@@ -49,16 +49,15 @@ void GroupPositions::start(CoreLoop& here, const std::shared_ptr<Update>& update
     index_.apply(here.image(), partition, page);
     cursors_[partition] = page.cursor.value_or(GroupCursor{});
   };
-  read_group_changes(
-      here, cursors_, apply,
-      [this, &here, update, queried_ns = net::boottime_ns()](const Status& read) {
-        auto groups = std::make_shared<GroupsByTopic>(index_.publish());
-        groups->queried_ns = queried_ns;
-        if (memory_.bytes() == 0) memory_ = here.node().governor->charge_groups();
-        memory_.resize(index_.bytes());
-        finish(here, update,
-               read ? Result<KnownGroups>(std::move(groups)) : std::unexpected(read.error()));
-      });
+  read_group_changes(here, cursors_, apply,
+                     [this, &here, update, queried_ns = net::boottime_ns()](const Status& read) {
+                       auto groups = std::make_shared<GroupsByTopic>(index_.publish());
+                       groups->queried_ns = queried_ns;
+                       if (memory_.bytes() == 0) memory_ = here.node().governor->charge_groups();
+                       memory_.resize(index_.bytes());
+                       finish(here, update,
+                              read ? Result<KnownGroups>(groups) : std::unexpected(read.error()));
+                     });
 }
 
 void GroupPositions::finish(CoreLoop& here, const std::shared_ptr<Update>& update,

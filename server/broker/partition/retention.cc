@@ -7,6 +7,7 @@
 #include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/group/group_lag.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/log_source.h"
 #include "server/broker/partition/partition.h"
@@ -171,7 +172,7 @@ std::optional<DeletionCandidate::Groups> Retention::read_groups() {
   // A group that has not committed here may still read from the start.
   const Offset start = partition_.core().start_offset();
   const auto needed_by = [&](const GroupOnTopic& group) {
-    return std::max(start, group.offset_of(partition_.index()).value_or(start));
+    return group_position(partition_, group).value_or(start);
   };
   // An abandoned group blocks for days, and the other groups need no visit meanwhile.
   if (const GroupOnTopic* blocking = groups->find(partition_.topic_id(), blocking_group_);

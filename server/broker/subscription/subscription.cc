@@ -703,8 +703,9 @@ void Subscription::arm() {
   if (const auto due_us = core_.next_deadline_us(); due_us && !awaits_replicas_) sooner(*due_us);
   for (const Drain& drain : drains_) sooner(static_cast<TimeUs>(drain.until_ms) * 1'000);
   if (!scanning_due_ && core_.mature_room() > 0) {
+    const TimeUs min_wait_us = partition_.loop().node().clock.is_trusted ? 0 : 200'000;
     if (const auto due = partition_.due_index().next_due_us_after(core_.due_cursor()))
-      sooner(present.steady_us + std::max<TimeUs>(*due - present.wall_us, 0));
+      sooner(present.steady_us + std::max(*due - present.wall_us, min_wait_us));
   }
   if (!next_us) return;
   const auto at_ms = static_cast<std::uint64_t>(std::max<TimeUs>(*next_us, 0) / 1'000 + 1);

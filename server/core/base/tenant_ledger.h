@@ -74,6 +74,11 @@ class TenantLedger {
     const std::uint64_t most = limit(tenant);
     return most - std::min(most, used(tenant));
   }
+  // Adds an eighth to the limit, for the short-lived state of work that is already running.
+  std::uint64_t room_with_reserve(std::string_view tenant) const {
+    const std::uint64_t most = limit(tenant) + limit(tenant) / 8;
+    return most - std::min(most, used(tenant));
+  }
   std::uint64_t pool() const { return pool_; }
   std::uint64_t total() const { return total_; }
 

@@ -231,7 +231,7 @@ Result<SharedBytes> batch_part(const SharedBytes& stored, Offset from, Offset to
     return slice_batch(stored.span(), static_cast<std::uint32_t>(from - header->base_offset),
                        static_cast<std::uint32_t>(to - from));
   }
-  BatchEditor editor;
+  BatchEditor editor(ScratchBuffer::Lifetime::kShort);
   if (Status opened = editor.open(stored); !opened) return std::unexpected(opened.error());
   if (header->is_gap()) return make_gap(from, to, header->main_epoch, header->append_time_us);
   std::vector<SharedBytes> parts;

@@ -34,6 +34,9 @@ struct RewriteOptions {
 
 class BatchEditor {
  public:
+  BatchEditor() = default;
+  explicit BatchEditor(ScratchBuffer::Lifetime lifetime) : decompressor_(lifetime) {}
+
   // Verifies the checksum, decompresses the batch once, and lists its records. The editor keeps a
   // reference to the batch until the next call.
   Status open(SharedBytes stored);

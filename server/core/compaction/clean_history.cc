@@ -4,7 +4,6 @@
 #include <cstring>
 
 #include "protocol/base/injected_fault.h"
-#include "protocol/base/limits.h"
 
 namespace andyx::server {
 namespace {
@@ -32,10 +31,14 @@ void CleanHistory::limit_to(Offset offset) {
   entries_.erase(std::next(first), entries_.end());
 }
 
-void CleanHistory::follow_clock(TimeUs now_us) {
+void CleanHistory::follow_clock(TimeUs now_us, TimeUs retention_us) {
+  bool has_future = false;
   for (Entry& entry : entries_) {
-    if (entry.time_us > now_us + limits::kMaxClockErrorUs) entry.time_us = now_us;
+    const TimeUs time_us = future_times_.effective(entry.time_us, now_us);
+    if (now_us - time_us >= retention_us) entry.time_us = time_us;
+    has_future = has_future || is_future(entry.time_us, now_us);
   }
+  if (!has_future) future_times_ = {};
 }
 
 Offset CleanHistory::expired(TimeUs now_us, TimeUs retention_us) const {

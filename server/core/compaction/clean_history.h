@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "protocol/base/ids.h"
+#include "server/core/base/future_times.h"
 
 namespace andyx::server {
 
@@ -17,8 +18,8 @@ class CleanHistory {
   bool add(Offset offset, TimeUs now_us, TimeUs retention_us);
   // Forgets what it knows above `offset`.
   void limit_to(Offset offset);
-  // Replaces the times that come from a clock that was ahead.
-  void follow_clock(TimeUs now_us);
+  // Replaces the times that have been in the future for the whole retention.
+  void follow_clock(TimeUs now_us, TimeUs retention_us);
 
   Offset newest() const { return entries_.empty() ? 0 : entries_.back().offset; }
   // Returns the offset below which every copy has been clean for the whole retention.
@@ -35,6 +36,7 @@ class CleanHistory {
   };
 
   std::vector<Entry> entries_;  // ascending
+  FutureTimes future_times_;
 };
 
 }  // namespace andyx::server

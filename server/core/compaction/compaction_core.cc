@@ -106,7 +106,7 @@ std::optional<CompactionCore::Cause> CompactionCore::cause_to_measure(const LogF
 std::optional<MeasureRequest> CompactionCore::look(const LogFacts& facts, TimeUs now_us) {
   if (work_ || !settings_.enabled()) return std::nullopt;
   history_.limit_to(marks_.clean);
-  history_.follow_clock(now_us);
+  history_.follow_clock(now_us, retention_us());
   if (requested_ || now_us >= held_until_us_) held_to_ = 0;
   const auto cause = cause_to_measure(facts, now_us);
   if (!cause) return std::nullopt;

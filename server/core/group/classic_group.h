@@ -74,7 +74,6 @@ class ClassicGroup {
   const std::string& protocol_type() const { return protocol_type_; }
   const std::string& protocol() const { return protocol_; }
   TimeUs emptied_us() const { return emptied_us_; }
-  void set_emptied_us(TimeUs time_us) { emptied_us_ = time_us; }
   std::size_t member_count() const { return members_.size(); }
   // Returns true if the group has no members and expects none.
   bool unused() const { return state_ == GroupState::kEmpty && promised_.empty(); }

@@ -96,16 +96,22 @@ GroupTable::Groups::iterator GroupTable::find_or_add(const GroupKey& key) {
 }
 
 void GroupTable::erase(Groups::iterator group) {
+  ++deletions_;
+  deleted_.push_back(group->first);
+  if (deleted_.size() > kMaxDeletedGroupsRemembered) deleted_.pop_front();
+  discard(group);
+}
+
+// Does not tell the readers of changes, so it suits a group that a rejected request has added.
+void GroupTable::discard(Groups::iterator group) {
   const auto& [key, state] = *group;
   stored_.change(tenant_in(key.name_space), state.stored_bytes, 0);
   live_.change(tenant_in(key.name_space), state.live_bytes, 0);
+  pending_.change(tenant_in(key.name_space), state.pending_bytes, 0);
   changed_groups_.erase(key);
   in_use_.erase(key);
   by_version_.erase(state.version);
   by_due_.erase({state.due_us, state.version});
-  ++deletions_;
-  deleted_.push_back(key);
-  if (deleted_.size() > kMaxDeletedGroupsRemembered) deleted_.pop_front();
   groups_.erase(group);
 }
 
@@ -119,6 +125,8 @@ bool GroupTable::recount(Groups::iterator group) {
                            state.offsets.pending_bytes();
   stored_.change(tenant_in(key.name_space), std::exchange(state.stored_bytes, stored), stored);
   live_.change(tenant_in(key.name_space), state.live_bytes, live);
+  const std::size_t pending = state.offsets.pending_bytes();
+  pending_.change(tenant_in(key.name_space), std::exchange(state.pending_bytes, pending), pending);
   return std::exchange(state.live_bytes, live) != live;
 }
 
@@ -129,6 +137,7 @@ void GroupTable::touch(Groups::iterator group) {
   by_version_.erase(state.version);
   by_due_.erase({state.due_us, state.version});
   state.version = ++version_;
+  state.future_times = {};
   by_version_.emplace_hint(by_version_.end(), state.version, group);
   // It waits for the next pass, or groups that change all the time would keep this one from ending.
   set_due(state, is_expiring_ ? pass_began_us_ + 1 : 0);
@@ -265,7 +274,7 @@ void GroupTable::join(const GroupKey& key, GroupTicket ticket, GroupJoinRequest 
     state.classic.join(ticket, std::move(request), context(key, now));
   }
   members_changed(group, now);
-  if (!existed && state.unused()) erase(group);
+  if (!existed && state.unused()) discard(group);
 }
 
 void GroupTable::sync(const GroupKey& key, GroupTicket ticket, GroupSyncRequest request,
@@ -275,10 +284,13 @@ void GroupTable::sync(const GroupKey& key, GroupTicket ticket, GroupSyncRequest 
     results_.syncs.emplace_back(ticket, GroupSyncResult{.error = GroupError::kUnknownMember});
     return;
   }
-  if (const auto& modern = group->second.modern)
+  if (const auto& modern = group->second.modern) {
     results_.syncs.emplace_back(ticket, modern->sync_classic(request, modern_context(key, now)));
-  else
-    group->second.classic.sync(ticket, std::move(request), context(key, now));
+  } else {
+    ClassicGroup::Context running = context(key, now);
+    running.room_bytes = live_.room_with_reserve(tenant_in(key.name_space));
+    group->second.classic.sync(ticket, std::move(request), running);
+  }
   members_changed(group, now);
 }
 

@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "server/core/base/future_times.h"
 #include "server/core/base/tenant_ledger.h"
 #include "server/core/group/classic_group.h"
 #include "server/core/group/group_limits.h"
@@ -147,9 +148,10 @@ class GroupTable {
     ClassicGroup classic;                 // empty while the group is a modern one
     std::unique_ptr<ModernGroup> modern;  // null while it is a classic one
     OffsetStore offsets;
-    std::size_t stored_bytes = 0, live_bytes = 0;  // its parts of the two ledgers
-    std::uint64_t version = 0;                     // of its last change
-    TimeUs due_us = 0;                             // nothing in it expires earlier
+    std::size_t stored_bytes = 0, live_bytes = 0, pending_bytes = 0;  // its parts of the ledgers
+    std::uint64_t version = 0;                                        // of its last change
+    TimeUs due_us = 0;         // nothing in it expires earlier
+    FutureTimes future_times;  // since its last change
 
     GroupType type() const { return modern ? modern->type() : GroupType::kClassic; }
     bool unused() const { return modern ? modern->unused() : classic.unused(); }
@@ -170,6 +172,7 @@ class GroupTable {
 
   Groups::iterator find_or_add(const GroupKey& key);
   void erase(Groups::iterator group);
+  void discard(Groups::iterator group);
   bool recount(Groups::iterator group);
   void touch(Groups::iterator group);
   bool has_room_for(const GroupKey& key) const;
@@ -203,6 +206,7 @@ class GroupTable {
   Groups groups_;
   std::map<ProducerId, Producer> producers_;
   TenantLedger stored_, live_;
+  TenantLedger pending_;  // the part of live_ that a marker can move to stored_
   std::size_t max_group_member_bytes_ = limits::kMaxGroupMemberBytes;
   // These three have at most one entry for each group.
   std::set<GroupKey> in_use_;

@@ -29,8 +29,11 @@ void GroupTable::topics_deleted() { sweep_laps_ = sweep_next_ == GroupKey{} ? 1 
 
 GroupExpiry GroupTable::expire(GroupTime now, const TopicPaths& paths) {
   // The due times were computed with a clock that was ahead.
-  if (pass_began_us_ > now.wall_us + limits::kMaxClockErrorUs) {
-    for (auto& [key, group] : groups_) set_due(group, 0);
+  if (is_future(pass_began_us_, now.wall_us)) {
+    for (auto& [key, group] : groups_) {
+      group.future_times = {};
+      set_due(group, 0);
+    }
   }
   if (!is_expiring_ || pass_began_us_ > now.wall_us) {
     pass_began_us_ = now.wall_us;
@@ -66,16 +69,11 @@ void GroupTable::sweep(const TopicPaths& paths) {
 void GroupTable::expire_group(Groups::iterator group, GroupTime now, const TopicPaths& paths,
                               GroupExpiry& expiry) {
   auto& [key, state] = *group;
-  add_offset_changes(changes_, {.key = key}, state.offsets.follow_clock(now.wall_us));
-  if (state.emptied_us() > now.wall_us + limits::kMaxClockErrorUs) {
-    state.classic.set_emptied_us(now.wall_us);
-    if (state.modern) state.modern->set_emptied_us(now.wall_us);
-    changed_groups_.insert(key);
-  }
+  const TimeUs emptied_us = state.future_times.effective(state.emptied_us(), now.wall_us);
   const TimeUs due_us = expire_offsets(group, now, paths, expiry);
   if (!state.unused() || !state.offsets.empty()) return set_due(state, due_us);
-  if (now.wall_us - state.emptied_us() < kKeepEmptyGroupUs)
-    return set_due(state, state.emptied_us() + kKeepEmptyGroupUs);
+  if (now.wall_us - emptied_us < kKeepEmptyGroupUs)
+    return set_due(state, emptied_us + kKeepEmptyGroupUs);
   // The positions of a share group are its subscriptions, which only an administrator deletes.
   if (state.type() == GroupType::kShare && (!catalog_ || catalog_->has_share_subscriptions(key)))
     return set_due(state, now.wall_us + kCheckShareGroupEveryUs);
@@ -85,7 +83,7 @@ void GroupTable::expire_group(Groups::iterator group, GroupTime now, const Topic
 // Returns when the next offset can expire if the group does not change.
 TimeUs GroupTable::expire_offsets(Groups::iterator group, GroupTime now, const TopicPaths& paths,
                                   GroupExpiry& expiry) {
-  const Group& state = group->second;
+  Group& state = group->second;
   const TimeUs retention_us = std::min(options_.offsets_retention_us, kNeverUs / 2);
   TimeUs due_us = kNeverUs;
   std::vector<CommittedOffset> deleted, idle;
@@ -94,7 +92,8 @@ TimeUs GroupTable::expire_offsets(Groups::iterator group, GroupTime now, const T
     // Erasing is cheapest from the end.
     for (const auto offsets = state.offsets.list(topic);
          const auto& offset : std::views::reverse(offsets)) {
-      const TimeUs expires_us = std::max(offset.committed_us, state.emptied_us()) + retention_us;
+      const TimeUs used_us = std::max(offset.committed_us, state.emptied_us());
+      const TimeUs expires_us = state.future_times.effective(used_us, now.wall_us) + retention_us;
       if (!exists)
         deleted.push_back({.of = offset.of});
       else if (expires_us > now.wall_us)

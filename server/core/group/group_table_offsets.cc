@@ -62,7 +62,7 @@ GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request,
   const auto group = find_or_add(key);
   GroupOutcome outcome{.error = check_committer(group->second, request, now)};
   if (outcome.error != GroupError::kNone) {
-    if (!existed) erase(group);
+    if (!existed) discard(group);
     return outcome;
   }
   // An earlier transaction is still open only if its marker was lost with corrupt data.
@@ -78,10 +78,12 @@ GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request,
   std::vector<CommittedOffset> accepted;
   for (CommittedOffset& offset : request.offsets) {
     const ProducerId producer = is_pending ? transaction.producer : 0;
+    const std::size_t room =
+        stored_.room(tenant) - std::min(stored_.room(tenant), pending_.used(tenant));
     outcome.items.push_back(
         has_partition(recreated, partition_key(offset.of))
             ? GroupError::kTopicDeleted
-            : offsets.check(offset, producer, {stored_.room(tenant), live_.room(tenant)}));
+            : offsets.check(offset, producer, {room, live_.room_with_reserve(tenant)}));
     if (outcome.items.back() != GroupError::kNone) continue;
     offset.committed_us = offsets.next_time_us(offset.of, now.wall_us);
     if (is_pending)
@@ -92,7 +94,7 @@ GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request,
     accepted.push_back(std::move(offset));
   }
   if (!accepted.empty()) touch(group);
-  if (!existed && accepted.empty()) erase(group);
+  if (!existed && accepted.empty()) discard(group);
   add_offset_changes(changes_,
                      {.kind = is_pending ? GroupChange::Kind::kOffsetsPending
                                          : GroupChange::Kind::kOffsetsCommitted,

@@ -96,7 +96,6 @@ class ModernGroup {
   std::int32_t epoch() const { return epoch_; }
   const std::string& assignor() const { return assignor_; }
   TimeUs emptied_us() const { return emptied_us_; }
-  void set_emptied_us(TimeUs time_us) { emptied_us_ = time_us; }
   std::size_t member_count() const { return members_.size(); }
   bool unused() const { return members_.empty(); }
   std::size_t bytes() const;

@@ -11,8 +11,9 @@ namespace {
 constexpr std::size_t kPackedOffsetBytes = 28;  // with the spare capacity of its vector
 constexpr std::size_t kOffsetTopicBytes = 256;
 
+// The metadata of Kafka Streams varies in length, which must not stop a group at the limit.
 std::size_t offset_metadata_bytes(const std::string& metadata) {
-  return metadata.empty() ? 0 : 80 + metadata.size();
+  return metadata.empty() ? 0 : 80 + std::max<std::size_t>(metadata.size(), 128);
 }
 
 }  // namespace
@@ -20,13 +21,9 @@ std::size_t offset_metadata_bytes(const std::string& metadata) {
 GroupError OffsetStore::check(const CommittedOffset& offset, ProducerId producer, Room room) const {
   if (offset.metadata.size() > limits::kMaxOffsetMetadataBytes)
     return GroupError::kMetadataTooLarge;
-  // The metadata of Kafka Streams varies in length, which must not stop a group at the limit.
-  constexpr std::size_t kToleratedMetadataBytes = 128;
   std::size_t needed = offset_metadata_bytes(offset.metadata);
   if (const auto before = find(offset.of)) {
-    const bool is_tolerated =
-        !before->metadata.empty() && offset.metadata.size() <= kToleratedMetadataBytes;
-    needed -= is_tolerated ? needed : std::min(needed, offset_metadata_bytes(before->metadata));
+    needed -= std::min(needed, offset_metadata_bytes(before->metadata));
   } else if (count_ >= limits::kMaxGroupOffsets) {
     return GroupError::kTooManyOffsets;
   } else {
@@ -103,20 +100,6 @@ bool OffsetStore::erase(TopicPartition of) {
   if (offsets.size() < offsets.capacity() / 2) offsets.shrink_to_fit();
   if (offsets.empty()) topics_.erase(of.topic);
   return true;
-}
-
-// The times also decide whether a pending offset replaces a committed one.
-std::vector<CommittedOffset> OffsetStore::follow_clock(TimeUs now_us) {
-  std::vector<CommittedOffset> changed;
-  for (auto& [topic, offsets] : topics_) {
-    for (Packed& packed : offsets) {
-      const TopicPartition of{topic, packed.partition};
-      if (packed.committed_us <= now_us + limits::kMaxClockErrorUs || has_pending(of)) continue;
-      packed.committed_us = now_us;
-      changed.push_back(*find(of));
-    }
-  }
-  return changed;
 }
 
 std::optional<CommittedOffset> OffsetStore::find(TopicPartition of) const {

@@ -33,9 +33,6 @@ class OffsetStore {
   // Erases the committed offset and all pending ones. Returns false if there were none.
   bool erase(TopicPartition of);
 
-  // Replaces the commit times that come from a clock that was ahead, and returns those offsets.
-  std::vector<CommittedOffset> follow_clock(TimeUs now_us);
-
   std::optional<CommittedOffset> find(TopicPartition of) const;
   // Returns the topics with committed offsets, in ascending order.
   auto topics() const { return std::views::keys(topics_); }

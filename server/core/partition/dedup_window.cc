@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <ranges>
 #include <unordered_set>
 
 #include "protocol/base/limits.h"
@@ -23,10 +22,13 @@ void DedupWindow::forget(const Entry& entry) {
 
 void DedupWindow::expire(TimeUs now_us) {
   const TimeUs window_us = TimeUs{window_ms_} * 1'000;
-  while (!entries_.empty() && now_us - entries_.front().append_time_us >= window_us) {
+  while (!entries_.empty() &&
+         now_us - future_times_.effective_first(entries_.front().append_time_us, now_us) >=
+             window_us) {
     forget(entries_.front());
     entries_.pop_front();
   }
+  if (entries_.empty()) future_times_ = {};
 }
 
 std::vector<RepeatedMessage> DedupWindow::find(std::span<const std::uint64_t> ids) const {
@@ -45,11 +47,6 @@ std::vector<RepeatedMessage> DedupWindow::find(std::span<const std::uint64_t> id
 void DedupWindow::record(std::span<const std::uint64_t> ids, Offset base_offset,
                          TimeUs append_time_us) {
   if (!on()) return;
-  // An entry from a clock that was ahead would keep all later ones from expiring.
-  for (Entry& entry : std::views::reverse(entries_)) {
-    if (entry.append_time_us <= append_time_us + limits::kMaxClockErrorUs) break;
-    entry.append_time_us = append_time_us;
-  }
   for (std::size_t i = 0; i < ids.size(); ++i) {
     if (ids[i] == 0) continue;
     entries_.push_back({ids[i], base_offset + i, append_time_us});

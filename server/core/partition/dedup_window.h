@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "protocol/base/ids.h"
+#include "server/core/base/future_times.h"
 
 namespace andyx::server {
 
@@ -57,6 +58,7 @@ class DedupWindow {
   std::uint32_t window_ms_ = 0;
   std::deque<Entry> entries_;                          // in log order
   std::unordered_map<std::uint64_t, Offset> offsets_;  // of entries_, by id
+  FutureTimes future_times_;
 };
 
 }  // namespace andyx::server

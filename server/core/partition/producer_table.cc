@@ -325,12 +325,8 @@ std::size_t ProducerTable::evict_idle(TimeUs now_us) {
   std::size_t evicted = 0;
   for (auto id = by_use_.begin(); id != by_use_.end();) {
     const auto oldest = producers_.find(*id);
-    TimeUs& used_us = oldest->second.last_append_time_us;
-    if (used_us > now_us + limits::kMaxClockErrorUs) {  // the clock was wrong
-      used_us = now_us;
-      ++id;
-      continue;
-    }
+    const TimeUs used_us =
+        future_times_.effective_first(oldest->second.last_append_time_us, now_us);
     if (now_us - used_us < kIdleUs) break;
     if (transactions_.is_open(*id)) {
       ++id;
@@ -339,6 +335,7 @@ std::size_t ProducerTable::evict_idle(TimeUs now_us) {
     forget(id++);
     ++evicted;
   }
+  if (by_use_.empty()) future_times_ = {};
   transactions_.evict_idle(now_us);
   return evicted;
 }

@@ -19,6 +19,7 @@
 #include "protocol/base/ids.h"
 #include "protocol/base/shared_bytes.h"
 #include "protocol/batch/batch_reader.h"
+#include "server/core/base/future_times.h"
 #include "server/core/partition/participant.h"
 
 namespace andyx::server {
@@ -174,6 +175,7 @@ class ProducerTable {
 
   std::unordered_map<ProducerId, Producer> producers_;
   std::list<ProducerId> by_use_;  // least recently used first
+  FutureTimes future_times_;
   Offset durable_ = 0;
   Offset changed_to_ = 0;
   std::optional<Changes> changes_;

@@ -260,10 +260,15 @@ TransactionTable::Outcome TransactionTable::create(const TransactionRequest& req
   const std::string_view tenant = tenant_in(request.key.name_space);
   const std::size_t bytes = TransactionalIds::bytes_of(request.key);
   // Only the tenant's own ceiling makes ids expire early, and not what other tenants use.
-  for (std::size_t freed = 0; freed < kMaxIdsExpiredAtOnce; ++freed) {
-    if (ids_.ledger().used(tenant) + bytes <= options_.max_bytes ||
-        delete_idle(tenant, options_.min_idle_us, 1, now) == 0)
-      break;
+  // The required idle time is halved step by step, so that the oldest ids of all namespaces are
+  // first.
+  TimeUs idle_us = std::max(options_.expiration_us, options_.min_idle_us);
+  for (std::size_t step = 0;
+       step < kMaxIdsExpiredAtOnce && ids_.ledger().used(tenant) + bytes > options_.max_bytes;
+       ++step) {
+    if (delete_idle(tenant, idle_us, 1, now) > 0) continue;
+    if (idle_us == options_.min_idle_us) break;
+    idle_us = std::max(idle_us / 2, options_.min_idle_us);
   }
   if (bytes > ids_.ledger().room(tenant)) {
     return fail(

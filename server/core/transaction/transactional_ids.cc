@@ -4,7 +4,7 @@
 #include <cassert>
 #include <utility>
 
-#include "protocol/base/limits.h"
+#include "server/core/base/future_times.h"
 
 namespace andyx::server {
 
@@ -49,6 +49,7 @@ void TransactionalIds::put(const Entry& entry) {
                       .state = stored.state,
                       .forced = stored.forced};
   const auto [id, added] = space.ids.insert_or_assign(stored.key.id, packed);
+  space.newest_us = std::max(space.newest_us, stored.updated_us);
   if (!added) return;
   ledger_.change(tenant_in(stored.key.name_space), 0, bytes_of(stored.key));
   if (!space.by_use.empty()) space.enqueue(stored.updated_us, id);
@@ -85,14 +86,13 @@ void TransactionalIds::Namespace::enqueue(TimeUs used_us, Ids::iterator id) {
 }
 
 std::optional<std::string> TransactionalIds::Namespace::take_idle(TimeUs now_us, TimeUs idle_us) {
-  // The heap is built after loading, and again after a clock that was ahead has been corrected.
-  if (by_use.empty() || newest_us > now_us + limits::kMaxClockErrorUs) {
+  // The heap is built after loading, and again after the clock was set back.
+  if (by_use.empty() || is_future(newest_us, now_us)) {
     by_use.clear();
     newest_us = 0;
     for (auto id = ids.begin(); id != ids.end(); ++id) {
-      TimeUs& used_us = id->second.updated_us;
-      if (used_us > now_us + limits::kMaxClockErrorUs) used_us = now_us;
-      enqueue(used_us, id);
+      const TimeUs used_us = id->second.updated_us;
+      enqueue(is_future(used_us, now_us) ? now_us : used_us, id);
     }
   }
   assert(by_use.size() == ids.size());
@@ -101,7 +101,7 @@ std::optional<std::string> TransactionalIds::Namespace::take_idle(TimeUs now_us,
     const auto [queued_us, id] = by_use.back();
     by_use.pop_back();
     const TimeUs used_us = is_open(id->second.state) ? now_us - idle_us + 1 : id->second.updated_us;
-    if (used_us <= queued_us) return std::move(ids.extract(id).key());
+    if (used_us <= queued_us || is_future(used_us, now_us)) return std::move(ids.extract(id).key());
     enqueue(used_us, id);
   }
   return std::nullopt;

@@ -66,7 +66,7 @@ class TransactionalIds {
   struct Namespace {
     Ids ids;
     std::deque<Queued> by_use;  // a heap of all ids, or empty until expire() has built it
-    TimeUs newest_us = 0;       // in the heap
+    TimeUs newest_us = 0;       // in the heap, or of a later use
 
     void enqueue(TimeUs used_us, Ids::iterator id);
     std::optional<std::string> take_idle(TimeUs now_us, TimeUs idle_us);

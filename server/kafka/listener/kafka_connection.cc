@@ -13,7 +13,6 @@
 #include "server/encoding/error_frame.h"
 #include "server/kafka/listener/kafka_door.h"
 #include "server/kafka/listener/sasl.h"
-#include "server/kafka/names.h"
 #include "server/kafka/wire/writer.h"
 
 namespace andyx::server::kafka {
@@ -195,11 +194,6 @@ bool KafkaConnection::may_start(const ServedApi* api) {
   // while it holds memory that others need.
   if (api != nullptr && api->waits_for_quotas() && !receiving_large_ && is_throttled())
     return false;
-  if (api != nullptr && api->request_class == RequestClass::kGroup && !receiving_large_ &&
-      session_.usage().group_requests_wait(namespace_of(session_, link_->listener.name_space))) {
-    door_.add_throttled(session_.id());
-    return false;
-  }
   if (!produces && memory_.congested()) return false;
   if (!produces && next_.size() <= ConnectionMemory::kSmallRequestBytes) return true;
   return memory_.may_start(Share::kWrite, {.bytes = next_.size(),

@@ -14,7 +14,6 @@ namespace andyx::server::kafka {
 enum class RequestClass : std::uint8_t {
   kProduce,    // after quotas allow it, together with the Produce requests before it
   kThrottled,  // after quotas allow it
-  kGroup,      // after the request quotas allow it
   kExempt,     // regardless of quotas, or a throttled consumer would drop out of its group
   kHandshake,  // regardless of quotas, and before the client has authenticated
 };

@@ -157,5 +157,28 @@ TEST_CASE_FIXTURE(ThreeCopies, "a store is not overwritten unless that is certai
   CHECK(content.snapshot.empty());
 }
 
+TEST_CASE_FIXTURE(ThreeCopies,
+                  "a store that returns to the same old backup is repaired each time") {
+  const StoreContent backup = content;
+  for (int loss = 1; loss <= 4; ++loss) {
+    REQUIRE(change(1));
+    REQUIRE(settle());
+    content = backup;
+    REQUIRE(settle());
+    CHECK(repairs == loss);
+  }
+}
+
+TEST_CASE_FIXTURE(ThreeCopies,
+                  "a former controller does not continue a store that has lost its successor") {
+  const StoreContent earlier = content;
+  REQUIRE(change(2));
+  content = earlier;
+  start(1);
+  REQUIRE(members[1].store->head());
+  CHECK_FALSE(members[1].store->claim(earlier.head.claim.token,
+                                      {.token = "again", .epoch = 9, .holder = 1}));
+}
+
 }  // namespace
 }  // namespace andyx::server::test::repair

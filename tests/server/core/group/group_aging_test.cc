@@ -140,5 +140,18 @@ TEST_CASE_FIXTURE(TestGroup,
   CHECK(table.bytes() == 0);
 }
 
+TEST_CASE_FIXTURE(TestGroup,
+                  "a clock that is briefly behind does not shorten the life of offsets") {
+  pass(365 * kDayMs);
+  commit("", -1);
+  for (const std::uint64_t days : {30U, 1U}) {
+    now.wall_us -= static_cast<TimeUs>(days * kDayMs * 1'000);
+    expire_all(*this);
+    pass(days * kDayMs);
+    expire_all(*this);
+    CHECK(table.fetch(key, std::nullopt).size() == 1);
+  }
+}
+
 }  // namespace
 }  // namespace andyx::server::group_test::aging

@@ -190,6 +190,17 @@ TEST_CASE("idle producers are forgotten after 24 hours, from the last use") {
   CHECK(is_new(table, header(1, 1, 2, 0)));
 }
 
+TEST_CASE(
+    "a producer with a future time expires after an idle day, but not when the clock catches up") {
+  constexpr TimeUs kDayUs = TimeUs{limits::kProducerIdleMs} * 1000;
+  ProducerTable table;
+  auto batch = header(1, 1, 0, 0);
+  batch.append_time_us = 100 * kDayUs;
+  table.record(batch);
+  for (const TimeUs day : {70, 100, 80}) CHECK(table.evict_idle(day * kDayUs) == 0);
+  CHECK(table.evict_idle(81 * kDayUs) == 1);
+}
+
 TEST_CASE("over the bound the producer unused for longest is forgotten") {
   ProducerTable table;
   for (ProducerId id = 1; id <= limits::kMaxProducersPerPartition; ++id)

@@ -229,6 +229,16 @@ TEST_CASE("a tenant at its limit neither expires nor excludes the ids of another
   CHECK(test.send(Kind::kInit, {}) == ErrorCode::kOk);
 }
 
+TEST_CASE(
+    "an id with a future time expires after the idle time, but not when the clock catches up") {
+  constexpr TimeUs kDayUs = 86'400'000'000;
+  TransactionalIds ids(1'000);
+  ids.put({.stored = {.key = {"t/p/c", "x"}, .updated_us = 100 * kDayUs}});
+  for (const TimeUs day : {70, 100, 80, 86})
+    CHECK(ids.expire({}, day * kDayUs, 7 * kDayUs, 1).empty());
+  CHECK(ids.expire({}, 87 * kDayUs, 7 * kDayUs, 1).size() == 1);
+}
+
 TEST_CASE("open transactions and their participants are bounded") {
   Fixture test({.max_open = 1});
   TransactionRequest many{.kind = Kind::kAdd, .producer = test.begin()};
