@@ -333,8 +333,8 @@ TEST_CASE("a token for one producer writes as no other, whatever stands in its b
   server.start();
   const Cli local(server.data_dir() + "/admin.sock");
   local.ok({"topic", "create", placed});
-  // The ids with which it may write, of those that a new server has given.
-  constexpr ProducerId kGiven = limits::kProducerIdsKept + 10;
+  // The ids with which it may write, of 0 and those around the id of the till.
+  constexpr ProducerId kGiven = 2 * limits::kProducerIdsKept + 10;
   const auto own_ids = [&](const std::string& producer, const std::string& instance) {
     std::string token = local.ok({"token", "create", "shop", "--produce", "--producer", producer});
     token.pop_back();
@@ -347,8 +347,11 @@ TEST_CASE("a token for one producer writes as no other, whatever stands in its b
                                               .name = token.substr(0, colon),
                                               .secret = token.substr(colon + 1)}));
     std::vector<ProducerId> ids;
-    for (ProducerId id = 0; id < kGiven; ++id)
+    const ProducerId till = local.json({"producer", "list", placed})["producers"][0]["producer_id"];
+    for (ProducerId i = 0; i < kGiven; ++i) {
+      const ProducerId id = i == 0 ? 0 : till - kGiven / 2 + i;
       if (asker.ask(produce_as(id)) != ErrorCode::kUnauthorized) ids.push_back(id);
+    }
     return ids;
   };
   const auto of_till = own_ids("till", "single");

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 import pytest
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 from group_lag_test import fill, listed
 from support.nodes import Node
@@ -30,8 +30,11 @@ def test_readers_are_shown_as_waiting_for_the_transaction(node: Node, topic: str
     def states() -> dict[str, tuple[str, int]]:
         return {name: (one["blocked_code"], one["lag_messages"]) for name, one in listed(node, topic).items()}
 
-    waiting = {"native": ("open_transaction", 0), f"kafka:{group}": ("open_transaction", 6)}
+    waiting = {"native": ("open_transaction", 0), f"kafka:{group}": ("open_transaction", 0)}
     wait_for(lambda: consumer.poll(0.1) is None and states() == waiting, "both readers to wait")
+    consumer.commit(offsets=[TopicPartition(topic, 0, 0)], asynchronous=False)
+    waiting[f"kafka:{group}"] = ("open_transaction", 6)
+    wait_for(lambda: consumer.poll(0.1) is None and states() == waiting, "the lag behind the committed offset")
     assert "andyx-cli transaction list" in node.cli("subscription", "describe", topic, "native")
     lagging = node.http("GET", "/api/v3/activities/subscriptions/lagging?limit=500")["subscriptions"]
     assert [one["blocked_code"] for one in lagging if one["subscription"] == f"kafka:{group}"] == ["open_transaction"]

@@ -61,11 +61,14 @@ std::optional<Offset> group_position(Partition& partition, const GroupOnTopic& g
 GroupLag group_lag(Partition& partition, const GroupOnTopic& group) {
   const Offset start = partition.core().start_offset();
   const Offset end = std::max(start, partition.core().committed_offset());
-  const Offset next = std::min(group_position(partition, group).value_or(end), end);
+  const auto position = group_position(partition, group);
+  const Offset next = std::min(position.value_or(end), end);
   const bool assigned = std::ranges::any_of(group.members, [&](const GroupOnTopic::Member& one) {
     return std::ranges::find(one.partitions, partition.index()) != one.partitions.end();
   });
-  const std::string_view state = next == end ? "nothing to deliver" : "";
+  std::string_view state = next == end ? "nothing to deliver" : "";
+  // The transaction may be the reason why the group has had nothing to commit.
+  if (!position && is_held_by_transaction(partition)) state = kWaitsForTransaction;
   return {next, end - next, assigned ? state : "no consumer is attached"};
 }
 
