@@ -7,6 +7,7 @@
 
 A record is printed as PARTITION OFFSET KEY VALUE, and an error ends the program with status 1. The clients
 have their default settings, except that producers are idempotent and new groups start at the earliest offset.
+The programs for Sarama and kafka-go only produce and consume, and need more settings to survive a failover.
 """
 
 import functools
@@ -23,6 +24,8 @@ from support.compiled import PROGRAMS
 from support.waiting import PATIENCE_S, wait_for
 
 CLIENTS = ("confluent-kafka", "kafka-python", "franz-go", "kafka-clients", "kafkajs", "kcat")
+# After a failover, these join their group again and reread records. kafka-go may also store a record twice.
+AT_LEAST_ONCE_CLIENTS = ("sarama", "kafka-go")
 ERROR_LINES_SHOWN = 15
 
 
@@ -94,8 +97,8 @@ class Clients:
         match client:
             case "confluent-kafka" | "kafka-python":
                 return Process([sys.executable, PROGRAMS / f"python/with_{client.replace('-', '_')}.py", *arguments])
-            case "franz-go":
-                return Process([compiled.franz(), *arguments])
+            case "franz-go" | "sarama" | "kafka-go":
+                return Process([compiled.go_client(client), *arguments])
             case "kafka-clients":
                 return Process([*self.java, "Client", *arguments])
             case "kafkajs":

@@ -20,11 +20,13 @@ PROGRAMS = Path(__file__).resolve().parents[1] / "programs"
 CACHE = packages.BUILD / "test-programs"
 JVM_QUICK_START = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 JAVA_ENGINES = {"streams": "apache-kafka", "flink": "flink"}
+GO_PROGRAMS = {"franz-go": "franz", "sarama": "sarama", "kafka-go": "kafka-go"}
 SKIP_STATUS = 77
 
 
 def compile_all(*, engines: bool) -> None:
-    builds: list[Callable[[], object]] = [franz, sync_library, clock_library, java_clients]
+    builds: list[Callable[[], object]] = [sync_library, clock_library, java_clients]
+    builds += [partial(go_client, client) for client in GO_PROGRAMS]
     builds.append(partial(released_client, "go"))
     if engines:
         builds += [partial(java_application, program) for program in JAVA_ENGINES]
@@ -34,10 +36,10 @@ def compile_all(*, engines: bool) -> None:
             build()
 
 
-def franz() -> Path:
-    go, source = packages.program(packages.location("--go")), PROGRAMS / "franz"
-    folder = _cached(source.iterdir(), lambda to: [go, "-C", source, "build", "-buildvcs=false", "-o", to / "franz"])
-    return folder / "franz"
+def go_client(client: str) -> Path:
+    go, source = packages.program(packages.location("--go")), PROGRAMS / GO_PROGRAMS[client]
+    folder = _cached(source.iterdir(), lambda to: [go, "-C", source, "build", "-buildvcs=false", "-o", to / client])
+    return folder / client
 
 
 def sync_library() -> Path:
