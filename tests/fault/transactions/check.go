@@ -12,6 +12,7 @@ const (
 	inconsistent  rule = "inconsistent offset"
 	reordered     rule = "wrong order"
 	wentBack      rule = "reader went back"
+	offsetReset   rule = "offset reset"
 	missed        rule = "missed record"
 	notFenced     rule = "commit by a fenced producer"
 	hanging       rule = "hanging transaction"
@@ -47,6 +48,9 @@ func check(h *history) []finding {
 	c.checkAtomicity()
 	c.checkOrder()
 	c.checkProgress()
+	for at, err := range h.resets {
+		c.report(offsetReset, "%s lost its position in %s/%d: %v", kafkaReader, at.topic, at.partition, err)
+	}
 	for _, id := range uncopied(h, finalReader) {
 		c.report(lostWrite, "%v was not copied", id)
 	}

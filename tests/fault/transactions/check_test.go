@@ -3,6 +3,9 @@ package main
 import (
 	"slices"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 var allReaders = []witness{kafkaReader, nativeReader, finalReader}
@@ -23,6 +26,7 @@ func correctHistory() *history {
 	see(h, compactedTopic, 0, "0.1", append(allReaders, acknowledgements)...)
 	see(h, copiesTopic, 0, "0.0", allReaders...)
 	see(h, compactedTopic, 2, "1.0", acknowledgements)
+	h.observeFetchError(plainTopic, 0, kerr.NotLeaderForPartition)
 	return h
 }
 
@@ -55,6 +59,8 @@ func TestEachAnomalyIsFound(t *testing.T) {
 		"a fenced producer commits":          {notFenced, func(h *history) { h.transactions[1].outcome = committedWhileFenced }},
 		"a record is damaged":                {foreignRecord, func(h *history) { see(h, plainTopic, 9, "?", kafkaReader) }},
 		"a reader skips a record":            {missed, func(h *history) { h.seen[nativeReader] = h.seen[nativeReader][1:] }},
+		"an offset is out of range":          {offsetReset, func(h *history) { h.observeFetchError(plainTopic, 0, kerr.OffsetOutOfRange) }},
+		"a reader detects truncation":        {offsetReset, func(h *history) { h.observeFetchError(plainTopic, 0, &kgo.ErrDataLoss{}) }},
 		"a record is not copied": {lostWrite, func(h *history) {
 			see(h, plainTopic, 4, "2.0", allReaders...)
 			see(h, compactedTopic, 4, "2.1", allReaders...)

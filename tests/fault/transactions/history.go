@@ -53,11 +53,12 @@ type history struct {
 	mutex        sync.Mutex
 	transactions []*transaction
 	seen         map[witness][]observation
-	progressed   map[int]bool // the writers that have committed in this round
+	progressed   map[int]bool    // the writers that have committed in this round
+	resets       map[place]error // the first offset reset of the Kafka reader, by topic and partition
 }
 
 func newHistory() *history {
-	return &history{seen: map[witness][]observation{}, progressed: map[int]bool{}}
+	return &history{seen: map[witness][]observation{}, progressed: map[int]bool{}, resets: map[place]error{}}
 }
 
 func (h *history) begin(writer, size int) *transaction {
@@ -94,6 +95,15 @@ func (h *history) observe(w witness, at place, value []byte) {
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
 	h.seen[w] = append(h.seen[w], observation{at, id})
+}
+
+// observeFetchError records an error of the Kafka reader if it is an offset reset. Faults may cause other errors.
+func (h *history) observeFetchError(topic string, partition int32, err error) {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	if at := (place{topic: topic, partition: partition}); isOffsetReset(err) && h.resets[at] == nil {
+		h.resets[at] = err
+	}
 }
 
 // await returns when the condition holds or its time is up. The checker reports what is still missing.

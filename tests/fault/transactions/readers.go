@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"maps"
@@ -10,27 +11,44 @@ import (
 	"time"
 
 	andyx "github.com/andyx/andyx/clients/go"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // endValue is written outside any transaction. A reader receives it only when all transactions before it have ended.
 const endValue = "end"
 
+const (
+	// readerRack is the zone of the first node. See Cluster::zone_of.
+	readerRack = "zone-1"
+	// replicaRecheckInterval replaces the default of 30 minutes, so that the main selects a replica during many faults.
+	replicaRecheckInterval = 20 * time.Second
+)
+
 func placeOf(record *kgo.Record) place {
 	return place{record.Topic, record.Partition, record.Offset}
 }
 
-// followWithKafka reads all topics with read_committed while the faults occur.
+// followWithKafka reads all topics with read_committed while the faults occur. It fetches from the replicas in its
+// rack, with fetch sessions, which franz-go uses by default. The copiers and the final reader fetch from the mains.
 func followWithKafka(ctx context.Context, c cluster, h *history) {
-	client := c.connect(kgo.ConsumeTopics(topics...))
+	client := c.connect(kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()),
+		kgo.Rack(readerRack), kgo.RecheckPreferredReplicaInterval(replicaRecheckInterval))
 	defer client.Close()
 	for ctx.Err() == nil {
 		fetches := client.PollFetches(ctx)
 		fetches.EachError(func(topic string, partition int32, err error) {
 			log.Printf("Kafka reader, %s/%d: %v", topic, partition, err)
+			h.observeFetchError(topic, partition, err)
 		})
 		fetches.EachRecord(func(record *kgo.Record) { h.observe(kafkaReader, placeOf(record), record.Value) })
 	}
+}
+
+// isOffsetReset returns whether a fetch error means that the reader's offset is out of range or was truncated.
+func isOffsetReset(err error) bool {
+	_, truncated := errors.AsType[*kgo.ErrDataLoss](err)
+	return truncated || errors.Is(err, kerr.OffsetOutOfRange)
 }
 
 // followNatively reads a topic with a native subscription while the faults occur.
