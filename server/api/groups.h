@@ -9,6 +9,7 @@
 
 #include "server/api/admission.h"
 #include "server/core/group/group_view.h"
+#include "server/core/group/offsets_logs.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
@@ -18,6 +19,15 @@ namespace andyx::server {
 // and only their offsets on topics that it may see.
 void list_local_groups(Admitted<Action::kGroupList> admitted, const GroupQuery& query,
                        Done<std::vector<GroupView>> done);
+
+// Reads a partition of a namespace's __consumer_offsets, without the groups and topics that the
+// session may not describe.
+struct VisibleOffsets {
+  OffsetsPage page;
+  Offset from = 0, to = 0;  // what was read, including the hidden records
+};
+void read_offsets_log(const Admitted<Action::kOffsetList>& admitted, const std::string& name_space,
+                      std::uint32_t partition, OffsetsRead wanted, Done<VisibleOffsets> done);
 
 // Returns the groups after `after` in one partition of the group topic whose main is this node.
 // Unlike above, `done` may be called on any loop.

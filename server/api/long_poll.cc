@@ -60,6 +60,8 @@ class LongPoll::LoopReader final : public CommitWatcher,
     MainEpoch epoch = 0;
     Offset offset = 0;     // the next one to read
     std::size_t room = 0;  // in bytes
+    NodeId follower = 0;
+    std::weak_ptr<CommitWatcher> watcher;
   };
 
   LoopReader(CoreLoop& loop, LongPoll& poll)
@@ -118,13 +120,12 @@ class LongPoll::LoopReader final : public CommitWatcher,
 
   // Returns the partition if the target's offset can be read. Otherwise, it reports the error.
   Partition* open(const Target& target, PolledPartition& polled) {
+    if (target.follower == loop_.node().config.node_id) return open_follower(target, polled);
     const auto found = find_main_here(loop_, target.id, known_at_);
     polled.status = found ? check_serving(**found, target.epoch) : std::unexpected(found.error());
     if (!polled.status) return nullptr;
     const PartitionCore& core = (*found)->core();
-    polled.start_offset = core.start_offset();
-    polled.committed_offset = core.committed_offset();
-    polled.stable_offset = core.stable_offset();
+    report_offsets(core, polled);
     if (target.offset >= readable_end(polled)) polled.status = (*found)->check_not_isolated();
     if (!polled.status) return nullptr;
     if (target.offset >= core.start_offset() && target.offset <= core.end_offset()) return *found;
@@ -142,6 +143,32 @@ class LongPoll::LoopReader final : public CommitWatcher,
     return nullptr;
   }
 
+  // Only the main may tell a consumer that its offset is out of range.
+  Partition* open_follower(const Target& target, PolledPartition& polled) {
+    Partition* const replica = loop_.find_copy(target.id);
+    if (replica == nullptr || !replica->serves_as_follower() ||
+        target.offset < replica->core().start_offset() ||
+        target.offset > replica->core().end_offset()) {
+      polled.status = fail(ErrorCode::kNotMain, "this follower cannot serve the offset");
+      return nullptr;
+    }
+    report_offsets(replica->core(), polled);
+    return replica;
+  }
+
+  static void report_offsets(const PartitionCore& core, PolledPartition& polled) {
+    polled.start_offset = core.start_offset();
+    polled.committed_offset = core.committed_offset();
+    polled.stable_offset = core.stable_offset();
+  }
+
+  bool should_redirect(const Target& target, Partition& partition) const {
+    return target.follower != 0 && partition.is_main() &&
+           target.offset <= partition.core().committed_offset() &&
+           partition.replicated_log(false).heard_controller() &&
+           !holds(loop_.healing().damaged_copies(target.id), target.follower);
+  }
+
   Offset readable_end(const PolledPartition& polled) const {
     return isolation_ == Isolation::kReadCommitted ? polled.stable_offset : polled.committed_offset;
   }
@@ -151,6 +178,13 @@ class LongPoll::LoopReader final : public CommitWatcher,
     Report& report = report_on(target);
     Partition* const partition = open(target, report.polled);
     if (partition == nullptr) return;
+    if (!has_reported_ && should_redirect(target, *partition)) {
+      report.polled.redirect_to = target.follower;
+      partition->note_redirect(target.follower);
+      report.has_more = true;
+      return;
+    }
+    if (!target.watcher.expired()) partition->reader().watch(std::exchange(target.watcher, {}), 0);
     const Offset end = readable_end(report.polled);
     const std::size_t room = std::min(target.room, room_);
     if (target.offset < end) {
@@ -310,7 +344,10 @@ void LongPoll::add(const Admitted<Action::kFetch>& admitted, const Wanted& wante
   const auto slot = static_cast<std::uint32_t>(result_.partitions.size());
   Status& status = result_.partitions.emplace_back().status;
   const TopicId topic = admitted.resource().topic;
-  const auto record = find_main_record(home_, topic, wanted.partition);
+  auto record = find_main_record(home_, topic, wanted.partition);
+  if (!record && record.error().code == ErrorCode::kNotMain &&
+      wanted.follower == home_.node().config.node_id)
+    record = home_.image().find_partition(topic, wanted.partition);
   status =
       record ? check_active(*home_.image().find_topic(topic)) : std::unexpected(record.error());
   if (!status) {
@@ -327,7 +364,9 @@ void LongPoll::add(const Admitted<Action::kFetch>& admitted, const Wanted& wante
                .id = (*record)->partition_id,
                .epoch = wanted.epoch,
                .offset = wanted.offset,
-               .room = wanted.max_bytes});
+               .room = wanted.max_bytes,
+               .follower = wanted.follower,
+               .watcher = wanted.watcher});
 }
 
 // Each loop has its own part of the budget. If they shared it, the loop that starts first could
@@ -343,18 +382,28 @@ void LongPoll::start(const Limits& limits, Finished finished) {
   result_.memory = governor.gate(Share::kSend).charge(0);
   finished_ = std::move(finished);
   min_bytes_ = limits.min_bytes;
-  wait_over_ = wait_over_ || limits.max_wait_ms == 0 || result_.partitions.empty();
+  wait_over_ = wait_over_ || limits.max_wait_ms == 0;
+  start_added();
+  if (finished_ && !wait_over_ && !awaits_storage_)
+    set_timer(std::min(limits.max_wait_ms, kMaxPollWaitMs), &LongPoll::wait_over_);
+}
 
-  const std::size_t partitions = result_.partitions.size();
+void LongPoll::start_added() {
+  const auto keep = shared_from_this();
+  // A local list, because the poll may finish within this call.
+  const auto readers = std::exchange(readers_, decltype(readers_)(readers_.size()));
+  std::ranges::remove_copy(readers, std::back_inserter(started_), std::shared_ptr<LoopReader>());
+  const std::size_t partitions =
+      result_.partitions.size() - std::exchange(started_partitions_, result_.partitions.size());
+  const std::size_t budget = result_.max_bytes - std::min(result_.max_bytes, bytes_);
   const std::size_t wanted_bytes = wait_over_ ? 0 : min_bytes_;
-  const std::size_t divided = budget - std::min(budget, guaranteed);
+  const std::size_t divided = budget - std::min(budget, silent_readers_ * kMinLoopBytes);
   const auto start_reader = [&](LoopReader& reader) {
     reader.start(std::min(budget, kMinLoopBytes) + divided * reader.size() / partitions,
                  wanted_bytes);
   };
   // The other loops get their tasks first, so that they read while this one does.
   std::shared_ptr<LoopReader> local;
-  const auto readers = readers_;  // a copy, because the poll may finish within this loop
   for (std::size_t index = 0; index < readers.size(); ++index) {
     if (index == home_.index())
       local = readers[index];
@@ -363,8 +412,6 @@ void LongPoll::start(const Limits& limits, Finished finished) {
   }
   if (local) start_reader(*local);
   finish_if_ready();
-  if (finished_ && !wait_over_ && !awaits_storage_)
-    set_timer(std::min(limits.max_wait_ms, kMaxPollWaitMs), &LongPoll::wait_over_);
 }
 
 void LongPoll::merge(std::vector<Report> reports, bool first) {
@@ -388,6 +435,7 @@ void LongPoll::merge(std::vector<Report> reports, bool first) {
 }
 
 void LongPoll::finish_if_ready() {
+  if (bytes_ >= result_.max_bytes && bytes_ > 0) wait_over_ = true;
   if (!finished_ || silent_readers_ > 0 || (!wait_over_ && bytes_ < min_bytes_)) return;
   if (storage_reads_ > 0 && (!storage_overdue_ || bytes_ == 0)) {
     if (!std::exchange(awaits_storage_, true))
@@ -402,6 +450,7 @@ void LongPoll::finish_if_ready() {
 void LongPoll::cancel() {
   timer_.reset();
   readers_.clear();
+  started_.clear();
   finished_ = nullptr;
 }
 

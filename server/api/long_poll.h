@@ -16,6 +16,7 @@
 #include "protocol/base/shared_bytes.h"
 #include "protocol/net/loop.h"
 #include "server/api/admission.h"
+#include "server/broker/partition/commit_watches.h"
 #include "server/broker/partition/read_request.h"
 #include "server/core/partition/aborted_transactions.h"
 
@@ -31,6 +32,7 @@ struct PolledPartition {
   std::vector<SharedBytes> batches;
   // With Isolation::kReadCommitted: those that overlap the batches, possibly more than once.
   std::vector<AbortedTransaction> aborted;
+  NodeId redirect_to = 0;  // nothing was read, because the client should use this follower
 };
 
 struct PollResult {
@@ -48,6 +50,11 @@ class LongPoll : public std::enable_shared_from_this<LongPoll> {
     Offset offset = 0;
     std::size_t max_bytes = 0;
     MainEpoch epoch = 0;  // as the client knows it; 0: any
+    // A follower that is closer to the client than the main. If that is this node, it serves the
+    // read. The main redirects the client to it.
+    NodeId follower = 0;
+    // Is told about the next change of the partition, also after the poll has finished.
+    std::weak_ptr<CommitWatcher> watcher{};
   };
   struct Limits {
     std::size_t min_bytes = 0;
@@ -63,6 +70,12 @@ class LongPoll : public std::enable_shared_from_this<LongPoll> {
   // Calls `finished` on this loop, possibly immediately. The wait ends early if a partition fails
   // or has more than the limits allow.
   void start(const Limits& limits, Finished finished);
+  // Returns whether the poll is waiting for more bytes. The caller can then add() further
+  // partitions, and must call start_added() after them.
+  bool is_waiting() const { return finished_ && !wait_over_ && bytes_ < min_bytes_; }
+  void start_added();
+  // Makes the next start() or start_added() finish the poll without waiting for more bytes.
+  void end_wait() { wait_over_ = true; }
   // Ends the poll and destroys `finished` without calling it.
   void cancel();
 
@@ -77,6 +90,8 @@ class LongPoll : public std::enable_shared_from_this<LongPoll> {
   CoreLoop& home_;
   const Isolation isolation_;
   std::vector<std::shared_ptr<LoopReader>> readers_;  // by the index of the loop; null if unused
+  std::vector<std::shared_ptr<LoopReader>> started_;
+  std::size_t started_partitions_ = 0;
   PollResult result_;
   Finished finished_;
   std::unique_ptr<net::Loop::Timer> timer_;

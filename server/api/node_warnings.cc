@@ -27,6 +27,9 @@ std::vector<NodeWarning> warnings_of(const Node& node) {
     warnings.push_back({"limit_nearly_reached", fmt::format("{}:{}", use.tenant, text.name),
                         use.tenant, describe_limit_use(use), std::string(text.remedy)});
   }
+  for (const auto& [topic, summary] : node.ignored_configs.list(kMaxWarnings - warnings.size()))
+    warnings.push_back({"ignored_configuration", topic.path(), topic.tenant, summary,
+                        std::string(IgnoredConfigs::kRemedy)});
   return warnings;
 }
 

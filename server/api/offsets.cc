@@ -92,11 +92,19 @@ void look_up_timestamp(const Admitted<Action::kOffsetList>& admitted, PartitionA
 
 void list_kafka_producers(const Admitted<Action::kProducerList>& admitted, std::uint32_t partition,
                           Done<std::vector<KafkaProducerState>> done) {
-  with_serving_partition<std::vector<KafkaProducerState>>(
-      admitted, {.index = partition}, std::move(done),
-      [](Partition& found, Done<std::vector<KafkaProducerState>> listed) {
-        listed(found.core().producers().kafka_producers());
-      });
+  const PartitionRecord* record =
+      admitted.image().find_partition(admitted.resource().topic, partition);
+  if (record == nullptr)
+    return done(fail(ErrorCode::kUnknownPartition, "there is no such partition"));
+  CoreLoop& owner = admitted.loop().node().loop_of(record->partition_id);
+  owner.run_or_post([&owner, id = record->partition_id, done = std::move(done)]() mutable {
+    const Partition* const replica = owner.find_copy(id);
+    if (replica == nullptr)
+      return done(fail(ErrorCode::kNotMain, "this node has no replica of the partition"));
+    if (replica->is_main() && !replica->serving())
+      return done(std::unexpected(replica->not_main()));
+    done(replica->core().producers().kafka_producers());
+  });
 }
 
 void delete_below(Partition& partition, Offset before, Done<Offset> done) {
@@ -145,11 +153,10 @@ void delete_messages(const Admitted<Action::kTopicPurge>& admitted, std::uint32_
       });
 }
 
-std::optional<std::uint64_t> replica_bytes(const Admitted<Action::kTopicDescribe>& admitted,
-                                           std::uint32_t partition) {
+std::optional<std::uint64_t> replica_bytes(const Admitted<Action::kTopicList>& admitted,
+                                           TopicId topic, std::uint32_t partition) {
   const Node& node = admitted.loop().node();
-  const PartitionRecord* const record =
-      admitted.image().find_partition(admitted.resource().topic, partition);
+  const PartitionRecord* const record = admitted.image().find_partition(topic, partition);
   if (record == nullptr || std::ranges::count(record->replicas, node.config.node_id) == 0)
     return std::nullopt;
   const auto state = node.shard->log_state(data_log(record->partition_id));

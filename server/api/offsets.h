@@ -42,6 +42,7 @@ void look_up_timestamp(const Admitted<Action::kOffsetList>& admitted, PartitionA
                        std::optional<std::int64_t> timestamp_ms, Isolation isolation,
                        Done<std::optional<batch::TimestampedOffset>> done);
 
+// This also works on a follower.
 void list_kafka_producers(const Admitted<Action::kProducerList>& admitted, std::uint32_t partition,
                           Done<std::vector<KafkaProducerState>> done);
 
@@ -60,7 +61,7 @@ void delete_below(Partition& partition, Offset before, Done<Offset> done);
 
 // Returns the bytes that this node stores for a partition, as its main or as a follower, or nothing
 // if the partition has no replica here.
-std::optional<std::uint64_t> replica_bytes(const Admitted<Action::kTopicDescribe>& admitted,
-                                           std::uint32_t partition);
+std::optional<std::uint64_t> replica_bytes(const Admitted<Action::kTopicList>& admitted,
+                                           TopicId topic, std::uint32_t partition);
 
 }  // namespace andyx::server

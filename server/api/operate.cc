@@ -1,10 +1,12 @@
 #include "server/api/operate.h"
 
+#include <cassert>
 #include <utility>
 
 #include "server/base/log.h"
 #include "server/broker/follow.h"
 #include "server/core/cluster/cluster_status.h"
+#include "server/core/metadata/cluster_scope.h"
 
 namespace andyx::server {
 namespace {
@@ -21,6 +23,14 @@ void change_partition(const Admission& admitted, Change change, StatusDone done)
   }
   change.topic = std::move(*topic);
   propose(admitted.loop(), std::move(change), std::move(done));
+}
+
+template <typename Command>
+void propose_commands(const Admission& admitted, CommandList<Command> changes) {
+  std::vector<Proposed> proposed;
+  proposed.reserve(changes.size());
+  for (auto& [command, done] : changes) proposed.push_back({std::move(command), std::move(done)});
+  propose_all(admitted.loop(), std::move(proposed));
 }
 
 }  // namespace
@@ -52,6 +62,28 @@ void move_partition(Admitted<Action::kPartitionMove> admitted, PartitionMove mov
 void elect_main(Admitted<Action::kPartitionElect> admitted, PartitionElect election,
                 StatusDone done) {
   change_partition(admitted, std::move(election), std::move(done));
+}
+
+void assign_replicas(const Admitted<Action::kPartitionMove>& admitted,
+                     CommandList<AssignReplicasCommand> changes) {
+  propose_commands(admitted, std::move(changes));
+}
+
+void elect_mains(const Admitted<Action::kPartitionElect>& admitted,
+                 CommandList<ElectMainCommand> changes) {
+  propose_commands(admitted, std::move(changes));
+}
+
+void set_client_quotas(const Admitted<Action::kSettingsSet>& admitted,
+                       CommandList<SetClientQuotasCommand> changes) {
+  assert(admitted.resource().path == kClusterPath);
+  propose_commands(admitted, std::move(changes));
+}
+
+void configure_cluster(const Admitted<Action::kSettingsSet>& admitted, TopicConfigChange change,
+                       StatusDone done) {
+  assert(admitted.resource().path == kClusterPath);
+  propose(admitted.loop(), ConfigureClusterCommand{std::move(change)}, std::move(done));
 }
 
 }  // namespace andyx::server

@@ -18,4 +18,18 @@ void move_partition(Admitted<Action::kPartitionMove> admitted, PartitionMove mov
 void elect_main(Admitted<Action::kPartitionElect> admitted, PartitionElect election,
                 StatusDone done);
 
+// Each of these changes succeeds or fails on its own.
+template <typename Command>
+using CommandList = std::vector<std::pair<Command, StatusDone>>;
+void assign_replicas(const Admitted<Action::kPartitionMove>& admitted,
+                     CommandList<AssignReplicasCommand> changes);
+void elect_mains(const Admitted<Action::kPartitionElect>& admitted,
+                 CommandList<ElectMainCommand> changes);
+
+// The token must name kClusterPath.
+void set_client_quotas(const Admitted<Action::kSettingsSet>& admitted,
+                       CommandList<SetClientQuotasCommand> changes);
+void configure_cluster(const Admitted<Action::kSettingsSet>& admitted, TopicConfigChange change,
+                       StatusDone done);
+
 }  // namespace andyx::server

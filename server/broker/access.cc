@@ -445,6 +445,23 @@ bool Access::shows_group(const Session& session, std::string_view name_space,
   return session.identity() && may_use_id(session, Right::kDescribe, place);
 }
 
+AclVerdict cluster_verdict(const Session& session, std::string_view name_space,
+                           AclOperation operation) {
+  if (!session.identity()) return AclVerdict::kNone;
+  return resource_verdict(session, name_space, AclResource::kCluster, kAclClusterName, operation);
+}
+
+bool Access::shows_brokers(const Session& session, std::string_view name_space,
+                           AclOperation operation) const {
+  if (!checks_ || rules_at(session.image(), Place::of_namespace(name_space)).authorization !=
+                      Authorization::kOn)
+    return true;
+  if (const AclVerdict verdict = cluster_verdict(session, name_space, operation);
+      verdict != AclVerdict::kNone)
+    return verdict == AclVerdict::kAllow;
+  return session.identity() && sees(session.identity()->spec.grants, name_space);
+}
+
 bool Access::shows_all_quotas(const Session& session) const {
   if (of_cluster_ != Authorization::kOn) return true;
   if (!session.identity()) return false;

@@ -111,6 +111,10 @@ class Access {
   bool shows(const Session& session, const LevelPath& level) const;
   bool shows_group(const Session& session, std::string_view name_space,
                    std::string_view group) const;
+  // Returns whether the session may describe the brokers that serve a namespace. An ACL on Kafka's
+  // resource Cluster decides, and otherwise any grant in the namespace suffices.
+  bool shows_brokers(const Session& session, std::string_view name_space,
+                     AclOperation operation) const;
   // Returns whether the session may see the quota metrics, which name every tenant and user.
   bool shows_all_quotas(const Session& session) const;
 
@@ -133,6 +137,10 @@ class Access {
   bool checks_ = false;
   bool tenants_have_quotas_ = false;
 };
+
+// Returns what the ACLs on the resource Cluster of a namespace say.
+AclVerdict cluster_verdict(const Session& session, std::string_view name_space,
+                           AclOperation operation);
 
 // Returns the user names by which ACLs can refer to an authenticated session.
 std::vector<std::string> acl_names(const Session& session);

@@ -1,5 +1,6 @@
 #include "server/broker/follow.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 
@@ -76,6 +77,44 @@ void propose_to_current(CoreLoop& here, Wish wish, StatusDone done) {
 
 void propose(CoreLoop& here, Wish wish, StatusDone done) {
   here.node().controller->propose(std::move(wish), when_all_know(here, std::move(done)));
+}
+
+namespace {
+
+struct ProposedBatch {
+  std::vector<Proposed> changes;
+  std::vector<Status> outcomes;
+};
+
+void propose_from(CoreLoop& here, const std::shared_ptr<ProposedBatch>& batch, std::size_t first) {
+  constexpr std::size_t kProposedAtOnce = 256;
+  const std::size_t end = std::min(first + kProposedAtOnce, batch->changes.size());
+  if (first == end) {
+    return when_all_know(here, net::Task([batch] {
+                           for (std::size_t i = 0; i < batch->changes.size(); ++i)
+                             batch->changes[i].done(std::move(batch->outcomes[i]));
+                         }));
+  }
+  const auto pending = std::make_shared<OnLastRelease>(here, [&here, batch, end] {
+    here.net_loop().post([&here, batch, end] { propose_from(here, batch, end); });
+  });
+  for (std::size_t i = first; i < end; ++i) {
+    here.node().controller->propose(std::move(batch->changes[i].wish),
+                                    StatusDone([batch, pending, i](Status outcome) {
+                                      batch->outcomes[i] = std::move(outcome);
+                                    }));
+  }
+}
+
+}  // namespace
+
+void propose_all(CoreLoop& here, std::vector<Proposed> changes) {
+  if (changes.empty()) return;
+  std::vector<Status> outcomes(changes.size(),
+                               fail(ErrorCode::kTimedOut, "the controller did not respond"));
+  propose_from(
+      here, std::make_shared<ProposedBatch>(ProposedBatch{std::move(changes), std::move(outcomes)}),
+      0);
 }
 
 }  // namespace andyx::server

@@ -32,4 +32,12 @@ void propose_to_current(CoreLoop& here, Wish wish, StatusDone done);
 // or on the control loop if the controller rejects it.
 void propose(CoreLoop& here, Wish wish, StatusDone done);
 
+// Proposes many changes, a few at a time, so that they do not delay a failover. Each has its own
+// `done`, which is called on `here` when all nodes know all of them.
+struct Proposed {
+  Wish wish;
+  StatusDone done;
+};
+void propose_all(CoreLoop& here, std::vector<Proposed> changes);
+
 }  // namespace andyx::server

@@ -23,9 +23,11 @@
 #include "server/broker/allowance.h"
 #include "server/broker/authentication.h"
 #include "server/broker/group/group_positions.h"
+#include "server/broker/ignored_configs.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/producer_ids.h"
 #include "server/broker/replication/node_pace.h"
+#include "server/broker/replication/replication_throttle.h"
 #include "server/cluster/metadata_pulls.h"
 #include "server/cluster/node_links.h"
 #include "server/core/cluster/node_sessions.h"
@@ -106,6 +108,8 @@ struct Node {
   std::atomic<std::uint32_t> connections{0};
   ExpiredMessages expired;
   ClockStatus clock;
+  IgnoredConfigs ignored_configs;
+  ReplicationThrottle leader_throttle{"leader"}, follower_throttle{"follower"};
   LimitMonitor limit_monitor;
   std::atomic<std::uint64_t> metadata_store_repairs{0};
   Allowances allowances;

@@ -1,4 +1,5 @@
 #include "server/broker/routing.h"
+#include "server/broker/replication/replication_control.h"
 
 #include <fmt/format.h>
 
@@ -70,6 +71,13 @@ void on_control_loop(CoreLoop& here, ControlWork work) {
   auto held = std::make_shared<ControlWork>(std::move(work));
   if (!node.control_loop->try_post([&node, held] { (*held)(&node); }))
     (*held)(fail(ErrorCode::kOverloaded, "the request queue of the control loop is full"));
+}
+
+bool holds_lease(const CoreLoop& loop) {
+  const Node& node = loop.node();
+  return node.replication == nullptr || loop.image().nodes.size() == 1 ||
+         net::boottime_ms() < node.replication->lease_start_ms(loop.image().position) +
+                                  node.config.failure_timeout.scale(MainOptions{}.session_ms);
 }
 
 Status check_active(const Topic& topic) {

@@ -29,6 +29,9 @@ Result<Partition*> find_main_here(CoreLoop& owner, PartitionId id, Position know
 // Returns kNotMain unless the partition serves reads in main epoch `epoch`; 0 accepts any epoch.
 Status check_serving(const Partition& partition, MainEpoch epoch);
 
+// Returns whether the controller has recently confirmed the roles in the loop's image.
+bool holds_lease(const CoreLoop& loop);
+
 // kTenantInactive while the topic's tenant is deactivated.
 Status check_active(const Topic& topic);
 

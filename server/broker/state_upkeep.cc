@@ -17,7 +17,9 @@ void StateUpkeep::every_second() {
   expire_producers();
   if (seconds_++ % kReportEverySeconds != 0) return;
   report_partitions();
-  if (loop_.index() == 0) report_metadata();
+  if (loop_.index() != 0) return;
+  report_metadata();
+  loop_.node().ignored_configs.update(loop_.image_pointer());
 }
 
 void StateUpkeep::expire_producers() {

@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include "server/broker/usage.h"
 
 #include <algorithm>
@@ -7,6 +9,8 @@
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
+#include "server/core/metadata/client_quotas.h"
+#include "server/core/metadata/share_subscription.h"
 
 namespace andyx::server {
 namespace {
@@ -52,6 +56,38 @@ void Usage::find_user() {
   user_.set(session_.loop().node().allowances.find(owner, spec.quotas));
 }
 
+void Usage::set_kafka_client(std::string_view client_id, std::string_view name_space) {
+  if (client_id == client_id_ && !listener_namespace_.empty()) return;
+  client_id_ = client_id;
+  listener_namespace_ = name_space;
+  find_client_quotas();
+}
+
+// Clients choose their ids, so those of different namespaces never share an allowance.
+void Usage::find_client_quotas() {
+  if (listener_namespace_.empty()) return;
+  const auto& identity = session_.identity();
+  const std::string user = identity ? identity->spec.name : "ANONYMOUS";
+  const std::string_view own_namespace = user_namespace(session_);
+  const std::array shares{&client_in_, &client_out_, &client_requests_};
+  for (std::size_t i = 0; i < shares.size(); ++i) {
+    const ClientQuotaKey& key = kClientQuotaKeys[i];
+    const auto found = find_client_quota(session_.image(), key, user,
+                                         identity ? identity->spec.quotas : Quotas{}, client_id_);
+    if (!found) {
+      shares[i]->set(nullptr);
+      continue;
+    }
+    Quotas quotas;
+    quotas.*key.member = found->limit;
+    const std::string owner =
+        fmt::format("{}{}in {} ({})", found->is_per_user ? "user " + user + ' ' : "",
+                    found->is_per_client ? "client " + percent_encoded(client_id_) + ' ' : "",
+                    own_namespace.empty() ? listener_namespace_ : own_namespace, key.name);
+    shares[i]->set(session_.loop().node().allowances.find(owner, quotas));
+  }
+}
+
 void Usage::find_tenant(const std::string& name, Share& share) const {
   const auto tenant = session_.image().scopes.find(LevelPath{Level::kTenant, name});
   share.set(tenant ? session_.loop().node().allowances.find("tenant " + name,
@@ -71,7 +107,10 @@ Usage::Share& Usage::share_of(std::string_view tenant) {
 
 void Usage::changed() {
   find_user();
-  bool holds = user_.allowance() == waits_for_;
+  find_client_quotas();
+  bool holds = std::ranges::any_of(shares_of({}), [&](const Share* share) {
+    return share != nullptr && share->allowance() == waits_for_;
+  });
   for (auto& [name, share] : tenants_) {
     find_tenant(name, share);
     holds = holds || share.allowance() == waits_for_;
@@ -83,7 +122,8 @@ void Usage::changed() {
 
 bool Usage::counts() const {
   return !session_.is_node() &&
-         (user_.allowance() || session_.loop().access().tenants_have_quotas());
+         (user_.allowance() || client_in_.allowance() || client_out_.allowance() ||
+          client_requests_.allowance() || session_.loop().access().tenants_have_quotas());
 }
 
 void Usage::use(const Share& share, std::uint64_t Quotas::* what, std::uint64_t amount) {
@@ -98,9 +138,10 @@ void Usage::use(const Share& share, std::uint64_t Quotas::* what, std::uint64_t 
     log::info("client throttled", {{"quota", why()}, {"peer", session_.peer()}});
 }
 
-std::array<Usage::Share*, 2> Usage::shares_of(const Place& place) {
+std::array<Usage::Share*, 5> Usage::shares_of(const Place& place) {
   const std::string_view tenant = tenant_of(place);
-  return {&user_, tenant.empty() ? nullptr : &share_of(tenant)};
+  return {&user_, &client_in_, &client_out_, &client_requests_,
+          tenant.empty() ? nullptr : &share_of(tenant)};
 }
 
 // What others have used before it came it waits for, too: who connects again gets no more by that.
@@ -127,7 +168,7 @@ void Usage::take_group_request(std::string_view name_space, bool waits,
                                std::move_only_function<void()> start) {
   if (!counts()) return start();
   std::uint64_t until_ns = 0;
-  for (const Share* share : {&user_, &share_of(tenant_in(name_space))}) {
+  for (const Share* share : {&user_, &client_requests_, &share_of(tenant_in(name_space))}) {
     use(*share, &Quotas::requests, 1);
     if (share->allowance())
       until_ns = std::max(until_ns, share->allowance()->paid_ns(quota_of(&Quotas::requests)));
@@ -145,6 +186,7 @@ void Usage::take_group_request(std::string_view name_space, bool waits,
 void Usage::take_answer(TopicId topic, std::size_t bytes) {
   if (!counts()) return;
   use(user_, &Quotas::bytes_out, bytes);
+  use(client_out_, &Quotas::bytes_out, bytes);
   if (topic == 0 || !session_.loop().access().tenants_have_quotas()) return;
   if (const auto found = session_.image().find_topic(topic))
     use(share_of(found->name.tenant), &Quotas::bytes_out, bytes);

@@ -40,6 +40,8 @@ class Usage {
                           std::move_only_function<void()> start);
   // Bytes for the client. `topic`: whose messages they are; 0: none.
   void take_answer(TopicId topic, std::size_t bytes);
+  // Applies the client quotas too. `name_space` is that of the listener.
+  void set_kafka_client(std::string_view client_id, std::string_view name_space);
   // Somebody else speaks, or the metadata say other things of quotas.
   void changed();
 
@@ -71,15 +73,18 @@ class Usage {
   };
 
   void find_user();
+  void find_client_quotas();
   void find_tenant(const std::string& name, Share& share) const;
   Share& share_of(std::string_view tenant);
-  std::array<Share*, 2> shares_of(const Place& place);  // the second: null where there is none
+  std::array<Share*, 5> shares_of(const Place& place);  // the last is null without a tenant
   void use(const Share& share, std::uint64_t Quotas::* what, std::uint64_t amount);
 
   const Session& session_;
   bool is_connection_ = true;
   bool throttled_in_frontend_ = false;
   Share user_;
+  Share client_in_, client_out_, client_requests_;  // each can come from another entity
+  std::string client_id_, listener_namespace_;  // the latter is empty unless the client uses Kafka
   std::map<std::string, Share, std::less<>> tenants_;
   std::uint64_t until_ns_ = 0;  // 0: it does not wait
   std::shared_ptr<Allowance> waits_for_;

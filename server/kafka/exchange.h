@@ -35,6 +35,7 @@ class Session;
 namespace andyx::server::kafka {
 
 class BrokerDepartures;
+class FetchSessionCache;
 
 class Exchange {
  public:
@@ -55,6 +56,8 @@ class Exchange {
   // Returns the brokers that have left that listener. Only on the connection's loop, and only while
   // session() is not null.
   virtual const BrokerDepartures& departures() const = 0;
+  // Returns the node's fetch sessions, under the same conditions.
+  virtual const std::shared_ptr<FetchSessionCache>& fetch_sessions() const = 0;
   // Returns the component that Kafka names refer to, such as "default/default/default".
   virtual const std::string& name_space() const = 0;
   // Returns the size of the request's frame.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/broker/access.h"
+#include "server/broker/core_loop.h"
 #include "server/broker/session.h"
 
 namespace andyx::server::kafka {
@@ -25,6 +26,11 @@ TopicUuid bytes_of(const Uuid& id) {
 std::string namespace_of(const Session& session, std::string_view of_listener) {
   if (const std::string_view own = user_namespace(session); !own.empty()) return std::string(own);
   return std::string(of_listener.empty() ? kDefaultNamespace : of_listener);
+}
+
+std::string shown_log_dir(const Session& session) {
+  return session.access().shows_all_quotas(session) ? session.loop().node().config.data_dir
+                                                    : "/data";
 }
 
 std::string topic_path(std::string_view name_space, std::string_view kafka_name) {
@@ -51,6 +57,30 @@ std::shared_ptr<const Topic> find_topic(const Image& image, const TopicUuid& id)
   for (std::size_t i = kTopicIdAt; i < id.size(); ++i) number = number << 8 | id[i];
   if (number == image.group_topic_id || id != topic_uuid(image, number)) return nullptr;
   return image.find_topic(number);
+}
+
+bool is_offsets_topic(const Image& image, std::string_view name_space, std::string_view kafka_name,
+                      const TopicUuid& id) {
+  if (image.feature_level < FeatureLevel::kLongRunning) return false;
+  if (kafka_name.empty())
+    return image.group_topic_id != 0 && id == topic_uuid(image, image.group_topic_id);
+  return kafka_name == kOffsetsTopicName && !find_topic(image, name_space, kafka_name);
+}
+
+Result<std::shared_ptr<const Topic>> find_listed_topic(const Image& image,
+                                                       std::string_view name_space,
+                                                       std::string_view kafka_name) {
+  if (image.group_topic_id != 0 && is_offsets_topic(image, name_space, kafka_name))
+    return image.group_topic();
+  return find_topic(image, name_space, kafka_name);
+}
+
+std::vector<std::int32_t> listed_replicas(const PartitionRecord& partition) {
+  std::vector<std::int32_t> listed(partition.assigned.begin(), partition.assigned.end());
+  for (const NodeId id : partition.replicas) {
+    if (!holds(partition.assigned, id)) listed.push_back(static_cast<std::int32_t>(id));
+  }
+  return listed;
 }
 
 bool is_in_namespace(const TopicName& name, std::string_view name_space) {

@@ -28,6 +28,9 @@ inline constexpr std::string_view kDefaultNamespace = "default/default/default";
 // default. Only on the session's loop.
 std::string namespace_of(const Session& session, std::string_view of_listener);
 
+// Returns the data directory, or a placeholder if the session may not monitor the whole cluster.
+std::string shown_log_dir(const Session& session);
+
 // Returns the path that a Kafka name stands for, without checking it. It suits Resource::path.
 std::string topic_path(std::string_view name_space, std::string_view kafka_name);
 
@@ -36,6 +39,17 @@ Result<std::shared_ptr<const Topic>> find_topic(const Image& image, std::string_
                                                 std::string_view kafka_name);
 // Returns the topic with this id, or null. It never returns an internal topic.
 std::shared_ptr<const Topic> find_topic(const Image& image, const TopicUuid& id);
+
+// Every namespace has this read-only topic, unless it has a real one of that name. Its partitions
+// and its id are those of the group topic.
+inline constexpr std::string_view kOffsetsTopicName = "__consumer_offsets";
+// Returns whether a name, or else an id, refers to it. The group topic may not exist yet.
+bool is_offsets_topic(const Image& image, std::string_view name_space, std::string_view kafka_name,
+                      const TopicUuid& id = {});
+// Works like find_topic(), but returns the group topic for that name.
+Result<std::shared_ptr<const Topic>> find_listed_topic(const Image& image,
+                                                       std::string_view name_space,
+                                                       std::string_view kafka_name);
 
 bool is_in_namespace(const TopicName& name, std::string_view name_space);
 // Returns the last part of the name if the topic is in the namespace, and otherwise its full path.
@@ -48,6 +62,10 @@ void each_topic_in(const Image& image, const std::string& name_space, Visit visi
        it != image.topics.end() && is_in_namespace(it->name, name_space); ++it)
     visit(it.item());
 }
+
+// Returns the replicas with the preferred leader first. During a reassignment, the assigned ones
+// precede those that are being removed.
+std::vector<std::int32_t> listed_replicas(const PartitionRecord& partition);
 
 // Returns the id that Kafka clients know a topic by. It is never zero, and a topic that is deleted
 // and created again gets another one.

@@ -93,6 +93,18 @@ Offset<flatbuffers::Vector<const wire::DiscardedSnapshot*>> write_discarded(
   return out.CreateVectorOfStructs(all);
 }
 
+Offset<flatbuffers::Vector<Offset<wire::AssignmentSnapshot>>> write_assignments(
+    FlatBufferBuilder& out, const PartitionList& records) {
+  std::vector<Offset<wire::AssignmentSnapshot>> all;
+  for (const PartitionRecord& p : records) {
+    if (!p.assigned.empty())
+      all.push_back(
+          wire::CreateAssignmentSnapshotDirect(out, p.index, &p.assigned, &p.assigned_before));
+  }
+  if (all.empty()) return {};
+  return out.CreateVector(all);
+}
+
 Offset<wire::TopicSnapshot> write(FlatBufferBuilder& out, const Topic& topic) {
   std::vector<Offset<wire::SubscriptionSnapshot>> subscriptions;
   for (const SubscriptionRecord& s : topic.subscriptions) subscriptions.push_back(write(out, s));
@@ -116,7 +128,7 @@ Offset<wire::TopicSnapshot> write(FlatBufferBuilder& out, const Topic& topic) {
       out, topic.id, tenant, product, component, name, topic.created_us, of.partitions, of.nodes,
       subscription_vector, settings, topic.own.retention ? &policy : nullptr, producer_vector,
       fence_vector, topic.replication_factor, topic.async, of.replication, of.replication_nodes,
-      discarded, topic.default_factor);
+      discarded, topic.default_factor, write_assignments(out, topic.partitions()));
 }
 
 Offset<wire::ScopeSnapshot> write(FlatBufferBuilder& out, const Scope& scope) {
@@ -265,6 +277,17 @@ bool read_discarded(const wire::TopicSnapshot& from, std::vector<PartitionRecord
   return true;
 }
 
+bool read_assignments(const wire::TopicSnapshot& from, std::vector<PartitionRecord>& partitions) {
+  if (from.assignments() == nullptr) return true;
+  for (const wire::AssignmentSnapshot* each : *from.assignments()) {
+    if (each->partition() >= partitions.size()) return false;
+    PartitionRecord& record = partitions[each->partition()];
+    record.assigned.assign(each->assigned()->begin(), each->assigned()->end());
+    record.assigned_before.assign(each->before()->begin(), each->before()->end());
+  }
+  return true;
+}
+
 // False when the counts of copies do not add up to the ids that are there.
 bool read_partitions(const wire::TopicSnapshot& from, Topic& topic) {
   IdReader ids(from.nodes());
@@ -282,7 +305,8 @@ bool read_partitions(const wire::TopicSnapshot& from, Topic& topic) {
     }
     partitions.push_back(std::move(record));
   }
-  if (!ids.at_end() || !read_replication(from, partitions) || !read_discarded(from, partitions))
+  if (!ids.at_end() || !read_replication(from, partitions) || !read_discarded(from, partitions) ||
+      !read_assignments(from, partitions))
     return false;
   topic.replication_factor = from.replication_factor();
   topic.async = from.async();

@@ -8,7 +8,7 @@ from typing import Any
 
 import andyx
 import pytest
-from confluent_kafka import Consumer, KafkaError, Producer, TopicCollection
+from confluent_kafka import Consumer, KafkaError, Producer, TopicCollection, TopicPartition
 from confluent_kafka.admin import (
     AclBinding,
     AclBindingFilter,
@@ -17,9 +17,11 @@ from confluent_kafka.admin import (
     ConfigResource,
     NewTopic,
 )
-from kafka.protocol.admin import DescribeAclsRequest
+from kafka.protocol.admin import DescribeAclsRequest, DescribeLogDirsRequest, ListGroupsRequest
+from kafka.protocol.metadata import MetadataRequest
 
 from support.nodes import Node
+from support.operating import log_in
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
 
@@ -83,7 +85,7 @@ class User:
         return set(future.result(PATIENCE_S))
 
     def topics(self) -> set[str]:
-        return set(self.admin.list_topics(timeout=PATIENCE_S).topics)
+        return set(self.admin.list_topics(timeout=PATIENCE_S).topics) - {"__consumer_offsets"}
 
     def produce(self, topic: str, producer: Producer | None = None) -> int:
         """Returns the error code of one message."""
@@ -165,6 +167,30 @@ def test_a_namespace_separates_topics_and_acls(tenant: Tenant) -> None:
     ]
     assert neighbor.produce(path) == TOPIC_DENIED
     assert tenant.owner.acls() == set()
+
+
+def test_describe_on_the_cluster_shows_the_groups_and_sizes_of_the_namespace(tenant: Tenant) -> None:
+    Tenant(tenant.node, f"{tenant.name}-other")
+    monitor = tenant.user("monitor")
+    consumer = Consumer({**tenant.owner.options, "group.id": "billing"})
+    consumer.commit(offsets=[TopicPartition("orders", 0, 0)], asynchronous=False)
+    consumer.close()
+    with log_in(tenant.node, monitor.name, PASSWORD) as connection:
+        sizes = DescribeLogDirsRequest(topics=None)
+        assert connection.request(sizes, 4).error_code == KafkaError.CLUSTER_AUTHORIZATION_FAILED
+        assert connection.request(ListGroupsRequest(), 3).groups == []
+        assert tenant.owner.create_acls(acl(monitor, "describe", "kafka-cluster", "broker")) == [0]
+        [directory] = connection.request(sizes, 4).results
+        assert ([each.name for each in directory.topics], directory.total_bytes) == (["orders", "secret"], -1)
+        assert [each.group_id for each in connection.request(ListGroupsRequest(), 3).groups] == ["billing"]
+
+
+def test_automatic_creation_names_the_missing_permission(tenant: Tenant) -> None:
+    writer = tenant.user("writer")
+    assert tenant.owner.create_acls(acl(writer, "write", "new")) == [0]
+    request = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name="new")], allow_auto_topic_creation=True)
+    with log_in(tenant.node, writer.name, PASSWORD) as connection:
+        assert connection.request(request, 12).topics[0].error_code == TOPIC_DENIED
 
 
 def test_acls_are_read_back_unchanged_and_filtered(tenant: Tenant) -> None:

@@ -136,7 +136,8 @@ def test_metadata_creates_a_topic_only_if_the_client_and_the_settings_allow_it(n
     assert len(described(node, topic, create=True).partitions) == 1
     assert setting(node, topic, "partitioner") == "murmur2"
     assert described(node, "no spaces", create=True).error_code == KafkaError.TOPIC_EXCEPTION
-    assert described(node, "__consumer_offsets", create=True).error_code == KafkaError.UNKNOWN_TOPIC_OR_PART
+    assert described(node, "__consumer_offsets", create=True).is_internal
+    assert "__consumer_offsets" not in node.cli("topic", "list")
 
     node.cli("tenant", "create", topic)
     node.cli("tenant", "settings", topic, "--set", "default-partitions=3", "--set", "partitioner=crc32")
@@ -158,7 +159,7 @@ def test_metadata_creates_a_topic_only_if_the_client_and_the_settings_allow_it(n
         ({"config": {"cleanup.policy": "shred"}}, KafkaError.INVALID_CONFIG),
         ({"config": {"no.such.key": "1"}}, KafkaError.INVALID_CONFIG),
         ({"config": {"retention.ms": "soon"}}, KafkaError.INVALID_CONFIG),
-        ({"config": {"max.message.bytes": "2000000000"}}, KafkaError.INVALID_CONFIG),
+        ({"config": {"max.message.bytes": "3000000000"}}, KafkaError.INVALID_CONFIG),
         ({"config": {"min.insync.replicas": "8"}}, KafkaError.INVALID_CONFIG),
         ({"validate_only": True}, 0),
     ],
@@ -279,12 +280,12 @@ def test_incremental_changes_edit_lists_and_are_validated(admin: Admin, topic: s
     assert admin.own(topic) == {key: "0:1,2:1"}
 
 
-def test_a_broker_reports_read_only_defaults(admin: Admin, node: Node) -> None:
+def test_a_broker_reports_its_defaults(admin: Admin, node: Node) -> None:
     entries = admin.entries("1", "broker")
     keys = ("node.id", "num.partitions", "auto.create.topics.enable", "log.retention.ms")
     assert [entries[key].value for key in keys] == ["1", "1", "true", "-1"]
     assert entries["advertised.listeners"].value == f"default://{node.kafka}"
-    assert all(entry.is_read_only for entry in entries.values())
+    assert [entries[key].is_read_only for key in keys] == [True, True, True, False]
 
 
 @pytest.mark.failover

@@ -115,10 +115,11 @@ def test_an_invalid_position_is_reported_without_waiting(node: Node, connection:
     assert fetched(connection.request(request, FETCH_VERSION))[0].error_code == unknown
 
 
-def test_fetch_sessions_are_declined(node: Node, topic: str) -> None:
+def test_a_fetch_gets_a_session_only_if_it_asks_for_one(node: Node, topic: str) -> None:
     node.create_topic(topic)
-    response = node.request(fetch_request(topic, {0: 0}, session_epoch=0), FETCH_VERSION)
-    assert (response.error_code, response.session_id, len(fetched(response))) == (0, 0, 1)
+    for epoch in (-1, 0):
+        response = node.request(fetch_request(topic, {0: 0}, session_epoch=epoch), FETCH_VERSION)
+        assert (response.error_code, response.session_id != 0, len(fetched(response))) == (0, epoch == 0, 1)
     response = node.request(fetch_request(topic, {0: 0}, session_id=7, session_epoch=1), FETCH_VERSION)
     assert response.error_code == errors.FetchSessionIdNotFoundError.errno
 
@@ -320,7 +321,7 @@ def test_a_failover_raises_the_epoch_and_keeps_a_deletion(cluster: Cluster, topi
     assert end_of_epoch(main, topic, new) == (0, new, 3)
     assert produce(main, topic, record_batch([b"d"])).base_offset == 3
     assert [end_of_epoch(main, topic, epoch, new) for epoch in (0, old, new, new + 1)] == [
-        (0, 0, 1),
+        (0, 0, 4),  # no record has epoch 0, so it must not look like a truncation
         (0, old, 3),
         (0, new, 4),
         (0, -1, -1),

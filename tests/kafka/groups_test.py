@@ -227,7 +227,7 @@ def test_the_group_topic_is_hidden(start_node: Callable[..., Node]) -> None:
     node = start_node()
     tenants = node.cli("tenant", "list")
     coordinator_of(node, "first")
-    assert node.request(MetadataRequest(topics=None), 12).topics == []
+    assert [each.name for each in node.request(MetadataRequest(topics=None), 12).topics] == ["__consumer_offsets"]
     assert node.cli("tenant", "list") == tenants
     assert node.cli_json("node", "status")["topics"] == 0
     for text in (node.cli("topic", "list"), str(node.http("GET", "/api/v3/topics")), node.http("GET", "/metrics")):

@@ -30,6 +30,8 @@ UNSUPPORTED_VERSION = 35
 REBOOTSTRAP_REQUIRED = 129
 PRODUCE, METADATA, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE = 0, 3, 17, 18, 36
 NEW_GROUP_PROTOCOL_KEYS = (68, 69, 76, 77, 78, 79, 90, 91, 92)  # kafka-python has no classes for these
+DELEGATION_TOKEN_KEYS = (38, 39, 40, 41)
+DELEGATION_TOKEN_AUTH_DISABLED = 61
 
 
 def frame(key: int, version: int, body: bytes = b"") -> bytes:
@@ -106,14 +108,21 @@ def test_every_advertised_version_of_every_request_is_answered(node: Node) -> No
     }
     with node.connect() as connection:
         for api in connection.request(ApiVersionsRequest(), 0).api_keys:
-            # security_test.py, consumer_protocol_test.py and share_test.py cover these.
-            if api.api_key in (SASL_HANDSHAKE, SASL_AUTHENTICATE, *NEW_GROUP_PROTOCOL_KEYS):
+            # security_test.py, consumer_protocol_test.py, share_test.py and the next test cover these.
+            if api.api_key in (SASL_HANDSHAKE, SASL_AUTHENTICATE, *NEW_GROUP_PROTOCOL_KEYS, *DELEGATION_TOKEN_KEYS):
                 continue
             kind = classes[api.api_key]
             for version in range(max(api.min_version, 3 * (kind is ProduceRequest)), api.max_version + 1):
                 if version <= kind.max_version:
                     print(kind.__name__, version)
                     connection.request(kind(acks=1) if kind is ProduceRequest else kind(), version)
+
+
+def test_delegation_tokens_are_reported_as_disabled(node: Node) -> None:
+    with node.connect() as connection:
+        for key in DELEGATION_TOKEN_KEYS:
+            connection.socket.sendall(frame(key, 1, bytes(12)))
+            assert struct.unpack_from(">ih", connection.receive_frame()) == (7, DELEGATION_TOKEN_AUTH_DISABLED)
 
 
 def test_unknown_tagged_fields_and_trailing_bytes_are_ignored(node: Node) -> None:

@@ -102,7 +102,7 @@ def test_each_partition_gets_its_own_result(node: Node, topic: str) -> None:
     cases = {
         0: (good, 0),
         1: (good[:-1] + b"\x01", errors.CorruptRecordError.errno),
-        2: (record_batch([b"x" * 2000], codec="gzip"), errors.MessageSizeTooLargeError.errno),
+        2: (record_batch([b"x" * 2_000_000], codec="gzip"), errors.MessageSizeTooLargeError.errno),
         3: (good + good, errors.InvalidRecordError.errno),
         4: (
             record_batch([b"x"], transactional=True, sequence=0, **new_producer(node)),

@@ -311,6 +311,12 @@ def test_a_session_can_be_renewed_by_the_same_user_only(secure: Node, files: Pat
         assert connection.is_closed_by_server()
 
 
+def test_a_session_lifetime_fits_into_the_nanoseconds_of_java(secure: Node) -> None:
+    secure.cli("user", "create", "lasting", "--expires", "9999-12-31", stdin=PASSWORD)
+    with secure.connect() as connection:
+        assert 0 < sign_in(connection, "PLAIN", "lasting").session_lifetime_ms * 10**6 < 2**62
+
+
 def test_deleting_a_user_closes_its_connections(secure: Node) -> None:
     add_user(secure, "bob")
     with secure.connect() as connection:

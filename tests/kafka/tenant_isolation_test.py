@@ -8,11 +8,18 @@ from urllib.error import HTTPError
 
 import andyx
 import pytest
+from confluent_kafka import KafkaError
 from harness.seeds import seed
+from kafka.protocol.metadata import FindCoordinatorRequest
 
 from http_users_test import PASSWORD, Http, acls_of, topic_acl
+from support.groups import commit_request, partition_errors
 from support.nodes import Node
+from support.operating import BROKER, configs, configure, log_in, mechanisms, quotas, set_password, set_quota
+from support.raw import Connection, records_of
+from support.records import fetch_request, fetched
 from support.servers import Servers
+from support.waiting import wait_for
 
 
 def attempt(user: Http, method: str, path: str, body: Any = None) -> bool:
@@ -251,3 +258,37 @@ def test_random_changes_by_one_tenant_leave_another_unchanged(start_node: Callab
             assert user.can(orders) == set(), user.name
     assert state_of_shop() == expected
     assert {"create user", "alter user", "token", "acl", "settings"} <= set(accepted)
+
+
+def test_the_requests_of_operating_tools_stay_within_a_tenant(root: Http, shop: Http, lab: Http, topic: str) -> None:
+    denied = KafkaError.CLUSTER_AUTHORIZATION_FAILED
+    for admin in (shop, lab):
+        root("PATCH", f"/users/{admin.name}", {"kafka_namespace": f"{admin.name}/p/c"})
+    with log_in(root.node, shop.name, PASSWORD) as ours, log_in(root.node, lab.name, PASSWORD) as theirs:
+        assert set_password(ours, topic, PASSWORD) == 0
+        assert shop("GET", f"/users/{topic}")["kafka_namespace"] == f"{shop.name}/p/c"
+        assert {set_password(theirs, topic, password) for password in (PASSWORD, "taken over", None)} == {denied}
+        root.node.cli("user", "alter", topic, "--set", "quota-bytes-in=1000000")
+        assert (list(mechanisms(theirs)), quotas(theirs), quotas(ours)) == ([lab.name], {}, {(topic,): 1e6})
+        assert set_quota(ours, {"user": topic}, None) == configure(ours, "", {"log.retention.ms": 1}, BROKER) == denied
+        assert str(root.node.data) not in configs(ours, "1", BROKER)["log.dirs"]
+
+        session = ours.request(fetch_request("orders", {0: 0}, session_epoch=0), 12).session_id
+        request = fetch_request("orders", {}, session_id=session, session_epoch=1)
+        assert [each.request(request, 12).error_code for each in (theirs, ours)] == [KafkaError.FETCH_SESSION_ID_NOT_FOUND, 0]
+
+        wait_for(lambda: ours.request(FindCoordinatorRequest(key="any"), 2).error_code == 0)
+        for group in ("open", "secret"):
+            wait_for(lambda name=group: partition_errors(ours.request(commit_request(name, "orders", {0: 0}), 8)) == [0])
+        assert (groups_in_offsets_topic(ours), groups_in_offsets_topic(theirs)) == ({b"open", b"secret"}, set())
+    shop("PATCH", f"/users/{topic}", {"grants": [f"monitor:{shop.name}"]})
+    shop("POST", acls_of(shop.name), topic_acl(topic, "describe", "deny") | {"resource_type": "group", "resource_name": "secret"})
+    with log_in(root.node, topic, PASSWORD) as monitor:
+        assert groups_in_offsets_topic(monitor) == {b"open"}
+
+
+def groups_in_offsets_topic(connection: Connection) -> set[bytes]:
+    request = fetch_request("__consumer_offsets", dict.fromkeys(range(16), 0))
+    wait_for(lambda: not any(each.error_code for each in fetched(connection.request(request, 12))))
+    keys = [record.key for each in fetched(connection.request(request, 12)) for record in records_of(each.records)]
+    return {key[4 : 4 + key[3]] for key in keys} - {b""}

@@ -10,7 +10,9 @@ from pathlib import Path
 import pytest
 
 from support.clients import Clients, Process
-from support.nodes import Node
+from support.groups import commit, coordinator_of
+from support.nodes import Cluster, Node
+from support.waiting import wait_for
 
 CLASSES = {
     "kafka-acls": "AclCommand",
@@ -20,10 +22,15 @@ CLASSES = {
     "kafka-console-share-consumer": "consumer.ConsoleShareConsumer",
     "kafka-consumer-groups": "consumer.group.ConsumerGroupCommand",
     "kafka-delete-records": "DeleteRecordsCommand",
+    "kafka-features": "FeatureCommand",
     "kafka-get-offsets": "GetOffsetShell",
+    "kafka-leader-election": "LeaderElectionCommand",
     "kafka-log-dirs": "LogDirsCommand",
+    "kafka-metadata-quorum": "MetadataQuorumCommand",
+    "kafka-reassign-partitions": "reassign.ReassignPartitionsCommand",
     "kafka-share-groups": "consumer.group.ShareGroupCommand",
     "kafka-topics": "TopicCommand",
+    "kafka-transactions": "TransactionsCommand",
 }
 
 
@@ -54,7 +61,7 @@ class Tools:
 
     def _words(self, line: str) -> list[str]:
         tool, *arguments = line.split()
-        return [f"org.apache.kafka.tools.{CLASSES[tool]}", *arguments, "--bootstrap-server", self._node.kafka]
+        return [f"org.apache.kafka.tools.{CLASSES[tool]}", "--bootstrap-server", self._node.kafka, *arguments]
 
 
 @pytest.fixture(scope="module")
@@ -186,3 +193,53 @@ def test_kafka_share_groups_lists_describes_resets_and_deletes(
     assert node.cli_json("subscription", "list", topic)["subscriptions"] == []
     assert "was successful" in tools.run(f"{command} --delete")
     assert group not in tools.run("kafka-share-groups --list").split()
+
+
+def test_kafka_configs_manages_users_quotas_and_brokers(tools: Tools) -> None:
+    for entity, config, shown in (
+        ("--user ann", "SCRAM-SHA-512=[password=secret]", "SCRAM-SHA-512=iterations=4096"),
+        ("--user-defaults --client batch", "request_percentage=12.5", "request_percentage=12.5"),
+        ("--broker-defaults", "log.retention.ms=86400000", "log.retention.ms=86400000"),
+    ):
+        tools.run(f"kafka-configs {entity} --alter --add-config {config}")
+        assert shown in tools.run(f"kafka-configs {entity} --describe")
+        tools.run(f"kafka-configs {entity} --alter --delete-config {config.split('=')[0]}")
+        assert shown not in tools.run(f"kafka-configs {entity} --describe")
+    assert "FinalizedVersionLevel: 4.0-IV3" in tools.run("kafka-features describe")
+
+
+def test_kafka_topics_describes_in_pages(tools: Tools, node: Node, topic: str) -> None:
+    for suffix, partitions in (("a", 4), ("b", 3), ("c", 1)):
+        node.create_topic(f"{topic}-{suffix}", partitions)
+    output = tools.run(f"kafka-topics --describe --topic {topic}-.* --partition-size-limit-per-response 2")
+    assert " ".join(sorted(map("".join, re.findall(r"-(.) Partition: (\d)", output)))) == "a0 a1 a2 a3 b0 b1 b2 c0"
+
+
+def test_kafka_decodes_the_offsets_topic(clients: Clients, jvm: subprocess.Popen[str], start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    tools = Tools(clients.java, jvm, node)
+    node.create_topic("orders")
+    assert commit(coordinator_of(node, "billing"), "billing", "orders", {0: 42}, "note") == [0]
+    [index] = re.findall(r":(\d+):[1-9]", tools.run("kafka-get-offsets --topic __consumer_offsets"))
+    read = f"kafka-console-consumer --topic __consumer_offsets --partition {index} --offset earliest --max-messages 2"
+    output = tools.run(f"{read} --formatter org.apache.kafka.tools.consumer.OffsetsMessageFormatter")
+    assert '"group":"billing","topic":"orders","partition":0' in output
+    assert '"offset":42,"leaderEpoch":3,"metadata":"note"' in output
+    assert "cleanup.policy=compact" in tools.run("kafka-topics --describe")
+
+
+def test_the_tools_for_a_cluster(clients: Clients, jvm: subprocess.Popen[str], cluster: Cluster, tmp_path: Path) -> None:
+    tools, plan = Tools(clients.java, jvm, cluster[2]), tmp_path / "plan.json"
+    cluster[1].cli("cluster", "balance", "--pause")
+    tools.run("kafka-topics --create --topic orders --replica-assignment 1:2")
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [3, 1]}]}))
+    reassign = f"kafka-reassign-partitions --reassignment-json-file {plan}"
+    tools.run(f"{reassign} --execute --throttle 1000000")
+    assert "throttled.rate=1000000" in tools.run("kafka-configs --broker 1 --describe")
+    wait_for(lambda: "is completed" in tools.run(f"{reassign} --verify"))
+    assert "throttled" not in tools.run("kafka-configs --broker 1 --describe")
+    tools.run("kafka-transactions find-hanging --broker-id 3")
+    assert "orders-0" in tools.run("kafka-leader-election --election-type preferred --all-topic-partitions")
+    wait_for(lambda: "Leader: 3 Replicas: 3,1 " in tools.run("kafka-topics --describe --topic orders"))
+    assert tools.run("kafka-metadata-quorum describe --status").count('"id"') == 3
+    assert tools.run("kafka-metadata-quorum describe --replication").count("Follower") == 2

@@ -274,6 +274,15 @@ def test_a_transaction_is_committed_from_a_new_connection_after_a_restart(start_
     assert read_committed(node, "t") == [b"checkpoint"]
 
 
+def test_the_first_batch_of_an_epoch_must_have_sequence_0(node: Node, topic: str) -> None:
+    node.create_topic(topic)
+    raw = RawProducer(node, topic)
+    second = record_batch([b"second"], producer_id=raw.id, producer_epoch=raw.epoch, sequence=1, transactional=True)
+    assert produce(node, topic, second, transactional_id=topic).error_code == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER
+    assert raw.write(topic, b"first") == produce(node, topic, second, transactional_id=topic).error_code == 0
+    assert raw.end(True).error_code == 0
+
+
 def test_a_delayed_end_cannot_end_the_next_transaction(node: Node, topic: str) -> None:
     node.create_topic(topic)
     producer = RawProducer(node, topic)

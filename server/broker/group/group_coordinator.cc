@@ -87,6 +87,7 @@ GroupCoordinator::GroupCoordinator(Partition& partition)
       partition_(partition.shared_from_this()),
       table_(group_options_of(loop_.node())),
       transactions_(transaction_options_of(partition)),
+      offsets_logs_(tenant_ceiling_bytes(loop_.node(), 8)),
       memory_(loop_.node().governor->charge_groups()) {}
 
 GroupTime GroupCoordinator::now() const { return {loop_.net_loop().now_ms(), net::wall_time_us()}; }

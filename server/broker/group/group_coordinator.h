@@ -20,6 +20,7 @@
 #include "protocol/base/shared_bytes.h"
 #include "server/base/memory_budget.h"
 #include "server/core/group/group_journal.h"
+#include "server/core/group/offsets_logs.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
@@ -48,6 +49,7 @@ class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
   // of those is kTimedOut if the request may or may not have taken effect.
   GroupTable& table() { return table_; }
   const TransactionTable& transactions() const { return transactions_; }
+  OffsetsLogs& offsets_logs() { return offsets_logs_; }
   GroupTime now() const;
   TopicPaths topic_paths() const;
   template <typename T>
@@ -121,6 +123,7 @@ class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
   std::shared_ptr<Partition> partition_;
   GroupTable table_;
   TransactionTable transactions_;
+  OffsetsLogs offsets_logs_;
   GroupJournal journal_{table_, transactions_};
   Phase phase_ = Phase::kWaiting;
   std::deque<Waiter> waiters_;  // until it serves

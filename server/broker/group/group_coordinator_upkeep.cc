@@ -77,7 +77,8 @@ void GroupCoordinator::expire(GroupTime time) {
 void GroupCoordinator::report_usage(GroupTime time) {
   if (time.steady_ms < next_report_ms_) return;
   next_report_ms_ = time.steady_ms + kGroupUsageEveryMs;
-  memory_.resize(table_.bytes() + transactions_.bytes());
+  offsets_logs_.expire(time);
+  memory_.resize(table_.bytes() + transactions_.bytes() + offsets_logs_.bytes());
   std::vector<LimitUse> uses;
   table_.report_usage(uses);
   transactions_.report_usage(uses);

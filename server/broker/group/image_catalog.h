@@ -34,6 +34,12 @@ class ImageCatalog final : public GroupCatalog {
   std::optional<SubscribedTopic> find_topic(TopicId id) const override {
     return subscribed(image_->find_topic(id));
   }
+  bool has_replica_in(TopicPartition partition, std::string_view zone) const override {
+    const PartitionRecord* record = image_->find_partition(partition.topic, partition.partition);
+    return record != nullptr && std::ranges::any_of(record->replicas, [&](NodeId id) {
+             return image_->find_node(id)->zone == zone;
+           });
+  }
 
   GroupSettings settings(const GroupKey& key) const override {
     return group_settings(image_->group_configs, key);

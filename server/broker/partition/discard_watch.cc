@@ -39,7 +39,10 @@ Status DiscardWatch::recover() {
 
 bool DiscardWatch::at_risk(protocol::Acks acks) const {
   if (!partition_.replicated() || acks == protocol::Acks::none) return false;
-  return acks == protocol::Acks::main || partition_.replication().in_sync.size() == 1;
+  const ReplicationRecord& record = partition_.replication();
+  return acks == protocol::Acks::main || record.in_sync.size() == 1 ||
+         (partition_.topic().effective.unclean_election &&
+          record.in_sync.size() < record.replicas.size());
 }
 
 storage::StatePut DiscardWatch::will_acknowledge(Acknowledged ack) {

@@ -11,6 +11,7 @@
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/partition_rows.h"
 #include "server/broker/replication/replication_control.h"
+#include "server/broker/routing.h"
 #include "server/core/batch/kafka_batch.h"
 #include "server/core/metadata/partition_replication.h"
 #include "server/core/partition/due_row.h"
@@ -250,7 +251,7 @@ void Partition::written(const Writing& batch, ErrorCode error) {
 void Partition::committed_moved(Offset committed) {
   core_.committed(committed);
   producer_snapshot_.committed_moved();
-  if (!is_main()) return;
+  if (!is_main()) return reader_.committed_moved();
   produce_queue_.committed();
   reader_.committed_moved();
   subscriptions_.committed(core_.stable_offset());
@@ -278,7 +279,9 @@ bool Partition::every_second(TimeUs now_us, std::size_t& reads_left) {
   cursor_log_.due_rows_removed(due_.rows_removed_to());
   retention_.every_second(now_us, reads_left);
   const bool in_transaction = transactions_.every_second(now_us);
-  watched_ = due || retention_.active() || in_transaction || compacted;
+  const bool is_stranded = has_stranded_consumers();
+  if (is_stranded) loop_.node().replication->ask_new_epoch(topic_id_, index_, record_.main_epoch);
+  watched_ = due || retention_.active() || in_transaction || compacted || is_stranded;
   return watched_;
 }
 
@@ -354,6 +357,14 @@ Error Partition::not_main() const {
           record_.main == self ? 0 : record_.main};
 }
 
+bool Partition::serves_as_follower() const {
+  const ReplicaCore* const replica = log_.replica();
+  return replica != nullptr && replica->epoch() == record_.main_epoch && replica->matched() &&
+         !replica->in_doubt() && log_.settled() && !core_.failed() &&
+         record_.is_in_sync(loop_.node().config.node_id) && !loop_.healing().damaged(id_) &&
+         holds_lease(loop_);
+}
+
 Status Partition::check_not_isolated() const {
   const ReplicationControl* const control = loop_.node().replication;
   if (control == nullptr || !control->is_isolated_from(record_)) return {};
@@ -369,7 +380,17 @@ Status Partition::check_not_isolated() const {
 
 void Partition::adopt(const ReplicationRecord& record) {
   if (deleted_ || removed_) return;
+  const NodeId self = loop_.node().config.node_id;
+  if (record.main == self && record.version == record_.version + 1 && record_.main == 0 &&
+      !record_.replicas.empty() && !record_.is_eligible(self)) {
+    log::error("an unclean election made this outdated replica the main; later messages are lost",
+               {{"partition", describe()}, {"from_offset", core_.end_offset()}});
+  }
+  const bool has_changed = record.version != record_.version;
+  if (record.main_epoch != record_.main_epoch) redirected_to_.clear();
   record_ = record;
+  if (has_stranded_consumers()) watch();
+  if (role_ == Role::kReplica && has_changed) reader_.fail_parked(not_main());
   if (knows_this_start()) sole_copy_.update(!replicated(), shared_from_this());
   if (replicated() && is_main()) core_.commits_by_set(core_.committed_offset());
   if (is_main()) {
@@ -381,6 +402,18 @@ void Partition::adopt(const ReplicationRecord& record) {
       step_down();
   }
   settle_role();
+}
+
+void Partition::note_redirect(NodeId follower) {
+  if (std::ranges::count(redirected_to_, follower) == 0) redirected_to_.push_back(follower);
+  if (has_stranded_consumers()) watch();
+}
+
+bool Partition::has_stranded_consumers() const {
+  return std::ranges::any_of(redirected_to_, [this](NodeId follower) {
+    const ReplicaMember* member = record_.find(follower);
+    return member != nullptr && !member->alive;
+  });
 }
 
 ReplicationRecord Partition::internal_record() const {

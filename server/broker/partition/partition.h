@@ -85,6 +85,8 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   // Committed messages may be read, consumers may attach. A main that takes over serves only when
   // its log end at election is committed; until then, and elsewhere, answer not_main().
   bool serving() const { return serving_; }
+  // Returns whether this is an intact follower that is certain to be in sync.
+  bool serves_as_follower() const;
   Error not_main() const;
   // Fails with kNotMain if a client must not wait here, because new messages can only arrive at a
   // main that this node would not learn of.
@@ -144,9 +146,14 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   // there.
   void cursors_loaded(DueKey due_removed_to);
 
+  // Notes that a consumer was sent to this follower. If the follower goes offline, the partition
+  // asks for a new epoch, because nothing else brings franz-go back within 30 minutes.
+  void note_redirect(NodeId follower);
+
  private:
   enum class Role : std::uint8_t { kNone, kMain, kReplica };
 
+  bool has_stranded_consumers() const;
   void settle_role();
   bool knows_this_start() const;
   bool may_lead() const;
@@ -204,6 +211,7 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   std::shared_ptr<TakeOver> take_over_;  // before it leads
   SoleCopy sole_copy_;
   DiscardWatch discards_;
+  std::vector<NodeId> redirected_to_;  // in this epoch
   bool serving_ = false;
   TailCache cache_;
   TrafficMeter traffic_;

@@ -130,7 +130,7 @@ std::vector<SharedBytes> PartitionReader::cached_native_run(Offset offset, std::
 bool PartitionReader::is_only_on_disk(Offset offset, LogView view) const {
   const Offset end = view == LogView::kCommitted ? core_.committed_offset() : core_.stable_offset();
   return offset >= core_.start_offset() && offset < end && cached(offset) == nullptr &&
-         partition_.serving();
+         (partition_.serving() || partition_.serves_as_follower());
 }
 
 // ---- For subscriptions ----

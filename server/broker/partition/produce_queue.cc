@@ -46,8 +46,9 @@ void ProduceQueue::produce(const batch::Header& header, SharedBytes batch, MainE
   // main has copied the messages that only this node has.
   if (acks == protocol::Acks::main) {
     const PartitionRecord& record = partition_.topic().partitions()[partition_.index()];
-    if (record.moving_from == record.main && record.in_sync.size() >= record.min_in_sync)
-      acks = protocol::Acks::quorum;
+    const bool leaves = record.moving_from == record.main ||
+                        (record.is_reassigning() && !holds(record.assigned, record.main));
+    if (leaves && record.in_sync.size() >= record.min_in_sync) acks = protocol::Acks::quorum;
   }
   Waiter waiter{std::move(done), acks, {}};
   if (!partition_.is_main()) return waiter.fail(partition_.not_main());

@@ -31,7 +31,16 @@ Result<RetentionCore::TimeFound> find_time(const LogSource& source, TimeUs time_
   return found;
 }
 
-Result<RetentionCore::Found> find_all(const LogSource& source, const RetentionCore::Look& look) {
+// Returns where the log must start to keep at least `bytes`, which is one batch before `sized`.
+Offset floor_start(const LogSource& source, const storage::StorageShard::Sized& sized,
+                   std::uint64_t bytes) {
+  if (sized.bytes >= bytes || sized.from <= source.state().start_offset) return sized.from;
+  const auto before = source.read(sized.from - 1, 1);
+  return before && !before->empty() ? batch::read_header(before->front().span())->base_offset : 0;
+}
+
+Result<RetentionCore::Found> find_all(const LogSource& source, const RetentionCore::Look& look,
+                                      bool size_is_floor) {
   RetentionCore::Found found;
   for (auto [before_us, answer] :
        {std::pair(look.soft_before_us, &found.soft), std::pair(look.hard_before_us, &found.hard)}) {
@@ -43,7 +52,9 @@ Result<RetentionCore::Found> find_all(const LogSource& source, const RetentionCo
   if (look.max_bytes) {
     auto sized = source.find_size(*look.max_bytes);
     if (!sized) return std::unexpected(sized.error());
-    found.size = {.offset = sized->from, .bytes = sized->bytes};
+    found.size = {
+        .offset = size_is_floor ? floor_start(source, *sized, *look.max_bytes) : sized->from,
+        .bytes = sized->bytes};
   }
   return found;
 }
@@ -63,8 +74,10 @@ void Retention::every_second(TimeUs now_us, std::size_t& reads_left) {
 }
 
 void Retention::look_up(const RetentionCore::Look& look) {
-  auto job = [this, keep = partition_.shared_from_this(), look, life = life_]() mutable {
-    auto found = find_all(LogSource(*loop_.node().shard, data_log(partition_.id())), look);
+  auto job = [this, keep = partition_.shared_from_this(), look, life = life_,
+              size_is_floor = partition_.topic().effective.size_is_floor]() mutable {
+    auto found =
+        find_all(LogSource(*loop_.node().shard, data_log(partition_.id())), look, size_is_floor);
     auto& loop = loop_.net_loop();
     loop.post([this, keep = std::move(keep), look, life, found = std::move(found)] {
       if (life != life_) return;

@@ -164,6 +164,11 @@ void MainLog::fetch(const FetchEntry& entry, const std::shared_ptr<ReplicaLink>&
   if (lively()) loop_.pulls().wake(log_.partition_);
 }
 
+std::uint64_t MainLog::throttled_rate(NodeId replica) const {
+  if (log_.internal_ || !core_ || core_->waits_for(replica)) return 0;
+  return loop_.node().leader_throttle.rate_for(loop_, log_.partition_);
+}
+
 void MainLog::answer_fetch(const AnswerFetch& action) {
   Puller* const found = find_puller(action.replica);
   if (found == nullptr) return;
@@ -171,6 +176,15 @@ void MainLog::answer_fetch(const AnswerFetch& action) {
   const FetchAnswer& answer = action.answer;
   if (answer.kind != FetchAnswer::Kind::kMatched || answer.from >= answer.to)
     return send_answer(puller, answer, {});
+  if (const std::uint64_t rate = throttled_rate(action.replica); rate != 0) {
+    puller.max_bytes = std::min<std::uint64_t>(puller.max_bytes, rate);
+    if (loop_.node().leader_throttle.is_exceeded()) {
+      return loop_.deadlines().add(
+          loop_.net_loop().now_ms() + ReplicationThrottle::kRetryMs,
+          std::shared_ptr<bool>(log_.owner_.keep(), nullptr),
+          [this, action, puller] { answer_read(action, puller, std::vector<SharedBytes>{}); });
+    }
+  }
   auto batches = in_memory(answer.from, answer.to, puller.max_bytes);
   if (batches.empty()) return read_for(action, puller);
   send_answer(puller, answer, std::move(batches));
@@ -280,6 +294,11 @@ void MainLog::answer_read(const AnswerFetch& action, const Puller& puller,
 
 void MainLog::send_answer(const Puller& puller, const FetchAnswer& answer,
                           std::vector<SharedBytes> batches) {
+  if (const std::uint64_t rate = throttled_rate(puller.node); rate != 0) {
+    std::size_t bytes = 0;
+    for (const SharedBytes& each : batches) bytes += each.size();
+    loop_.node().leader_throttle.charge(bytes, rate);
+  }
   const auto body = [&](flatbuffers::FlatBufferBuilder& builder,
                         flatbuffers::Offset<flatbuffers::Vector<std::uint8_t>> payload) {
     flatbuffers::Offset<flatbuffers::Vector<std::uint8_t>> state;

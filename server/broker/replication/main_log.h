@@ -60,6 +60,7 @@ class MainLog {
   };
 
   void act_on(const MainAction& action);
+  std::uint64_t throttled_rate(NodeId replica) const;
   void answer_fetch(const AnswerFetch& action);
   std::vector<SharedBytes> in_memory(Offset from, Offset to, std::size_t max_bytes);
   void read_for(const AnswerFetch& action, Puller& puller);

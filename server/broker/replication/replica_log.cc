@@ -83,6 +83,7 @@ void ReplicaLog::end() {
   if (!core_) return;
   next_request_ = core_->next_request();
   core_.reset();
+  throttled_fetch_.reset();
   log_.owner_.pulls_failing(false);  // whoever pulls no more cannot say so later
 }
 
@@ -95,10 +96,28 @@ bool ReplicaLog::act() {
   return !actions.empty();
 }
 
+std::uint64_t ReplicaLog::throttled_rate() const {
+  if (log_.internal_ || awaited_ == Awaited::kYes) return 0;
+  return loop_.node().follower_throttle.rate_for(loop_, log_.partition_);
+}
+
+// A replica that has caught up is not delayed, because commits wait for it just before it joins.
+void ReplicaLog::send_fetch(const SendFetch& send) {
+  if (!send.entry.progress_only) {
+    throttled_fetch_.reset();
+    if (behind_ && !send.at_once && throttled_rate() != 0 &&
+        loop_.node().follower_throttle.is_exceeded()) {
+      throttled_fetch_ = std::make_shared<bool>();
+      return loop_.deadlines().add(loop_.net_loop().now_ms() + ReplicationThrottle::kRetryMs,
+                                   throttled_fetch_, [this, send] { send_fetch(send); });
+    }
+  }
+  loop_.pulls().send_fetch(log_.partition_, log_.internal_, send,
+                           behind_ ? awaited_ : Awaited::kYes);
+}
+
 void ReplicaLog::act_on(const ReplicaAction& action) {
-  if (const auto* send = std::get_if<SendFetch>(&action))
-    loop_.pulls().send_fetch(log_.partition_, log_.internal_, *send,
-                             behind_ ? awaited_ : Awaited::kYes);
+  if (const auto* send = std::get_if<SendFetch>(&action)) send_fetch(*send);
   if (const auto* batches = std::get_if<StoreBatches>(&action)) store(*batches);
   if (const auto* log = std::get_if<CutLog>(&action)) cut(*log);
   if (const auto* moved = std::get_if<ReplicaCommittedMoved>(&action))
@@ -169,6 +188,7 @@ void ReplicaLog::see_distance(const protocol::ReplicaAnswer& body) {
     bytes += each.bytes.size();
     records += each.header.records();
   }
+  loop_.node().follower_throttle.charge(bytes, throttled_rate());
   behind_ = arrived_.back().header.end_offset() < body.to();
   const Offset seen_end = std::exchange(seen_end_, body.to());
   if (behind_ && seen_end != 0 && seen_end < body.to())

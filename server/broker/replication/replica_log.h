@@ -44,6 +44,8 @@ class ReplicaLog {
     SharedBytes bytes;
   };
 
+  std::uint64_t throttled_rate() const;
+  void send_fetch(const SendFetch& send);
   void act_on(const ReplicaAction& action);
   Status take_batches(const protocol::ReplicaAnswer& body, const SharedBytes& frame);
   void see_distance(const protocol::ReplicaAnswer& body);
@@ -66,6 +68,7 @@ class ReplicaLog {
   Offset seen_end_ = 0;
   std::uint64_t lively_until_ms_ = 0;
   bool cutting_ = false;
+  std::shared_ptr<bool> throttled_fetch_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 namespace andyx::server {
 
@@ -52,6 +53,15 @@ enum class Authorization : std::uint8_t {
   kOn
 };
 
+// What a topic requires of the batches of Kafka producers.
+struct KafkaBatchSettings {
+  std::optional<std::uint8_t> codec{};  // a batch::KafkaCodec; empty: the producer's
+  std::int64_t max_before_ms = INT64_MAX, max_after_ms = INT64_MAX;  // of timestamps, from now
+  std::int64_t max_decompressed_bytes = INT64_MAX;                   // of one record
+
+  bool operator==(const KafkaBatchSettings&) const = default;
+};
+
 struct EffectiveSettings {
   bool tenant_active = true;
   bool subscription_auto_create = true;
@@ -66,6 +76,9 @@ struct EffectiveSettings {
   std::uint8_t partitioner = 0;   // 0: xxh3, 1: murmur2, 2: crc32
   bool log_append_time = false;   // Kafka batches get the append time as their timestamp
   CompactionSettings compaction{};
+  bool unclean_election = false;
+  bool size_is_floor = false;  // retention keeps at least retention.size_bytes
+  KafkaBatchSettings kafka{};
 
   bool operator==(const EffectiveSettings&) const = default;
 };

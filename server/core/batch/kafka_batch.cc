@@ -120,10 +120,51 @@ struct Timestamps {
   std::int64_t max_ms = std::numeric_limits<std::int64_t>::min();
 };
 
+Checked check_topic_limits(std::uint32_t index, const KafkaRecord& record,
+                           std::int64_t decompressed_bytes, const KafkaRules& rules) {
+  const server::KafkaBatchSettings& topic = rules.topic;
+  if (decompressed_bytes > topic.max_decompressed_bytes)
+    return reject_record(index,
+                         fmt::format("it has {} bytes, but max.decompressed.message.bytes is {}",
+                                     decompressed_bytes, topic.max_decompressed_bytes));
+  const std::int64_t time_ms = record.timestamp_ms;
+  if (rules.log_append_time || time_ms == -1) return {};
+  const bool is_after = time_ms > rules.now_ms;
+  if (is_after ? time_ms - rules.now_ms <= topic.max_after_ms
+               : time_ms >= rules.now_ms - topic.max_before_ms)
+    return {};
+  return reject_record(
+      index,
+      fmt::format("its timestamp {} exceeds message.timestamp.{}.max.ms; the time is {}", time_ms,
+                  is_after ? "after" : "before", rules.now_ms),
+      KafkaFault::kInvalidTimestamp);
+}
+
+// Returns the records in the topic's codec, and updates `fields`. They remain as they were `sent`
+// if they are incompressible, or would be too large.
+ByteSpan in_topic_codec(ByteSpan sent, ByteSpan records, const KafkaRules& rules,
+                        KafkaFields& fields, std::vector<std::uint8_t>& buffer) {
+  const KafkaCodec codec = rules.topic.codec ? KafkaCodec{*rules.topic.codec} : fields.codec();
+  if (codec == fields.codec()) return sent;
+  if (codec != KafkaCodec::kNone) {
+    if (!kafka_compress(codec, records, buffer)) return sent;
+    records = buffer;
+  }
+  if (kKafkaPrefixBytes + kKafkaFieldsBytes + records.size() > kMaxProducedBytes) return sent;
+  fields.attributes = static_cast<std::uint16_t>((fields.attributes & ~KafkaFields::kCodecMask) |
+                                                 std::to_underlying(codec));
+  return records;
+}
+
 std::expected<Timestamps, KafkaRejection> check_kafka_records(ByteSpan records,
                                                               const KafkaFields& fields,
-                                                              const KafkaRules& rules) {
-  const std::size_t limit = std::min(rules.max_message_bytes, limits::kMaxMessageBytes);
+                                                              const KafkaRules& rules,
+                                                              std::size_t sent_bytes) {
+  const std::size_t limit =
+      std::min(std::max(rules.max_message_bytes,
+                        sent_bytes <= rules.max_message_bytes ? rules.max_inflated_bytes : 0),
+               limits::kMaxMessageBytes);
+  const bool has_topic_limits = rules.topic != server::KafkaBatchSettings{};
   const auto count = static_cast<std::uint32_t>(fields.count);
   const std::uint8_t* at = records.data();
   const std::uint8_t* const end = at + records.size();
@@ -132,15 +173,26 @@ std::expected<Timestamps, KafkaRejection> check_kafka_records(ByteSpan records,
   for (std::uint32_t index = 0; index < count; ++index) {
     KafkaRecord record;
     std::size_t bytes = 0;
-    bool names_are_text = true;
+    bool names_are_text = true, has_empty_name = false;
+    const std::uint8_t* const begin = at;
     const char* const fault =
         decode_kafka_record(at, end, fields.base_timestamp_ms, record,
                             [&](std::string_view name, std::string_view value) {
                               bytes += name.size() + value.size();
                               names_are_text = names_are_text && is_valid_utf8(name);
+                              has_empty_name = has_empty_name || name.empty();
                             });
     if (fault != nullptr) return reject_record(index, fault);
     if (!names_are_text) return reject_record(index, "a header name is not valid UTF-8");
+    if (has_empty_name && !rules.allow_empty_header_names)
+      return reject_record(index,
+                           "a header has an empty name, which requires version 0.4.0 on all nodes");
+    if (has_topic_limits) {
+      if (Checked valid = check_topic_limits(
+              index, record, fields.codec() == KafkaCodec::kNone ? 0 : at - begin, rules);
+          !valid)
+        return std::unexpected(valid.error());
+    }
     if (std::cmp_not_equal(record.offset_delta, index))
       return reject_record(index, "its offset delta is not its position in the batch");
     if (rules.require_keys && !record.key && without_key.size() < kMaxRecordsWithoutKey)
@@ -149,8 +201,9 @@ std::expected<Timestamps, KafkaRejection> check_kafka_records(ByteSpan records,
     if (bytes > limit) {
       return reject_record(
           index,
-          fmt::format("it has {} bytes (key, headers and value), but the limit is {}", bytes,
-                      limit),
+          fmt::format(
+              "it has {} bytes (key, headers and value), but the limit is {}{}", bytes, limit,
+              limit == rules.max_inflated_bytes ? ", which max.message.bytes cannot raise" : ""),
           KafkaFault::kTooLarge);
     }
     if (index == 0) timestamps.first_ms = record.timestamp_ms;
@@ -176,18 +229,27 @@ std::expected<WrappedBatch, KafkaRejection> wrap_kafka_batch(ByteSpan produced,
   if (Checked valid = check_fields(fields, rules); !valid) return std::unexpected(valid.error());
 
   KafkaDecompressor decompressor;
-  const auto records = decompressor.decompress(fields.codec(), body.subspan(kKafkaFieldsBytes));
+  const ByteSpan sent = body.subspan(kKafkaFieldsBytes);
+  const auto records = decompressor.decompress(fields.codec(), sent);
   if (!records) {
     const bool too_large = records.error().code == ErrorCode::kMessageTooLarge;
-    return reject(too_large ? KafkaFault::kTooLarge : KafkaFault::kCorrupt,
+    return reject(too_large ? KafkaFault::kTooLarge : KafkaFault::kInvalidRecord,
                   records.error().message);
   }
-  const auto timestamps = check_kafka_records(*records, fields, rules);
+  if (const char* fault = find_unreadable_frame(fields.codec(), sent))
+    return reject(KafkaFault::kInvalidRecord,
+                  fmt::format("Java consumers could not read the batch, because {}", fault));
+  const auto timestamps = check_kafka_records(*records, fields, rules, produced.size());
   if (!timestamps) return std::unexpected(timestamps.error());
 
-  SharedBytes bytes = SharedBytes::allocate(kHeaderBytes + body.size());
-  std::memcpy(bytes.mutable_data() + kHeaderBytes, body.data(), body.size());
-  if (fields.max_timestamp_ms != timestamps->max_ms) {  // older versions of Sarama omit it
+  std::vector<std::uint8_t> buffer;
+  const ByteSpan stored = in_topic_codec(sent, *records, rules, fields, buffer);
+  SharedBytes bytes = SharedBytes::allocate(kHeaderBytes + kKafkaFieldsBytes + stored.size());
+  std::memcpy(bytes.mutable_data() + kHeaderBytes, body.data(), kKafkaFieldsBytes);
+  std::memcpy(bytes.mutable_data() + kHeaderBytes + kKafkaFieldsBytes, stored.data(),
+              stored.size());
+  // Older versions of Sarama omit the maximum timestamp.
+  if (fields.max_timestamp_ms != timestamps->max_ms || stored.data() != sent.data()) {
     fields.max_timestamp_ms = timestamps->max_ms;
     write_kafka_fields(writable_body(bytes), fields);
   }

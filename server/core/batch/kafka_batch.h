@@ -1,5 +1,6 @@
 // Turns the record batches of Kafka producers into stored batches (version 2, kind "kafka" in
-// protocol/batch/batch_format.h), without recompressing them. Pure functions; any thread.
+// protocol/batch/batch_format.h). They are recompressed only if the topic requires it. Pure
+// functions; any thread.
 #pragma once
 
 #include <cstdint>
@@ -11,15 +12,17 @@
 #include "protocol/base/limits.h"
 #include "protocol/base/shared_bytes.h"
 #include "protocol/batch/batch_reader.h"
+#include "server/core/base/settings.h"
 
 namespace andyx::batch {
 
 // Each fault corresponds to one of Kafka's error codes.
 enum class KafkaFault : std::uint8_t {
-  kCorrupt,                 // CORRUPT_MESSAGE: truncated, a wrong CRC, or invalid compressed data
+  kCorrupt,                 // CORRUPT_MESSAGE: truncated, or a wrong CRC
   kInvalidRecord,           // INVALID_RECORD: intact, but malformed or not supported
   kTooLarge,                // MESSAGE_TOO_LARGE
   kUnsupportedCompression,  // UNSUPPORTED_COMPRESSION_TYPE
+  kInvalidTimestamp,        // INVALID_TIMESTAMP
 };
 
 struct KafkaRejection {
@@ -40,6 +43,11 @@ struct KafkaRules {
   bool log_append_time = false;  // the partition will replace the timestamps with the append time
   bool allow_transactional = false;  // the request has a transactional id
   bool require_keys = false;         // the topic is compacted
+  // Replaces max_message_bytes if the whole batch as sent is within that limit, as in Kafka.
+  std::size_t max_inflated_bytes = 0;
+  bool allow_empty_header_names = false;
+  server::KafkaBatchSettings topic{};
+  std::int64_t now_ms = 0;
 };
 
 struct WrappedBatch {

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <memory>
 #include <utility>
 
@@ -89,7 +90,46 @@ bool compress_lz4(ByteSpan input, std::vector<std::uint8_t>& output) {
   return true;
 }
 
+// Java takes an empty block for the end of the frame.
+bool has_early_empty_lz4_block(ByteSpan frame) {
+  constexpr std::uint8_t kHasBlockChecksums = 0x10, kHasContentSize = 0x08;
+  constexpr std::uint32_t kIsStored = 0x8000'0000;
+  const std::uint8_t flags = frame[kLz4Magic.size()];
+  bool follows_empty = false;
+  for (std::size_t at = (flags & kHasContentSize) != 0 ? 15 : 7; at + 4 <= frame.size();) {
+    const std::uint32_t word = std::byteswap(load_big<std::uint32_t>(frame.data() + at));
+    if (word == 0) break;
+    const bool is_empty = word == kIsStored || word == 1;
+    if (follows_empty && !is_empty) return true;
+    follows_empty = is_empty;
+    at += (word & ~kIsStored) + ((flags & kHasBlockChecksums) != 0 ? 8 : 4);
+  }
+  return false;
+}
+
+// See RFC 8878, section 3.1.1.1.
+bool has_large_zstd_window(ByteSpan frames) {
+  constexpr std::array<std::uint8_t, 4> kMagic = {0x28, 0xB5, 0x2F, 0xFD};
+  constexpr std::uint8_t kSingleSegment = 0x20, kMaxWindowDescriptor = (27 - 10) << 3;
+  while (frames.size() > 5) {
+    if (starts_with(frames, kMagic) && (frames[4] & kSingleSegment) == 0 &&
+        frames[5] > kMaxWindowDescriptor)
+      return true;
+    frames = frames.subspan(
+        std::min(frames.size(), ZSTD_findFrameCompressedSize(frames.data(), frames.size())));
+  }
+  return false;
+}
+
 }  // namespace
+
+const char* find_unreadable_frame(KafkaCodec codec, ByteSpan input) {
+  if (codec == KafkaCodec::kLz4 && has_early_empty_lz4_block(input))
+    return "an empty LZ4 block precedes further data";
+  if (codec == KafkaCodec::kZstd && has_large_zstd_window(input))
+    return "a Zstd frame has a window of more than 128 MiB";
+  return nullptr;
+}
 
 bool kafka_compress(KafkaCodec codec, ByteSpan input, std::vector<std::uint8_t>& output) {
   output.clear();

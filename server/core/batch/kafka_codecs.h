@@ -18,6 +18,10 @@ enum class KafkaCodec : std::uint8_t { kNone = 0, kGzip = 1, kSnappy = 2, kLz4 =
 // leaves `output` unspecified, for kNone and if the result would not be smaller.
 bool kafka_compress(KafkaCodec codec, ByteSpan input, std::vector<std::uint8_t>& output);
 
+// Returns why Kafka's Java consumer cannot read `input`, or null. It must have been decompressed
+// successfully. Stored batches are not checked, because earlier versions have accepted such data.
+const char* find_unreadable_frame(KafkaCodec codec, ByteSpan input);
+
 // Holds decompressed bytes. A thread reuses the memory of its previous instance unless it is large.
 class KafkaDecompressor {
  public:

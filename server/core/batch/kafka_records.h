@@ -91,7 +91,8 @@ namespace detail {
 }  // namespace detail
 
 // Decodes the record at `at`, advances past it, and calls `on_header(name, value)` for each header.
-// Returns nullptr, or what is wrong with the record. The native limits on headers apply.
+// Returns nullptr, or what is wrong with the record. The native limits on headers apply, except
+// that a name can be empty.
 template <typename OnHeader>
 [[gnu::always_inline]] inline const char* decode_kafka_record(const std::uint8_t*& at,
                                                               const std::uint8_t* records_end,
@@ -124,7 +125,7 @@ template <typename OnHeader>
     std::string_view name, value;
     if (!detail::take_nullable(at, end, name) || !detail::take_nullable(at, end, value))
       return "the length of a header is invalid";
-    if (name.empty()) return "a header has an empty name";
+    if (is_null(name)) return "a header has a null name";
     if (name.size() > limits::kMaxHeaderNameBytes)
       return "a header name exceeds the limit of 1024 bytes";
     on_header(name, value);

@@ -45,7 +45,9 @@ Status visit_kafka_records(ByteSpan stored, const Header& header, Visit& visit) 
     headers.clear();
     const char* fault = decode_kafka_record(
         at, end, fields.base_timestamp_ms, record,
-        [&](std::string_view name, std::string_view value) { headers.push_back({name, value}); });
+        [&](std::string_view name, std::string_view value) {
+          if (!name.empty()) headers.push_back({name, value});  // native clients reject empty names
+        });
     if (fault == nullptr) fault = order.advance(static_cast<std::uint32_t>(record.offset_delta));
     if (fault != nullptr) return bad_record(index, fault);
     const std::int64_t timestamp_ms =

@@ -27,7 +27,7 @@ std::vector<Main> movable_mains(const Image& image, const Scores& mains) {
   std::vector<Main> busiest, others;
   for (const Topic& topic : image.topics_by_id) {
     for (const PartitionRecord& p : topic.partitions()) {
-      const bool movable = p.in_sync.size() > 1 && p.moving_from == 0;
+      const bool movable = p.in_sync.size() > 1 && p.moving_from == 0 && p.assigned.empty();
       if (!movable || !mains.carries(p.main) || mains.of(p.main) <= 1) continue;
       auto& list = mains.is_listed(p.main, p.partition_id) ? busiest : others;
       list.push_back({topic.id, &p, mains.share(p.main, p.partition_id)});
@@ -57,7 +57,7 @@ class BestCopy {
     double best_gain = 0;
     for (const Topic& topic : image_.topics_by_id) {
       for (const PartitionRecord& p : topic.partitions()) {
-        if (!is_whole(p)) continue;
+        if (!is_whole(p) || !p.assigned.empty()) continue;
         const std::vector<NodeId> members = counted_replicas(topic, p);
         for (const NodeId from : p.replicas) {
           if ((p.main == from) != leading_ || !by_.carries(from)) continue;

@@ -32,7 +32,8 @@ std::string tag_of(const Wish& wish) {
           return "mains away from " + text(w.away_from);
         } else if constexpr (std::is_same_v<W, ElectMainCommand>) {
           return "main of " + text(w.topic_id) + "/" + text(w.partition);
-        } else if constexpr (std::is_same_v<W, ChangeReplicasCommand>) {
+        } else if constexpr (std::is_same_v<W, ChangeReplicasCommand> ||
+                             std::is_same_v<W, AssignReplicasCommand>) {
           return "copies of " + text(w.topic_id) + "/" + text(w.partition);
         } else if constexpr (std::is_same_v<W, RaiseFeatureLevelCommand>) {
           return "feature level " + text(std::to_underlying(w.level));

@@ -55,7 +55,7 @@ bool takes_copies(const NodeRecord& node) {
 // A copy that is wanted, but has no node that it could lie on, is not missing.
 bool is_under_replicated(const Topic& topic, const PartitionRecord& partition,
                          std::size_t brokers) {
-  const std::size_t wanted = std::min<std::size_t>(topic.replication_factor, brokers);
+  const std::size_t wanted = std::min<std::size_t>(topic.wanted_replicas(partition), brokers);
   if (topic.async) return partition.in_sync.empty() || partition.replicas.size() < wanted;
   return partition.in_sync.size() < std::max<std::size_t>(wanted, 1);
 }

@@ -33,6 +33,9 @@ class Converger {
         partition_ = &partition;
         if (auto step = next()) {
           out_.steps.push_back(std::move(*step));
+        } else if (!partition.assigned.empty()) {
+          if (restore_spread && should_elect_preferred())
+            out_.steps.emplace_back(elect(partition.assigned.front()));
         } else if (restore_spread && badly_spread.size() < limits::kMaxMoves && misplaced() != 0) {
           badly_spread.emplace_back(&topic, &partition);
         }
@@ -53,16 +56,89 @@ class Converger {
     if (injected(InjectedFault::kMoveDropsSourceEarly) && p.moving_from != 0 &&
         p.moving_from != p.main)
       return change({.remove = p.moving_from});
+    if (auto step = elect_unclean()) return step;
+    if (p.is_reassigning() && p.joining != 0 && !holds(p.assigned, p.joining))
+      return change({.remove = p.joining});
     if (p.joining != 0)
       return is_given_up(p.joining) ? change({.remove = p.joining}) : std::nullopt;
     // Without a main nothing catches up, and nobody knows yet which copy will be needed.
     if (p.main == 0) return std::nullopt;
     if (p.moving_from != 0) return finish_move();
+    if (p.is_reassigning()) return reassign();
     if (auto step = demote_in_async()) return step;
     const std::size_t copies = count_copies();
-    if (copies < topic_->replication_factor) return add(0);
-    if (copies > topic_->replication_factor) return remove_one();
+    if (copies < topic_->wanted_replicas(p)) return add(0);
+    if (copies > topic_->wanted_replicas(p)) return remove_one();
     return drain();
+  }
+
+  // The assigned replicas are added one at a time, and the others are removed after that. If a new
+  // node leaves the cluster, the reassignment is cancelled.
+  std::optional<Wish> reassign() {
+    const PartitionRecord& p = *partition_;
+    const bool has_room = p.replicas.size() < limits::kMaxCopiesPerPartition;
+    const bool replaces_all_removed =
+        p.assigned.size() >= p.assigned_before.size() && p.assigned != p.assigned_before;
+    bool is_ready = true;
+    NodeId successor = 0;
+    for (const NodeId id : p.assigned) {
+      const auto node = image_.find_node(id);
+      if (holds(p.in_sync, id)) {
+        if (successor == 0 && view_.may_lead(image_, id) && (!is_damaged(id) || is_damaged(p.main)))
+          successor = id;
+      } else if (holds(p.replicas, id) && holds(p.assigned_before, id)) {
+        is_ready = is_ready && !node->alive && (replaces_all_removed || leaving(*node));
+      } else if (!node || leaving(*node)) {
+        return AssignReplicasCommand{topic_->id, p.index, {}};
+      } else if (holds(p.replicas, id)) {
+        is_ready = false;
+      } else if (has_room) {
+        is_ready = false;
+        // It can be throttled for hours, so it leaves one slot for repairs.
+        if (!node->alive || out_.moving + 1 >= limits::kMaxMoves) continue;
+        ++out_.moving;
+        return change({.add = id});
+      }
+    }
+    if (!is_ready) return std::nullopt;
+    for (const NodeId id : p.replicas) {
+      if (holds(p.in_sync, id) && p.in_sync.size() <= p.min_in_sync) continue;
+      if (!holds(p.assigned, id) && id != p.main && !is_needed(id) && (successor != 0 || !has_room))
+        return change({.remove = id});
+    }
+    if (successor == 0 || holds(p.assigned, p.main)) return std::nullopt;
+    return elect(successor);
+  }
+
+  bool should_elect_preferred() const {
+    const PartitionRecord& p = *partition_;
+    const NodeId first = p.assigned.front();
+    return first != p.main && p.moving_from == 0 && holds(p.in_sync, first) &&
+           view_.may_lead(image_, first) && !is_damaged(first) &&
+           !leaving(*image_.find_node(first));
+  }
+
+  // Nodes that restart together get a moment, because the first one may not have all messages.
+  std::optional<Wish> elect_unclean() const {
+    constexpr std::int64_t kAwaitEligibleMs = 5'000;
+    const PartitionRecord& p = *partition_;
+    if (p.main != 0 || !topic_->effective.unclean_election ||
+        !std::ranges::all_of(
+            p.eligible, [&](NodeId id) { return view_.lost_for(id, kAwaitEligibleMs, now_ms_); }))
+      return std::nullopt;
+    const auto online =
+        std::ranges::find_if(p.replicas, [&](NodeId id) { return view_.may_lead(image_, id); });
+    if (online == p.replicas.end()) return std::nullopt;
+    ElectMainCommand election = elect(*online);
+    election.forced = true;
+    return election;
+  }
+
+  ElectMainCommand elect(NodeId node) const {
+    return {.topic_id = topic_->id,
+            .partition = partition_->index,
+            .node = node,
+            .main_epoch = partition_->main_epoch};
   }
 
   bool is_given_up(NodeId target) const {
@@ -74,7 +150,7 @@ class Converger {
     const PartitionRecord& p = *partition_;
     // If the replication factor has risen, the source is needed too. Removing it may even be
     // impossible, because min-in-sync has risen with the factor.
-    if (count_copies() <= topic_->replication_factor &&
+    if (count_copies() <= topic_->wanted_replicas(p) &&
         image_.feature_level >= FeatureLevel::kSafeDefaults)
       return change({.moving_from = p.moving_from});
     const NodeId target = p.replicas.back();
@@ -143,7 +219,7 @@ class Converger {
     const PartitionRecord& p = *partition_;
     if (zones_.empty() || p.main == 0 || p.joining != 0 || p.moving_from != 0) return 0;
     const std::vector<NodeId> members = counted_replicas(*topic_, p);
-    if (members.size() != topic_->replication_factor) return 0;
+    if (members.size() != topic_->wanted_replicas(p)) return 0;
     const NodeId from = std::ranges::max(members, {}, [&](NodeId node) {
       const bool offline = !image_.find_node(node)->alive;
       return std::tuple(zones_.sharing(node, members), offline, is_damaged(node), node != p.main,
@@ -193,7 +269,7 @@ class Converger {
   // As many as are wanted, or as there can be, are in sync without it.
   std::optional<Wish> remove_if_enough(NodeId node) {
     const PartitionRecord& p = *partition_;
-    const std::size_t wanted = topic_->async ? 1 : topic_->replication_factor;
+    const std::size_t wanted = topic_->async ? 1 : topic_->wanted_replicas(p);
     const std::size_t others = count_copies() - 1;
     if (is_needed(node)) return std::nullopt;
     if (holds(p.in_sync, node) && p.in_sync.size() - 1 < alive_of(std::min(wanted, others), node)) {
@@ -251,8 +327,7 @@ class Converger {
       if (best == 0 || better || (node == preferred && !is_damaged(node))) best = node;
     }
     if (best == 0) return std::nullopt;
-    return ElectMainCommand{
-        .topic_id = topic_->id, .partition = p.index, .node = best, .main_epoch = p.main_epoch};
+    return elect(best);
   }
 
   static bool leaving(const NodeRecord& node) {

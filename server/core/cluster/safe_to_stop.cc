@@ -21,8 +21,8 @@ struct Affected {
   }
 };
 
-bool has_spare_replica(const Topic& topic) {
-  return !topic.async && topic.replication_factor > topic.wanted_min_in_sync();
+bool has_spare_replica(const Topic& topic, const PartitionRecord& partition) {
+  return !topic.async && topic.wanted_replicas(partition) > topic.wanted_min_in_sync(partition);
 }
 
 // Tells the operator whether waiting for replicas can make the partitions safe.
@@ -52,7 +52,7 @@ SafeToStop check_partitions(const Image& image, const NodeRecord& node) {
     for (const PartitionRecord& p : topic.partitions()) {
       if (!holds(p.in_sync, node.id)) continue;
       const bool moves = empties || p.joining != 0 || p.moving_from != 0;
-      const bool hopeless = !moves && !has_spare_replica(topic);
+      const bool hopeless = !moves && !has_spare_replica(topic, p);
       const std::size_t left = p.in_sync.size() - 1;
       if (left == 0)
         last.add(topic, hopeless);

@@ -23,6 +23,9 @@ class GroupCatalog {
   // These return nothing if there is no such topic.
   virtual std::optional<SubscribedTopic> find_topic(std::string_view path) const = 0;
   virtual std::optional<SubscribedTopic> find_topic(TopicId id) const = 0;
+  virtual bool has_replica_in(TopicPartition /*partition*/, std::string_view /*zone*/) const {
+    return false;
+  }
 
   virtual GroupSettings settings(const GroupKey& key) const = 0;
   // Returns whether a share group has a position in any topic.

@@ -197,7 +197,7 @@ class GroupTable {
   void expire_producers(GroupTime now);
   void sweep(const TopicPaths& paths);
 
-  GroupPage list_changes(GroupCursor since, const TopicPaths& paths) const;
+  GroupPage list_changes(const GroupQuery& query, GroupCursor since, const TopicPaths& paths) const;
   static GroupView view_of(const Groups::value_type& entry, const GroupQuery& query,
                            const TopicPaths& paths, std::size_t& bytes);
 

@@ -93,7 +93,11 @@ TimeUs GroupTable::expire_offsets(Groups::iterator group, GroupTime now, const T
     for (const auto offsets = state.offsets.list(topic);
          const auto& offset : std::views::reverse(offsets)) {
       const TimeUs used_us = std::max(offset.committed_us, state.emptied_us());
-      const TimeUs expires_us = state.future_times.effective(used_us, now.wall_us) + retention_us;
+      TimeUs expires_us = state.future_times.effective(used_us, now.wall_us) + retention_us;
+      if (const auto full = expires_us > now.wall_us ? std::nullopt : state.offsets.find(offset.of);
+          full && full->retention_ms > 0)
+        expires_us =
+            offset.committed_us + std::min(full->retention_ms, limits::kMaxRetentionMs) * 1'000;
       if (!exists)
         deleted.push_back({.of = offset.of});
       else if (expires_us > now.wall_us)

@@ -77,6 +77,7 @@ GroupOutcome GroupTable::commit(const GroupKey& key, GroupCommitRequest request,
   const std::string_view tenant = tenant_in(key.name_space);
   std::vector<CommittedOffset> accepted;
   for (CommittedOffset& offset : request.offsets) {
+    if (offset.retention_ms <= options_.offsets_retention_us / 1'000) offset.retention_ms = 0;
     const ProducerId producer = is_pending ? transaction.producer : 0;
     const std::size_t room =
         stored_.room(tenant) - std::min(stored_.room(tenant), pending_.used(tenant));

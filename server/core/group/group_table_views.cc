@@ -141,6 +141,12 @@ GroupView GroupTable::view_of(const Groups::value_type& entry, const GroupQuery&
   if (query.members && group.modern) members.add(*group.modern, paths);
   if (query.members && !group.modern) members.add(group.classic);
   if (query.offsets) view.offsets = show_offsets(group.offsets, query.topic, paths);
+  if (query.offset_metadata) {
+    for (CommittedOffset& offset : view.offsets) {
+      offset = group.offsets.find(offset.of).value_or(offset);
+      bytes += offset.metadata.size();
+    }
+  }
   bytes += 128 + key.name_space.size() + key.id.size() + view.protocol_type.size() +
            view.protocol.size() + members.bytes() + 48 * view.offsets.size();
   return view;
@@ -148,7 +154,7 @@ GroupView GroupTable::view_of(const Groups::value_type& entry, const GroupQuery&
 
 GroupPage GroupTable::list(const GroupQuery& query, const GroupKey& after,
                            const TopicPaths& paths) const {
-  if (query.since) return list_changes(*query.since, paths);
+  if (query.since) return list_changes(query, *query.since, paths);
   GroupPage page;
   const std::string topic_path = query.topic == 0 ? "" : paths(query.topic).value_or("");
   std::size_t bytes = 0;
@@ -171,20 +177,25 @@ GroupPage GroupTable::list(const GroupQuery& query, const GroupKey& after,
 }
 
 // The deletions come first, because a group may have been created again.
-GroupPage GroupTable::list_changes(GroupCursor since, const TopicPaths& paths) const {
+GroupPage GroupTable::list_changes(const GroupQuery& query, GroupCursor since,
+                                   const TopicPaths& paths) const {
   GroupPage page;
+  const auto is_wanted = [&](const GroupKey& key) {
+    return query.name_space.empty() || key.name_space == query.name_space;
+  };
   page.is_reset =
       since.table != options_.instance || deletions_ - since.deletions > deleted_.size();
   if (page.is_reset) since = {.table = options_.instance, .deletions = deletions_};
   std::size_t bytes = 0;
   for (; since.deletions < deletions_; ++since.deletions) {
     const GroupKey& key = deleted_[deleted_.size() - (deletions_ - since.deletions)];
-    page.groups.push_back({.key = key});
+    if (is_wanted(key)) page.groups.push_back({.key = key});
     bytes += 128 + key.name_space.size() + key.id.size();
   }
   auto at = by_version_.upper_bound(since.version);
   for (; at != by_version_.end() && bytes < kGroupPageBytes; ++at) {
-    page.groups.push_back(view_of(*at->second, {}, paths, bytes));
+    if (is_wanted(at->second->first))
+      page.groups.push_back(view_of(*at->second, query, paths, bytes));
     since.version = at->first;
   }
   page.more = at != by_version_.end();

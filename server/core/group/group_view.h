@@ -61,6 +61,7 @@ struct CommittedOffset {
   // Of two commits for a partition, the later one has the higher time, whatever the clock does.
   TimeUs committed_us = 0;
   bool is_unstable = false;  // only in the result of a fetch: a transaction may still change it
+  std::int64_t retention_ms = 0;  // that the client has requested, if it exceeds the default
 
   bool operator==(const CommittedOffset&) const = default;
 };
@@ -112,8 +113,10 @@ struct GroupQuery {
   std::string name_space{};  // only the groups of this namespace; empty: all
   bool members = true;
   bool offsets = true;
-  // Selects all groups that have changed since then instead. A deleted group has the state kDead.
+  // Selects the groups that have changed since then, whatever their topics. A deleted group has the
+  // state kDead.
   std::optional<GroupCursor> since{};
+  bool offset_metadata = false;  // only within the coordinator
 };
 
 // A part of a coordinator's result that fits into one frame.

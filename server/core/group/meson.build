@@ -17,4 +17,7 @@ group_core_sources = files(
   'modern_group_classic.cc',
   'modern_group_heartbeat.cc',
   'offset_store.cc',
+  'offsets_logs.cc',
+  'offsets_record.cc',
+  'rack_assignment.cc',
 )

@@ -150,7 +150,7 @@ class ModernGroup {
   // Assignment.
   void raise_epoch();
   void follow_topics(const Context& context, bool members_changed);
-  void assign(GroupTime now);
+  void assign(GroupTime now, const GroupCatalog& catalog);
   std::string_view select_assignor() const;
   void reconcile(Member& member, const PartitionSet* owned, GroupTime now);
   void set_unconfirmed(Member& member, PartitionSet partitions);

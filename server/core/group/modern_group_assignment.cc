@@ -9,6 +9,7 @@
 #include "server/core/group/assignors.h"
 #include "server/core/group/group_limits.h"
 #include "server/core/group/modern_group.h"
+#include "server/core/group/rack_assignment.h"
 
 namespace andyx::server {
 namespace {
@@ -41,7 +42,7 @@ void ModernGroup::follow_topics(const Context& context, bool members_changed) {
   if (std::exchange(topics_hash_, hash) != hash || members_changed) raise_epoch();
   if (assignment_epoch_ != epoch_ && context.now.steady_ms >= next_assignment_ms_ &&
       subscriptions_.partitions() <= limits::kMaxGroupPartitions)
-    assign(context.now);
+    assign(context.now, context.catalog);
 }
 
 std::string_view ModernGroup::select_assignor() const {
@@ -53,7 +54,7 @@ std::string_view ModernGroup::select_assignor() const {
   return for_range > for_uniform ? kRangeAssignor : kUniformAssignor;
 }
 
-void ModernGroup::assign(GroupTime now) {
+void ModernGroup::assign(GroupTime now, const GroupCatalog& catalog) {
   // Static members are ordered by instance id, so they keep their ranges when they restart.
   std::vector<Member*> members;
   members.reserve(members_.size());
@@ -73,6 +74,12 @@ void ModernGroup::assign(GroupTime now) {
   assignor_ = select_assignor();
   std::vector<PartitionSet> targets =
       assignor_ == kRangeAssignor ? assign_range(input) : assign_uniform(input);
+  if (assignor_ == kUniformAssignor) {
+    std::vector<std::string_view> racks(members.size());
+    for (std::size_t i = 0; i < members.size(); ++i) racks[i] = members[i]->stored.rack_id;
+    prefer_local_partitions(targets, racks,
+                            std::bind_front(&GroupCatalog::has_replica_in, &catalog));
+  }
   for (std::size_t i = 0; i < members.size(); ++i) {
     if (members[i]->stored.target == targets[i]) continue;
     members[i]->stored.target = std::move(targets[i]);

@@ -12,8 +12,10 @@ constexpr std::size_t kPackedOffsetBytes = 28;  // with the spare capacity of it
 constexpr std::size_t kOffsetTopicBytes = 256;
 
 // The metadata of Kafka Streams varies in length, which must not stop a group at the limit.
-std::size_t offset_metadata_bytes(const std::string& metadata) {
-  return metadata.empty() ? 0 : 80 + std::max<std::size_t>(metadata.size(), 128);
+std::size_t offset_extra_bytes(const auto& offset) {
+  return offset.metadata.empty() && offset.retention_ms == 0
+             ? 0
+             : 80 + std::max<std::size_t>(offset.metadata.size(), 128);
 }
 
 }  // namespace
@@ -21,9 +23,9 @@ std::size_t offset_metadata_bytes(const std::string& metadata) {
 GroupError OffsetStore::check(const CommittedOffset& offset, ProducerId producer, Room room) const {
   if (offset.metadata.size() > limits::kMaxOffsetMetadataBytes)
     return GroupError::kMetadataTooLarge;
-  std::size_t needed = offset_metadata_bytes(offset.metadata);
+  std::size_t needed = offset_extra_bytes(offset);
   if (const auto before = find(offset.of)) {
-    needed -= std::min(needed, offset_metadata_bytes(before->metadata));
+    needed -= std::min(needed, offset_extra_bytes(*before));
   } else if (count_ >= limits::kMaxGroupOffsets) {
     return GroupError::kTooManyOffsets;
   } else {
@@ -46,15 +48,15 @@ TimeUs OffsetStore::next_time_us(TopicPartition of, TimeUs now_us) const {
   return now_us;
 }
 
-void OffsetStore::set_metadata(TopicPartition of, const std::string& metadata) {
-  if (const auto before = metadata_.extract(of))
-    committed_bytes_ -= offset_metadata_bytes(before.mapped());
-  if (!metadata.empty()) metadata_.emplace(of, metadata);
-  committed_bytes_ += offset_metadata_bytes(metadata);
+void OffsetStore::set_extras(TopicPartition of, Extras extras) {
+  if (const auto before = extras_.extract(of))
+    committed_bytes_ -= offset_extra_bytes(before.mapped());
+  committed_bytes_ += offset_extra_bytes(extras);
+  if (offset_extra_bytes(extras) > 0) extras_.emplace(of, std::move(extras));
 }
 
 void OffsetStore::put(const CommittedOffset& offset) {
-  set_metadata(offset.of, offset.metadata);
+  set_extras(offset.of, {offset.metadata, offset.retention_ms});
   std::vector<Packed>& offsets = topics_[offset.of.topic];
   const Packed packed{offset.of.partition, offset.leader_epoch, offset.offset, offset.committed_us};
   const auto at = std::ranges::lower_bound(offsets, packed.partition, {}, &Packed::partition);
@@ -92,7 +94,7 @@ bool OffsetStore::erase(TopicPartition of) {
     at = pending_.erase(at);
   }
   if (!find(of)) return had_pending;
-  set_metadata(of, {});
+  set_extras(of, {});
   std::vector<Packed>& offsets = topics_.at(of.topic);
   offsets.erase(std::ranges::lower_bound(offsets, of.partition, {}, &Packed::partition));
   --count_;
@@ -107,10 +109,12 @@ std::optional<CommittedOffset> OffsetStore::find(TopicPartition of) const {
   if (topic == topics_.end()) return std::nullopt;
   const auto at = std::ranges::lower_bound(topic->second, of.partition, {}, &Packed::partition);
   if (at == topic->second.end() || at->partition != of.partition) return std::nullopt;
-  const auto metadata = metadata_.find(of);
-  return CommittedOffset{of, at->offset, at->leader_epoch,
-                         metadata == metadata_.end() ? std::string() : metadata->second,
-                         at->committed_us};
+  CommittedOffset found{of, at->offset, at->leader_epoch, {}, at->committed_us};
+  if (const auto extras = extras_.find(of); extras != extras_.end()) {
+    found.metadata = extras->second.metadata;
+    found.retention_ms = extras->second.retention_ms;
+  }
+  return found;
 }
 
 std::vector<CommittedOffset> OffsetStore::list(TopicId topic) const {

@@ -55,10 +55,15 @@ class OffsetStore {
     TimeUs committed_us = 0;
   };
 
-  void set_metadata(TopicPartition of, const std::string& metadata);
+  struct Extras {
+    std::string metadata;
+    std::int64_t retention_ms = 0;
+  };
 
-  std::map<TopicId, std::vector<Packed>> topics_;   // each in the order of partitions
-  std::map<TopicPartition, std::string> metadata_;  // only if it is not empty
+  void set_extras(TopicPartition of, Extras extras);
+
+  std::map<TopicId, std::vector<Packed>> topics_;  // each in the order of partitions
+  std::map<TopicPartition, Extras> extras_;        // only if there are any
   std::map<std::pair<TopicPartition, ProducerId>, CommittedOffset> pending_;
   std::size_t count_ = 0, committed_bytes_ = 0, pending_bytes_ = 0;
 };

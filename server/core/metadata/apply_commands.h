@@ -48,6 +48,9 @@ Status check_topic_name_supported(const Image& image, std::string_view name);
 Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSettings own,
                                const TopicConfigChange& change);
 
+// Replaces what the cluster's scope holds, without updating the topics.
+void put_cluster_settings(Image& image, OwnSettings own);
+
 // Returns the first of `count` unused producer ids.
 ProducerId allocate_producer_ids(Image& image, std::uint32_t count, TimeUs time_us);
 

@@ -3,6 +3,7 @@
 
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_commands.h"
+#include "server/core/metadata/client_quotas.h"
 #include "server/core/metadata/external_name.h"
 
 namespace andyx::server {
@@ -138,6 +139,7 @@ Outcome CreateIdentityCommand::apply(Image& image, TimeUs time_us) const {
   IdentitySpec made = spec;
   made.verifier_sha512 = sha512;
   made.grants = changed_grants({}, spec.grants);
+  adopt_client_quotas(image, made);
   put_identity(image, time_us, std::move(made));
   return {};
 }

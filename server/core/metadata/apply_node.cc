@@ -20,9 +20,13 @@ namespace {
 // the wish of who created it.
 void take_incarnation(Image& image, const RegisterNodeCommand& command, bool outdated) {
   const NodeId node = command.node_id;
-  const auto lives_here_alone = [node](const Topic& topic, const ReplicationRecord& record) {
+  const auto lives_here_alone = [&image, node](const Topic& topic,
+                                               const ReplicationRecord& record) {
     const auto only = [node](NodeId other) { return other == node; };
-    return (topic.replication_factor == 1 || topic.async) &&
+    // A reassignment can give one partition fewer replicas than its topic has.
+    const bool is_single =
+        image.feature_level >= FeatureLevel::kLongRunning && record.replicas.size() == 1;
+    return (is_single || topic.replication_factor == 1 || topic.async) &&
            std::ranges::all_of(record.in_sync, only) && std::ranges::all_of(record.eligible, only);
   };
   change_partitions(image, has_copy_on(node), [&](const Topic& topic, ReplicationRecord& record) {

@@ -86,7 +86,7 @@ Outcome ChangeInSyncCommand::apply(Image& image, TimeUs) const {
   if (!found) return {.status = std::unexpected(found.error())};
   ReplicationRecord record = replication_record(image, *found->record);
   if (auto status = change_in_sync(record, proposal); !status) return {.status = status};
-  want_min_in_sync(record, found->topic->wanted_min_in_sync());
+  want_min_in_sync(record, found->topic->wanted_min_in_sync(*found->record));
   PartitionRecord changed = *found->record;
   store_record(record, changed);
   put_partition(image, *found->topic, std::move(changed));
@@ -127,6 +127,9 @@ Outcome ElectMainCommand::apply(Image& image, TimeUs) const {
                                      : elect_main(record, node);
   if (!elected) return {.status = elected};
   PartitionRecord changed = *found->record;
+  // An operator's choice, which has no epoch, becomes the preferred main, or it would be undone.
+  if (main_epoch == 0 && std::erase(changed.assigned, node) > 0)
+    changed.assigned.insert(changed.assigned.begin(), node);
   store_record(record, changed);
   put_partition(image, *found->topic, std::move(changed));
   return {};

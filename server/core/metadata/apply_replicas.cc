@@ -55,6 +55,8 @@ Status check_add(const Image& image, const PartitionRecord& partition,
     return no_good("node " + std::to_string(from) + " has no replica of this partition to move",
                    "Specify a node that holds a replica.");
   }
+  if (from != 0 && partition.is_reassigning())
+    return no_good("the partition is being reassigned", "Wait for the reassignment, or cancel it.");
   if (from != 0 && command.observer) {
     return no_good("an observer never joins the in-sync set, so it cannot replace a replica",
                    "Add the node as a regular replica.");
@@ -154,6 +156,8 @@ Outcome ChangeReplicasCommand::apply(Image& image, TimeUs) const {
     }
   }
   if (const NodeId node = remove; node != 0) {
+    if (node == changed.moving_from)
+      std::ranges::replace(changed.assigned, node, changed.replicas.back());
     leave_set(changed, node);
     std::erase(changed.replicas, node);
     std::erase(changed.observers, node);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/base/limits.h"
+#include "protocol/base/try.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
@@ -66,24 +67,22 @@ bool is_kafka_config(const std::pair<std::string, std::string>& entry) {
   return entry.first.starts_with(setting::kKafkaPrefix);
 }
 
-Status store_kafka_configs(OwnSettings& own, const SettingChanges& changes) {
+Status store_kafka_configs(const Image& image, OwnSettings& own, const SettingChanges& changes,
+                           std::size_t max_count) {
   for (const auto& [key, value] : changes | std::views::filter(is_kafka_config)) {
-    if (key.size() + value.size() > limits::kMaxKafkaConfigBytes) {
+    const std::size_t max_bytes = max_kafka_config_bytes(key, image.feature_level);
+    if (key.size() + value.size() > max_bytes) {
       return fail(ErrorCode::kBadArgument, "the configuration " + quoted(key) + " is longer than " +
-                                               std::to_string(limits::kMaxKafkaConfigBytes) +
-                                               " bytes");
+                                               std::to_string(max_bytes) + " bytes");
     }
     if (value.empty())
       own.values.erase(key);
     else
       own.values.insert_or_assign(key, value);
   }
-  if (std::cmp_less_equal(std::ranges::count_if(own.values, is_kafka_config),
-                          limits::kMaxKafkaConfigs))
-    return {};
-  return fail(ErrorCode::kLimitReached, "a topic can have at most " +
-                                            std::to_string(limits::kMaxKafkaConfigs) +
-                                            " Kafka configurations");
+  if (std::cmp_less_equal(std::ranges::count_if(own.values, is_kafka_config), max_count)) return {};
+  return fail(ErrorCode::kLimitReached,
+              "there can be at most " + std::to_string(max_count) + " Kafka configurations");
 }
 
 Status change_retention_limits(OwnSettings& own, const RetentionPolicy& inherited,
@@ -131,6 +130,7 @@ Result<LevelPath> existing(const Image& image, const std::string& text) {
 // Replaces the policy in `own`, or removes it.
 Status replace_retention(OwnSettings& own, const std::optional<RetentionPolicy>& policy) {
   own.retention.reset();
+  own.values.erase(std::string(setting::kSizeFloor));
   if (!policy) return {};
   const auto good = checked(*policy);
   if (!good) return std::unexpected(good.error());
@@ -143,22 +143,45 @@ Status replace_retention(OwnSettings& own, const std::optional<RetentionPolicy>&
 }
 
 Status set_default_retention(Image& image, const std::optional<RetentionPolicy>& policy) {
-  Scope scope;
-  scope.where = cluster_scope();
-  for (const Status& valid :
-       {require_feature_level(image, FeatureLevel::kSafeDefaults, "a default retention policy"),
-        replace_retention(scope.own, policy)}) {
-    if (!valid) return valid;
-  }
-  if (policy)
-    image.scopes.put(std::make_shared<const Scope>(std::move(scope)));
-  else if (image.scopes.find(cluster_scope()))
-    image.scopes.erase(cluster_scope());
+  ANDYX_TRY(
+      require_feature_level(image, FeatureLevel::kSafeDefaults, "a default retention policy"));
+  OwnSettings own = cluster_settings(image);
+  ANDYX_TRY(replace_retention(own, policy));
+  put_cluster_settings(image, std::move(own));
+  refresh_topics(image, cluster_scope());
+  return {};
+}
+
+Status configure_cluster_scope(Image& image, const TopicConfigChange& change) {
+  constexpr std::size_t kMaxBrokerConfigs = 10'000;
+  ANDYX_TRY(require_feature_level(image, FeatureLevel::kLongRunning, "a broker configuration"));
+  SettingChanges native = change.settings;
+  std::erase_if(native, is_kafka_config);
+  auto own = with_settings(image, cluster_settings(image), native,
+                           {Level::kTenant, std::string(kClusterPath)});
+  ANDYX_TRY(own);
+  ANDYX_TRY(store_kafka_configs(image, *own, change.settings, kMaxBrokerConfigs));
+  ANDYX_TRY(change_retention_limits(*own, {}, change));
+  put_cluster_settings(image, std::move(*own));
   refresh_topics(image, cluster_scope());
   return {};
 }
 
 }  // namespace
+
+void put_cluster_settings(Image& image, OwnSettings own) {
+  Scope scope;
+  scope.where = cluster_scope();
+  scope.own = std::move(own);
+  if (scope.own.retention || !scope.own.values.empty())
+    image.scopes.put(std::make_shared<const Scope>(std::move(scope)));
+  else if (image.scopes.find(cluster_scope()))
+    image.scopes.erase(cluster_scope());
+}
+
+Outcome ConfigureClusterCommand::apply(Image& image, TimeUs) const {
+  return {.status = configure_cluster_scope(image, config)};
+}
 
 Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSettings own,
                                const TopicConfigChange& change) {
@@ -171,7 +194,7 @@ Result<OwnSettings> configured(const Image& image, const TopicName& name, OwnSet
   const auto above = inherited_retention(image, name, changed.value_or(own));
   for (const Status& valid :
        {require_feature_level(image, FeatureLevel::kSafeDefaults, "a Kafka topic configuration"),
-        store_kafka_configs(own, change.settings),
+        store_kafka_configs(image, own, change.settings, limits::kMaxKafkaConfigs),
         change_retention_limits(own, above ? above->policy : RetentionPolicy{}, change)}) {
     if (!valid) return std::unexpected(valid.error());
   }

@@ -156,8 +156,8 @@ void change_min_in_sync(const Image& image, Topic& topic, Raise raise) {
   const PartitionList before = topic.partitions();
   for (const PartitionRecord& partition : before) {
     ReplicationRecord record = replication_record(image, partition);
-    want_min_in_sync(record, topic.wanted_min_in_sync());
-    if (raise == Raise::kImmediately) record.min_in_sync = topic.wanted_min_in_sync();
+    want_min_in_sync(record, topic.wanted_min_in_sync(partition));
+    if (raise == Raise::kImmediately) record.min_in_sync = topic.wanted_min_in_sync(partition);
     PartitionRecord changed = partition;
     store_record(record, changed);
     if (changed == partition) continue;
@@ -275,6 +275,12 @@ Outcome AlterTopicCommand::apply(Image& image, TimeUs) const {
   if (wanted_factor != 0) {
     changed.replication_factor = wanted_factor;
     changed.default_factor = false;
+    for (PartitionRecord partition : topic->partitions()) {
+      if (partition.assigned.empty()) continue;
+      partition.assigned = partition.assigned_before = {};
+      ++partition.version;
+      changed.put_partition(std::move(partition));
+    }
     change_min_in_sync(image, changed, Raise::kWhenInSync);
   }
   const std::uint32_t factor = std::max(replication_factor, 1u);

@@ -1,5 +1,6 @@
-// The scope that stands for the whole cluster. It holds only the default retention policy, and is
-// in Image::scopes only while one is set. Its level is above that of tenants, so no list of scopes
+// The scope that stands for the whole cluster. It holds the defaults for all topics, the
+// configurations of brokers and the client quotas, and is in Image::scopes only while it has any.
+// Its level is above that of tenants, so no list of scopes
 // includes it, and LevelPath::parse() rejects its path, so no other command can address it.
 // Pure; any thread.
 #pragma once
@@ -15,6 +16,19 @@ namespace andyx::server {
 inline constexpr std::string_view kClusterPath = "*";  // as in a grant
 
 inline LevelPath cluster_scope() { return {Level{}, std::string(kClusterPath)}; }
+
+// Returns what the scope holds. The result is valid as long as `image` is.
+inline const OwnSettings& cluster_settings(const Image& image) {
+  static const OwnSettings none;
+  const auto scope = image.scopes.find(cluster_scope());
+  return scope ? scope->own : none;
+}
+
+// Returns the setting that holds a Kafka configuration of one broker, or of all if `node` is 0.
+inline std::string broker_setting(NodeId node, std::string_view name) {
+  return std::string(setting::kKafkaPrefix) + "broker." + std::to_string(node) + '.' +
+         std::string(name);
+}
 
 // Returns the cluster's default retention policy, if one is set.
 std::optional<FoundRetention> default_retention(const Image& image);

@@ -439,6 +439,29 @@ struct PartitionMove {
   NodeId to = 0;
 };
 
+// Sets PartitionRecord::assigned, towards which the controller then works. Without `replicas`, it
+// cancels the reassignment or move that is in progress.
+struct AssignReplicasCommand {
+  TopicId topic_id = 0;
+  std::uint32_t partition = 0;
+  std::vector<NodeId> replicas;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
+// ---- The cluster's scope ----
+
+// Changes the defaults for all topics, and the configurations of brokers.
+struct ConfigureClusterCommand {
+  TopicConfigChange config;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+// Sets quotas of a QuotaEntity (client_quotas.h) by their Kafka names. An empty value removes one.
+struct SetClientQuotasCommand {
+  std::string user, client_id;
+  std::vector<std::pair<std::string, std::string>> values;
+  Outcome apply(Image& image, TimeUs time_us) const;
+};
+
 // Both variants are copied, moved and destroyed in command.cc alone: each file that does so for
 // that many alternatives takes seconds more to compile.
 
@@ -455,7 +478,8 @@ struct Command
                    RaiseFeatureLevelCommand, ReportDiscardedCommand, SetNodeZoneCommand,
                    AllowReplacementCommand, RelocateCommand, AlterSubscriptionCommand,
                    SetKafkaListenersCommand, ConfigureTopicCommand, CreateAclsCommand,
-                   DeleteAclsCommand, ConfigureGroupCommand> {
+                   DeleteAclsCommand, ConfigureGroupCommand, AssignReplicasCommand,
+                   ConfigureClusterCommand, SetClientQuotasCommand> {
   using variant::variant;
   static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
   Command();
@@ -480,7 +504,8 @@ struct Wish
                    RaiseFeatureLevelCommand, ReportDiscardedCommand, SetNodeZoneCommand,
                    AllowReplacementCommand, RelocateCommand, SubscriptionAlteration,
                    SetKafkaListenersCommand, ConfigureTopicCommand, CreateAclsCommand,
-                   DeleteAclsCommand, ConfigureGroupCommand> {
+                   DeleteAclsCommand, ConfigureGroupCommand, AssignReplicasCommand,
+                   ConfigureClusterCommand, SetClientQuotasCommand> {
   using variant::variant;
   static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
   Wish();

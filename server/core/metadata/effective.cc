@@ -1,6 +1,7 @@
 #include "server/core/metadata/effective.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "protocol/auth/dead_letter_topic.h"
@@ -23,9 +24,13 @@ std::vector<Said> scopes_from(const Image& image, LevelPath path) {
   if (path.level == Level::kTopic) path = path.parent();
   while (true) {
     if (const auto scope = image.scopes.find(path)) said.push_back({path.path, &scope->own});
-    if (path.level == Level::kTenant) return said;
+    if (path.level == Level::kTenant) break;
     path = path.parent();
   }
+  if (const auto cluster = image.scopes.find(cluster_scope());
+      cluster && path.path != kInternalTenant)
+    said.push_back({cluster->where.path, &cluster->own});
+  return said;
 }
 
 std::vector<Said> levels_from(const Image& image, const LevelPath& path) {
@@ -69,12 +74,31 @@ CompactionSettings compaction_settings(const std::vector<Said>& levels) {
   return out;
 }
 
+KafkaBatchSettings kafka_batch_settings(const std::vector<Said>& levels) {
+  const auto limit = [&](std::string_view name, std::int64_t fallback = INT64_MAX) {
+    const auto found = nearest(levels, std::string(setting::kEnforcedPrefix).append(name));
+    return found ? static_cast<std::int64_t>(number_of(found->value)) : fallback;
+  };
+  const std::int64_t difference_ms = limit("message.timestamp.difference.max.ms");
+  KafkaBatchSettings out{.max_before_ms = limit("message.timestamp.before.max.ms", difference_ms),
+                         .max_after_ms = limit("message.timestamp.after.max.ms", difference_ms),
+                         .max_decompressed_bytes = limit("max.decompressed.message.bytes")};
+  constexpr std::array<std::string_view, 5> kCodecs{"uncompressed", "gzip", "snappy", "lz4",
+                                                    "zstd"};
+  if (const auto type = nearest(levels, "kafka.enforced.compression.type")) {
+    if (const auto* found = std::ranges::find(kCodecs, type->value); found != kCodecs.end())
+      out.codec = static_cast<std::uint8_t>(found - kCodecs.begin());
+  }
+  return out;
+}
+
 // Returns the nearest retention policy. The cluster's default is not meant for a particular topic,
 // so it must not delete the last message of a key.
 std::optional<FoundRetention> nearest_retention(const Image& image, const std::vector<Said>& levels,
                                                 const LevelPath& path) {
   for (const Said& level : levels) {
-    if (level.own->retention) return FoundRetention{*level.own->retention, level.path};
+    if (level.own->retention && level.path != kClusterPath)
+      return FoundRetention{*level.own->retention, level.path};
   }
   if (path.topic_name().tenant == kInternalTenant) return std::nullopt;
   const auto cleanup = nearest(levels, setting::kCleanupPolicy);
@@ -131,10 +155,15 @@ EffectiveSettings effective_settings(const Image& image, const Topic& topic) {
   if (authorization) out.authorization = authorization_of(authorization->value);
   const auto encryption = nearest(levels, setting::kEncryption);
   out.encryption = encryption && is_on(encryption->value);
+  const auto unclean = nearest(levels, setting::kUncleanElection);
+  out.unclean_election = unclean && is_on(unclean->value);
+  out.kafka = kafka_batch_settings(levels);
   out.compaction = compaction_settings(levels);
   if (out.compaction.policy == CleanupPolicy::kCompact) return out;
   if (const auto found = nearest_retention(image, levels, LevelPath::of(topic.name)))
     out.retention = found->policy;
+  const auto floor = nearest(levels, setting::kSizeFloor);
+  out.size_is_floor = floor && std::cmp_equal(number_of(floor->value), out.retention.size_bytes);
   return out;
 }
 

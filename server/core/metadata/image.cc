@@ -58,6 +58,10 @@ std::uint64_t hash_content(const PartitionRecord& p) {
     hash_nodes(hash, *nodes);
   for (const DiscardedRange& range : p.discarded.ranges())
     hash.number(range.epoch).number(range.from).number(range.to);
+  if (!p.assigned.empty()) {
+    hash_nodes(hash, p.assigned);
+    hash_nodes(hash, p.assigned_before);
+  }
   return hash.finish();
 }
 

@@ -173,10 +173,14 @@ struct Topic {
   // No replication factor was specified, so it grows to the default as brokers join.
   bool default_factor = false;
   // What the partitions' min_in_sync becomes as soon as the in-sync set is large enough.
-  std::uint32_t wanted_min_in_sync() const {
+  std::uint32_t wanted_min_in_sync(const PartitionRecord& partition = {}) const {
     if (async) return 1;
-    if (effective.min_in_sync == 0) return default_min_in_sync(replication_factor);
-    return std::min(effective.min_in_sync, replication_factor);
+    if (effective.min_in_sync == 0) return default_min_in_sync(wanted_replicas(partition));
+    return std::min(effective.min_in_sync, wanted_replicas(partition));
+  }
+  std::uint32_t wanted_replicas(const PartitionRecord& partition) const {
+    return partition.assigned.empty() ? replication_factor
+                                      : static_cast<std::uint32_t>(partition.assigned.size());
   }
 
   bool internal() const { return name.tenant == kInternalTenant; }

@@ -1,6 +1,7 @@
 // What the metadata holds of one partition. A value.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -26,6 +27,15 @@ struct PartitionRecord {
   // The copy that the one added last is to take the place of; 0: none. A removal ends the move.
   NodeId moving_from = 0;
   DiscardedRanges discarded;  // a change of these does not raise `version`
+  // The replicas that an administrator has assigned, with the preferred main first. Balancing
+  // leaves such a partition alone. Empty if the controller chooses the replicas.
+  std::vector<NodeId> assigned{};
+  std::vector<NodeId> assigned_before{};  // what a cancellation returns to
+
+  bool is_reassigning() const {
+    return !assigned.empty() && moving_from == 0 &&
+           (joining != 0 || !std::ranges::is_permutation(assigned, replicas));
+  }
 
   // Whether it differs from a record of before there were clusters in what these did not have.
   bool says_more_than_set() const {

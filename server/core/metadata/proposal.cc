@@ -115,9 +115,12 @@ class Resolver {
       if (!wanted) return std::unexpected(wanted.error());
       factor = *wanted;
     }
-    // Specifying the present factor is a change too if it ends the topic's growth.
+    // Specifying the present factor is a change too if it ends the topic's growth or its manual
+    // assignments.
+    const bool is_manual = std::ranges::any_of(
+        topic->partitions(), [](const PartitionRecord& each) { return !each.assigned.empty(); });
     const bool sets_factor =
-        other_factor || (wish.replication_factor != 0 && topic->default_factor);
+        other_factor || (wish.replication_factor != 0 && (topic->default_factor || is_manual));
     AlterTopicCommand command{topic->id, 1, {}, sets_factor ? factor : 0};
     if (partitions == present) return sets_factor ? write(std::move(command)) : answer(topic->id);
     auto placed = place_or_say(image_, static_cast<std::uint32_t>(partitions - present), factor,

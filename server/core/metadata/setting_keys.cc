@@ -30,6 +30,7 @@ constexpr std::uint64_t kMaxCompactionMs = std::numeric_limits<std::int64_t>::ma
 // Kafka's names, for the remedy if a user tries one as a native setting.
 constexpr std::pair<std::string_view, std::string_view> kKafkaSettingNames[] = {
     {"min.insync.replicas", setting::kMinInSync},
+    {"unclean.leader.election.enable", setting::kUncleanElection},
     {"cleanup.policy", setting::kCleanupPolicy},
     {"delete.retention.ms", setting::kTombstoneRetentionMs},
     {"min.compaction.lag.ms", setting::kMinCompactionLagMs},
@@ -71,6 +72,9 @@ constexpr SettingKey kKeys[] = {
      "The default is a majority of the replication factor, or 1 if the factor is 2. "
      "The value is capped at the replication factor, and is always 1 in an async topic.",
      FeatureLevel::kSafeDefaults},
+    {setting::kUncleanElection, "", Type::kSwitch, Level::kTopic, Level::kTopic, 0, 0, "false",
+     "Whether an outdated replica becomes the main if all others have been offline for 5 seconds. This loses acknowledged messages.",
+     FeatureLevel::kLongRunning},
     {setting::kPartitioner, "", Type::kChoice, Level::kTopic, Level::kTopic, 0, 0, "xxh3",
      "The hash function with which native producers choose the partition of a key. "
      "Use murmur2 to agree with Kafka's Java client, and crc32 to agree with librdkafka's default. "
@@ -146,6 +150,12 @@ std::string quoted(std::string_view text) {
 }
 
 std::span<const SettingKey> setting_keys() { return kKeys; }
+
+std::size_t max_kafka_config_bytes(std::string_view key, FeatureLevel level) {
+  const bool lists_replicas =
+      level >= FeatureLevel::kLongRunning && key.ends_with(".throttled.replicas");
+  return lists_replicas ? key.size() + INT16_MAX : limits::kMaxKafkaConfigBytes;
+}
 
 Result<const SettingKey*> find_setting(std::string_view key, Level level) {
   const std::string possible = "The settings of a " + std::string(level_name(level)) +

@@ -56,13 +56,21 @@ inline constexpr std::string_view kTombstoneRetentionMs = "tombstone-retention-m
 inline constexpr std::string_view kMinCompactionLagMs = "min-compaction-lag-ms";
 inline constexpr std::string_view kMaxCompactionLagMs = "max-compaction-lag-ms";
 inline constexpr std::string_view kMinDirtyRatio = "min-dirty-ratio";
+inline constexpr std::string_view kUncleanElection = "unclean-election";
 // A topic stores each configuration that a Kafka client has set under this prefix and its key.
 inline constexpr std::string_view kKafkaPrefix = "kafka.";
+// Version 0.3.0 stored some limits without applying them. They have this prefix if they apply.
+inline constexpr std::string_view kEnforcedPrefix = "kafka.enforced.";
+// Size retention is a floor if its limit equals this value.
+inline constexpr std::string_view kSizeFloor = "kafka.enforced.retention.bytes";
 }  // namespace setting
 
 inline constexpr std::size_t kMaxRatioBytes = 32;  // a ratio is stored as it was written
 
 std::span<const SettingKey> setting_keys();
+
+// Returns the maximum size of a setting with kKafkaPrefix, together with its value.
+std::size_t max_kafka_config_bytes(std::string_view key, FeatureLevel level);
 
 // Bad input in a message or log: cut, and only with characters that are safe to print.
 std::string quoted(std::string_view text);

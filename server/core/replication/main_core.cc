@@ -286,7 +286,7 @@ bool MainCore::may_join(Peer& peer, std::uint64_t now_ms) {
   }
   if (!peer.joinable_since_ms) peer.joinable_since_ms = now_ms;
   return record_.in_sync.size() < record_.min_in_sync ||
-         now_ms - *peer.joinable_since_ms >= options_.join_after_ms;
+         (peer.has_caught_up && now_ms - *peer.joinable_since_ms >= options_.join_after_ms);
 }
 
 // It has to hold all that was ever committed. The new main does not know how much that is until its
@@ -497,6 +497,7 @@ void MainCore::reached(Peer& peer, Offset durable, std::uint64_t now_ms) {
   peer.durable = std::max(peer.durable, durable);
   if (peer.durable >= copy_.end) peer.caught_up_ms = now_ms;
   if (peer.durable >= peer.probe_end) {
+    peer.has_caught_up = true;
     peer.caught_up_ms = std::max(peer.caught_up_ms, peer.probe_ms);
     peer.probe_ms = now_ms;
     peer.probe_end = copy_.end;

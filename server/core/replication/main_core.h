@@ -134,6 +134,7 @@ class MainCore {
     std::uint64_t caught_up_ms = 0;
     std::uint64_t probe_ms = 0;
     Offset probe_end = 0;
+    bool has_caught_up = false;  // until then, its lag is only the time since it was added
     std::optional<std::uint64_t> joinable_since_ms;
     std::optional<std::uint64_t> responded_ms;  // when it was last sent a matching response
     std::uint64_t round_trip_ms = 0;            // from such a response to its next fetch

@@ -89,6 +89,13 @@ AdminResult<> fill_cluster(Exchange& exchange, const wire::DescribeClusterReques
   return {};
 }
 
+bool shows_offsets_topic(const Exchange& exchange) {
+  Session& session = *exchange.session();
+  return session.access().permits(
+      session, Right::kDescribe,
+      Place::of_topic(session.image(), topic_path(exchange.name_space(), kOffsetsTopicName)));
+}
+
 }  // namespace
 
 std::vector<ListedBroker> listed_brokers(const Exchange& exchange) {
@@ -117,9 +124,18 @@ void when_announced(const ExchangePtr& exchange, std::move_only_function<void()>
                      std::move(then));
 }
 
+std::shared_ptr<const Topic> listed_offsets_topic(const Exchange& exchange) {
+  const Image& image = exchange.loop().image();
+  return is_offsets_topic(image, exchange.name_space(), kOffsetsTopicName) &&
+                 shows_offsets_topic(exchange)
+             ? image.group_topic()
+             : nullptr;
+}
+
 std::int32_t cluster_operations(Session& session, const std::string& name_space) {
   using enum AclOperation;
-  return operation_bit(kDescribeConfigs) | operation_bit(kIdempotentWrite) |
+  const bool describes = session.access().shows_brokers(session, name_space, kDescribeConfigs);
+  return (describes ? operation_bit(kDescribeConfigs) : 0) | operation_bit(kIdempotentWrite) |
          permitted_operations(session, Place::of_namespace(name_space),
                               {{Right::kAdminister, kCreate},
                                permission_for(Action::kAclCreate),
@@ -130,6 +146,9 @@ std::int32_t cluster_operations(Session& session, const std::string& name_space)
 }
 
 std::int32_t topic_operations(Session& session, std::shared_ptr<const Topic> topic) {
+  using enum AclOperation;
+  if (topic->internal())
+    return operation_bit(kRead) | operation_bit(kDescribe) | operation_bit(kDescribeConfigs);
   return permitted_operations(
       session, Place::of(std::move(topic)),
       {Right::kConsume, Right::kProduce, Right::kDescribe, permission_for(Action::kTopicCreate),

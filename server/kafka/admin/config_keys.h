@@ -25,6 +25,10 @@ struct ConfigKey {
     kRetentionBytes,
     kRetentionMs,
     kTimestampType,
+    kApplied,   // the server reads it under its Kafka name
+    kEnforced,  // see setting::kEnforcedPrefix
+    kUncleanElection,
+    kUnavailable,  // it cannot be turned on
   };
 
   std::string_view name;

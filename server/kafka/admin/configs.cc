@@ -1,5 +1,4 @@
-// DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. Topics and groups can be described and
-// altered. Brokers can only be described, because their configuration is that of the server.
+// DescribeConfigs, AlterConfigs and IncrementalAlterConfigs, for topics, groups and brokers.
 #include <algorithm>
 #include <map>
 #include <set>
@@ -7,8 +6,8 @@
 
 #include "server/api/topics.h"
 #include "server/broker/core_loop.h"
-#include "server/core/metadata/placement.h"
 #include "server/core/metadata/setting_keys.h"
+#include "server/kafka/admin/broker_configs.h"
 #include "server/kafka/admin/group_configs.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/topic_configs.h"
@@ -29,61 +28,6 @@ std::unexpected<AdminError> unsupported_resource() {
                      "Andy X has configurations only for topics, groups and brokers");
 }
 
-std::string advertised_listeners(const CoreLoop& loop) {
-  const auto self = loop.image().find_node(loop.node().config.node_id);
-  if (!self) return {};
-  std::string text;
-  for (const KafkaListener& listener : self->kafka_listeners) {
-    if (!text.empty()) text += ',';
-    text += listener.name + "://" + net::Address{listener.host, listener.port}.text();
-  }
-  return text;
-}
-
-// Returns the defaults for new topics of the namespace, and what tools ask about a broker.
-ConfigEntries broker_configs(const CoreLoop& loop, const std::string& name_space) {
-  const Config& config = loop.node().config;
-  const ConfigContext context =
-      config_context(loop, LevelPath{Level::kComponent, name_space}.topic_name());
-  Topic unconfigured;
-  unconfigured.replication_factor = default_replication_factor(loop.image());
-  ConfigEntries entries = topic_configs(context, unconfigured);
-  for (ConfigEntry& entry : entries) entry.name = entry.values.front().name;
-  std::erase_if(entries, [](const ConfigEntry& entry) { return entry.name.empty(); });
-
-  const auto add = [&](std::string_view name, ConfigType type, std::optional<std::string> value,
-                       std::string_view documentation) {
-    entries.push_back({name, type, documentation, {{name, std::move(value), ConfigSource::kNode}}});
-  };
-  const auto allowed = context.inherited.values.find(setting::kTopicAutoCreate);
-  const bool auto_create = config.auto_create_topics &&
-                           (allowed == context.inherited.values.end() || is_on(allowed->second));
-  add("advertised.listeners", ConfigType::kList, advertised_listeners(loop),
-      "The addresses that this node advertises to Kafka clients.");
-  add("auto.create.topics.enable", ConfigType::kBoolean, auto_create ? "true" : "false",
-      "Whether a Metadata request may create a topic.");
-  for (const std::string_view name : {"broker.id", "node.id"})
-    add(name, ConfigType::kInt, std::to_string(config.node_id), "The id of this node.");
-  add("broker.rack", ConfigType::kString,
-      config.zone.empty() ? std::nullopt : std::optional(config.zone), "The zone of this node.");
-  add("connections.max.idle.ms", ConfigType::kLong, std::to_string(config.kafka.idle_timeout_ms),
-      "How long an idle connection stays open.");
-  add("default.replication.factor", ConfigType::kInt,
-      std::to_string(unconfigured.replication_factor),
-      "The replication factor of a topic that is created without one.");
-  add("delete.topic.enable", ConfigType::kBoolean, "true", "Topics can always be deleted.");
-  add("group.initial.rebalance.delay.ms", ConfigType::kInt,
-      std::to_string(config.kafka.rebalance_delay_ms),
-      "How long an empty group waits for more members.");
-  add("offsets.retention.minutes", ConfigType::kInt,
-      std::to_string(config.kafka.offsets_retention_ms / 60'000),
-      "How long an empty group keeps its offsets.");
-  add("num.partitions", ConfigType::kInt, std::to_string(default_partitions(context)),
-      "The number of partitions of a topic that is created without one.");
-  std::ranges::sort(entries, {}, &ConfigEntry::name);
-  return entries;
-}
-
 AdminResult<ConfigEntries> configs_of(Exchange& exchange, const ConfigResource& resource) {
   Session& session = *exchange.session();
   const CoreLoop& loop = exchange.loop();
@@ -93,6 +37,11 @@ AdminResult<ConfigEntries> configs_of(Exchange& exchange, const ConfigResource& 
     if (!name) return admin_error(name.error());
     if (auto admitted = admit<Action::kSettingsShow>(session, {.path = path}); !admitted)
       return admin_error(admitted.error());
+    if (is_offsets_topic(loop.image(), exchange.name_space(), resource.resource_name)) {
+      Topic offsets;
+      offsets.own.values.emplace(setting::kCleanupPolicy, "compact");
+      return topic_configs({.node_max_message_bytes = limits::kMaxMessageBytes}, offsets);
+    }
     const auto topic = loop.image().topic_named(path);
     if (!topic) return admin_error(topic.error());
     return topic_configs(config_context(loop, *name), **topic);
@@ -100,13 +49,7 @@ AdminResult<ConfigEntries> configs_of(Exchange& exchange, const ConfigResource& 
   if (resource.resource_type == kGroupConfigResource)
     return group_configs(exchange, resource.resource_name);
   if (resource.resource_type != kBrokerConfigResource) return unsupported_resource();
-  if (auto admitted = admit<Action::kNodeStatus>(session); !admitted)
-    return admin_error(admitted.error(), wire::ErrorCode::kClusterAuthorizationFailed);
-  if (resource.resource_name.empty()) return ConfigEntries{};  // there are no dynamic defaults
-  const std::string self = std::to_string(loop.node().config.node_id);
-  if (resource.resource_name == self) return broker_configs(loop, exchange.name_space());
-  return admin_error(wire::ErrorCode::kInvalidRequest,
-                     "this is broker " + self + ", not " + quoted(resource.resource_name));
+  return broker_configs(exchange, resource.resource_name);
 }
 
 void add_entries(const wire::DescribeConfigsRequest& request, const ConfigResource& resource,
@@ -117,7 +60,7 @@ void add_entries(const wire::DescribeConfigsRequest& request, const ConfigResour
     auto& out = result.configs.emplace_back();
     out.name = entry.name;
     out.value = entry.values.front().value;
-    out.read_only = resource.resource_type == kBrokerConfigResource;
+    out.read_only = entry.values.front().source == ConfigSource::kNode;
     out.config_source = std::to_underlying(entry.values.front().source);
     out.config_type = std::to_underlying(entry.type);
     out.documentation.reset();
@@ -164,17 +107,13 @@ Settings audited_edits(const ConfigAlteration& alteration) {
 }
 
 AdminResult<> start_alteration(Exchange& exchange, ConfigAlteration alteration, StatusDone done) {
-  if (alteration.resource_type == kBrokerConfigResource) {
-    return admin_error(wire::ErrorCode::kInvalidRequest,
-                       "broker configurations are read-only; change the server's options, or the "
-                       "settings of the component " +
-                           exchange.name_space());
-  }
-  if (alteration.resource_type == kGroupConfigResource) {
-    return alter_group_configs(exchange, alteration.resource_name,
-                               {alteration.edits, alteration.replaces_all, alteration.validate_only,
-                                audited_edits(alteration)},
-                               std::move(done));
+  const bool is_broker = alteration.resource_type == kBrokerConfigResource;
+  if (is_broker || alteration.resource_type == kGroupConfigResource) {
+    const auto alter = is_broker ? alter_broker_configs : alter_group_configs;
+    return alter(exchange, alteration.resource_name,
+                 {alteration.edits, alteration.replaces_all, alteration.validate_only,
+                  audited_edits(alteration)},
+                 std::move(done));
   }
   if (alteration.resource_type != kTopicConfigResource) return unsupported_resource();
   const std::string path = topic_path(exchange.name_space(), alteration.resource_name);

@@ -74,8 +74,8 @@ AdminResult<std::vector<ConfigEntry>> group_configs(Exchange& exchange, std::str
   return entries;
 }
 
-AdminResult<> alter_group_configs(Exchange& exchange, std::string_view group,
-                                  GroupConfigEdits request, StatusDone done) {
+AdminResult<> alter_group_configs(Exchange& exchange, std::string_view group, ConfigEdits request,
+                                  StatusDone done) {
   auto admitted =
       admit_group_configs<Action::kGroupConfigSet>(exchange, group, std::move(request.audited));
   if (!admitted) return std::unexpected(std::move(admitted.error()));

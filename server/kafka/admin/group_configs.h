@@ -14,7 +14,7 @@ namespace andyx::server::kafka {
 // Returns every configuration of the group, which need not exist, in the order of their names.
 AdminResult<std::vector<ConfigEntry>> group_configs(Exchange& exchange, std::string_view group);
 
-struct GroupConfigEdits {
+struct ConfigEdits {
   std::span<const ConfigEdit> edits;
   bool replaces_all = false;
   bool validate_only = false;
@@ -22,7 +22,7 @@ struct GroupConfigEdits {
 };
 
 // Starts the change and calls `done` later on any thread, or returns an error without calling it.
-AdminResult<> alter_group_configs(Exchange& exchange, std::string_view group,
-                                  GroupConfigEdits request, StatusDone done);
+AdminResult<> alter_group_configs(Exchange& exchange, std::string_view group, ConfigEdits request,
+                                  StatusDone done);
 
 }  // namespace andyx::server::kafka

@@ -50,4 +50,31 @@ void create_acls(ExchangePtr exchange, wire::CreateAclsRequest request);
 // Versions 1 to 3.
 void delete_acls(ExchangePtr exchange, wire::DeleteAclsRequest request);
 
+// These serve all versions in operator_messages.txt.
+void alter_replica_log_dirs(const ExchangePtr& exchange,
+                            const wire::AlterReplicaLogDirsRequest& request);
+void create_delegation_token(const ExchangePtr& exchange,
+                             const wire::CreateDelegationTokenRequest& request);
+void renew_delegation_token(const ExchangePtr& exchange,
+                            const wire::RenewDelegationTokenRequest& request);
+void expire_delegation_token(const ExchangePtr& exchange,
+                             const wire::ExpireDelegationTokenRequest& request);
+void describe_delegation_token(const ExchangePtr& exchange,
+                               const wire::DescribeDelegationTokenRequest& request);
+void elect_leaders(const ExchangePtr& exchange, wire::ElectLeadersRequest request);
+void alter_partition_reassignments(const ExchangePtr& exchange,
+                                   const wire::AlterPartitionReassignmentsRequest& request);
+void describe_client_quotas(const ExchangePtr& exchange,
+                            const wire::DescribeClientQuotasRequest& request);
+void alter_client_quotas(const ExchangePtr& exchange,
+                         const wire::AlterClientQuotasRequest& request);
+void describe_user_scram_credentials(const ExchangePtr& exchange,
+                                     const wire::DescribeUserScramCredentialsRequest& request);
+void alter_user_scram_credentials(const ExchangePtr& exchange,
+                                  const wire::AlterUserScramCredentialsRequest& request);
+void describe_quorum(const ExchangePtr& exchange, const wire::DescribeQuorumRequest& request);
+void update_features(const ExchangePtr& exchange, const wire::UpdateFeaturesRequest& request);
+void describe_topic_partitions(const ExchangePtr& exchange,
+                               const wire::DescribeTopicPartitionsRequest& request);
+
 }  // namespace andyx::server::kafka

@@ -1,12 +1,20 @@
 # The Kafka requests about the cluster, topics, configurations and ACLs.
 kafka_sources += files(
   'acls.cc',
+  'broker_configs.cc',
+  'client_quotas.cc',
   'cluster.cc',
   'config_keys.cc',
   'configs.cc',
+  'disabled_features.cc',
+  'elections.cc',
   'group_configs.cc',
   'list_config_resources.cc',
   'metadata.cc',
+  'quorum.cc',
+  'reassignments.cc',
+  'scram_credentials.cc',
   'topic_configs.cc',
+  'topic_partitions.cc',
   'topics.cc',
 )

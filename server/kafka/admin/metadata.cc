@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/api/topics.h"
+#include "server/broker/group/group_coordinators.h"
 #include "server/broker/routing.h"
 #include "server/kafka/admin/cluster.h"
 #include "server/kafka/admin/handlers.h"
@@ -33,15 +34,6 @@ struct TopicToDescribe {
   wire::ErrorCode if_missing = wire::ErrorCode::kUnknownTopicOrPartition;
 };
 
-// Tools that read Kafka's internal topics must see that they do not exist here.
-bool is_kafka_internal(std::string_view name) {
-  return name == "__consumer_offsets" || name == "__transaction_state";
-}
-
-std::vector<std::int32_t> broker_ids(const std::vector<NodeId>& nodes) {
-  return {nodes.begin(), nodes.end()};
-}
-
 class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
  public:
   MetadataCall(ExchangePtr exchange, wire::MetadataRequest request)
@@ -62,11 +54,12 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
         topic.authorized = true;
         continue;
       }
-      const std::string path = found ? (*found)->name.path() : path_of(topic);
+      const std::string path =
+          found ? topic_path(exchange_->name_space(), name_of(**found)) : path_of(topic);
       topic.authorized = check_topic(*admitted, path, false).has_value();
       if (topic.authorized && !found && found.error().code == ErrorCode::kUnknownTopic &&
-          request_.allow_auto_topic_creation && !is_kafka_internal(topic.name) &&
-          missing.size() < kMaxCreationsPerRequest)
+          (request_.allow_auto_topic_creation || topic.name == kOffsetsTopicName) &&
+          topic.name != "__transaction_state" && missing.size() < kMaxCreationsPerRequest)
         missing.push_back(&topic);
     }
     if (missing.empty()) return respond();
@@ -92,9 +85,15 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
     return topic_path(exchange_->name_space(), topic.name);
   }
 
+  std::string name_of(const Topic& topic) const {
+    return topic.internal() ? std::string(kOffsetsTopicName)
+                            : kafka_name(topic.name, exchange_->name_space());
+  }
+
   Result<std::shared_ptr<const Topic>> look_up(const TopicToDescribe& topic) const {
     if (topic.id == wire::Uuid{})
-      return find_topic(loop_.image(), exchange_->name_space(), topic.name);
+      return find_listed_topic(loop_.image(), exchange_->name_space(), topic.name);
+    if (is_offsets_topic(loop_.image(), {}, {}, topic.id)) return loop_.image().group_topic();
     if (auto found = find_topic(loop_.image(), topic.id)) return found;
     return fail(ErrorCode::kUnknownTopic, "there is no topic with this id");
   }
@@ -106,11 +105,24 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
     std::size_t started = 0;
     for (TopicToDescribe* topic : missing) {
       const auto name = TopicName::parse(path_of(*topic));
-      if (!may_auto_create(admitted, *name)) continue;
+      const bool is_offsets = topic->name == kOffsetsTopicName;
+      if (!is_offsets && !may_auto_create(admitted, *name)) {
+        Session& session = admitted.session();
+        const Place place = Place::of_topic(loop_.image(), name->path());
+        // A consumer waits for its topic, but a producer would only block without knowing why.
+        if (loop_.node().config.auto_create_topics &&
+            session.access().permits(session, Right::kProduce, place) &&
+            !session.access().permits(session, kAutoCreate, place))
+          topic->if_missing = wire::ErrorCode::kTopicAuthorizationFailed;
+        continue;
+      }
       topic->if_missing = wire::ErrorCode::kLeaderNotAvailable;
       ++started;
-      auto_create_topic(admitted, *name, new_topic_config(loop_.image(), *name),
-                        [pending](const Status&) {});
+      if (is_offsets)
+        locate_coordinator(loop_, 0, [pending](const Result<NodeId>&) {});
+      else
+        auto_create_topic(admitted, *name, new_topic_config(loop_.image(), *name),
+                          [pending](const Status&) {});
     }
     if (started == 0) return;
     // Without a controller, the client must still learn about its other topics. No image reaches
@@ -166,14 +178,15 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
       if (session.access().shows(session, *topic))
         out.push_back(describe(topic, topic->name.topic));
     });
+    if (const auto offsets = listed_offsets_topic(*exchange_))
+      out.push_back(describe(offsets, name_of(*offsets)));
   }
 
   TopicMetadata describe(const TopicToDescribe& requested) const {
     const bool by_id = requested.id != wire::Uuid{};
     const auto found = look_up(requested);
     if (found && requested.authorized) {
-      return describe(*found, by_id ? kafka_name((*found)->name, exchange_->name_space())
-                                    : std::string(requested.name));
+      return describe(*found, by_id ? name_of(**found) : std::string(requested.name));
     }
     TopicMetadata out;
     out.topic_id = requested.id;
@@ -193,28 +206,14 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
   TopicMetadata describe(const std::shared_ptr<const Topic>& topic, std::string name) const {
     TopicMetadata out;
     out.name = std::move(name);
+    out.is_internal = topic->internal();
     out.topic_id = topic_uuid(loop_.image(), topic->id);
     if (request_.include_topic_authorized_operations)
       out.topic_authorized_operations = topic_operations(*exchange_->session(), topic);
     out.partitions.reserve(topic->partitions().size());
-    for (const PartitionRecord& record : topic->partitions()) {
-      auto& partition = out.partitions.emplace_back();
-      const bool led = is_listed(static_cast<std::int32_t>(record.main));
-      if (!led) partition.error_code = wire::ErrorCode::kLeaderNotAvailable;
-      partition.partition_index = static_cast<std::int32_t>(record.index);
-      partition.leader_id = led ? static_cast<std::int32_t>(record.main) : -1;
-      partition.leader_epoch = static_cast<std::int32_t>(record.main_epoch);
-      partition.replica_nodes = broker_ids(record.replicas);
-      partition.isr_nodes = broker_ids(record.in_sync);
-      for (const std::int32_t replica : partition.replica_nodes) {
-        if (!is_listed(replica)) partition.offline_replicas.push_back(replica);
-      }
-    }
+    for (const PartitionRecord& record : topic->partitions())
+      describe_partition(record, brokers_, out.partitions.emplace_back());
     return out;
-  }
-
-  bool is_listed(std::int32_t id) const {
-    return std::ranges::binary_search(brokers_, id, {}, &ListedBroker::id);
   }
 
   ExchangePtr exchange_;

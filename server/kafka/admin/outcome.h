@@ -32,6 +32,13 @@ inline std::unexpected<AdminError> admin_error(
   return admin_error(code, error_message_of(error));
 }
 
+// Converts the outcome of an operation on Kafka's resource Cluster.
+template <typename T>
+AdminResult<> cluster_outcome(const Result<T>& outcome) {
+  if (outcome) return {};
+  return admin_error(outcome.error(), wire::ErrorCode::kClusterAuthorizationFailed);
+}
+
 // Sets the error_code and the error_message of a response or of one of its items.
 template <typename Item, typename T>
 void report_outcome(Item& item, const AdminResult<T>& outcome) {

@@ -16,6 +16,10 @@ namespace {
 
 using ConfigEffect = ConfigKey::Effect;
 
+std::string verbatim_setting(const ConfigKey& key) {
+  return std::string(setting::kKafkaPrefix).append(key.name);
+}
+
 // Returns the setting that holds the key's value. For the two retention keys, it only records what
 // the client has set, and the retention policy holds the value.
 std::string setting_of(const ConfigKey& key) {
@@ -36,9 +40,24 @@ std::string setting_of(const ConfigKey& key) {
       return std::string(setting::kMaxCompactionLagMs);
     case ConfigEffect::kMinDirtyRatio:
       return std::string(setting::kMinDirtyRatio);
+    case ConfigEffect::kUncleanElection:
+      return std::string(setting::kUncleanElection);
+    case ConfigEffect::kEnforced:
+      return std::string(setting::kEnforcedPrefix).append(key.name);
     default:
-      return std::string(setting::kKafkaPrefix).append(key.name);
+      return verbatim_setting(key);
   }
+}
+
+// Version 0.3.0 stored these keys verbatim and ignored them. They can lose or reject data, so such
+// a value has no effect until it is changed.
+bool was_ignored(const ConfigKey& key) {
+  return key.effect == ConfigEffect::kEnforced || key.effect == ConfigEffect::kUncleanElection;
+}
+
+bool is_ignored(const OwnSettings& level, const ConfigKey& key) {
+  return was_ignored(key) && level.values.contains(verbatim_setting(key)) &&
+         !level.values.contains(setting_of(key));
 }
 
 bool is_retention(const ConfigKey& key) {
@@ -72,6 +91,11 @@ std::optional<std::string> value_in(const OwnSettings& level, const ConfigKey& k
     if (limit == limit_in(above, key)) return std::nullopt;
     return std::to_string(limit);
   }
+  const bool is_capped = key.effect == ConfigEffect::kMaxMessageBytes && is_stored &&
+                         number_of(stored->second) == limits::kMaxMessageBytes;
+  if (const auto verbatim = level.values.find(verbatim_setting(key));
+      verbatim != level.values.end() && (is_capped || is_ignored(level, key)))
+    return verbatim->second;
   if (!is_stored) return std::nullopt;
   if (key.effect == ConfigEffect::kMaxCompactionLag && stored->second == "0")
     return std::string(key.default_value);  // no limit
@@ -97,7 +121,8 @@ AdminResult<> check_supported(const ConfigContext& context, const ConfigKey& key
   const auto invalid = [&](const std::string& why) {
     return admin_error(wire::ErrorCode::kInvalidConfig, std::string(key.name) + why);
   };
-  if (value.size() + setting_of(key).size() > limits::kMaxKafkaConfigBytes ||
+  if (value.size() + setting_of(key).size() >
+          max_kafka_config_bytes(setting_of(key), context.feature_level) ||
       (key.effect == ConfigEffect::kMinDirtyRatio && value.size() > kMaxRatioBytes))
     return invalid(" has a value that is too long");
   if (key.effect == ConfigEffect::kCleanupPolicy && value.empty()) {
@@ -105,11 +130,8 @@ AdminResult<> check_supported(const ConfigContext& context, const ConfigKey& key
         " must list delete, compact or both. To keep every message, set cleanup.policy=delete and "
         "retention.ms=-1.");
   }
-  if (key.effect == ConfigEffect::kMaxMessageBytes &&
-      number_of(value) > context.node_max_message_bytes) {
-    return invalid(" must be at most " + std::to_string(context.node_max_message_bytes) +
-                   ", which is the server's max-message-bytes");
-  }
+  if (key.effect == ConfigEffect::kUnavailable && is_on(value))
+    return invalid(" cannot be true. " + std::string(key.documentation));
   if (key.effect == ConfigEffect::kMinInSync && number_of(value) > limits::kMaxReplicationFactor)
     return invalid(" must be at most " + std::to_string(limits::kMaxReplicationFactor));
   return {};
@@ -149,10 +171,29 @@ void replace_limits(const ConfigKey& key, const RetentionPolicy& with, TopicConf
   }
 }
 
+// An empty value deletes the key.
+void store_value(const ConfigContext& context, const ConfigKey& key, std::string value,
+                 TopicConfigChange& change) {
+  if (was_ignored(key)) {
+    const bool can_apply = context.feature_level >= FeatureLevel::kLongRunning;
+    change.settings.emplace_back(verbatim_setting(key), can_apply ? "" : value);
+    if (!can_apply) return;
+  }
+  if (key.effect == ConfigEffect::kMaxMessageBytes) {
+    const bool is_capped = number_of(value) > limits::kMaxMessageBytes;
+    change.settings.emplace_back(
+        verbatim_setting(key),
+        is_capped ? std::exchange(value, std::to_string(limits::kMaxMessageBytes)) : "");
+  }
+  if (key.effect == ConfigEffect::kRetentionBytes && value.empty())
+    change.settings.emplace_back(setting::kSizeFloor, "");
+  change.settings.emplace_back(setting_of(key), std::move(value));
+}
+
 AdminResult<> add_edit(const ConfigContext& context, const Topic& topic, const ConfigKey& key,
                        const ConfigEdit& edit, TopicConfigChange& change) {
   if (edit.operation == ConfigOperation::kDelete) {
-    change.settings.emplace_back(setting_of(key), "");
+    store_value(context, key, "", change);
     if (is_retention(key) && topic.own.retention)
       replace_limits(key, inherited_policy(context), change);
     return {};
@@ -161,15 +202,20 @@ AdminResult<> add_edit(const ConfigContext& context, const Topic& topic, const C
   const auto present = own ? own : value_in(context.inherited, key, {});
   auto value = edited_value(key, edit, present.value_or(std::string(key.default_value)));
   if (!value) return std::unexpected(std::move(value.error()));
+  if (own == *value && (is_ignored(topic.own, key) || key.effect == ConfigEffect::kUnavailable))
+    return {};
   if (auto supported = check_supported(context, key, *value); !supported) return supported;
   // Tools write back the values that they have read. That must not turn soft retention into hard.
   if (is_retention(key) && own != *value) {
     const std::int64_t limit = limit_for(key, *value);
     replace_limits(key, {.hard_ms = limit, .size_bytes = limit}, change);
+    if (key.effect == ConfigEffect::kRetentionBytes &&
+        context.feature_level >= FeatureLevel::kLongRunning)
+      change.settings.emplace_back(setting::kSizeFloor, std::to_string(limit));
   }
   if (key.effect == ConfigEffect::kTimestampType)
     *value = *value == "LogAppendTime" ? "append" : "create";
-  change.settings.emplace_back(setting_of(key), std::move(*value));
+  store_value(context, key, std::move(*value), change);
   return {};
 }
 
@@ -206,12 +252,14 @@ ConfigContext config_context(const CoreLoop& loop, const TopicName& name) {
   const LevelPath component = LevelPath::of(name).parent();
   ConfigContext context{.name = name,
                         .node_max_message_bytes = loop.node().config.max_message_bytes,
-                        .node_default_partitions = loop.node().config.default_partitions};
-  for (const std::string_view key :
-       {setting::kMaxMessageBytes, setting::kMinInSync, setting::kTimestampType,
-        setting::kDefaultPartitions, setting::kTopicAutoCreate, setting::kCleanupPolicy,
-        setting::kTombstoneRetentionMs, setting::kMinCompactionLagMs, setting::kMaxCompactionLagMs,
-        setting::kMinDirtyRatio}) {
+                        .node_default_partitions = loop.node().config.default_partitions,
+                        .feature_level = loop.image().feature_level};
+  std::vector<std::string> keys{std::string(setting::kDefaultPartitions),
+                                std::string(setting::kTopicAutoCreate)};
+  for (const ConfigKey& key : config_keys()) {
+    if (!key.broker_name.empty()) keys.push_back(setting_of(key));
+  }
+  for (const std::string& key : keys) {
     if (key == setting::kCleanupPolicy && is_dead_letter_topic(name.topic)) continue;
     if (auto found = find_setting_value(loop.image(), component, key))
       context.inherited.values.emplace(key, std::move(found->value));
@@ -238,7 +286,10 @@ std::vector<ConfigEntry> topic_configs(const ConfigContext& context, const Topic
       entry.values.push_back({key.name, std::move(own), ConfigSource::kTopic});
     if (auto inherited = value_in(context.inherited, key, {}))
       entry.values.push_back({key.broker_name, std::move(inherited), ConfigSource::kInherited});
-    if (key.effect != ConfigEffect::kRemoved) {
+    if (is_ignored(topic.own, key))
+      entry.documentation =
+          "This value is from an earlier version, and has no effect until it is changed.";
+    if (key.effect != ConfigEffect::kRemoved && !(was_ignored(key) && key.default_value.empty())) {
       entry.values.push_back(
           {key.broker_name, default_of(context, topic, key), ConfigSource::kDefault});
     }

@@ -1,5 +1,5 @@
-// Kafka's topic configurations in terms of this server's settings and retention policies. Ten keys
-// have an effect. Kafka's other keys are validated, stored and returned. Pure; any thread.
+// Kafka's topic configurations in terms of this server's settings and retention policies. The keys
+// that tune Kafka's files are only validated, stored and returned. Pure; any thread.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,8 @@ enum class ConfigType : std::int8_t {
 };
 enum class ConfigSource : std::int8_t {
   kTopic = 1,
-  kInherited = 3,  // from a component, product or tenant; Kafka's dynamic cluster-wide default
+  kBroker = 2,
+  kInherited = 3,  // from a scope or the cluster; Kafka's dynamic cluster-wide default
   kNode = 4,       // Kafka's static broker configuration
   kDefault = 5,
   kGroup = 8,
@@ -51,6 +52,7 @@ struct ConfigContext {
   OwnSettings inherited;
   std::uint64_t node_max_message_bytes = 0;
   std::uint32_t node_default_partitions = 0;
+  FeatureLevel feature_level = kSupportedFeatureLevel;
 };
 
 // `name` need not exist, and its last part may be empty. Only on the thread of `loop`.

@@ -1,4 +1,4 @@
-// CreateTopics, DeleteTopics, CreatePartitions and ListPartitionReassignments. The topics of one
+// CreateTopics, DeleteTopics and CreatePartitions. The topics of one
 // request are handled concurrently, and each has its own outcome.
 #include "server/api/topics.h"
 
@@ -261,52 +261,6 @@ AdminResult<> start_growth(Exchange& exchange, const GrowingTopic& wanted, bool 
   return {};
 }
 
-// Adds the partitions of `topic` that are gaining or losing a replica. Null `only` selects all.
-void add_reassignments(const Topic& topic, std::string_view name,
-                       const std::set<std::int32_t>* only,
-                       wire::ListPartitionReassignmentsResponse& response) {
-  wire::ListPartitionReassignmentsResponse::OngoingTopicReassignment ongoing;
-  for (const PartitionRecord& record : topic.partitions()) {
-    const auto index = static_cast<std::int32_t>(record.index);
-    if ((record.joining == 0 && record.moving_from == 0) || (only && !only->contains(index)))
-      continue;
-    auto& partition = ongoing.partitions.emplace_back();
-    partition.partition_index = index;
-    partition.replicas.assign(record.replicas.begin(), record.replicas.end());
-    if (record.joining != 0)
-      partition.adding_replicas = {static_cast<std::int32_t>(record.joining)};
-    if (record.moving_from != 0)
-      partition.removing_replicas = {static_cast<std::int32_t>(record.moving_from)};
-  }
-  if (ongoing.partitions.empty()) return;
-  ongoing.name = name;
-  response.topics.push_back(std::move(ongoing));
-}
-
-AdminResult<> fill_reassignments(Exchange& exchange,
-                                 const wire::ListPartitionReassignmentsRequest& request,
-                                 wire::ListPartitionReassignmentsResponse& response) {
-  Session& session = *exchange.session();
-  const auto admitted = admit<Action::kTopicList>(session, {.bytes = exchange.request_bytes()});
-  if (!admitted) return admin_error(admitted.error(), wire::ErrorCode::kClusterAuthorizationFailed);
-  if (!request.topics) {
-    each_topic_in(session.image(), exchange.name_space(), [&](const auto& topic) {
-      if (session.access().shows(session, *topic))
-        add_reassignments(*topic, topic->name.topic, nullptr, response);
-    });
-    return {};
-  }
-  std::map<std::string_view, std::set<std::int32_t>> wanted;
-  for (const auto& topic : *request.topics)
-    wanted[topic.name].insert(topic.partition_indexes.begin(), topic.partition_indexes.end());
-  for (const auto& [name, partitions] : wanted) {
-    const auto topic = find_topic(session.image(), exchange.name_space(), name);
-    if (topic && session.access().shows(session, **topic))
-      add_reassignments(**topic, name, &partitions, response);
-  }
-  return {};
-}
-
 }  // namespace
 
 void create_topics(ExchangePtr exchange, wire::CreateTopicsRequest request) {
@@ -337,13 +291,6 @@ void create_partitions(ExchangePtr exchange, wire::CreatePartitionsRequest reque
              [&](const GrowingTopic& topic, std::shared_ptr<GrownTopic> result) {
                return start_growth(*exchange, topic, request.validate_only, std::move(result));
              });
-}
-
-void list_partition_reassignments(const ExchangePtr& exchange,
-                                  const wire::ListPartitionReassignmentsRequest& request) {
-  wire::ListPartitionReassignmentsResponse response;
-  report_outcome(response, fill_reassignments(*exchange, request, response));
-  exchange->respond(response);
 }
 
 }  // namespace andyx::server::kafka

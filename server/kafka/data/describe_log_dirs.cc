@@ -11,16 +11,25 @@ namespace {
 
 using LogDirResult = wire::DescribeLogDirsResponse::DescribeLogDirsResult;
 
+bool shows_size(const Exchange& exchange, const Topic& topic) {
+  const Session& session = *exchange.session();
+  return session.access().shows(session, topic) ||
+         (is_in_namespace(topic.name, exchange.name_space()) &&
+          cluster_verdict(session, exchange.name_space(), AclOperation::kDescribe) ==
+              AclVerdict::kAllow);
+}
+
 // Adds the replicas of the given partitions, or of all if `indexes` is null. As in Kafka, whatever
 // is not on this node is left out without an error.
-void add_replica_sizes(const Exchange& exchange, std::string_view name,
-                       const std::vector<std::int32_t>* indexes, LogDirResult& directory) {
+void add_replica_sizes(const Admitted<Action::kTopicList>& admitted, const Exchange& exchange,
+                       std::string_view name, const std::vector<std::int32_t>* indexes,
+                       LogDirResult& directory) {
   const RequestedTopic topic(exchange, name);
-  const auto admitted = topic.admit<Action::kTopicDescribe>();
-  if (!admitted) return;
+  if (topic.topic() == nullptr || !shows_size(exchange, *topic.topic())) return;
   wire::DescribeLogDirsResponse::DescribeLogDirsTopic sizes{.name = std::string(name)};
   const auto add = [&](std::int32_t index) {
-    if (const auto bytes = replica_bytes(*admitted, static_cast<std::uint32_t>(index))) {
+    if (const auto bytes =
+            replica_bytes(admitted, topic.topic()->id, static_cast<std::uint32_t>(index))) {
       sizes.partitions.push_back(
           {.partition_index = index, .partition_size = static_cast<std::int64_t>(*bytes)});
     }
@@ -39,28 +48,34 @@ void add_replica_sizes(const Exchange& exchange, std::string_view name,
 void describe_log_dirs(ExchangePtr exchange, wire::DescribeLogDirsRequest request) {
   Session& session = *exchange->session();
   wire::DescribeLogDirsResponse response;
-  if (const auto admitted = admit<Action::kTopicList>(session); !admitted) {
+  const auto admitted = admit<Action::kTopicList>(session);
+  if (!admitted) {
     response.error_code = is_access_denied(admitted.error())
                               ? wire::ErrorCode::kClusterAuthorizationFailed
                               : error_code_of(admitted.error());
     return exchange->respond(response);
   }
+  if (!session.access().shows_brokers(session, exchange->name_space(), AclOperation::kDescribe)) {
+    response.error_code = wire::ErrorCode::kClusterAuthorizationFailed;
+    return exchange->respond(response);
+  }
   const Node& node = session.loop().node();
   const storage::ShardStatus storage = node.shard->status();
   LogDirResult& directory = response.results.emplace_back();
-  directory.log_dir = node.config.data_dir;
-  directory.total_bytes = static_cast<std::int64_t>(storage.disk_bytes + storage.free_bytes);
-  directory.usable_bytes = static_cast<std::int64_t>(storage.free_bytes);
+  directory.log_dir = shown_log_dir(session);
+  if (session.access().shows_all_quotas(session)) {
+    directory.total_bytes = static_cast<std::int64_t>(storage.disk_bytes + storage.free_bytes);
+    directory.usable_bytes = static_cast<std::int64_t>(storage.free_bytes);
+  }
   if (storage.error == ErrorCode::kStorageFailed) {
     directory.error_code = wire::ErrorCode::kKafkaStorageError;
   } else if (request.topics) {
     for (const auto& wanted : *request.topics)
-      add_replica_sizes(*exchange, wanted.topic, &wanted.partitions, directory);
+      add_replica_sizes(*admitted, *exchange, wanted.topic, &wanted.partitions, directory);
   } else {
     for (const Topic& topic : session.image().topics) {
-      if (is_in_namespace(topic.name, exchange->name_space()) &&
-          session.access().shows(session, topic))
-        add_replica_sizes(*exchange, topic.name.topic, nullptr, directory);
+      if (is_in_namespace(topic.name, exchange->name_space()))
+        add_replica_sizes(*admitted, *exchange, topic.name.topic, nullptr, directory);
     }
   }
   exchange->respond(response);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "server/api/offsets.h"
+#include "server/broker/session.h"
 #include "server/core/batch/kafka_batch.h"
 #include "server/kafka/data/handlers.h"
 #include "server/kafka/data/pending_response.h"
@@ -50,6 +51,8 @@ void describe_producers(ExchangePtr exchange, wire::DescribeProducersRequest req
     for (const std::int32_t index : wanted.partition_indexes) {
       auto& result = results.partitions.emplace_back();
       result.partition_index = index;
+      if (is_offsets_topic(exchange->session()->image(), exchange->name_space(), wanted.name))
+        continue;
       result.error_code = admitted ? topic.check_partition(index) : admitted.error().code;
       if (result.error_code != wire::ErrorCode::kNone) continue;
       // Repeating a partition would multiply the size of the response.

@@ -7,7 +7,9 @@
 #include <utility>
 
 #include "server/api/offsets.h"
+#include "server/broker/session.h"
 #include "server/kafka/data/handlers.h"
+#include "server/kafka/data/offsets_topic.h"
 #include "server/kafka/data/pending_response.h"
 #include "server/kafka/data/requested_topic.h"
 
@@ -60,6 +62,23 @@ void list_by_timestamp(const Admitted<Action::kOffsetList>& admitted, PartitionA
       });
 }
 
+// Its records are not in the order of their timestamps, so a search by time finds the start.
+void list_in_offsets_topic(const ExchangePtr& exchange,
+                           const wire::ListOffsetsRequest::ListOffsetsTopic& wanted,
+                           const PendingOffsets& pending, std::vector<ListedOffset>& results) {
+  for (const auto& partition : wanted.partitions) {
+    ListedOffset& result = results.emplace_back();
+    result.partition_index = partition.partition_index;
+    result.error_code = wire::ErrorCode::kNotLeaderOrFollower;
+    read_offsets_topic(exchange, result.partition_index, {},
+                       [pending, &result, is_latest = partition.timestamp == kLatestTimestamp](
+                           const OffsetsBatch& read) {
+                         result.error_code = read.error;
+                         result.offset = is_latest ? read.end : read.start;
+                       });
+  }
+}
+
 }  // namespace
 
 void list_offsets(ExchangePtr exchange, wire::ListOffsetsRequest request) {
@@ -73,6 +92,10 @@ void list_offsets(ExchangePtr exchange, wire::ListOffsetsRequest request) {
     auto& results = pending->response().topics.emplace_back();
     results.name = wanted.name;
     results.partitions.reserve(wanted.partitions.size());
+    if (is_offsets_topic(exchange->session()->image(), exchange->name_space(), wanted.name)) {
+      list_in_offsets_topic(exchange, wanted, pending, results.partitions);
+      continue;
+    }
     for (const auto& [index, leader_epoch, timestamp] : wanted.partitions) {
       ListedOffset& result = results.partitions.emplace_back();
       result.partition_index = index;

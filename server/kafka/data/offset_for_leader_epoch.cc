@@ -16,7 +16,8 @@ std::optional<EpochTable::End> end_of_epoch(const LogOffsets& offsets, std::int3
   if (leader_epoch < 0) return std::nullopt;
   const auto epoch = static_cast<MainEpoch>(leader_epoch);
   if (epoch > offsets.epoch) return std::nullopt;
-  if (epoch == offsets.epoch) return EpochTable::End{epoch, offsets.end};
+  // Epochs start at 1, and some clients send 0 if they know none.
+  if (epoch == offsets.epoch || epoch == 0) return EpochTable::End{epoch, offsets.end};
   // An epoch before all known ones ends where they start. Without an offset, the consumer would
   // reset its position.
   const Offset known_from = std::max(offsets.start, offsets.epochs.end_through(epoch, offsets.end));

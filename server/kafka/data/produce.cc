@@ -13,6 +13,7 @@
 #include "server/broker/memory/memory_governor.h"
 #include "server/broker/transaction/transaction_calls.h"
 #include "server/core/batch/kafka_batch.h"
+#include "server/kafka/data/current_leader.h"
 #include "server/kafka/data/handlers.h"
 #include "server/kafka/data/recent_retries.h"
 #include "server/kafka/data/requested_topic.h"
@@ -32,6 +33,8 @@ constexpr std::int16_t kProduceZstdVersion = 7, kProduceAbortableVersion = 11,
 constexpr std::size_t kMaxPartitionsJoinedTogether = 64;
 // The timeouts of a connection's requests are checked at this interval.
 constexpr std::uint64_t kProduceTimeoutCheckMs = 250;
+// In Kafka, the request's timeout applies only to acks=all. A retry would cause duplicates.
+constexpr std::uint64_t kMinUnreplicatedTimeoutMs = 30'000;
 // After this much work on a connection's compressed batches, the loop serves its other connections.
 constexpr std::uint64_t kDecompressionNsPerTurn = 2'000'000;
 
@@ -50,6 +53,8 @@ wire::ErrorCode fault_code(batch::KafkaFault fault) {
       return wire::ErrorCode::kMessageTooLarge;
     case batch::KafkaFault::kUnsupportedCompression:
       return wire::ErrorCode::kUnsupportedCompressionType;
+    case batch::KafkaFault::kInvalidTimestamp:
+      return wire::ErrorCode::kInvalidTimestamp;
     case batch::KafkaFault::kCorrupt:
       break;
   }
@@ -165,6 +170,7 @@ class ProduceCall : public std::enable_shared_from_this<ProduceCall> {
   struct Part {
     ProduceResult* result = nullptr;
     std::optional<UnconfirmedBatches::Stream> stream;
+    TopicId topic = 0;
     bool log_append_time = false;
     bool submitted = false;
     // The partition's loop writes `answer` and then sets `answered`.
@@ -270,7 +276,8 @@ void ProduceCall::start() {
   }
   deadline_ms_ = loop_.net_loop().now_ms() +
                  std::max(static_cast<std::uint64_t>(std::max(request_.timeout_ms, 0)),
-                          kProduceTimeoutCheckMs);
+                          acks_ == protocol::Acks::quorum ? kProduceTimeoutCheckMs
+                                                          : kMinUnreplicatedTimeoutMs);
 
   std::size_t batches = 0;
   for (const auto& topic : request_.topic_data) batches += topic.partition_data.size();
@@ -338,16 +345,23 @@ void ProduceCall::submit(const RequestedTopic& topic, std::size_t topic_hash,
   if (const auto code = topic.check_partition(produced.index); code != wire::ErrorCode::kNone)
     return reject_batch(result, {code, "the topic has no such partition"});
 
+  part.topic = topic.topic()->id;
+  const KafkaBatchSettings& settings = topic.topic()->effective.kafka;
   part.log_append_time = topic.topic()->effective.log_append_time;
-  const bool compressed = is_compressed_batch(produced.records.span());
+  const bool compressed = settings.codec || is_compressed_batch(produced.records.span());
   const std::uint64_t began_ns = compressed ? net::monotonic_ns() : 0;
   auto wrapped = batch::wrap_kafka_batch(
-      produced.records.span(), {.max_message_bytes = max_message_bytes(
-                                    *topic.topic(), loop_.node().config.max_message_bytes),
-                                .allow_zstd = exchange_->version() >= kProduceZstdVersion,
-                                .log_append_time = part.log_append_time,
-                                .allow_transactional = transaction_.has_value(),
-                                .require_keys = topic.topic()->effective.compaction.enabled()});
+      produced.records.span(),
+      {.max_message_bytes =
+           max_message_bytes(*topic.topic(), loop_.node().config.max_message_bytes),
+       .allow_zstd = exchange_->version() >= kProduceZstdVersion,
+       .log_append_time = part.log_append_time,
+       .allow_transactional = transaction_.has_value(),
+       .require_keys = topic.topic()->effective.compaction.enabled(),
+       .max_inflated_bytes = loop_.node().config.max_message_bytes,
+       .allow_empty_header_names = loop_.image().feature_level >= FeatureLevel::kLongRunning,
+       .topic = settings,
+       .now_ms = settings == KafkaBatchSettings{} ? 0 : net::wall_time_us() / 1'000});
   if (compressed) state_.add_decompression_time(net::monotonic_ns() - began_ns);
   if (!wrapped) {
     batch::KafkaRejection& invalid = wrapped.error();
@@ -382,6 +396,8 @@ void ProduceCall::send_transactional_batches() {
   }
   for (Verified& verified : std::exchange(transactional_, {})) {
     verified.request.transaction = join;
+    // With KIP-890, every transaction starts at sequence 0.
+    verified.request.may_overtake = verified.request.may_overtake || join->adds;
     send_to_partition(std::move(verified));
   }
 }
@@ -446,6 +462,11 @@ void ProduceCall::finish() {
     if (part.submitted) complete(part, exchange->version());
     if (part.result->error_code == wire::ErrorCode::kNone) continue;
     track_retries(part);
+    const PartitionRecord* record =
+        loop_.image().find_partition(part.topic, static_cast<std::uint32_t>(part.result->index));
+    if (part.result->error_code == wire::ErrorCode::kNotLeaderOrFollower && record != nullptr &&
+        record->main != loop_.node().config.node_id)
+      name_current_leader(*exchange, *record, *part.result, response_);
     failed = part.result;
   }
   if (acks_ != protocol::Acks::none) return exchange->respond(response_);

@@ -3,6 +3,13 @@
 #include "server/broker/session.h"
 
 namespace andyx::server::kafka {
+namespace {
+
+Rejection read_only_topic() {
+  return {wire::ErrorCode::kInvalidTopicException, "__consumer_offsets is read-only"};
+}
+
+}  // namespace
 
 RequestedTopic::RequestedTopic(const Exchange& exchange, std::string_view name)
     : session_(*exchange.session()) {
@@ -13,11 +20,13 @@ RequestedTopic::RequestedTopic(const Exchange& exchange, std::string_view name)
   }
   missing_path_ = topic_path(exchange.name_space(), name);
   missing_ = {error_code_of(found.error()), error_message_of(found.error())};
+  if (name == kOffsetsTopicName) missing_ = read_only_topic();
 }
 
 RequestedTopic::RequestedTopic(const Exchange& exchange, const TopicUuid& id)
     : session_(*exchange.session()), by_id_(true), topic_(find_topic(session_.image(), id)) {
   if (!topic_) missing_ = {wire::ErrorCode::kUnknownTopicId, "there is no topic with this id"};
+  if (!topic_ && is_offsets_topic(session_.image(), {}, {}, id)) missing_ = read_only_topic();
 }
 
 // Topic ids can be guessed, so a client without permission must not learn the name behind one.

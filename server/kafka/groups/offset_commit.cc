@@ -38,11 +38,6 @@ void fill_in_results(Response& response, CodeOf code_of) {
   }
 }
 
-wire::ErrorCode commit_error_code(const Error& error) {
-  return error.code == ErrorCode::kTimedOut ? wire::ErrorCode::kRequestTimedOut
-                                            : group_error_code(error);
-}
-
 // Adds the request's partitions to the response, and returns a commit of those without an error.
 template <typename Request, typename Response>
 GroupCommitRequest prepare_commit(const Request& request, bool by_id,
@@ -67,7 +62,9 @@ GroupCommitRequest prepare_commit(const Request& request, bool by_id,
       commit.offsets.push_back(
           {.of = {(*topic)->id, static_cast<std::uint32_t>(partition.partition_index)},
            .offset = partition.committed_offset,
-           .leader_epoch = partition.committed_leader_epoch,
+           // Epochs start at 1, and some clients send 0 if they know none.
+           .leader_epoch =
+               partition.committed_leader_epoch == 0 ? -1 : partition.committed_leader_epoch,
            .metadata = std::string(partition.committed_metadata.value_or(""))});
     }
   }
@@ -107,7 +104,7 @@ void commit_in_transaction(ExchangePtr exchange, std::string_view group, GroupCo
        response = std::move(response)](const Result<GroupOutcome>& outcome) mutable {
         fill_in_results(response, [&](std::size_t item) {
           return outcome ? txn_commit_error_code(outcome->of(item), exchange->version())
-                         : commit_error_code(outcome.error());
+                         : group_error_code(outcome.error());
         });
         exchange->respond(response);
       });
@@ -121,12 +118,13 @@ void offset_commit(ExchangePtr exchange, wire::OffsetCommitRequest request) {
   GroupCommitRequest commit =
       prepare_commit(request, exchange->version() >= kFirstCommitWithTopicIds, admitted, response);
   if (commit.offsets.empty()) return exchange->respond(response);
+  for (CommittedOffset& offset : commit.offsets) offset.retention_ms = request.retention_time_ms;
   commit_group_offsets(std::move(*admitted), std::move(commit),
                        [exchange = std::move(exchange), response = std::move(response)](
                            const Result<GroupOutcome>& outcome) mutable {
                          fill_in_results(response, [&](std::size_t item) {
                            return outcome ? group_error_code(outcome->of(item))
-                                          : commit_error_code(outcome.error());
+                                          : group_error_code(outcome.error());
                          });
                          exchange->respond(response);
                        });

@@ -10,6 +10,7 @@
 #include "protocol/frame/frame_prefix.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/core/group/group_limits.h"
 #include "server/encoding/error_frame.h"
 #include "server/kafka/listener/kafka_door.h"
 #include "server/kafka/listener/sasl.h"
@@ -152,6 +153,9 @@ void KafkaConnection::start_next() {
   const wire::RequestHeader header = is_token ? wire::RequestHeader{} : reader.header();
   const Status readable = reader.status();
   const ServedApi* api = is_token || !readable ? nullptr : find_api(header.key);
+  if (api != nullptr)
+    session_.usage().set_kafka_client(header.client_id.substr(0, limits::kMaxGroupIdBytes),
+                                      link_->listener.name_space);
   if (!may_start(api)) return;
   memory_.started();
   receiving_large_ = false;

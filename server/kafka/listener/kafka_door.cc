@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "server/api/password_hasher.h"
+#include "server/broker/memory/memory_governor.h"
+#include "server/kafka/data/fetch_session_cache.h"
 
 namespace andyx::server::kafka {
 
@@ -10,9 +12,10 @@ std::vector<KafkaDoor*> KafkaDoor::open(Node& node) {
   std::vector<KafkaDoor*> doors;
   if (node.config.kafka.listeners.empty()) return doors;
   const auto hasher = std::make_shared<PasswordHasher>();
+  const auto fetch_sessions = std::make_shared<FetchSessionCache>(node.governor->limit_bytes());
   for (const KafkaListenerConfig& listener : node.config.kafka.listeners) {
     for (auto& loop : node.loops) {
-      auto door = std::make_unique<KafkaDoor>(*loop, listener, hasher);
+      auto door = std::make_unique<KafkaDoor>(*loop, listener, hasher, fetch_sessions);
       doors.push_back(door.get());
       loop->add_door(std::move(door));
     }
@@ -21,8 +24,12 @@ std::vector<KafkaDoor*> KafkaDoor::open(Node& node) {
 }
 
 KafkaDoor::KafkaDoor(CoreLoop& loop, const KafkaListenerConfig& listener,
-                     std::shared_ptr<PasswordHasher> hasher)
-    : ListeningDoor(loop), listener_(listener), hasher_(std::move(hasher)) {}
+                     std::shared_ptr<PasswordHasher> hasher,
+                     std::shared_ptr<FetchSessionCache> fetch_sessions)
+    : ListeningDoor(loop),
+      listener_(listener),
+      hasher_(std::move(hasher)),
+      fetch_sessions_(std::move(fetch_sessions)) {}
 
 Status KafkaDoor::start() {
   return listen(listener_.listen, listener_.requires_tls || loop_.node().tls.required);
@@ -31,6 +38,11 @@ Status KafkaDoor::start() {
 const BrokerDepartures& KafkaDoor::update_departures() {
   departures_.update(loop_.image(), loop_.net_loop().now_ms());
   return departures_;
+}
+
+void KafkaDoor::every_second() {
+  check_idle();
+  fetch_sessions_->expire();
 }
 
 void KafkaDoor::short_tick() {

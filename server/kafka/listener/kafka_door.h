@@ -21,7 +21,8 @@ class KafkaDoor final : public ListeningDoor<KafkaConnection> {
   static std::vector<KafkaDoor*> open(Node& node);
 
   KafkaDoor(CoreLoop& loop, const KafkaListenerConfig& listener,
-            std::shared_ptr<PasswordHasher> hasher);
+            std::shared_ptr<PasswordHasher> hasher,
+            std::shared_ptr<FetchSessionCache> fetch_sessions);
 
   // Starts to accept connections.
   Status start();
@@ -29,9 +30,10 @@ class KafkaDoor final : public ListeningDoor<KafkaConnection> {
   void add_throttled(std::uint64_t id) { throttled_.insert(id); }
   // Brings the departures up to date with the loop's image and time, and returns them.
   const BrokerDepartures& update_departures();
+  const std::shared_ptr<FetchSessionCache>& fetch_sessions() const { return fetch_sessions_; }
 
   void short_tick() override;
-  void every_second() override { check_idle(); }
+  void every_second() override;
   void loop_ended() override;
 
  private:
@@ -40,6 +42,7 @@ class KafkaDoor final : public ListeningDoor<KafkaConnection> {
 
   const KafkaListenerConfig& listener_;
   const std::shared_ptr<PasswordHasher> hasher_;  // shared by all Kafka doors of the node
+  const std::shared_ptr<FetchSessionCache> fetch_sessions_;  // likewise
   std::unordered_set<std::uint64_t> throttled_;
   BrokerDepartures departures_{listener_.name};
 };

@@ -33,6 +33,10 @@ const BrokerDepartures& PendingRequest::departures() const {
   return link_->connection->door().update_departures();
 }
 
+const std::shared_ptr<FetchSessionCache>& PendingRequest::fetch_sessions() const {
+  return link_->connection->door().fetch_sessions();
+}
+
 void PendingRequest::on_closed(std::move_only_function<void()> callback) {
   if (finished_) return;
   if (link_->connection == nullptr) return callback();

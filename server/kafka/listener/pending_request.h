@@ -37,6 +37,7 @@ class PendingRequest final : public Exchange {
   const std::string& client_host() const override { return link_->host; }
   const std::string& listener() const override { return link_->listener.name; }
   const BrokerDepartures& departures() const override;
+  const std::shared_ptr<FetchSessionCache>& fetch_sessions() const override;
   const std::string& name_space() const override { return name_space_; }
   std::size_t request_bytes() const override { return frame_.size(); }
   void respond_nothing() override { finish({}); }

@@ -74,13 +74,26 @@ constexpr auto kServedApis = std::to_array<ServedApi>({
     serve<delete_acls>(1, 3),
     serve<describe_configs>(1, 4),
     serve<alter_configs>(0, 2),
+    serve<alter_replica_log_dirs>(1, 2),
     serve<describe_log_dirs>(1, 4),
     serve<sasl_authenticate>(0, 2, RequestClass::kHandshake),
     serve<create_partitions>(0, 3),
+    serve<create_delegation_token>(1, 3),
+    serve<renew_delegation_token>(1, 2),
+    serve<expire_delegation_token>(1, 2),
+    serve<describe_delegation_token>(1, 3),
     serve<delete_groups>(0, 2),
+    serve<elect_leaders>(0, 2),
     serve<incremental_alter_configs>(0, 1),
+    serve<alter_partition_reassignments>(0, 1),
     serve<list_partition_reassignments>(0, 0),
     serve<offset_delete>(0, 0),
+    serve<describe_client_quotas>(0, 1),
+    serve<alter_client_quotas>(0, 1),
+    serve<describe_user_scram_credentials>(0, 0),
+    serve<alter_user_scram_credentials>(0, 0),
+    serve<describe_quorum>(0, 2),
+    serve<update_features>(0, 2),
     serve<describe_cluster>(0, 2),
     serve<describe_producers>(0, 0),
     serve<describe_transactions>(0, 0),
@@ -88,6 +101,7 @@ constexpr auto kServedApis = std::to_array<ServedApi>({
     serve<consumer_group_heartbeat>(0, 1, RequestClass::kExempt),
     serve<consumer_group_describe>(0, 1),
     serve<list_config_resources>(0, 1),
+    serve<describe_topic_partitions>(0, 0),
     serve<share_group_heartbeat>(1, 1, RequestClass::kExempt),
     serve<share_group_describe>(1, 1),
     serve<share_fetch>(1, 2),
@@ -100,9 +114,13 @@ static_assert(std::ranges::all_of(kServedApis, [](const ServedApi& served) {
   return served.last_version <= served.api.last_version;
 }));
 
-// Clients choose their protocols by these levels, which cannot be changed.
-constexpr auto kFeatureLevels = std::to_array<std::pair<const char*, std::int16_t>>(
-    {{"group.version", 1}, {"share.version", 1}, {"transaction.version", 2}});
+// Clients choose their protocols by these levels, which cannot be changed. The metadata version is
+// that of Kafka 4.0, because tools fail on a version that is newer than they are.
+constexpr auto kFeatureLevels =
+    std::to_array<std::pair<const char*, std::int16_t>>({{"group.version", 1},
+                                                         {"metadata.version", 25},
+                                                         {"share.version", 1},
+                                                         {"transaction.version", 2}});
 
 wire::ApiVersionsResponse supported_versions() {
   wire::ApiVersionsResponse response{.finalized_features_epoch = 1};

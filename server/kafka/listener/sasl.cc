@@ -115,7 +115,8 @@ void take_token(const PendingRequestPtr& pending, std::string_view token, SaslDo
 // Clients authenticate again shortly before this time has passed. 0 means that there is no limit.
 std::int64_t session_lifetime_ms(const Authentication::Answer& answer) {
   if (answer.expires_us == 0) return 0;
-  return std::max<std::int64_t>(1, (answer.expires_us - net::wall_time_us()) / 1'000);
+  constexpr std::int64_t kCenturyMs = 3'155'760'000'000;  // Java converts it to nanoseconds
+  return std::clamp<std::int64_t>((answer.expires_us - net::wall_time_us()) / 1'000, 1, kCenturyMs);
 }
 
 void reject_token(PendingRequest& pending, wire::ErrorCode code, const Error& reason) {

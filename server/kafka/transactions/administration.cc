@@ -20,7 +20,6 @@
 namespace andyx::server::kafka {
 namespace {
 
-constexpr std::string_view kKafkaOffsetsTopic = "__consumer_offsets";
 // Only Kafka uses this state, but it is valid in a filter.
 constexpr std::string_view kEpochFenceState = "PrepareEpochFence";
 constexpr std::size_t kMaxIdPatternBytes = 1'024;
@@ -53,7 +52,7 @@ void show_transaction(const Exchange& exchange, const StoredTransaction& stored,
       is_visible = topic && (topic->internal() || session->access().shows(*session, *topic));
       if (is_visible) {
         shown.topics.push_back({.topic = topic->internal()
-                                             ? std::string(kKafkaOffsetsTopic)
+                                             ? std::string(kOffsetsTopicName)
                                              : kafka_name(topic->name, exchange.name_space())});
       }
     }

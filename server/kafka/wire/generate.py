@@ -59,7 +59,7 @@ def cpp_type(field: Field, in_request: bool) -> str:
         return "ErrorCode"
     text = "std::string_view" if in_request else "std::string"
     records = "SharedBytes" if in_request else "std::vector<SharedBytes>"
-    special = {"bool": "bool", "uuid": "Uuid", "string": text, "bytes": text, "records": records}
+    special = {"bool": "bool", "float64": "double", "uuid": "Uuid", "string": text, "bytes": text, "records": records}
     name = field.type if field.is_struct else special.get(field.type, f"std::{field.type}_t")
     if field.is_array:
         name = f"std::vector<{name}>"
@@ -120,7 +120,7 @@ def transfer(field: Field, stream: str) -> str:
     """Returns the statement that reads or writes a field. Reader and Writer have the same methods."""
     arguments = f"value.{field.name}"
     if field.is_struct and not field.is_array and field.nullable is not None:
-        # A byte says whether the struct follows. Only responses have such fields.
+        # A byte says whether the struct follows.
         if stream == "in":
             # clang does not consider a nested struct with initializers to be default-constructible.
             created = f"{arguments}.emplace(decltype({arguments})::value_type{{}})"

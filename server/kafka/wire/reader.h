@@ -56,6 +56,11 @@ class Reader {
     if constexpr (std::endian::native == std::endian::little) value = std::byteswap(value);
   }
   void fixed(bool& value);
+  void fixed(double& value) {
+    std::uint64_t bits = 0;
+    fixed(bits);
+    value = std::bit_cast<double>(bits);
+  }
   void uuid(Uuid& value);
   void string(std::string_view& value);
   void string(std::optional<std::string_view>& value, bool nullable);

@@ -4,7 +4,7 @@ import dataclasses
 import pathlib
 
 OPEN_END = 32767
-PRIMITIVES = {"bool", "int8", "int16", "uint16", "int32", "int64", "uuid", "string", "bytes", "records"}
+PRIMITIVES = {"bool", "int8", "int16", "uint16", "int32", "int64", "float64", "uuid", "string", "bytes", "records"}
 
 
 @dataclasses.dataclass(frozen=True)

@@ -41,6 +41,7 @@ class Writer {
     store(extend(sizeof value), value);
   }
   void fixed(bool value) { *extend(1) = value ? 1 : 0; }
+  void fixed(double value) { fixed(std::bit_cast<std::uint64_t>(value)); }
   void fixed(ErrorCode code);
   void throttle_time(std::int32_t time_ms);
   void uuid(const Uuid& value) { append(value.data(), value.size()); }

@@ -101,6 +101,12 @@ inline const std::vector<Example>& examples() {
       {kAclCreate, "CreateAcls", 30, 1, 8, pack(1) + acl},
       {kAclDelete, "DeleteAcls", 31, 1, 8, pack(1) + acl},
       {kAclList, "DescribeAcls", 29, 1, 4, acl},
+      {kPartitionElect, "ElectLeaders", 43, 1, 4, pack(I8{0}) + partition + pack(60'000)},
+      {kPartitionMove, "AlterPartitionReassignments", 45, 0, 5, pack(I8{0}, 60'000, I8{1}, I8{0})},
+      {kUserList, "DescribeClientQuotas", 48, 0, 4, pack(0, I8{0})},
+      {kUserList, "DescribeUserScramCredentials", 50, 0, 5, pack(I8{0}, I8{0}, I8{0})},
+      {kTopicDescribe, "DescribeTopicPartitions", 75, 0, 6,
+       pack(I8{0}, I8{2}, I8{7}) + "placed" + pack(I8{0}, 10, I8{-1}, I8{0})},
   };
   return all;
 }

@@ -1,4 +1,4 @@
-"""Lets three nodes, whose wall clocks advance together, live through a year in about 20 minutes.
+"""Lets three nodes, whose wall clocks advance together, live through a year in about 15 minutes.
 
 One tenant abandons state until it reaches its limit, and the results of another are checked exactly. Nodes 2 and 3
 are restarted or killed in turn. Node 1 keeps running, so that a leak shows. The run fails if a figure of month 12
@@ -76,7 +76,8 @@ def live(directory: Path, cluster: Cluster, *, is_short: bool) -> dict[str, dict
             noisy.step(day, days)
             checked.step(day)
             sample_sizes(cluster, samples)
-            if day % 30 == 0:
+            # A single measurement varies by more than the permitted growth.
+            if day % (restart_days if month in (STEADY_MONTH, LAST_MONTH) else 30) == 0:
                 samples[IDLE_CPU].append(idle_cpu_percent(cluster))
             if day % restart_days == 0:
                 samples[START].append(restart(cluster, cluster[2 + day // restart_days % 2]))

@@ -46,11 +46,15 @@ def node_modules() -> Path:
 
 
 def released_cli(release: str, directory: Path) -> Path:
-    """Unpacks the andyx-cli of a release into `directory`, and returns its path."""
+    return released_program(release, "andyx-cli", directory)
+
+
+def released_program(release: str, name: str, directory: Path) -> Path:
+    """Unpacks a program of a release into `directory`, and returns its path."""
     built = subprocess.check_output([REPOSITORY / "tools/support/released-programs", "--path"], text=True).strip()
     for folder in (REPOSITORY / "tests/released", Path(built)):
-        if (packed := folder / release / "andyx-cli.xz").exists():
-            unpacked = directory / "andyx-cli"
+        if (packed := folder / release / f"{name}.xz").exists():
+            unpacked = directory / name
             unpacked.write_bytes(lzma.decompress(packed.read_bytes()))
             unpacked.chmod(0o755)
             return unpacked

@@ -240,14 +240,33 @@ TEST_CASE("truncated or extended compressed data is rejected, and does not affec
       CHECK_FALSE(fault_of(kafka_batch_around(data, messages, {.codec = codec})));
     }
     CHECK(fault_of(kafka_batch_around(data + 'x', messages, {.codec = codec})) ==
-          (codec == Codec::kNone ? KafkaFault::kInvalidRecord : KafkaFault::kCorrupt));
+          KafkaFault::kInvalidRecord);
   }
 }
 
 TEST_CASE("LZ4 with linked blocks is rejected, because Java consumers cannot read it") {
   const KafkaMessages messages = {{.value = std::string(200'000, 'v')}};
   CHECK(fault_of(kafka_batch_around(lz4_frame(kafka_records(messages), LZ4F_blockLinked), messages,
-                                    {.codec = Codec::kLz4})) == KafkaFault::kCorrupt);
+                                    {.codec = Codec::kLz4})) == KafkaFault::kInvalidRecord);
+}
+
+TEST_CASE("LZ4 with an empty block before its data is rejected") {
+  std::string frame = lz4_frame(kafka_records(three_messages()), LZ4F_blockIndependent);
+  frame.insert(7, "\0\0\0\x80", 4);
+  CHECK(fault_of(kafka_batch_around(frame, three_messages(), {.codec = Codec::kLz4})) ==
+        KafkaFault::kInvalidRecord);
+}
+
+TEST_CASE("a Zstd window may have at most 128 MiB") {
+  const KafkaMessages messages = {{.value = "v"}};
+  const std::string records = kafka_records(messages);
+  for (const int window_log : {27, 28}) {
+    std::string frame("\x28\xB5\x2F\xFD\0", 5);
+    frame += {static_cast<char>((window_log - 10) << 3), static_cast<char>(records.size() << 3 | 1),
+              0, 0};
+    const auto sent = kafka_batch_around(frame + records, messages, {.codec = Codec::kZstd});
+    CHECK(batch::wrap_kafka_batch(span_of(sent)).has_value() == (window_log == 27));
+  }
 }
 
 TEST_CASE("whatever is accepted after random changes to the records can be read natively") {

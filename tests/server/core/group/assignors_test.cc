@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "server/core/group/rack_assignment.h"
 #include "tests/sim/kit/rng.h"
 
 namespace andyx::server {
@@ -35,6 +36,24 @@ struct UniformGroup {
   SubscribedTopics topics;
   std::vector<PartitionSet> members{};
 };
+
+TEST_CASE("members get the partitions in their rack, and keep them") {
+  const std::vector<std::string_view> racks{"a", "b", "c", "c", "a", "b"};
+  const auto is_local = [](TopicPartition of, std::string_view rack) {
+    return rack[0] == "cab"[of.partition / 4];
+  };
+  UniformGroup group{{{1, 12}}, std::vector<PartitionSet>(racks.size())};
+  group.assign();
+  prefer_local_partitions(group.members, racks, is_local);
+  for (std::size_t i = 0; i < racks.size(); ++i) {
+    CHECK(group.members[i].size() == 2);
+    for (const PartitionKey key : group.members[i]) CHECK(is_local(partition_of(key), racks[i]));
+  }
+  const auto before = group.members;
+  group.assign();
+  prefer_local_partitions(group.members, racks, is_local);
+  CHECK(group.members == before);
+}
 
 TEST_CASE("the uniform assignor spreads each topic while a group grows and is restarted") {
   constexpr std::size_t kMembers = 6;

@@ -2,6 +2,7 @@
 #include <random>
 
 #include "server/core/group/group_journal.h"
+#include "server/core/group/offsets_logs.h"
 #include "tests/seed.h"
 #include "tests/server/core/group/test_group.h"
 
@@ -151,6 +152,48 @@ TEST_CASE_FIXTURE(TestGroup,
     expire_all(*this);
     CHECK(table.fetch(key, std::nullopt).size() == 1);
   }
+}
+
+TEST_CASE_FIXTURE(TestGroup, "a commit can ask for a longer retention, but not for a shorter one") {
+  table.commit(key,
+               {.offsets = {{.of = {1, 0}, .retention_ms = kDayMs},
+                            {.of = {1, 1}, .retention_ms = 30 * kDayMs}}},
+               now);
+  for (const auto& [days, left] : {std::pair(6U, 2U), {23U, 1U}, {1U, 0U}}) {
+    pass(days * kDayMs);
+    expire_all(*this);
+    CHECK(table.fetch(key, std::nullopt).size() == left);
+  }
+}
+
+TEST_CASE_FIXTURE(RandomGroups,
+                  "a reader of the offsets topic ends up with the same state as a new one") {
+  const auto paths = [](TopicId topic) { return std::to_string(topic); };
+  const auto follow = [&](OffsetsLogs& logs, Offset from,
+                          std::map<std::string, std::string>& state) {
+    const OffsetsPage page = logs.read(table, key.name_space, {from, SIZE_MAX}, now, paths).value();
+    for (const auto& [offset, record] : page.records) {
+      state[record.key] = record.value;
+      if (record.value.empty()) state.erase(record.key);
+    }
+    return page.end;
+  };
+  OffsetsLogs logs(limits::kMiB);
+  std::map<std::string, std::string> known;
+  Offset next = 0;
+  for (int round = 0; round < 100; ++round) {
+    for (std::uint32_t left = round == 50 ? 20'000 : below(20); left > 0; --left) step();
+    next = follow(logs, next, known);
+    OffsetsLogs fresh(limits::kMiB);
+    std::map<std::string, std::string> expected;
+    follow(fresh, 0, expected);
+    REQUIRE(known == expected);
+  }
+  CHECK(known.size() > 40);
+  CHECK_FALSE(OffsetsLogs(1'000).read(table, key.name_space, {}, now, paths));
+  pass(kDayMs);
+  logs.expire(now);
+  CHECK(logs.bytes() == 0);
 }
 
 }  // namespace

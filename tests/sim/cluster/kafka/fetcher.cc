@@ -33,6 +33,34 @@ Fetched visible_records(const api::FetchResponse::PartitionData& data, std::int6
 
 }  // namespace
 
+// It stays with a follower until that fails, and names the partition only if its offset has
+// changed.
+Reply<api::FetchRequest> Fetcher::call_nearby(api::FetchRequest request) {
+  if (session_id_ == 0 && !follower_) rack_ = client_.any_broker();
+  request.rack_id = rack_.host;
+  request.session_id = session_id_;
+  request.session_epoch = session_epoch_ = session_id_ == 0 ? 0 : session_epoch_ + 1;
+  const std::int64_t offset = request.topics[0].partitions[0].fetch_offset;
+  if (std::exchange(session_offset_, offset) == offset && session_id_ != 0) request.topics.clear();
+  if (follower_) follower_->send(request, 12);
+  auto reply = follower_ ? follower_->receive<api::FetchRequest>(client_.timeout_ms() * kMs)
+                         : leader_.call(request, 12);
+  session_id_ = reply.ok() ? reply.session_id : 0;
+  if (!reply.ok()) {
+    follower_.reset();
+  } else if (!reply.responses.empty() &&
+             reply.responses[0].partitions.at(0).preferred_read_replica >= 0) {
+    if (follower_)
+      follower_.reset();
+    else
+      follower_.emplace(client_.loop(), rack_);
+    session_id_ = 0;
+  } else if (follower_) {
+    count("checked.kafka-follower-fetches");
+  }
+  return reply;
+}
+
 std::optional<Fetched> Fetcher::try_fetch(std::int64_t offset) {
   if (leader_.connect() == nullptr) return std::nullopt;
   api::FetchRequest request{.max_wait_ms = options_.max_wait_ms,
@@ -44,10 +72,12 @@ std::optional<Fetched> Fetcher::try_fetch(std::int64_t offset) {
        .current_leader_epoch = leader_.leader_epoch(),
        .fetch_offset = offset,
        .partition_max_bytes = client_.rng().one_in(4) ? 500 : 1 << 20});
-  const auto reply = leader_.call(request, options_.sends_epoch ? 12 : 8);
+  const auto reply = options_.is_nearby ? call_nearby(request)
+                                        : leader_.call(request, options_.sends_epoch ? 12 : 8);
+  if (options_.is_nearby && reply.ok() && reply.responses.empty()) return Fetched{offset, offset};
   if (reply.ok()) return visible_records(reply.responses.at(0).partitions.at(0), offset);
   expect(fmt::format("Fetch of {}/{} from {}", leader_.name(), leader_.partition(), offset),
-         reply.error);
+         reply.error, {Code::kFetchSessionIdNotFound});
   return std::nullopt;
 }
 

@@ -18,6 +18,7 @@ class Fetcher {
     bool read_committed = false;
     bool sends_epoch = true;  // false for clients from before KIP-320
     std::int32_t max_wait_ms = 500;
+    bool is_nearby = false;  // it uses a fetch session, and the replica in a random rack
   };
 
   Fetcher(Client& client, const std::string& topic, std::int32_t partition, Options options)
@@ -33,9 +34,15 @@ class Fetcher {
   std::int64_t high_watermark();
 
  private:
+  Reply<api::FetchRequest> call_nearby(api::FetchRequest request);
+
   Client& client_;
   Channel leader_;
   Options options_;
+  net::Address rack_;
+  std::optional<Connection> follower_;
+  std::int32_t session_id_ = 0, session_epoch_ = 0;
+  std::int64_t session_offset_ = 0;
 };
 
 }  // namespace andyx::simulation::kafka

@@ -188,7 +188,8 @@ class TransactionWorkload final : public KafkaWorkload {
 
   void read(Client& client, const std::string& topic, std::int32_t partition) {
     Progress& progress = expect_progress();
-    Fetcher fetcher(client, topic, partition, {.read_committed = true});
+    Fetcher fetcher(client, topic, partition,
+                    {.read_committed = true, .is_nearby = !client.rng().one_in(3)});
     for (std::int64_t offset = 0; is_running(); sleep(client.rng().below(600 * kMs))) {
       const Fetched fetched = fetch_and_check(fetcher, offset);
       if (std::exchange(offset, fetched.next) != fetched.next) progress.advance();

@@ -62,6 +62,7 @@ Cluster::Cluster(const Plan& plan) : used_machines_(plan.nodes) {
     config.data_dir = fmt::format("node-{}", id);
     config.listen = {fmt::format("10.0.0.{}", id), kNodeNativePort};
     config.kafka.listeners = {{.listen = {config.listen.host, kNodeKafkaPort}}};
+    config.zone = config.listen.host;  // so that a client can name any node as its rack
     config.cores = rng.between(1, 3);
     Machine& created = machines_.emplace_back(config, plan.profile == Profile::kFaulty);
     if (id > plan.nodes) continue;

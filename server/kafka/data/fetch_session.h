@@ -1,0 +1,72 @@
+// The partitions of a Fetch, which a session (KIP-227) keeps between requests. A request reads only
+// the active ones. A partition at its end becomes idle, and costs nothing until it reports a
+// change.
+//
+// Thread: the loop of the one request that uses it.
+#pragma once
+
+#include <array>
+#include <compare>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "kafka_messages_generated.h"
+#include "server/broker/partition/commit_watches.h"
+
+namespace andyx::server::kafka {
+
+class FetchSession {
+  struct Watch;
+
+ public:
+  struct TopicKey {
+    std::string name;
+    wire::Uuid id{};
+
+    auto operator<=>(const TopicKey&) const = default;
+  };
+  struct Entry {
+    const TopicKey* topic = nullptr;
+    wire::FetchRequest::FetchPartition wanted{};
+    std::array<std::int64_t, 3> told{-1, -1, -1};  // the high watermark, stable offset and start
+    bool is_active = false;
+    bool has_changed = false;  // since it was last read
+    std::shared_ptr<Watch> watch{};
+  };
+
+  // Adds, changes and removes partitions. Those that the request names become active.
+  void update(const wire::FetchRequest& request);
+  void activate_all();
+  // Appends the idle partitions that have changed to active(). After the next change, it calls
+  // `wake`, unless that is empty, once and on any thread.
+  void take_changes(std::function<void()> wake);
+  // In the order in which they are served. The caller removes those that become idle.
+  std::vector<Entry*>& active() { return active_; }
+  // Returns the watcher for the next read of the partition, and cancels the previous one.
+  std::weak_ptr<CommitWatcher> watch(Entry& entry);
+
+  bool empty() const { return topics_.empty(); }
+  std::size_t bytes() const { return bytes_; }
+
+ private:
+  struct Inbox {
+    std::mutex mutex;
+    std::vector<std::weak_ptr<Watch>> changed;
+    std::function<void()> wake;
+  };
+
+  void activate(Entry& entry);
+  void forget(const std::vector<wire::FetchRequest::ForgottenTopic>& forgotten);
+
+  std::map<TopicKey, std::map<std::int32_t, Entry>> topics_;
+  std::vector<Entry*> active_;
+  std::shared_ptr<Inbox> inbox_;
+  std::int8_t isolation_level_ = 0;
+  std::size_t bytes_ = 1'024;
+};
+
+}  // namespace andyx::server::kafka
