@@ -278,8 +278,8 @@ def test_the_requests_of_operating_tools_stay_within_a_tenant(root: Http, shop: 
         assert [each.request(request, 12).error_code for each in (theirs, ours)] == [KafkaError.FETCH_SESSION_ID_NOT_FOUND, 0]
 
         wait_for(lambda: ours.request(FindCoordinatorRequest(key="any"), 2).error_code == 0)
-        for group in ("open", "secret"):
-            wait_for(lambda name=group: partition_errors(ours.request(commit_request(name, "orders", {0: 0}), 8)) == [0])
+        commits = [commit_request(group, "orders", {0: 0}) for group in ("open", "secret")]
+        wait_for(lambda: all(partition_errors(ours.request(commit, 8)) == [0] for commit in commits))
         assert (groups_in_offsets_topic(ours), groups_in_offsets_topic(theirs)) == ({b"open", b"secret"}, set())
     shop("PATCH", f"/users/{topic}", {"grants": [f"monitor:{shop.name}"]})
     shop("POST", acls_of(shop.name), topic_acl(topic, "describe", "deny") | {"resource_type": "group", "resource_name": "secret"})
