@@ -111,21 +111,25 @@ Result<TimeUs> find_time(const ParsedJson& object, const std::string& name) {
   return time;
 }
 
+// Many applications have events with a "payload" of their own, whose other fields would be lost.
+std::string describe_lost_field(const nlohmann::ordered_json& object) {
+  constexpr auto kFields = std::to_array<std::string_view>(
+      {"payload", "payload_base64", "key", "key_base64", "headers", "headers_base64", "header_list",
+       "time", "deliver_at", "topic", "partition", "offset", "append_time", "redelivered",
+       "first_delivered"});
+  for (const auto& field : object.items()) {
+    if (std::ranges::count(kFields, field.key()) == 0)
+      return "the field " + nlohmann::json(field.key()).dump();
+  }
+  return {};
+}
+
 // Replaces a payload that is an object, array, number or boolean with its exact text in `line`.
 Status quote_payload(nlohmann::ordered_json& object, std::string_view line) {
-  constexpr auto kFields =
-      std::to_array<std::string_view>({"payload", "key", "key_base64", "headers", "headers_base64",
-                                       "header_list", "time", "deliver_at", "topic", "partition",
-                                       "offset", "append_time", "redelivered", "first_delivered"});
   const auto payload = object.find("payload");
   if (payload == object.end() || payload->is_string() || payload->is_null()) return {};
-  // Many applications have events with a "payload" of their own, whose other fields must not be
-  // lost.
-  for (const auto& field : object.items()) {
-    if (std::ranges::count(kFields, field.key()) > 0) continue;
-    return unfit_line("the field " + nlohmann::json(field.key()).dump() +
-                      R"( would be lost, because only "payload" is sent)");
-  }
+  if (const std::string lost = describe_lost_field(object); !lost.empty())
+    return unfit_line(lost + R"( would be lost, because only "payload" is sent)");
   *payload = std::string(tools::find_json_member(line, "payload").value_or(""));
   return {};
 }
@@ -167,7 +171,9 @@ Result<ParsedMessage> parse_json_message(std::string_view line) {
     ParsedJson object = ParsedJson::parse(line);
     if (Status quoted = quote_payload(object, line); !quoted)
       return std::unexpected(quoted.error());
-    return message_of(object);
+    auto message = message_of(object);
+    if (message) message->lost_field = describe_lost_field(object);
+    return message;
   } catch (const ParsedJson::parse_error& error) {
     return unfit_line("not JSON: syntax error at column " + std::to_string(error.byte));
   } catch (const ParsedJson::exception&) {

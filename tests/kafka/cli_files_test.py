@@ -1,12 +1,17 @@
 """Producing a user's own text, CSV and JSON with andyx-cli, and JSON values as payloads."""
 
+import csv
+import io
+import json
 import os
 import pty
+import random
 import select
 import subprocess
 from pathlib import Path
 
 import pytest
+from harness.seeds import seed
 
 from support.nodes import ENVIRONMENT, Node
 from support.packages import CLI
@@ -47,7 +52,7 @@ def test_a_dry_run_quotes_a_key_with_control_characters(node: Node, topic: str) 
 
 def test_an_error_anywhere_in_a_file_sends_nothing(node: Node, topic: str, tmp_path: Path) -> None:
     file = tmp_path / "orders.csv"
-    file.write_bytes("Orders\r\n\r\nid;name;sum\r\n007;Zoë;1,5\r\nTotal;;1,5\r\n".encode("utf-16"))
+    file.write_bytes("Orders\r\n\r\nid;name;sum\r\n007;Zoë;1,5\r\nTotal;1,5\r\n".encode("utf-16"))
     words = ("produce", topic, "--file", file, "--input", "csv", "--key-column", "id")
     rejected = node.try_cli(*words)
     assert (rejected.returncode, "line 5" in rejected.stderr) == (1, True), rejected.stderr
@@ -55,6 +60,16 @@ def test_an_error_anywhere_in_a_file_sends_nothing(node: Node, topic: str, tmp_p
     assert "unknown_topic" in node.try_cli("topic", "describe", topic).stderr
     node.cli(*words, "--skip-lines", "5")
     assert stored(node, topic) == ['007|{"id":"007","name":"Zoë","sum":"1,5"}']
+
+
+def test_literal_csv_is_read_as_by_python(node: Node, tmp_path: Path) -> None:
+    generator, file = random.Random(seed()), tmp_path / "any.csv"
+    for _ in range(30):
+        text = "a, b,\n" + "".join(generator.choices(',,,"" \n\n\r;a1é\ufeff\x1a', k=300))
+        file.write_bytes(text.encode())
+        printed = node.cli("produce", "t", "--file", file, "--input", "csv", "--literal", "--dry-run")
+        expected = json.loads(json.dumps(list(csv.DictReader(io.StringIO(text, newline="")))))
+        assert [json.loads(line) for line in printed.splitlines()] == expected
 
 
 def test_an_error_in_a_pipe_reports_how_many_messages_were_sent(node: Node, topic: str) -> None:

@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,13 +17,16 @@ using cli::Input;
 namespace {
 
 // "key=payload" of every message, "payload" without a key; then what was wrong.
-std::vector<std::string> messages_of(const cli::Produce& command, const std::string& bytes) {
+std::vector<std::string> messages_of(const cli::Produce& command, const std::string& bytes,
+                                     std::string* notes = nullptr) {
   const int fd = ::memfd_create("input", MFD_CLOEXEC);
   REQUIRE(fd >= 0);
   REQUIRE(::write(fd, bytes.data(), bytes.size()) == static_cast<ssize_t>(bytes.size()));
   REQUIRE(::lseek(fd, 0, SEEK_SET) == 0);
   const tools::StopSignal stop;
-  cli::ProduceInput input(fd, command, stop);
+  cli::ProduceInput input(fd, command, stop, [notes](const std::string& note) {
+    if (notes != nullptr) *notes += note;
+  });
   std::vector<std::string> messages;
   client::OutMessage message;
   while (true) {
@@ -145,33 +149,55 @@ TEST_CASE("csv: the ways to save one table all give the same messages") {
   }
 }
 
-TEST_CASE("csv: a doubtful file stops with the line and the cause") {
+TEST_CASE("csv: a rectangular file keeps every row, and a doubt causes only a note") {
+  struct Case {
+    std::string text, last, note;
+  };
+  for (const Case& one : std::vector<Case>{
+           {"a,a,a.1\n1,2,3\n", R"({"a":"1","a.2":"2","a.1":"3"})", "column 2 repeats"},
+           {",a\n0,x\n", R"({"":"0","a":"x"})", "has the headings"},
+           {",,a\nx,0,1\ny,1,2\n", R"({"":"y",".1":"1","a":"2"})", "line 1 has the headings"},
+           {"land,2024\nDE,1\n", R"({"land":"DE","2024":"1"})", "--columns"},
+           {"a,b\n,kg\nx,1\ny,2\n", R"({"a":"y","b":"2"})", "--skip-lines 2"},
+           {"id,name\n1,Ann\nname,id\nBob,2\n", R"({"id":"Bob","name":"2"})", "--skip-lines 3"},
+           {"a,b\nx,1\nTotal:,1\n", R"({"a":"Total:","b":"1"})", "totals"},
+           {"a,b\nx,1\ny,2\n,3\n", R"({"a":"","b":"3"})", "has the headings"},
+           {"a,b,c\nx,1,2\nBy Ann Lee,,\n", R"({"a":"By Ann Lee","b":"","c":""})", "a remark"},
+           {"a;b, EUR\nx;1,5\n", R"({"a":"x","b, EUR":"1,5"})", "--separator"},
+           {"status\nok\nStatus\n", R"({"status":"Status"})", "one column"},
+           {"Full Name\nAnn Lee\n", R"({"Full Name":"Ann Lee"})", "one column"},
+           {"tags\na\nb;c\n", R"({"tags":"b;c"})", "one column"},
+           {"tags\na|b|c\nd|e|10\nx|y|z\n", R"({"tags":"x|y|z"})", "one column"}}) {
+    std::string notes;
+    const Sent sent = messages_of({.input = Input::kCsv}, one.text, &notes);
+    INFO(one.text, notes);
+    REQUIRE(std::ssize(sent) == std::ranges::count(one.text, '\n') - 1);
+    CHECK(sent.back() == one.last);
+    CHECK(notes.contains(one.note));
+  }
+  CHECK(messages_of({.input = Input::kCsv}, "Orders\na|b|c\nx|y|1\n") ==
+        Sent{R"({"a":"x","b":"y","c":"1"})"});
+}
+
+TEST_CASE("json: the first field that is dropped causes a warning") {
+  std::string notes;
+  CHECK(messages_of({.input = Input::kJson},
+                    R"({"offset":1,"payload":"a"})"
+                    "\n"
+                    R"({"id":1,"payload":"b"})",
+                    &notes) == Sent{"a", "b"});
+  CHECK(notes.starts_with(R"(warning: line 2: the field "id")"));
+}
+
+TEST_CASE("csv: a malformed file stops with the line and the cause") {
   const std::vector<std::pair<std::string, std::string>> cases{
       {"a,b\n1,2\n3,4,5\n", "line 3: the row has 3 cells"},
       {"a,b,c\r\n\"x\r\ny\",2,3\r\n4,5\r\n", "line 4: the row has 2 cells"},
       {"a,b,c\n1,x,y\n2,Doe, J,\n", "line 3: the row has 4 cells"},
       {"a,b\n1,\"open\n2,x\n", "line 2: a cell starts with a quote that is never closed"},
       {"a,b\n1,\"x \\\"y\\\"\"\n", "line 2: text follows the closing quote"},
-      {"a,a\n1,2\n", "line 1: two columns"},
-      {",a\n0,x\n", "line 2: column 1 has the value"},
-      {"1,Ann\n2,Bob\n", "line 1: expected headings"},
-      {"a,b\n,kg\nx,1\ny,2\n", "line 2: the row with \"kg\" looks like units"},
-      {"a,b\n,-\nx,1\ny,2\n", "line 2: the row with \"-\" looks like units"},
-      {"id,name\n1,Ann\nname,id\nBob,2\n", "line 3: the row with \"name\" looks like the start"},
       {"address\nMain St, Rome, Italy\nHigh St, Oslo, Norway\n", "line 2: the row has 3 cells"},
-      {"A-1,Ann\nA-20,Bob\n", "line 1: expected headings"},
-      {"https://example.org,Ann\nx,Bob\n", "line 1: expected headings"},
-      {"# one, two\nname,city\nAnn,Rome\n", "looks like a title"},
-      {"Guests\n\nname\nAnn\n", "looks like a title"},
-      {"status\nok\nStatus\n", "line 3: "},
       {std::string("a,b\n1,x\0\n", 9), "line 2: the row contains a zero byte"},
-      {"Who,,What\na,b,c\nx,y,1\n", "--skip-lines 1."},
-      {"a,b\nx,1\nTotal:,1\n", "line 3: the row with \"Total:\" looks like totals"},
-      {"a,b\nx,1\ny,2\n,3\n", "line 4: the row with \"3\" looks like totals"},
-      {"a,b,c\nx,1,2\nPrinted by Ann,,\n", "looks like a remark"},
-      {"a,b\nx,1\n\nc,d\ny,2\n", "line 4: the row with \"c\" looks like the start of another"},
-      {"a;b, EUR\nx;1,5\n", "the separator could be"},
-      {"a:b\nx:1\n", "only one column"},
       {"a,b\nx,1\nZo\xEB,2\n", "line 3: the text is not valid UTF-8"},
       {std::string("\xFF\xFE"
                    "a\0\n\0b",

@@ -25,6 +25,7 @@ struct CsvOptions {
   std::vector<std::string> number_columns{};
   bool decimal_comma = false;  // in the number columns
   bool trust_rows = false;     // do not look for titles, units and totals, and accept short rows
+  bool literal = false;        // read as Python's csv.DictReader does
 };
 
 struct Produce {

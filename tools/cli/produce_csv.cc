@@ -2,18 +2,22 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <span>
 
 #include "clients/text/json_text.h"
 #include "clients/text/show_text.h"
+#include "protocol/base/try.h"
 #include "tools/cli/produce_csv_rows.h"
 
 namespace andyx::cli {
 namespace {
 
 using Cells = std::vector<std::string>;
+
+constexpr std::size_t kMaxRowWarnings = 5;
 
 // ---- What cells and rows look like. These tests never change a value.
 
@@ -47,23 +51,15 @@ bool looks_like_value(std::string_view cell) {
 
 bool has_values(const CsvRow& row) { return std::ranges::any_of(row.cells, looks_like_value); }
 
-// Returns true if a heading differs from all cells below it only in its digits, like A-1 and A-2.
-bool continues_series(const std::string& heading, std::size_t column,
-                      std::span<const CsvRow> rows) {
-  const auto without_digits = [](std::string text) {
-    std::erase_if(text, [](char c) { return c >= '0' && c <= '9'; });
-    return text;
-  };
-  const std::string letters = without_digits(heading);
-  return letters != heading && !rows.empty() && std::ranges::all_of(rows, [&](const CsvRow& row) {
-           return column < row.cells.size() && without_digits(row.cells[column]) == letters;
-         });
-}
-
-bool looks_missing(std::string_view cell) {
-  constexpr auto kWords =
-      std::to_array<std::string_view>({"", "-", "?", "n/a", "na", "nan", "none", "null", "\\N"});
-  return is_one_of_words(cell, kWords);
+// Returns true if most of the filled cells of some column look like values.
+bool has_column_of_values(std::span<const CsvRow> rows) {
+  std::map<std::size_t, int> majority;
+  for (const CsvRow& row : rows) {
+    for (std::size_t i = 0; i < row.cells.size(); ++i) {
+      if (!row.cells[i].empty()) majority[i] += looks_like_value(row.cells[i]) ? 1 : -1;
+    }
+  }
+  return std::ranges::any_of(majority, [](const auto& column) { return column.second > 0; });
 }
 
 std::size_t filled_cells(const CsvRow& row) {
@@ -103,34 +99,6 @@ bool looks_like_totals(const CsvRow& row) {
   return has_label && numeric_cells(row) + 1 == filled;
 }
 
-// Returns true for a row of a wide table that has only a sentence or a comment.
-bool looks_like_remark(const CsvRow& row) {
-  const std::string& text = row.cells.front();
-  return row.cells.size() >= 3 && filled_cells(row) == 1 && !looks_numeric(text) &&
-         (std::ranges::count(text, ' ') >= 2 || text.contains(": ") || text.starts_with("# "));
-}
-
-// Returns true if the first row has no values, but has text above a column of them or is a
-// ruler.
-bool starts_with_units(std::span<const CsvRow> rows) {
-  if (rows.size() < 2 || has_values(rows.front())) return false;
-  const Cells& first = rows.front().cells;
-  for (std::size_t i = 0; i < first.size(); ++i) {
-    const auto is_value = [i](const CsvRow& row) {
-      return i < row.cells.size() && looks_like_value(row.cells[i]);
-    };
-    const auto is_text = [&](const CsvRow& row) {
-      return i < row.cells.size() && !looks_missing(row.cells[i]) && !is_value(row);
-    };
-    if (is_text(rows.front()) && std::ranges::any_of(rows, is_value) &&
-        std::ranges::none_of(rows.subspan(1), is_text))
-      return true;
-  }
-  return std::ranges::all_of(first, [](const std::string& cell) {
-    return cell.find_first_not_of("-=:+") == std::string::npos;
-  });
-}
-
 // Prefers an exact match to one that differs in case.
 std::optional<std::size_t> find_column(const Cells& names, const std::string& name) {
   auto found = std::ranges::find(names, name);
@@ -164,7 +132,10 @@ std::size_t count_title_rows(const std::vector<CsvRow>& rows,
                            find_column(rows[i + 1].cells, *key_column);
     if (lone || (narrow && gap) || above_key) titles = i + 1;
   }
-  return titles;
+  const bool has_index_columns = titles > 0 && rows[0].cells[0].empty() &&
+                                 has_values(rows[titles]) &&
+                                 !(key_column && find_column(rows[titles].cells, *key_column));
+  return has_index_columns ? 0 : titles;
 }
 
 std::string names_text(const Cells& names) {
@@ -216,10 +187,9 @@ class CsvRecords {
       if (!repeats_headings(row_)) break;
       note_("skipped line " + number(row_.line) + ", which repeats the headings");
     }
-    Status made = check_is_data();
-    if (made) made = check_row();
-    if (made) made = make_record(record);
-    if (!made) return std::unexpected(made.error());
+    if (!options_.literal) ANDYX_TRY(check_row());
+    ANDYX_TRY(make_record(record));
+    if (guesses()) warn_if_not_data();
     // Tab-separated files often lack quoting, so a stray quote can join several rows.
     const auto has_tab = [](const std::string& cell) { return cell.contains('\t'); };
     if (separator_ == '\t' && row_.last_line > row_.line &&
@@ -230,12 +200,14 @@ class CsvRecords {
   }
 
  private:
+  bool guesses() const { return !options_.trust_rows && !options_.literal; }
+
   Result<bool> read_row() {
-    Result<bool> more = read_csv_row(input_, separator_, row_);
+    Result<bool> more = read_csv_row(input_, separator_, row_, options_.literal);
     if (more && *more && !std::ranges::all_of(row_.cells, tools::is_utf8))
       return encoding_error(row_.line);
     const auto has_zero = [](const std::string& cell) { return cell.contains('\0'); };
-    if (more && *more && !options_.trust_rows && std::ranges::any_of(row_.cells, has_zero)) {
+    if (more && *more && guesses() && std::ranges::any_of(row_.cells, has_zero)) {
       return line_error(
           row_.line, "the row contains a zero byte",
           "If the file is UTF-16, pass --encoding UTF-16LE. If the byte is data, pass --trust-rows.");
@@ -244,22 +216,19 @@ class CsvRecords {
   }
 
   bool repeats_headings(const CsvRow& row) const {
-    return !options_.trust_rows && names_.size() > 1 &&
+    return guesses() && names_.size() > 1 &&
            std::ranges::equal(row.cells, names_, equals_ignoring_case);
   }
 
   // Reads everything up to the first row of data.
   Status start() {
     input_.skip_to_content();
-    if (Status is_csv = check_is_csv(input_); !is_csv) return is_csv;
-    const Result<char> separator = choose_separator();
-    if (!separator) return std::unexpected(separator.error());
-    separator_ = *separator;
+    if (!options_.literal) ANDYX_TRY(check_is_csv(input_));
+    separator_ = choose_separator();
     std::vector<CsvRow> rows = sample_csv_rows(input_, separator_);
     names_ = options_.columns;
     if (names_.empty()) {
-      const std::size_t titles =
-          options_.trust_rows ? 0 : count_title_rows(rows, options_.key_column);
+      const std::size_t titles = guesses() ? count_title_rows(rows, options_.key_column) : 0;
       for (std::size_t i = 0; i <= titles; ++i) {
         const Result<bool> more = read_row();
         if (!more) return std::unexpected(more.error());
@@ -267,58 +236,24 @@ class CsvRecords {
         if (i < titles)
           note_("skipped line " + number(row_.line) + " as a title: " + excerpt(first_value(row_)));
       }
-      if (Status checked = check_headings(); !checked) return checked;
       names_ = row_.cells;
-      heading_ = row_;
       note_("line " + number(row_.line) + " has the headings " + names_text(names_));
+      if (guesses() && !options_.key_column && has_values(row_))
+        note_(
+            "warning: these headings look like data; if they are, name the columns with --columns a,b,c");
     }
-    std::erase_if(rows, [this](const CsvRow& row) {
-      return row.line <= heading_.line || repeats_headings(row);
-    });
+    std::erase_if(
+        rows, [this](const CsvRow& row) { return row.line <= row_.line || repeats_headings(row); });
     usual_width_ = usual_width(rows);
-    if (!options_.trust_rows) {
-      if (Status fits = check_table_start(rows); !fits) return fits;
-    }
+    expects_values_ = 2 * std::ranges::count_if(rows, has_values) >=
+                      std::max<std::ptrdiff_t>(std::ssize(rows), 1);
+    name_fields();
     return find_columns();
   }
 
-  // Compares the headings with the first rows of data.
-  Status check_table_start(const std::vector<CsvRow>& rows) const {
-    for (std::size_t i = 0; i < heading_.cells.size(); ++i) {
-      if (!has_key_column(heading_) && continues_series(names_[i], i, rows))
-        return not_headings(heading_, names_[i]);
-    }
-    if (heading_.line > 0 && !has_key_column(heading_) && rows.size() >= 2 &&
-        !has_values(rows[0])) {
-      const bool set_apart =
-          rows[0].line > heading_.last_line + 1 && rows[1].line == rows[0].last_line + 1;
-      if (set_apart || names_.front().starts_with("# ")) return not_data(heading_, "a title");
-    }
-    if (starts_with_units(rows)) {
-      if (heading_.line > 0 && filled_cells(heading_) < filled_cells(rows.front()))
-        return not_data(heading_, "a title or group names above the headings");
-      auto rejected = not_data(rows.front(), "units or more headings");
-      if (heading_.line > 0)
-        rejected.error().specific_remedy +=
-            " If it has the real headings, pass " + skip_option(heading_) + ".";
-      return rejected;
-    }
-    return {};
-  }
-
-  bool has_key_column(const CsvRow& row) const {
-    return options_.key_column && find_column(row.cells, *options_.key_column);
-  }
-
-  static std::unexpected<Error> not_headings(const CsvRow& row, const std::string& value) {
-    return line_error(row.line, "expected headings, but " + excerpt(value) + " looks like a value",
-                      "If the file has no headings, name the columns with --columns a,b,c. If "
-                      "these are the headings, pass --trust-rows. If this is a title, pass " +
-                          skip_option(row) + ".");
-  }
-
   // Consumes a first line such as "sep=;", which Excel understands.
-  Result<char> choose_separator() {
+  char choose_separator() {
+    if (options_.literal) return options_.separator.value_or(',');
     std::string_view start = input_.look_ahead(6);
     if (start.starts_with('"')) start.remove_prefix(1);
     if (start.size() > 4 && start[4] != '\r' && start[4] != '\n' &&
@@ -328,85 +263,72 @@ class CsvRecords {
       return options_.separator.value_or(declared);
     }
     if (options_.separator) return *options_.separator;
-    return detect_separator(input_);
+    const char detected = detect_separator(input_, note_);
+    if (!has_one_column(detected)) return detected;
+    note_("the file is read as one column; if it has more, pass --separator");
+    return ',';
   }
 
-  Status check_headings() const {
-    const Cells& cells = row_.cells;
-    const auto value = std::ranges::find_if(cells, looks_like_value);
-    if (value != cells.end() && !has_key_column(row_) && !options_.trust_rows)
-      return not_headings(row_, *value);
-    const auto in_apostrophes = [](const std::string& cell) {
-      return cell.starts_with('\'') && cell.ends_with('\'');
-    };
-    if (std::ranges::all_of(cells, in_apostrophes) && !options_.trust_rows) {
-      return line_error(row_.line, "the cells are quoted with ', but CSV uses \"",
-                        "Export the file again with double quotes.");
+  // A single heading above cells that contain the separator resembles a title above a table.
+  bool has_one_column(char separator) {
+    const auto is_single = [](const CsvRow& row) { return row.cells.size() == 1; };
+    const std::vector<CsvRow> rows = sample_csv_rows(input_, separator),
+                              by_comma = sample_csv_rows(input_, ',');
+    if (rows.empty() || options_.columns.size() > 1 || !is_single(rows[0]) ||
+        by_comma.size() < rows.size() || !std::ranges::all_of(by_comma, is_single))
+      return false;
+    const std::size_t titles = count_title_rows(rows, options_.key_column);
+    return titles == 0 ||
+           (titles == 1 && rows[1].line == rows[0].last_line + 1 &&
+            !rows[0].cells[0].starts_with("# ") &&
+            !(options_.key_column && find_column(rows[1].cells, *options_.key_column)) &&
+            (has_values(rows[1]) || !has_column_of_values(std::span(rows).subspan(2))));
+  }
+
+  // A repeated heading gets a number, as in pandas, so that no value is lost.
+  void name_fields() {
+    std::set<std::string> taken(names_.begin(), names_.end());
+    std::map<std::string, std::size_t> repeats;
+    fields_ = names_;
+    for (std::size_t i = 0; i < names_.size(); ++i) {
+      if (repeats.try_emplace(names_[i]).second) continue;
+      while (!taken.insert(fields_[i]).second)
+        fields_[i] = names_[i] + '.' + number(++repeats[names_[i]]);
+      if (!names_[i].empty())
+        note_("column " + number(i + 1) + " repeats a heading, and is named " +
+              excerpt(fields_[i]));
     }
-    std::set<std::string_view> seen;
-    for (const std::string& name : cells) {
-      if (name.empty() || seen.insert(name).second) continue;
-      return line_error(
-          row_.line, "two columns have the heading " + excerpt(name),
-          "Rename one, or name all columns with --columns a,b,c " + skip_option(row_) + ".");
-    }
-    return {};
   }
 
   Status find_columns() {
     const auto unknown = [this](const std::string& name) {
-      return fail(ErrorCode::kBadArgument,
-                  "there is no column " + excerpt(name) + "; the columns are " + names_text(names_),
-                  "Use one of these names. If they are not the headings, pass --skip-lines, "
-                  "--separator or --columns.");
+      return fail(
+          ErrorCode::kBadArgument,
+          "there is no column " + excerpt(name) + "; the columns are " + names_text(fields_),
+          "Use one of these names. If they are not the headings, pass --skip-lines, "
+          "--separator or --columns.");
     };
     if (options_.key_column) {
-      key_column_ = find_column(names_, *options_.key_column);
+      key_column_ = find_column(fields_, *options_.key_column);
       if (!key_column_) return unknown(*options_.key_column);
     }
     is_number_.resize(names_.size());
     for (const std::string& name : options_.number_columns) {
-      const auto column = find_column(names_, name);
+      const auto column = find_column(fields_, name);
       if (!column) return unknown(name);
       is_number_[*column] = true;
     }
     return {};
   }
 
-  static std::unexpected<Error> not_data(const CsvRow& row, const std::string& kind) {
-    return line_error(
-        row.line, "the row with " + excerpt(first_value(row)) + " looks like " + kind,
-        "To leave it out, pass " + skip_option(row) + ". To use it as it is, pass --trust-rows.");
-  }
-
-  // Rejects the rows that reports have below their data.
-  Status check_is_data() {
-    if (options_.trust_rows) return {};
-    const bool has_first = !row_.cells.front().empty();
-    const bool unlabeled_sums =
-        !has_first && rows_ >= 2 && always_first_ && numeric_cells(row_) == filled_cells(row_);
-    const bool has_number = std::ranges::any_of(row_.cells, looks_numeric);
-    const bool new_table =
-        !has_number && rows_ >= 1 && always_number_ && row_.line > last_line_ + 1;
-    ++rows_;
-    last_line_ = row_.last_line;
-    always_number_ = always_number_ && has_number;
-    always_first_ = always_first_ && has_first;
-    if (unlabeled_sums || looks_like_totals(row_)) return not_data(row_, "totals");
-    if (looks_like_remark(row_)) return not_data(row_, "a remark");
-    if (new_table || (!has_number && shares_headings()))
-      return not_data(row_, "the start of another table");
-    return {};
-  }
-
-  // Returns true if at least half of the row consists of the table's headings.
-  bool shares_headings() const {
-    const auto shared = std::ranges::count_if(row_.cells, [this](const std::string& cell) {
-      return !cell.empty() && std::ranges::any_of(names_, [&cell](const std::string& name) {
-        return equals_ignoring_case(cell, name);
-      });
-    });
-    return 2 * shared >= std::ssize(names_);
+  // Points out the rows that reports have around their data.
+  void warn_if_not_data() {
+    const bool lacks_values = expects_values_ && !has_values(row_);
+    if (warnings_ == kMaxRowWarnings || (!lacks_values && !looks_like_totals(row_))) return;
+    ++warnings_;
+    note_("warning: the row with " + excerpt(first_value(row_)) + " may be " +
+          (lacks_values ? "units, headings or a remark" : "totals") + "; to leave it out, pass " +
+          skip_option(row_));
   }
 
   // Checks that each value is under a heading, and gives the row one cell for each.
@@ -430,21 +352,12 @@ class CsvRecords {
               ". To leave out this row or a title above the headings, pass its line number with --skip-lines.");
     }
     cells.resize(names_.size());
-    for (std::size_t i = 0; i < cells.size(); ++i) {
-      if (!names_[i].empty() || cells[i].empty()) continue;
-      return line_error(
-          row_.line,
-          "column " + number(i + 1) + " has the value " + excerpt(cells[i]) + " but no heading",
-          "Add the heading, or name all columns with --columns a,b,c. If the headings are not on line " +
-              number(heading_.line) + " or you replace them, also pass " + skip_option(heading_) +
-              ".");
-    }
     return {};
   }
 
   Status make_record(FileRecord& record) const {
     record.line = row_.line;
-    if (key_column_) record.key = row_.cells[*key_column_];
+    if (key_column_) record.key = *key_column_ < row_.cells.size() ? row_.cells[*key_column_] : "";
     if (record.key == "") {
       return line_error(row_.line, "the key column " + excerpt(names_[*key_column_]) + " is empty",
                         "Fill in the key, or leave out the row with " + skip_option(row_) + ".");
@@ -452,15 +365,14 @@ class CsvRecords {
     std::string& json = record.payload;
     json = '{';
     for (std::size_t i = 0; i < names_.size(); ++i) {
-      if (names_[i].empty()) continue;
+      if (!options_.literal && names_[i].empty() && row_.cells[i].empty()) continue;
       if (json.size() > 1) json += ',';
-      tools::append_json_string(json, names_[i]);
+      tools::append_json_string(json, fields_[i]);
       json += ':';
-      const std::string& cell = row_.cells[i];
-      if (!is_number_[i]) {
-        tools::append_json_string(json, cell);
-      } else if (cell.empty()) {
+      if (i >= row_.cells.size() || (is_number_[i] && row_.cells[i].empty())) {
         json += "null";
+      } else if (const std::string& cell = row_.cells[i]; !is_number_[i]) {
+        tools::append_json_string(json, cell);
       } else if (const auto value = json_number(cell, options_.decimal_comma)) {
         json += *value;
       } else {
@@ -471,7 +383,11 @@ class CsvRecords {
             "from --number-columns.");
       }
     }
-    json += '}';
+    for (std::size_t i = names_.size(); i < row_.cells.size(); ++i) {
+      json += i == names_.size() ? R"(,"null":[)" : ",";
+      tools::append_json_string(json, row_.cells[i]);
+    }
+    json += row_.cells.size() > names_.size() ? "]}" : "}";
     return {};
   }
 
@@ -480,12 +396,10 @@ class CsvRecords {
   InputNote note_;
   bool started_ = false;
   char separator_ = ',';
-  CsvRow heading_, row_;
-  Cells names_;
-  std::size_t usual_width_ = 0;
-  std::uint64_t rows_ = 0, last_line_ = 0;
-  bool always_number_ = true;  // every row so far had a number
-  bool always_first_ = true;   // every row so far had a value in the first column
+  CsvRow row_;
+  Cells names_, fields_;  // as in the file, and as in the messages
+  std::size_t usual_width_ = 0, warnings_ = 0;
+  bool expects_values_ = false;
   std::optional<std::size_t> key_column_;
   std::vector<bool> is_number_;  // for each column
 };

@@ -14,18 +14,23 @@ constexpr std::size_t kMaxCsvColumns = 16'384;  // as in Excel
 // Reads the cells of one row.
 class CellScanner {
  public:
-  CellScanner(TextInput& input, char separator)
-      : input_(input), separator_(static_cast<unsigned char>(separator)), line_(input.line()) {}
+  CellScanner(TextInput& input, char separator, bool literal)
+      : input_(input),
+        separator_(static_cast<unsigned char>(separator)),
+        line_(input.line()),
+        literal_(literal) {}
 
   // Reads a cell, up to but not including the separator or line end.
   Status read(std::string& cell) {
     skip_spaces();
-    if (input_.peek() == '"') return read_quoted(cell);
+    if (input_.peek() == '"') {
+      if (Status quoted = read_quoted(cell); !quoted || !literal_) return quoted;
+    }
     while (!at_cell_end()) {
       if (++bytes_ > limits::kMaxMessageBytes) return too_long();
       cell += static_cast<char>(input_.get());
     }
-    cell.erase(cell.find_last_not_of(' ') + 1);
+    if (!literal_) cell.erase(cell.find_last_not_of(' ') + 1);
     return {};
   }
 
@@ -36,7 +41,7 @@ class CellScanner {
   }
 
   void skip_spaces() {
-    while (separator_ != ' ' && input_.peek() == ' ') input_.get();
+    while (!literal_ && separator_ != ' ' && input_.peek() == ' ') input_.get();
   }
 
   Status read_quoted(std::string& cell) {
@@ -44,7 +49,7 @@ class CellScanner {
     input_.get();
     for (int c = input_.get(); c != '"' || input_.peek() == '"'; c = input_.get()) {
       if (c == TextInput::kEnd) {
-        if (!input_.status()) return input_.status();
+        if (literal_ || !input_.status()) return input_.status();
         return line_error(opened, "a cell starts with a quote that is never closed",
                           "Add the closing quote, and check that the file is complete.");
       }
@@ -53,10 +58,11 @@ class CellScanner {
       cell += static_cast<char>(c);
     }
     skip_spaces();
-    if (at_cell_end()) return {};
-    return line_error(opened, "text follows the closing quote of the cell " + excerpt(cell),
-                      R"(Write a quote inside a quoted cell as "", not as " or \". )"
-                      "If the separator is wrong, pass --separator.");
+    if (literal_ || at_cell_end()) return {};
+    return line_error(
+        opened, "text follows the closing quote of the cell " + excerpt(cell),
+        R"(Write a quote inside a quoted cell as "", not as " or \". )"
+        "If the separator is wrong, pass --separator. To keep the text, pass --literal.");
   }
 
   std::unexpected<Error> too_long() const {
@@ -68,6 +74,7 @@ class CellScanner {
   TextInput& input_;
   int separator_;
   std::uint64_t line_;
+  bool literal_;
   std::size_t bytes_ = 0;
 };
 
@@ -76,28 +83,15 @@ std::size_t count_rows_of_width(const std::vector<CsvRow>& rows, std::size_t wid
       std::ranges::count(rows, width, [](const CsvRow& row) { return row.cells.size(); }));
 }
 
-// Rejects a file that seems to have one column only because its separator was not recognized.
-Status check_single_column(const std::vector<CsvRow>& rows) {
-  if (rows.size() < 2) return {};
-  for (const char c : std::string_view(",;\t|^~:\x01\x1F ")) {
-    const auto has_it = [c](const CsvRow& row) { return row.cells.front().contains(c); };
-    if (!std::ranges::all_of(rows, has_it)) continue;
-    return line_error(rows.front().line,
-                      "there is only one column, but every row contains " + excerpt({&c, 1}),
-                      "If that is the separator, pass it with --separator, and remove any quotes "
-                      "around whole lines. If there really is one column, pass --separator ','.");
-  }
-  return {};
-}
-
 }  // namespace
 
-Result<bool> read_csv_row(TextInput& input, char separator, CsvRow& row) {
+Result<bool> read_csv_row(TextInput& input, char separator, CsvRow& row, bool literal) {
   do {
-    input.skip_to_content();
+    input.skip_to_content(literal);
+    if (input.peek() == TextInput::kEnd && input.status()) return false;
     row.cells.clear();
     row.line = input.line();
-    CellScanner scanner(input, separator);
+    CellScanner scanner(input, separator, literal);
     int end = 0;
     do {
       if (row.cells.size() == kMaxCsvColumns) {
@@ -111,6 +105,7 @@ Result<bool> read_csv_row(TextInput& input, char separator, CsvRow& row) {
       end = input.get();
     } while (end == static_cast<unsigned char>(separator));
     if (end == TextInput::kEnd && !input.status()) return std::unexpected(input.status().error());
+    if (literal) return true;
     if (end == TextInput::kEnd && row.cells.back() == "\x1A")
       row.cells.back().clear();  // DOS end of file
     if (!std::ranges::all_of(row.cells, &std::string::empty)) return true;
@@ -133,29 +128,25 @@ std::size_t usual_width(const std::vector<CsvRow>& rows) {
   return usual == rows.end() ? 0 : usual->cells.size();
 }
 
-Result<char> detect_separator(TextInput& input) {
+char detect_separator(TextInput& input, const InputNote& note) {
   TextInput sample = input.sample(kSampleRows);
-  char best = ',', rival = 0;
-  std::size_t best_rows = 0;
+  char best = ',';
+  std::size_t best_rows = 0, best_width = 0;
+  bool has_rival = false;
   for (const char separator : {',', ';', '\t', '|'}) {
     std::vector<CsvRow> rows = sample_csv_rows(sample, separator);
     std::erase_if(rows, [](const CsvRow& row) { return row.cells.size() == 1; });
-    const std::size_t even_rows = count_rows_of_width(rows, usual_width(rows));
+    const std::size_t width = usual_width(rows), even_rows = count_rows_of_width(rows, width);
     if (even_rows == 0 || even_rows < best_rows) continue;
-    rival = even_rows == best_rows ? best : '\0';
+    has_rival = even_rows == best_rows;
+    if (has_rival && width < best_width) continue;
     best = separator;
     best_rows = even_rows;
+    best_width = width;
   }
-  if (rival != 0) {
-    return line_error(
-        input.line(),
-        "the separator could be " + excerpt({&rival, 1}) + " or " + excerpt({&best, 1}),
-        "Specify it with --separator.");
-  }
-  const std::vector<CsvRow> rows = sample_csv_rows(sample, best);
-  if (usual_width(rows) == 1) {
-    if (Status single = check_single_column(rows); !single) return std::unexpected(single.error());
-  }
+  if (has_rival)
+    note("warning: several separators fit; if it is not " + excerpt({&best, 1}) +
+         ", pass --separator");
   return best;
 }
 

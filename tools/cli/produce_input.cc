@@ -50,7 +50,10 @@ std::string_view view_or_null(const std::optional<std::string>& bytes) {
 
 ProduceInput::ProduceInput(int fd, const Produce& command, const tools::StopSignal& stop,
                            InputNote note)
-    : command_(command), stop_(stop), reader_(fd, kInputBlockBytes, line_form(command, stop)) {
+    : command_(command),
+      stop_(stop),
+      reader_(fd, kInputBlockBytes, line_form(command, stop)),
+      note_(note) {
   for (const auto& [name, value] : command.headers) headers_.push_back({name, value});
   if (!command.reads_records()) return;
   TextInput text(fd, command.encoding, command.skipped_lines, stop);
@@ -137,6 +140,10 @@ Status ProduceInput::take_apart(std::string_view text, client::OutMessage& messa
   auto parsed = command_.input == Input::kJson ? parse_json_message(text) : parse_tsv_message(text);
   if (!parsed) return std::unexpected(parsed.error());
   parsed_ = std::move(*parsed);
+  if (!parsed_.lost_field.empty() && note_) {
+    std::exchange(note_, nullptr)("warning: " + place() + ": " + parsed_.lost_field +
+                                  " is not sent; to send whole objects, use --input jsonl");
+  }
   message.key = parsed_.key;
   message.payload = view_or_null(parsed_.payload);
   message.time_us = parsed_.time_us;

@@ -41,6 +41,7 @@ class ProduceInput {
   const Produce& command_;
   const tools::StopSignal& stop_;
   LineReader reader_;
+  InputNote note_;        // null after its only warning
   RecordReader records_;  // replaces reader_ for CSV and JSON Lines
   FileRecord record_;
   std::vector<client::Header> headers_;

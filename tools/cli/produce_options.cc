@@ -106,9 +106,11 @@ void add_record_options(CLI::App& app, Produce& produce) {
   app.add_flag("--decimal-comma", csv.decimal_comma,
                "Read 113,50 in the number columns as 113.50, and reject numbers with a point")
       ->needs("--number-columns");
+  app.add_flag("--trust-rows", csv.trust_rows,
+               "Keep CSV rows that look like titles or headings, or that have too few cells");
   app.add_flag(
-      "--trust-rows", csv.trust_rows,
-      "Accept CSV rows that look like titles, units or totals, or that have too few cells");
+      "--literal", csv.literal,
+      "Read CSV as Python's csv module does, without detecting, skipping or trimming anything");
   add_comma_list(app, "--skip-lines",
                  "Leave out these lines of CSV or JSON Lines input, such as 1-3,57",
                  [&produce](const std::string& range) {
@@ -155,7 +157,8 @@ void settle_input(const CLI::App& app, Produce& produce) {
   if (produce.input != Input::kJsonl)
     reject({"--key-field"}, "requires --input jsonl; for CSV, use --key-column");
   if (produce.input != Input::kCsv)
-    reject({"--key-column", "--separator", "--columns", "--number-columns", "--trust-rows"},
+    reject({"--key-column", "--separator", "--columns", "--number-columns", "--trust-rows",
+            "--literal"},
            "requires --input csv");
   if (produce.reads_records())
     reject({"--key-separator", "--tombstone", "--count"},

@@ -68,13 +68,13 @@ TextInput::TextInput(int fd, std::string encoding, LineRanges skipped,
                      const tools::StopSignal& stop)
     : fd_(fd), encoding_(std::move(encoding)), skipped_(std::move(skipped)), stop_(stop) {}
 
-void TextInput::skip_to_content() {
+void TextInput::skip_to_content(bool keeps_marks) {
   const auto has_line = [this](const auto& range) {
     return range.first <= line_ && line_ <= range.second;
   };
   for (int c = peek(); c != kEnd; c = peek()) {
     const std::string_view mark = kByteOrderMarks.front().bytes;
-    if (c == 0xEF && look_ahead(mark.size()) == mark) {
+    if (!keeps_marks && c == 0xEF && look_ahead(mark.size()) == mark) {
       at_ += mark.size();
     } else if (c == '\r' || c == '\n' || std::ranges::any_of(skipped_, has_line)) {
       get();

@@ -46,7 +46,7 @@ class TextInput {
 
   // Advances past line ends, the lines that the user wants to skip, and the byte order marks of
   // files that were concatenated.
-  void skip_to_content();
+  void skip_to_content(bool keeps_marks = false);
   // Advances to the end of the line.
   void skip_line();
   // Returns the next `bytes` bytes, or fewer at the end, without consuming them.
