@@ -13,13 +13,15 @@
 namespace andyx::server {
 namespace {
 
-constexpr std::uint32_t kSnapshotVersion = 6;
+constexpr std::uint32_t kSnapshotVersion = 7;
+constexpr std::uint32_t kBelowLevel3 = 6;
 constexpr std::uint32_t kWithoutFeatureLevel = 5;
 constexpr std::uint32_t kWithoutIdentities = 4;
 
 // Returns the oldest format that can hold the image, so that older nodes can read it.
 std::uint32_t format_for(const Image& image) {
-  if (image.feature_level != FeatureLevel::kInitial) return kSnapshotVersion;
+  if (image.feature_level >= FeatureLevel::kSecondFailure) return kSnapshotVersion;
+  if (image.feature_level != FeatureLevel::kInitial) return kBelowLevel3;
   return image.identities.empty() ? kWithoutIdentities : kWithoutFeatureLevel;
 }
 

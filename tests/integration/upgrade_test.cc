@@ -121,7 +121,7 @@ TEST_CASE_FIXTURE(MixedCluster, "new features are used only after the last node 
   CHECK(status().at("feature_level") == 0);
 
   prepare(3, Version::kCurrent).start();
-  REQUIRE(wait_until([&] { return status().at("feature_level") == 2; }));
+  REQUIRE(wait_until([&] { return status().at("feature_level") == 3; }));
   cli().ok(new_setting);
   wait_online();
   write("after");
@@ -292,7 +292,7 @@ TEST_CASE_FIXTURE(MixedCluster, "a rolling upgrade under load loses and duplicat
   }
   REQUIRE(wait_until([&] {
     const Json now = status();
-    return now.at("feature_level") == 2 &&
+    return now.at("feature_level") == 3 &&
            std::ranges::all_of(now.at("nodes"), [](const Json& one) {
              return one.at("server_version") == ANDYX_VERSION;
            });

@@ -17,9 +17,11 @@ enum class FeatureLevel : std::uint32_t {
   kSafeDefaults = 1,
   // Version 0.4.0. docs/operate/upgrade.md lists what it enables.
   kLongRunning = 2,
+  // Version 0.5.0. docs/operate/upgrade.md lists what it enables.
+  kSecondFailure = 3,
 };
 
 // The highest level that this program supports.
-inline constexpr FeatureLevel kSupportedFeatureLevel = FeatureLevel::kLongRunning;
+inline constexpr FeatureLevel kSupportedFeatureLevel = FeatureLevel::kSecondFailure;
 
 }  // namespace andyx::server
