@@ -75,8 +75,9 @@ Result<bool> ProduceInput::next(client::OutMessage& message) {
 }
 
 Status ProduceInput::encode(client::OutMessage& message) {
-  constexpr std::string_view kUtf8Mark = "\xEF\xBB\xBF";
-  if (message.payload.starts_with(kUtf8Mark)) message.payload.remove_prefix(kUtf8Mark.size());
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+  if (message.payload.starts_with(kByteOrderMark))
+    message.payload.remove_prefix(kByteOrderMark.size());
   auto bytes = encoder_(message.payload);
   if (!bytes) {
     unfit_ = true;
