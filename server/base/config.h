@@ -61,6 +61,7 @@ struct MetadataStoreConfig {
   std::string sentinel_password_file{};  // empty: none
   bool assume_durable = false;           // the operator vouches for settings that cannot be queried
   bool repair = true;                    // write the metadata back if the store loses changes
+  std::uint32_t query_timeout_ms = 2'000;  // for each SQL statement on an established connection
 
   bool is_raft() const { return url == "raft"; }
 };

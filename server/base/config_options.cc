@@ -279,6 +279,9 @@ void add_store_options(CLI::App& app, MetadataStoreConfig& store) {
   group.flag("--metadata-store-assume-durable", store.assume_durable,
              "Use a store whose durability settings cannot be queried, such as a managed Redis "
              "without CONFIG. You must make sure that it syncs each write before it responds.");
+  group.number("--metadata-store-query-timeout-ms", store.query_timeout_ms, 1'000, 60'000,
+               "How long a statement in an SQL database can take. The statements that check a new "
+               "connection can take five times as long.");
   group.boolean(
       "--metadata-store-repair", store.repair,
       "Whether the nodes write their copy of the metadata back if the store loses changes. "
