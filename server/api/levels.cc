@@ -16,7 +16,7 @@ namespace {
 // Where no level says anything, this node does.
 std::string value_here(const CoreLoop& here, const LevelPath& path, const ShownSetting& shown) {
   const Node& node = here.node();
-  if (!shown.value.empty()) return shown.value;
+  if (!shown.value.empty() || shown.key == setting::kUserNames) return shown.value;
   if (shown.key == setting::kAuthorization)
     return std::string(word_of(node.config.access.authorization));
   if (shown.key == setting::kDefaultPartitions)
@@ -144,14 +144,18 @@ void set_retention(const Admission& admitted, std::optional<RetentionPolicy> pol
              });
 }
 
-}  // namespace
-
-Status check_quotas(Session& session) {
+Status check_cluster_administrator(Session& session, std::string_view what) {
   if (session.is_node()) return {};
   Status may = session.loop().access().check(session, Right::kOperate, Place::cluster());
-  if (!may) may.error().message.insert(0, "only a cluster administrator can set quotas: ");
+  if (!may)
+    may.error().message.insert(0,
+                               "only a cluster administrator can set " + std::string(what) + ": ");
   return may;
 }
+
+}  // namespace
+
+Status check_quotas(Session& session) { return check_cluster_administrator(session, "quotas"); }
 
 Result<LevelDescription> describe_level(Admitted<Action::kLevelDescribe> admitted) {
   const auto path = LevelPath::parse(admitted.resource().path, Level::kComponent);
@@ -235,6 +239,10 @@ void change_settings(Admitted<Action::kSettingsSet> admitted, Done<LevelDescript
   }
   if (std::ranges::any_of(settings, is_quota, &Settings::value_type::first)) {
     if (auto may = check_quotas(admitted.session()); !may)
+      return done(std::unexpected(may.error()));
+  }
+  if (std::ranges::count(settings, setting::kUserNames, &Settings::value_type::first) > 0) {
+    if (auto may = check_cluster_administrator(admitted.session(), setting::kUserNames); !may)
       return done(std::unexpected(may.error()));
   }
   const bool later = std::ranges::any_of(settings, is_later);

@@ -9,6 +9,7 @@
 #include "server/broker/dead_letter_access.h"
 #include "server/broker/follow.h"
 #include "server/broker/session.h"
+#include "server/core/metadata/name_owners.h"
 
 namespace andyx::server {
 namespace {
@@ -57,6 +58,13 @@ IdentitySpec user_after(IdentitySpec user, const Grants& grants, const Settings&
 Status check_no_gain(Session& session, const IdentitySpec& user, bool is_new_role_namespace) {
   if (!session.identity()) return {};
   const IdentitySpec& own = session.identity()->spec;
+  if (const std::string_view owner = owner_of_name(session.image(), user.name);
+      !owner.empty() && reaches_outside(user, owner) && !administers(own.grants, "*")) {
+    return fail(ErrorCode::kUnauthorized,
+                "the name " + user.name + " is assigned to another tenant",
+                "Choose another name, or ask a cluster administrator to change the setting "
+                "user-names.");
+  }
   // The name may be that of another tenant's subject or role, whose records would be diverted.
   if (is_new_role_namespace && session.loop().node().jwt && !administers(own.grants, "*")) {
     return fail(ErrorCode::kUnauthorized,

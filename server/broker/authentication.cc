@@ -9,6 +9,7 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/replication/replication_control.h"
 #include "server/broker/session.h"
+#include "server/core/metadata/name_owners.h"
 
 namespace andyx::server {
 namespace {
@@ -215,7 +216,13 @@ void know_by_certificate(const Session& session, const std::vector<net::Certifie
   if (speaker.identity || !check_metadata_age(session.loop().node())) return;
   std::shared_ptr<const Identity> first;
   TimeUs expires_us = 0;
+  // Any tenant can claim a name that is not assigned, so those count only if there is no other.
+  const auto is_assigned = [&session](const net::CertifiedName& name) {
+    return !owner_of_name(session.image(), name.text).empty();
+  };
+  const bool has_assigned_name = std::ranges::any_of(names, is_assigned);
   for (const net::CertifiedName& name : names) {
+    if (has_assigned_name && !is_assigned(name)) continue;
     const auto identity = session.image().identities.find(std::string_view(name.text));
     const bool has_password = identity && identity->spec.verifier.iterations != 0;
     if (!identity || has_password || has_expired(*identity)) continue;

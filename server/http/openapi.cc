@@ -118,6 +118,9 @@ Json settings_schema(Level level) {
         properties[std::string(setting.key)] = {
             {"type", {"number", "null"}}, {"minimum", 0}, {"maximum", 1}};
         continue;
+      case SettingKey::Type::kPatterns:
+        properties[std::string(setting.key)] = {{"type", {"string", "null"}}};
+        continue;
       case SettingKey::Type::kValidation:
         values.insert(values.end(), {false, "id", "payload", true});
         break;

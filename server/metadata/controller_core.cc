@@ -10,6 +10,7 @@
 #include "server/base/limit_monitor.h"
 #include "server/core/metadata/apply.h"
 #include "server/core/metadata/partition_changes.h"
+#include "server/core/metadata/removed_nodes.h"
 #include "server/core/metadata/schema_registry.h"
 #include "server/metadata/snapshot.h"
 
@@ -30,14 +31,13 @@ Error no_longer_decides() {
 
 // A node with a Raft peer joins before it registers a start, so an unknown one has been removed.
 // The controller is exempt, because it may have created or restored the metadata. So are versions
-// before 0.3.0, which send neither `starts` nor `new_peer`.
+// before 0.3.0, which send neither `starts` nor `new_peer`. This covers the removals before feature
+// level 3, which are not in Image::removed_nodes.
 Status check_not_removed(const Image& image, const Wish& wish, NodeId controller) {
   const auto* node = std::get_if<RegisterNodeCommand>(&wish);
   if (node == nullptr || node->node_id == controller || image.find_node(node->node_id)) return {};
   if (node->peer_port == 0 || node->new_peer || node->starts.empty()) return {};
-  return fail(ErrorCode::kNodeConflict,
-              "node " + std::to_string(node->node_id) + " was removed from the cluster",
-              "To add it again, run andyx-server metadata rejoin, and start the node.");
+  return std::unexpected(removed_node_error(node->node_id));
 }
 
 // Only the controller checks this, so the entries of earlier versions still apply.

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "server/core/metadata/content_hash.h"
+#include "server/core/metadata/deleted_topics.h"
 #include "server/core/metadata/schema_registry.h"
 
 namespace andyx::server {
@@ -98,6 +99,11 @@ std::shared_ptr<const Image> recovered_image(const Image& from, const RecoveredG
     image->schemas = std::move(schemas);
   }
   image->next_producer_id += ids * (kLostProducerIds / kLostIds);
+  skip_lost_epochs(*image, lost_epochs(as));
+  // A recovery on a removed node's directory makes it a member again.
+  for (const RemovedNode& node : from.removed_nodes) {
+    if (as.alone || node.id == as.survivor) image->removed_nodes.erase(node.disk_id);
+  }
   if (as.alone) {
     image->cluster_id = as.alone->cluster_id;
     for (const NodeRecord& node : from.nodes) image->nodes.erase(node.id);

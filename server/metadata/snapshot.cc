@@ -7,6 +7,7 @@
 #include "server/core/metadata/aligned.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
+#include "server/core/metadata/name_owners.h"
 #include "server/core/metadata/schema_registry.h"
 #include "server/core/metadata/struct_table.h"
 
@@ -175,7 +176,7 @@ Offset<wire::NodeSnapshot> write(FlatBufferBuilder& out, const NodeRecord& node)
   return wire::CreateNodeSnapshot(out, node.id, &disk_id, node.incarnation, host, node.port,
                                   node.registered_us, node.peer_port, node.roles, node.alive,
                                   node.draining, node.peer_life, zone, node.left_behind,
-                                  node.replaceable, listener_vector);
+                                  node.replaceable, listener_vector, node.announced_stop);
 }
 
 std::shared_ptr<const SubscriptionRecord> read(const wire::SubscriptionSnapshot& from) {
@@ -228,6 +229,7 @@ std::shared_ptr<const NodeRecord> read(const wire::NodeSnapshot& from) {
   if (from.zone() != nullptr) node.zone = from.zone()->str();
   node.left_behind = from.left_behind();
   node.replaceable = from.replaceable();
+  node.announced_stop = from.announced_stop();
   if (from.kafka_listeners() != nullptr) {
     for (const wire::KafkaListenerSnapshot* listener : *from.kafka_listeners())
       node.kafka_listeners.push_back(
@@ -347,6 +349,7 @@ bool read_scopes(const wire::ImageSnapshot& from, Image& image) {
     if (!where) return false;
     scopes.push_back(std::make_shared<const Scope>(Scope{
         std::move(*where), s->description()->str(), s->active(), s->created_us(), read_own(*s)}));
+    index_name_owner(image, scopes.back());
   }
   return fill(image.scopes, std::move(scopes));
 }
@@ -439,6 +442,7 @@ bool read_image(flatbuffers::Verifier& verifier, const wire::ImageSnapshot& from
   image.next_producer_id = from.next_producer_id();
   image.balancing_paused = from.balancing_paused();
   image.group = from.group();
+  image.forgotten_epoch = from.forgotten_epoch();
   image.feature_level = static_cast<FeatureLevel>(from.feature_level());
   std::vector<std::shared_ptr<const NodeRecord>> nodes;
   for (const wire::NodeSnapshot* n : *from.nodes()) nodes.push_back(read(*n));
@@ -452,6 +456,8 @@ bool read_image(flatbuffers::Verifier& verifier, const wire::ImageSnapshot& from
          read_scopes(from, image) && read_structs(verifier, from.identities(), image.identities) &&
          read_structs(verifier, from.acls(), image.acls) &&
          read_structs(verifier, from.group_configs(), image.group_configs) &&
+         read_structs(verifier, from.removed_nodes(), image.removed_nodes) &&
+         read_structs(verifier, from.deleted_topics(), image.deleted_topics) &&
          read_schemas(verifier, from, image) && read_topics(from, image) &&
          fill(image.commands, commands) && fill(image.commands_by_position, commands) &&
          image.hash() == from.state_hash();
@@ -479,6 +485,8 @@ EntryBytes encode_snapshot(const Image& image) {
   const auto versions = write_structs(out, registry.versions);
   const auto subjects = write_structs(out, registry.subjects);
   const auto namespaces = write_structs(out, registry.namespaces);
+  const auto removed_nodes = write_structs(out, image.removed_nodes);
+  const auto deleted_topics = write_structs(out, image.deleted_topics);
   std::vector<wire::RelocationSnapshot> relocations;
   for (const Relocation& one : image.relocations)
     relocations.emplace_back(to_wire(one.from), to_wire(one.to), one.position);
@@ -494,7 +502,7 @@ EntryBytes encode_snapshot(const Image& image) {
       topic_vector, command_vector, image.hash(), scope_vector, image.balancing_paused, image.group,
       identity_vector, static_cast<std::uint32_t>(image.feature_level), relocation_vector,
       acl_vector, group_config_vector, image.schemas ? registry.next_id : 0, schemas, versions,
-      subjects, namespaces));
+      subjects, namespaces, removed_nodes, deleted_topics, image.forgotten_epoch));
   return {out.GetBufferPointer(), out.GetBufferPointer() + out.GetSize()};
 }
 

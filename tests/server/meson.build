@@ -113,6 +113,7 @@ core_suites = {
     'core/metadata/metadata_cluster_random_test.cc',
     'core/metadata/metadata_cluster_test.cc',
     'core/metadata/metadata_durability_test.cc',
+    'core/metadata/identities_after_deletion_test.cc',
     'core/metadata/replacement_test.cc',
     'core/cluster/feature_level_test.cc',
     'core/metadata/metadata_placement_test.cc',

@@ -69,6 +69,8 @@ std::string values_of(const SettingKey& key) {
       return "0 to 1, such as `0.5`";
     case SettingKey::Type::kLimit:
       return std::to_string(key.least) + " or more, or -1 for no limit";
+    case SettingKey::Type::kPatterns:
+      return "Patterns that are separated by commas, in which `*` stands for any text";
     case SettingKey::Type::kNumber:
       break;
   }

@@ -4,7 +4,9 @@
 #include "protocol/base/count_text.h"
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
+#include "server/core/metadata/deleted_topics.h"
 #include "server/core/metadata/lineage.h"
+#include "server/core/metadata/removed_nodes.h"
 #include "server/core/metadata/replacement.h"
 #include "server/core/metadata/topic_growth.h"
 #include "server/core/metadata/unknown_node.h"
@@ -121,6 +123,8 @@ Status check_node(const Image& image, const RegisterNodeCommand& command) {
     return fail(ErrorCode::kBadArgument, which + " has no disk id",
                 "Specify the disk id of the node's data directory.");
   }
+  if (const auto removed = image.removed_nodes.find(command.disk_id))
+    return std::unexpected(removed_node_error(removed->id));
   const std::size_t host_bytes = command.host.size();
   if (host_bytes == 0 || host_bytes > limits::kMaxHostBytes || command.port == 0) {
     return fail(ErrorCode::kBadArgument, which + " advertises an invalid address",
@@ -195,12 +199,16 @@ Outcome RegisterNodeCommand::apply(Image& image, TimeUs time_us) const {
     if (checks_disks(image)) node.peer_life = std::max(peer_life, known->peer_life);
     if (!known->alive) take_back(image, node.id);
   } else if (known) {
+    skip_topic_ids(image, time_us);
     if (checks_disks(image) && new_peer) node.peer_life = std::max(peer_life, known->peer_life + 1);
     if (known->disk_id != disk_id)
       take_empty_disk(image, *this);
     else
       take_incarnation(image, *this,
                        checks_disks(image) && is_outdated(starts, known->incarnation));
+  } else if (const auto removed = last_removed_node(image, node_id)) {
+    // The other peers still know the removed node's peer by its disk.
+    node.peer_life = std::max(peer_life, removed->peer_life + 1);
   }
   image.nodes.put(std::make_shared<const NodeRecord>(std::move(node)));
   grow_default_topics(image);
@@ -222,6 +230,7 @@ Outcome RemoveNodeCommand::apply(Image& image, TimeUs) const {
                    "Drain node " + std::to_string(node_id) +
                        " first, and remove it when the cluster status reports it as drained.");
   }
+  remember_removed_node(image, *image.find_node(node_id));
   image.nodes.erase(node_id);
   return {};
 }

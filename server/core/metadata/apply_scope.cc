@@ -114,6 +114,7 @@ Outcome DeleteScopeCommand::apply(Image& image, TimeUs) const {
   }
   if (auto status = forget_schemas(image, *where); !status) return {.status = status};
   image.scopes.erase(*where);
+  if (image.name_owners.find(*where)) image.name_owners.erase(*where);
   forget_grants(image, *where);
   forget_acls(image, *where);
   forget_group_configs(image, *where);

@@ -9,6 +9,7 @@
 #include "server/core/metadata/backup_records.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/core/metadata/effective.h"
+#include "server/core/metadata/name_owners.h"
 
 namespace andyx::server {
 namespace {
@@ -121,8 +122,15 @@ void put_own(Image& image, const LevelPath& path, OwnSettings own) {
   }
   Scope changed = *image.scopes.find(path);
   changed.own = std::move(own);
-  image.scopes.put(std::make_shared<const Scope>(std::move(changed)));
+  const auto stored = std::make_shared<const Scope>(std::move(changed));
+  image.scopes.put(stored);
+  index_name_owner(image, stored);
   refresh_topics(image, path);
+}
+
+std::string user_names_of(const Image& image, const LevelPath& tenant) {
+  const auto owner = image.name_owners.find(tenant);
+  return owner ? owner->own.values.at(std::string(setting::kUserNames)) : std::string();
 }
 
 // Does the same for a change that can turn compaction on. `path` can be the cluster's scope.
@@ -135,6 +143,8 @@ Status put_settings(Image& image, const LevelPath& path, OwnSettings own) {
     put_own(changed, path, std::move(own));
   }
   ANDYX_TRY(check_remote_topics(image, changed));
+  if (path.level == Level::kTenant && user_names_of(image, path) != user_names_of(changed, path))
+    ANDYX_TRY(check_assigned_names(changed, path.path));
   image = std::move(changed);
   return {};
 }

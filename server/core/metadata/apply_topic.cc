@@ -5,6 +5,7 @@
 #include "protocol/base/limits.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/metadata/backup_records.h"
+#include "server/core/metadata/deleted_topics.h"
 #include "server/core/metadata/effective.h"
 #include "server/core/metadata/placement.h"
 #include "server/core/metadata/topic_growth.h"
@@ -121,8 +122,10 @@ Status check_create(const Image& image, const CreateTopicCommand& command) {
 // Numbered after those that `topic` has.
 void add_partitions(Image& image, Topic& topic, std::uint32_t count, std::uint32_t factor,
                     const std::vector<NodeId>& placement) {
+  const MainEpoch epoch = first_main_epoch(image, topic.name);
   for (std::uint32_t i = 0; i < count; ++i) {
     PartitionRecord partition;
+    partition.main_epoch = epoch;
     partition.partition_id = image.next_partition_id++;
     partition.index = static_cast<std::uint32_t>(topic.partitions().size());
     const auto* nodes = placement.data() + std::size_t{i} * factor;
@@ -281,6 +284,7 @@ Outcome DeleteTopicCommand::apply(Image& image, TimeUs) const {
   image.partition_count -= topic->partitions().size();
   image.loads.changed(topic->id, topic->partitions(), {});
   image.subscription_count -= topic->subscriptions.size();
+  remember_deleted_topic(image, *topic);
   image.topics.erase(topic->name);
   image.topics_by_id.erase(topic->id);
   return {};

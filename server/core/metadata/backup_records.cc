@@ -87,7 +87,7 @@ Outcome RestoreTopicCommand::apply(Image& image, TimeUs time_us) const {
   topic.own.values.emplace(kRestoreSourceKey, fmt::format("{} {}", backup, source));
   if (!topic.effective.compaction.enabled()) note_remote_messages(topic);
   for (PartitionRecord partition : topic.partitions().records()) {
-    partition.main_epoch = main_epoch;
+    partition.main_epoch = std::max(partition.main_epoch, main_epoch);
     topic.put_partition(std::move(partition));
   }
   put_topic(image, std::move(topic));

@@ -93,6 +93,7 @@ struct NodeLostCommand {
   // Elects the in-sync replica that leads the fewest partitions instead of the first one. It is set
   // from FeatureLevel::kLongRunning.
   bool spreads_mains = false;
+  bool announced_stop = false;  // See NodeRecord. It has no effect below feature level 3.
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 struct NodeFoundCommand {
@@ -529,7 +530,7 @@ struct ConfigureSubjectCommand {
   SubjectSettings settings{};
   Outcome apply(Image& image, TimeUs time_us) const;
 };
-// Writes nothing, and completes when this node has all changes that the controller had.
+// Writes nothing, and completes when this node has all changes that were committed before it.
 struct CatchUpProposal {
   bool unused = false;  // A table needs a member.
 };

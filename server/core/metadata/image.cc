@@ -31,7 +31,10 @@ enum HashedKind : std::uint64_t {
   kKafkaNamespace,
   kAcl,
   kGroupConfig,
-  kSchemaRegistry
+  kSchemaRegistry,
+  kAnnouncedStop,
+  kRemovedNode,
+  kDeletedTopic
 };
 
 void hash_nodes(ContentHash& hash, const std::vector<NodeId>& nodes) {
@@ -134,7 +137,20 @@ std::uint64_t hash_content(const NodeRecord& node) {
     hash.text(node.zone).number(node.left_behind).number(node.replaceable);
   for (const KafkaListener& listener : node.kafka_listeners)
     hash.number(kKafkaListener).text(listener.name).text(listener.host).number(listener.port);
+  if (node.announced_stop) hash.number(kAnnouncedStop);
   return hash.finish();
+}
+
+std::uint64_t hash_content(const RemovedNode& node) {
+  ContentHash hash;
+  hash.number(kRemovedNode).id(node.disk_id).number(node.id).number(node.position);
+  return hash.number(node.peer_life).finish();
+}
+
+std::uint64_t hash_content(const DeletedTopic& topic) {
+  ContentHash hash;
+  hash.number(kDeletedTopic).number(topic.position).number(topic.id).text(topic.path);
+  return hash.number(topic.last_epoch).finish();
 }
 
 std::uint64_t hash_content(const Scope& scope) {
@@ -232,6 +248,9 @@ std::uint64_t Image::hash() const {
   if (schemas) hash.number(kSchemaRegistry).number(schemas->hash());
   if (feature_level != FeatureLevel::kInitial)
     hash.number(kFeatureLevel).number(static_cast<std::uint64_t>(feature_level));
+  if (!removed_nodes.empty()) hash.number(kRemovedNode).number(removed_nodes.content_hash());
+  if (!deleted_topics.empty() || forgotten_epoch != 0)
+    hash.number(kDeletedTopic).number(deleted_topics.content_hash()).number(forgotten_epoch);
   for (const Relocation& relocation : relocations)
     hash.number(kRelocation).id(relocation.from).id(relocation.to).number(relocation.position);
   return hash.finish();

@@ -106,6 +106,23 @@ struct NodeRecord {
   bool replaceable = false;  // an operator has accepted the loss of its disk
   // Empty until this incarnation has announced them, shortly after it has registered.
   std::vector<KafkaListener> kafka_listeners{};
+  bool announced_stop = false;  // It is offline after a graceful shutdown. From feature level 3.
+};
+
+// A data directory that can never register again. See removed_nodes.h.
+struct RemovedNode {
+  Uuid disk_id;
+  NodeId id = 0;
+  Position position = 0;  // of the removal
+  std::uint32_t peer_life = 0;
+};
+
+// What outlives a topic. See deleted_topics.h.
+struct DeletedTopic {
+  Position position = 0;  // of the deletion
+  TopicId id = 0;
+  std::string path;
+  MainEpoch last_epoch = 0;  // the highest of its partitions
 };
 
 // The cluster continued at new addresses. Copies of its data directories may have continued at the
@@ -138,6 +155,12 @@ struct ByProducerId {
 };
 struct ByNodeId {
   static NodeId key(const NodeRecord& n) { return n.id; }
+};
+struct ByRemovedDisk {
+  static const Uuid& key(const RemovedNode& n) { return n.disk_id; }
+};
+struct ByDeletion {
+  static Position key(const DeletedTopic& t) { return t.position; }
 };
 struct ByTopicName {
   static const TopicName& key(const Topic& t);
@@ -228,6 +251,12 @@ struct Image {
   TopicId group_topic_id = 0;  // 0: not created yet; derived, so not part of the hash
   FeatureLevel feature_level = FeatureLevel::kInitial;
   std::vector<Relocation> relocations;  // the latest ones, oldest first
+  // These three stay empty below feature level 3.
+  SharedIndex<RemovedNode, ByRemovedDisk> removed_nodes;  // the last kMaxRemovedNodes
+  SharedIndex<DeletedTopic, ByDeletion> deleted_topics;   // the last kMaxDeletedTopics
+  MainEpoch forgotten_epoch = 0;  // No topic that has left that index had a higher one.
+  // The tenants that have the setting user-names. It is derived, so it is not part of the hash.
+  SharedIndex<Scope, ByLevelPath> name_owners;
   // The last limits::kCommandsRemembered commands.
   SharedIndex<AppliedCommand, ByCommandId> commands;
   SharedIndex<AppliedCommand, ByPosition> commands_by_position;
@@ -256,6 +285,8 @@ std::uint64_t hash_content(const SubscriptionRecord& subscription);
 std::uint64_t hash_content(const ProducerRecord& producer);
 std::uint64_t hash_content(const ProducerFence& fence);
 std::uint64_t hash_content(const NodeRecord& node);
+std::uint64_t hash_content(const RemovedNode& node);
+std::uint64_t hash_content(const DeletedTopic& topic);
 std::uint64_t hash_content(const Scope& scope);
 std::uint64_t hash_content(const Identity& identity);
 std::uint64_t hash_content(const AppliedCommand& command);

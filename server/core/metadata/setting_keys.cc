@@ -8,6 +8,7 @@
 
 #include "protocol/base/limits.h"
 #include "protocol/batch/partitioner.h"
+#include "server/core/metadata/name_owners.h"
 
 namespace andyx::server {
 namespace {
@@ -126,6 +127,10 @@ constexpr SettingKey kKeys[] = {
     {setting::kAuthorization, "IsAuthorizationEnabled", Type::kChecks, Level::kComponent,
      Level::kTopic, 0, 0, "",
      "Whether permissions are checked. With report, requests that lack a permission are logged but allowed. If it is not set, the server option of the same name applies. The option require-auth overrides both."},
+    {setting::kUserNames, "", Type::kPatterns, Level::kTenant, Level::kTenant, 0, 0, "",
+     "The names of users that only this tenant may claim, such as those in its certificates or from an identity provider. "
+     "If patterns of several tenants match a name, the longest one applies. Only a cluster administrator can set this.",
+     FeatureLevel::kSecondFailure},
     {"quota-bytes-in", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
      "The bytes per second that the tenant's clients may send to each node. 0 means no limit."},
     {"quota-bytes-out", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
@@ -200,6 +205,7 @@ Result<std::string> check_value(const SettingKey& key, std::string_view value) {
                 std::string(key.key) + " must be " + possible + ", but is " + quoted(value),
                 "Specify a valid value, or an empty value to remove the setting.");
   };
+  if (key.type == Type::kPatterns) return check_name_patterns(value);
   if (key.type == Type::kLimit && value == "-1") return std::string(value);
   if (key.type == Type::kNumber || key.type == Type::kLimit) {
     std::uint64_t number = 0;

@@ -24,6 +24,7 @@ struct SettingKey {
     kChoice,      // one of `choices`
     kRatio,       // a decimal number from 0 to 1
     kLimit,       // like kNumber, or -1 for no limit
+    kPatterns,    // a comma-separated list; see name_owners.h
   };
   std::string_view key;
   std::string_view original;  // its name in the reference, accepted as well; "": none
@@ -59,6 +60,7 @@ inline constexpr std::string_view kMaxCompactionLagMs = "max-compaction-lag-ms";
 inline constexpr std::string_view kMinDirtyRatio = "min-dirty-ratio";
 inline constexpr std::string_view kUncleanElection = "unclean-election";
 inline constexpr std::string_view kSchemaValidation = "schema-validation";
+inline constexpr std::string_view kUserNames = "user-names";
 inline constexpr std::string_view kBackup = "backup";
 inline constexpr std::string_view kTiering = "tiering";
 inline constexpr std::string_view kLocalRetentionMs = "local-retention-ms";

@@ -1,0 +1,41 @@
+#include "server/core/metadata/removed_nodes.h"
+
+#include <fmt/format.h>
+
+#include <memory>
+
+namespace andyx::server {
+
+void remember_removed_node(Image& image, const NodeRecord& node) {
+  if (image.feature_level < FeatureLevel::kSecondFailure) return;
+  if (image.removed_nodes.size() >= kMaxRemovedNodes) {
+    RemovedNode oldest = *image.removed_nodes.begin();
+    for (const RemovedNode& removed : image.removed_nodes) {
+      if (removed.position < oldest.position) oldest = removed;
+    }
+    image.removed_nodes.erase(oldest.disk_id);
+  }
+  image.removed_nodes.put(
+      std::make_shared<const RemovedNode>(RemovedNode{.disk_id = node.disk_id,
+                                                      .id = node.id,
+                                                      .position = image.position,
+                                                      .peer_life = node.peer_life}));
+}
+
+std::optional<RemovedNode> last_removed_node(const Image& image, NodeId node) {
+  std::optional<RemovedNode> last;
+  for (const RemovedNode& removed : image.removed_nodes) {
+    if (removed.id == node && (!last || removed.position > last->position)) last = removed;
+  }
+  return last;
+}
+
+Error removed_node_error(NodeId node) {
+  return {.code = ErrorCode::kNodeConflict,
+          .message = fmt::format("node {} was removed from the cluster", node),
+          .specific_remedy =
+              "Stop this node and disable its service. To use the machine as a new node, empty "
+              "its --data-dir and --disks, and start it with --join."};
+}
+
+}  // namespace andyx::server
