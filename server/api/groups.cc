@@ -184,7 +184,8 @@ void read_offsets_log(const Admitted<Action::kOffsetList>& admitted, const std::
         if (!found) return read(std::unexpected(std::move(found.error())));
         GroupCoordinator& coordinator = **found;
         auto page = coordinator.offsets_logs().read(coordinator.table(), name_space, wanted,
-                                                    coordinator.now(), coordinator.topic_paths());
+                                                    coordinator.now(), coordinator.topic_paths(),
+                                                    coordinator.former_topic_paths());
         if (!page) return read(std::move(page));
         coordinator.respond(GroupUse::kRead, std::move(*page), std::move(read));
       });

@@ -14,6 +14,7 @@
 #include "server/broker/partition/partition.h"
 #include "server/broker/transaction/markers.h"
 #include "server/broker/transaction/transaction_calls.h"
+#include "server/core/metadata/deleted_topics.h"
 
 namespace andyx::server {
 namespace {
@@ -97,6 +98,13 @@ TopicPaths GroupCoordinator::topic_paths() const {
     if (const auto topic = image->find_topic(id)) return topic->name.path();
     if (id >= image->next_topic_id) return std::string();
     return std::nullopt;
+  };
+}
+
+TopicPaths GroupCoordinator::former_topic_paths() const {
+  return [image = loop_.image_pointer()](TopicId id) -> std::optional<std::string> {
+    const auto topic = image->find_topic(id);
+    return topic ? topic->name.path() : deleted_topic_path(*image, id);
   };
 }
 

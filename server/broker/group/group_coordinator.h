@@ -33,6 +33,7 @@ enum class GroupUse : std::uint8_t {
   kRead,
   kReadLatest,  // a node that has been replaced as main without knowing it must not respond
   kWrite,
+  kDescribe,  // like kRead, after a proof of the main that usually writes nothing
 };
 
 class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
@@ -49,6 +50,8 @@ class GroupCoordinator : public std::enable_shared_from_this<GroupCoordinator> {
   // of those is kTimedOut if the request may or may not have taken effect.
   GroupTable& table() { return table_; }
   const TransactionTable& transactions() const { return transactions_; }
+  // Works like topic_paths(), but also knows the topics that were deleted recently.
+  TopicPaths former_topic_paths() const;
   OffsetsLogs& offsets_logs() { return offsets_logs_; }
   GroupTime now() const;
   TopicPaths topic_paths() const;

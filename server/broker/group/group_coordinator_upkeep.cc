@@ -49,6 +49,7 @@ void GroupCoordinator::follow_topics() {
   if (table_.catalog() == nullptr || table_.catalog()->position() < image.position)
     table_.set_catalog(std::make_shared<const ImageCatalog>(loop_.image_pointer()));
   if (image.feature_level >= FeatureLevel::kLongRunning) table_.allow_large_groups();
+  if (image.feature_level >= FeatureLevel::kSecondFailure) table_.store_tombstones();
   const std::uint64_t version = topics_version_of(image),
                       deleted = image.next_topic_id - image.topics.size();
   if (std::exchange(topics_version_, version) != version) table_.topics_changed();
@@ -78,7 +79,8 @@ void GroupCoordinator::report_usage(GroupTime time) {
   if (time.steady_ms < next_report_ms_) return;
   next_report_ms_ = time.steady_ms + kGroupUsageEveryMs;
   offsets_logs_.expire(time);
-  memory_.resize(table_.bytes() + transactions_.bytes() + offsets_logs_.bytes());
+  memory_.resize(table_.bytes() + table_.tombstones().bytes() + transactions_.bytes() +
+                 offsets_logs_.bytes());
   std::vector<LimitUse> uses;
   table_.report_usage(uses);
   transactions_.report_usage(uses);

@@ -111,7 +111,7 @@ Result<GroupRecord> decode_group_record(ByteSpan bytes) {
   auto record = table::from_bytes<GroupRecord>(bytes);
   if (!record) return fail(ErrorCode::kCorrupt, "a stored group record is malformed");
   for (const GroupChange& change : record->changes) {
-    if (change.kind > GroupChange::Kind::kTransactionAborted) {
+    if (change.kind > GroupChange::Kind::kGroupTombstone) {
       return fail(ErrorCode::kUnsupportedVersion,
                   "a stored group record was written by a later version",
                   "Upgrade this node to the version of the other nodes.");

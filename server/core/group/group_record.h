@@ -114,6 +114,10 @@ struct GroupChange {
     // These two have no key. They end `transaction` in all groups, at `ended_us`.
     kTransactionCommitted = 6,
     kTransactionAborted = 7,
+    // These two only recall a deletion at `ended_us` (see group_tombstones.h). They appear in
+    // snapshots, from feature level 3.
+    kOffsetsTombstone = 8,
+    kGroupTombstone = 9,
   };
 
   Kind kind = Kind::kOffsetsCommitted;

@@ -96,6 +96,11 @@ GroupTable::Groups::iterator GroupTable::find_or_add(const GroupKey& key) {
 }
 
 void GroupTable::erase(Groups::iterator group) {
+  if (group->second.type() != GroupType::kShare) {
+    tombstones_.add({.key = group->first,
+                     .partitions = group->second.offsets.partitions(),
+                     .is_group_deleted = true});
+  }
   ++deletions_;
   deleted_.push_back(group->first);
   if (deleted_.size() > kMaxDeletedGroupsRemembered) deleted_.pop_front();
@@ -180,6 +185,7 @@ ModernGroup::Context GroupTable::modern_context(const GroupKey& key, GroupTime n
 
 void GroupTable::restore(GroupChange change) {
   using Kind = GroupChange::Kind;
+  if (tombstones_.restore(change)) return;
   if (change.kind == Kind::kTransactionCommitted || change.kind == Kind::kTransactionAborted) {
     apply_marker(change);
     return;
@@ -195,7 +201,7 @@ void GroupTable::restore(GroupChange change) {
         put_pending(group, change.transaction, offset);
       break;
     case Kind::kOffsetsDeleted:
-      for (const CommittedOffset& offset : change.offsets) state.offsets.erase(offset.of);
+      remove_offsets(group, change.offsets);
       break;
     case Kind::kClassicGroup:
       state.classic = ClassicGroup(std::move(change.classic.front()));
@@ -211,6 +217,8 @@ void GroupTable::restore(GroupChange change) {
       return erase(group);
     case Kind::kTransactionCommitted:
     case Kind::kTransactionAborted:
+    case Kind::kOffsetsTombstone:
+    case Kind::kGroupTombstone:
       break;
   }
   touch(group);
@@ -247,6 +255,9 @@ std::vector<GroupChange> GroupTable::snapshot_part(std::optional<GroupKey>& next
     bytes += group.stored_bytes + group.live_bytes;
   }
   next = at == groups_.end() ? std::nullopt : std::optional(at->first);
+  // The tombstones come last, because replaying a deletion between the parts may not find what it
+  // has deleted.
+  if (!next && stores_tombstones_) tombstones_.snapshot(changes);
   return changes;
 }
 

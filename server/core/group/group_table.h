@@ -24,6 +24,7 @@
 #include "server/core/base/tenant_ledger.h"
 #include "server/core/group/classic_group.h"
 #include "server/core/group/group_limits.h"
+#include "server/core/group/group_tombstones.h"
 #include "server/core/group/modern_group.h"
 #include "server/core/group/offset_store.h"
 
@@ -66,6 +67,10 @@ class GroupTable {
 
   // Accepts groups that do not fit into one message, which requires feature level 2.
   void allow_large_groups() { max_group_member_bytes_ = limits::kMaxFragmentedGroupMemberBytes; }
+
+  // Includes the tombstones in snapshots, which requires feature level 3.
+  void store_tombstones() { stores_tombstones_ = true; }
+  const GroupTombstones& tombstones() const { return tombstones_; }
 
   // Applies a change from the log. Call restart_timers() after the last one.
   void restore(GroupChange change);
@@ -187,6 +192,7 @@ class GroupTable {
                    const CommittedOffset& offset);
   bool apply_marker(const GroupChange& marker);
   void snapshot_producers(std::vector<GroupChange>& changes) const;
+  void remove_offsets(Groups::iterator group, std::vector<CommittedOffset>& offsets);
   void erase_offsets(Groups::iterator group, std::vector<CommittedOffset> offsets);
 
   void set_due(Group& group, TimeUs due_us);
@@ -214,6 +220,8 @@ class GroupTable {
   std::set<std::pair<TimeUs, std::uint64_t>> by_due_;  // with the version
   std::uint64_t version_ = 0, deletions_ = 0;
   std::deque<GroupKey> deleted_;  // the latest ones; a reader that has missed others starts again
+  GroupTombstones tombstones_;
+  bool stores_tombstones_ = false;
   GroupKey sweep_next_;
   std::size_t sweep_laps_ = 0;  // how often the sweep has yet to reach the last group
   TimeUs pass_began_us_ = 0;    // of the expiry, which can take several calls

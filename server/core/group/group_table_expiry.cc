@@ -38,6 +38,7 @@ GroupExpiry GroupTable::expire(GroupTime now, const TopicPaths& paths) {
   if (!is_expiring_ || pass_began_us_ > now.wall_us) {
     pass_began_us_ = now.wall_us;
     expire_producers(now);
+    tombstones_.expire(now.wall_us);
   }
   sweep(paths);
   GroupExpiry expiry;

@@ -192,10 +192,19 @@ void GroupTable::snapshot_producers(std::vector<GroupChange>& changes) const {
 
 // ---- Deleting ----
 
-void GroupTable::erase_offsets(Groups::iterator group, std::vector<CommittedOffset> offsets) {
+// Leaves only those in `offsets` that existed.
+void GroupTable::remove_offsets(Groups::iterator group, std::vector<CommittedOffset>& offsets) {
   std::erase_if(offsets, [&](const CommittedOffset& offset) {
     return !group->second.offsets.erase(offset.of);
   });
+  if (offsets.empty()) return;
+  GroupTombstones::Tombstone tombstone{.key = group->first, .partitions = {}};
+  for (const CommittedOffset& offset : offsets) tombstone.partitions.push_back(offset.of);
+  tombstones_.add(std::move(tombstone));
+}
+
+void GroupTable::erase_offsets(Groups::iterator group, std::vector<CommittedOffset> offsets) {
+  remove_offsets(group, offsets);
   if (!offsets.empty()) touch(group);
   add_offset_changes(changes_, {.kind = GroupChange::Kind::kOffsetsDeleted, .key = group->first},
                      std::move(offsets));

@@ -11,6 +11,7 @@ group_core_sources = files(
   'group_table_expiry.cc',
   'group_table_offsets.cc',
   'group_table_views.cc',
+  'group_tombstones.cc',
   'group_view.cc',
   'modern_group.cc',
   'modern_group_assignment.cc',

@@ -67,14 +67,39 @@ void OffsetsLogs::Log::follow(const GroupPage& page, GroupTime now, const TopicP
     take(tombstones.front().second);
 }
 
+// A key that exists again needs no tombstone.
+void OffsetsLogs::Log::add_missed_deletions(const GroupTable& table, const std::string& name_space,
+                                            GroupTime now, const TopicPaths& paths) {
+  std::set<std::string> added;
+  for (const auto& deleted : table.tombstones().of_tenant(tenant_in(name_space))) {
+    if (deleted.key.name_space != name_space) continue;
+    GroupView view{.key = deleted.key, .state = GroupState::kEmpty};
+    for (const TopicPartition partition : deleted.partitions)
+      view.offsets.push_back({.of = partition});
+    const auto live = groups.find(deleted.key.id);
+    for (OffsetsRecord& record : offsets_records_of(view, paths, now.wall_us)) {
+      if ((record.topic == 0 && !deleted.is_group_deleted) ||
+          (live != groups.end() && live->second.contains(record.key)) ||
+          !added.insert(record.key).second)
+        continue;
+      record.value.clear();
+      record.time_us = now.wall_us;
+      tombstones.emplace_back(now.steady_ms, append(std::move(record), now));
+    }
+  }
+}
+
 Result<OffsetsPage> OffsetsLogs::read(const GroupTable& table, const std::string& name_space,
-                                      OffsetsRead wanted, GroupTime now, const TopicPaths& paths) {
+                                      OffsetsRead wanted, GroupTime now, const TopicPaths& paths,
+                                      const TopicPaths& former_paths) {
   Log& log = logs_[name_space];
   if (!log.is_too_large && now.steady_ms >= log.next_follow_ms) {
     const std::size_t before = log.bytes;
-    log.follow(table.list({.name_space = name_space, .since = log.cursor, .offset_metadata = true},
-                          {}, paths),
-               now, paths);
+    const GroupPage changes = table.list(
+        {.name_space = name_space, .since = log.cursor, .offset_metadata = true}, {}, paths);
+    log.follow(changes, now, paths);
+    if (!changes.more && !std::exchange(log.has_missed_deletions, true))
+      log.add_missed_deletions(table, name_space, now, former_paths ? former_paths : paths);
     if (log.bytes > before + ledger_.room(tenant_in(name_space))) {
       log = {};
       log.is_too_large = true;

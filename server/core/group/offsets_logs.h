@@ -3,7 +3,7 @@
 //
 // Its first offset is the time of its creation in microseconds. A reader's position is therefore
 // below a log that was built again, for example after a failover, and it receives the whole state
-// again.
+// again, followed by the table's tombstones.
 //
 // Pure; one thread.
 #pragma once
@@ -36,8 +36,10 @@ class OffsetsLogs {
 
   // Appends up to about a mebibyte of changes, and then reads. Returns kLimitReached if the log
   // needs too much memory. The result must not reach a client before the table is committed.
+  // `former_paths` also knows recently deleted topics; without it, `paths` is used.
   Result<OffsetsPage> read(const GroupTable& table, const std::string& name_space,
-                           OffsetsRead wanted, GroupTime now, const TopicPaths& paths);
+                           OffsetsRead wanted, GroupTime now, const TopicPaths& paths,
+                           const TopicPaths& former_paths = nullptr);
   // Drops the logs that have not been read for ten minutes.
   void expire(GroupTime now);
   std::size_t bytes() const { return ledger_.total(); }
@@ -46,6 +48,8 @@ class OffsetsLogs {
   struct Log {
     void follow(const GroupPage& page, GroupTime now, const TopicPaths& paths);
     void replace(const std::string& group, std::vector<OffsetsRecord> current, GroupTime now);
+    void add_missed_deletions(const GroupTable& table, const std::string& name_space, GroupTime now,
+                              const TopicPaths& paths);
     Offset append(OffsetsRecord record, GroupTime now);
     OffsetsRecord take(Offset offset);
 
@@ -57,7 +61,8 @@ class OffsetsLogs {
     std::deque<std::pair<std::uint64_t, Offset>> tombstones;  // with the time of their creation
     std::size_t bytes = 0;
     std::uint64_t read_ms = 0, next_follow_ms = 0;
-    bool is_too_large = false;  // it is empty, and is built again after it has expired
+    bool has_missed_deletions = false;  // those from before its creation have been added
+    bool is_too_large = false;          // it is empty, and is built again after it has expired
   };
 
   std::map<std::string, Log> logs_;

@@ -196,5 +196,47 @@ TEST_CASE_FIXTURE(RandomGroups,
   CHECK(logs.bytes() == 0);
 }
 
+TEST_CASE_FIXTURE(RandomGroups,
+                  "a reader of the offsets topic misses no deletion across snapshots") {
+  const auto paths = [](TopicId topic) { return std::to_string(topic); };
+  using State = std::map<std::string, std::string>;
+  const auto follow = [&](State& state) {
+    OffsetsLogs logs(limits::kMiB);
+    const auto page =
+        logs.read(table, key.name_space, {.from = 0, .max_bytes = SIZE_MAX}, now, paths);
+    REQUIRE(page);
+    for (const auto& [offset, record] : page->records) state[record.key] = record.value;
+    std::erase_if(state, [](const auto& each) { return each.second.empty(); });
+  };
+  State known;
+  for (int round = 0; round < 30; ++round) {
+    for (std::uint32_t left = below(30); left > 0; --left) step();
+    table.store_tombstones();
+    GroupTable loaded{GroupOptions{}};
+    for (GroupChange& change : table.snapshot()) loaded.restore(std::move(change));
+    std::swap(table, loaded);
+    follow(known);
+    State expected;
+    follow(expected);
+    REQUIRE(known == expected);
+  }
+  CHECK(table.tombstones().bytes() > 0);
+  for (int day = 0; day < 2; ++day) {
+    expire_all(*this);
+    pass(kDayMs);
+  }
+  CHECK(table.tombstones().bytes() == 0);
+}
+
+TEST_CASE("the tombstones of one tenant are bounded, and displace none of another") {
+  GroupTombstones tombstones;
+  tombstones.add({.key = {.name_space = "quiet/p/c", .id = "group"}, .partitions = {}});
+  for (int i = 0; i < 20'000; ++i)
+    tombstones.add({.key = {.name_space = "noisy/p/c", .id = std::to_string(i)}, .partitions = {}});
+  CHECK(tombstones.bytes() <= 2 * limits::kMiB);
+  CHECK(tombstones.of_tenant("quiet").size() == 1);
+  CHECK(tombstones.of_tenant("noisy").back().key.id == "19999");
+}
+
 }  // namespace
 }  // namespace andyx::server::group_test::aging
