@@ -30,7 +30,6 @@ void StateUpkeep::every_second() {
 void StateUpkeep::expire_producers() {
   constexpr TimeUs kExpireEveryUs = 600'000'000;
   const TimeUs now_us = net::wall_time_us();
-  if (expired_at_us_ == 0) expired_at_us_ = now_us;
   if (std::abs(now_us - expired_at_us_) < kExpireEveryUs || !loop_.node().clock.is_trusted) return;
   expired_at_us_ = now_us;
   for (const auto& [id, partition] : loop_.partitions()) partition->expire_producers(now_us);

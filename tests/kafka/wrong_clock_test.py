@@ -131,6 +131,22 @@ def test_producers_expire_on_a_partition_without_writes(shifted: Shifted, topic:
     wait_for(expires_as_days_pass)
 
 
+def test_producers_expire_while_a_node_is_stopped_and_do_not_return(shifted: Shifted, topic: str) -> None:
+    node, clock = shifted
+    node.create_topic(topic)
+    assert produce(node, topic, record_batch([b"x"], sequence=0, **new_producer(node))).error_code == 0
+    request = DescribeProducersRequest(topics=[DescribeProducersRequest.TopicRequest(name=topic, partition_indexes=[0])])
+    node.stop()
+    clock.set_ahead(2 * DAY_S)
+    node.start()
+    wait_for(lambda: not node.request(request, 0).topics[0].partitions[0].active_producers, "the expiry")
+    node.stop()
+    clock.set_ahead(0)  # They would not expire again.
+    node.start()
+    partition = node.request(request, 0).topics[0].partitions[0]
+    assert (partition.error_code, partition.active_producers) == (0, [])
+
+
 def test_a_restored_directory_reuses_no_producer_id(start_node: Callable[..., Node], tmp_path: Path) -> None:
     node = start_node()
     ids = [new_producer(node)["producer_id"]]

@@ -113,7 +113,9 @@ class Partition final : public std::enable_shared_from_this<Partition>,
   void close_deleted();
   void snapshot_producers() { producer_snapshot_.request(); }
   void expire_producers(TimeUs now_us) {
-    if (core_.durable_offset() == core_.end_offset()) core_.producers().evict_idle(now_us);
+    if (core_.durable_offset() != core_.end_offset()) return;
+    core_.dedup().expire(now_us);
+    if (core_.producers().evict_idle(now_us) > 0) producer_snapshot_.producers_expired();
   }
   void drop_cached_below(Offset offset) { cache_.drop_below(offset); }
 

@@ -234,6 +234,14 @@ void ProducerSnapshot::close() {
   waiter_ = nullptr;
 }
 
+// Without writes, there would never be another snapshot, and each start would load them again.
+void ProducerSnapshot::producers_expired() {
+  if (core_.producers().size() > 0) return;
+  core_.producers().discard_changes();
+  has_only_expired_ = requested_ = true;
+  advance_soon();
+}
+
 void ProducerSnapshot::committed_moved() {
   if (captured_ && !writing_ && captured_->next.covered <= core_.committed_offset()) advance_soon();
 }
@@ -287,13 +295,13 @@ bool ProducerSnapshot::is_mostly_obsolete() const {
 
 void ProducerSnapshot::advance() {
   if (closed_ || writing_ || core_.failed() || partition_.replicated_log(false).cutting()) return;
-  if (stored_.covered == core_.end_offset()) requested_ = false;
+  if (stored_.covered == core_.end_offset() && !has_only_expired_) requested_ = false;
   if (requested_ && !captured_) {
     // The replay may have skipped a corrupt range. The older encoding would hide that from the next
     // replay, and the repair would then ignore the transactions that begin in the range.
     const bool is_corrupt = partition_.transactions().log_has_corrupt_range();
     if (is_corrupt && !may_write_deltas()) return retry_later(ErrorCode::kCorrupt);
-    requested_ = false;
+    requested_ = has_only_expired_ = false;
     captured_ = capture(is_corrupt);
   }
   if (captured_ && captured_->next.covered <= core_.committed_offset()) write(*captured_);

@@ -77,6 +77,7 @@ class ProducerSnapshot {
 
   // Events of the log.
   void changed() { changed_ = true; }
+  void producers_expired();
   void committed_moved();
   void appended(std::size_t bytes) { appended_bytes_ += bytes; }
   void rolled_back(Offset from);
@@ -111,7 +112,8 @@ class ProducerSnapshot {
   std::shared_ptr<bool> deletion_deadline_;
   std::uint64_t appended_bytes_ = 0;  // since the last capture
   bool requested_ = false;
-  bool changed_ = false;  // a producer has written since the last capture
+  bool changed_ = false;           // a producer has written since the last capture
+  bool has_only_expired_ = false;  // All producers of the stored snapshot have expired.
   bool writing_ = false;
   bool closed_ = false;
 };
