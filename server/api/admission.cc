@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/broker/core_loop.h"
+#include "server/broker/routing.h"
 #include "server/broker/session.h"
 
 namespace andyx::server {
@@ -156,6 +157,22 @@ bool is_write(const ActionRule& rule) {
           rule.action != Action::kBackupList);
 }
 
+// Returns whether outdated metadata would make the response look as if something had been lost.
+bool reports_absence(const Image& image, Action action, const Resource& resource) {
+  switch (action) {
+    case Action::kTopicList:
+    case Action::kLevelList:
+    case Action::kSubscriptionList:
+    case Action::kUserList:
+    case Action::kAclList:
+      return true;
+    case Action::kTopicDescribe:
+      return resource.topic == 0 && !image.topic_named(resource.path);
+    default:
+      return false;
+  }
+}
+
 }  // namespace
 
 Admission::Admission(Session& session, Resource resource)
@@ -178,6 +195,9 @@ Status Admission::check(Session& session, Action action, const Resource& resourc
                 "there is no topic with id " + std::to_string(resource.topic));
   if (rule.right != Right::kNone && !session.is_node()) {
     if (auto checked = check_client(session, rule, resource); !checked) return checked;
+  }
+  if (reports_absence(session.image(), action, resource)) {
+    if (auto current = check_caught_up_since_start(session.loop()); !current) return current;
   }
   if (is_write(rule)) {
     if (auto held = session.loop().node().hold.reason()) return std::unexpected(std::move(*held));

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "protocol/base/kafka_group_name.h"
-#include "server/api/prove_main.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/routing.h"
 #include "server/broker/session.h"
@@ -201,13 +200,11 @@ Result<Subscription*> may_open(Partition& partition, SubscriptionId id) {
               partition.describe() + " has no subscription with id " + std::to_string(id));
 }
 
-// Returns true if the internal log must commit a record before a stream opens. Without a lease,
-// that proves the main. In mode resilient, it keeps a crash from repeating the messages of several
-// streams.
+// Returns true if the internal log must commit a record before a stream opens. In mode resilient,
+// that keeps a crash from repeating the messages of several streams.
 bool needs_record_first(Partition& partition, const SubscriptionRecord& subscription) {
-  return !partition.replicated_log(false).heard_controller() ||
-         (subscription.mode == protocol::SubscriptionMode::resilient &&
-          partition.cursor_log().has_unconfirmed(subscription.id));
+  return subscription.mode == protocol::SubscriptionMode::resilient &&
+         partition.cursor_log().has_unconfirmed(subscription.id);
 }
 
 struct StreamOpening : StreamRequest {
@@ -226,12 +223,13 @@ void open_stream(Session& session, const StreamOpening& request, bool proved_mai
         Partition& partition = **found;
         auto subscription = may_open(partition, request.subscription);
         if (!subscription) return done(std::unexpected(subscription.error()));
-        if (proved_main || !needs_record_first(partition, (*subscription)->record()))
+        const bool needs_record = needs_record_first(partition, (*subscription)->record());
+        if (proved_main || (!needs_record && !MainProofs::is_needed(partition)))
           return (*subscription)->open_stream(key, std::move(to), request.options, std::move(done));
         // By way of the session's loop: it may have ended meanwhile, or closed the stream, or given
         // its number to another one.
-        prove_main(partition, [&here, request, key, id = partition.id(),
-                               done = std::move(done)](const Status& proved) mutable {
+        StatusDone open = [&here, request, key, id = partition.id(),
+                           done = std::move(done)](const Status& proved) mutable {
           if (!proved) return done(std::unexpected(proved.error()));
           here.net_loop().post([&here, request, key, id, done = std::move(done)]() mutable {
             auto* now = here.find_session(key.connection);
@@ -242,7 +240,10 @@ void open_stream(Session& session, const StreamOpening& request, bool proved_mai
             done(
                 fail(ErrorCode::kUnknownStream, "the stream was closed while it was being opened"));
           });
-        });
+        };
+        MainProofs& proofs = partition.loop().main_proofs();
+        if (needs_record) return proofs.prove_by_record(partition, std::move(open));
+        proofs.prove(partition, std::move(open));
       });
 }
 

@@ -157,7 +157,7 @@ void delete_group_offsets(Admitted<Action::kGroupDelete> admitted,
 void describe_group(Admitted<Action::kGroupDescribe> admitted,
                     Done<std::optional<StoredGroup>> done) {
   ask_group_coordinator<std::optional<StoredGroup>>(
-      admitted, GroupUse::kRead, std::move(done),
+      admitted, GroupUse::kDescribe, std::move(done),
       [](GroupCoordinator& coordinator, const GroupKey& key) {
         return coordinator.table().describe(key);
       });
@@ -166,7 +166,7 @@ void describe_group(Admitted<Action::kGroupDescribe> admitted,
 void describe_modern_group(Admitted<Action::kGroupDescribe> admitted, GroupType type,
                            Done<std::optional<DescribedModernGroup>> done) {
   ask_group_coordinator<std::optional<DescribedModernGroup>>(
-      admitted, GroupUse::kRead, std::move(done),
+      admitted, GroupUse::kDescribe, std::move(done),
       [type](GroupCoordinator& coordinator, const GroupKey& key) {
         return coordinator.table().describe_modern(key, type);
       });

@@ -62,6 +62,7 @@ class LongPoll::LoopReader final : public CommitWatcher,
     std::size_t room = 0;  // in bytes
     NodeId follower = 0;
     std::weak_ptr<CommitWatcher> watcher;
+    bool has_asked_for_proof = false, is_main_proved = false;
   };
 
   LoopReader(CoreLoop& loop, LongPoll& poll)
@@ -131,7 +132,7 @@ class LongPoll::LoopReader final : public CommitWatcher,
     if (target.offset >= core.start_offset() && target.offset <= core.end_offset()) return *found;
     // If another node has become the main, the offset may be valid there. A consumer that is told
     // that it is out of range resets its position, and so skips or repeats messages.
-    if (target.offset > core.end_offset() && !(*found)->replicated_log(false).heard_controller()) {
+    if (needs_proof(target, **found)) {
       polled.status =
           fail(ErrorCode::kNotMain, (*found)->describe() + ": this node may no longer be the main");
       return nullptr;
@@ -141,6 +142,30 @@ class LongPoll::LoopReader final : public CommitWatcher,
         fmt::format("{}: offset {} is out of range; the log has the offsets from {} to {}",
                     (*found)->describe(), target.offset, core.start_offset(), core.end_offset()));
     return nullptr;
+  }
+
+  static bool needs_proof(const Target& target, const Partition& main) {
+    return target.offset > main.core().end_offset() && !target.is_main_proved &&
+           MainProofs::is_needed(main);
+  }
+
+  // Reads the target again after a proof, if open() has failed for the lack of one. The poll waits
+  // for it as for a read from storage.
+  void prove_main(std::uint32_t index, Report& report) {
+    Partition* const main = loop_.find_partition(targets_[index].id);
+    if (main == nullptr || !check_serving(*main, targets_[index].epoch) ||
+        !needs_proof(targets_[index], *main) ||
+        std::exchange(targets_[index].has_asked_for_proof, true))
+      return;
+    report.storage_read_began = true;
+    loop_.main_proofs().prove(*main, [weak = weak_from_this(), index](const Status& proved) {
+      const auto self = weak.lock();
+      if (!self) return;
+      self->targets_[index].is_main_proved = proved.has_value();
+      self->report_on(self->targets_[index]).storage_read_ended = true;
+      self->read(index);
+      self->send_reports();
+    });
   }
 
   // Only the main may tell a consumer that its offset is out of range.
@@ -177,7 +202,7 @@ class LongPoll::LoopReader final : public CommitWatcher,
     Target& target = targets_[index];
     Report& report = report_on(target);
     Partition* const partition = open(target, report.polled);
-    if (partition == nullptr) return;
+    if (partition == nullptr) return prove_main(index, report);
     if (!has_reported_ && should_redirect(target, *partition)) {
       report.polled.redirect_to = target.follower;
       partition->note_redirect(target.follower);

@@ -6,7 +6,6 @@
 #include <memory>
 #include <utility>
 
-#include "server/api/prove_main.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/time_lookup.h"
 #include "server/broker/routing.h"
@@ -26,14 +25,14 @@ void with_serving_partition(const Admission& admitted, PartitionAtEpoch wanted, 
         if (!found) return done(std::unexpected(found.error()));
         if (auto serving = check_serving(**found, wanted.epoch); !serving)
           return done(std::unexpected(serving.error()));
-        if (!wanted.must_be_current || (*found)->replicated_log(false).heard_controller())
-          return work(**found, std::move(done));
-        prove_main(**found, [partition = (*found)->shared_from_this(), done = std::move(done),
-                             work = std::move(work)](const Status& proved) mutable {
-          if (!proved) return done(fail(ErrorCode::kNotMain, proved.error().message));
-          if (!partition->serving()) return done(std::unexpected(partition->not_main()));
-          work(*partition, std::move(done));
-        });
+        if (!wanted.must_be_current) return work(**found, std::move(done));
+        Partition& partition = **found;
+        partition.loop().main_proofs().prove(
+            partition, [&partition, done = std::move(done),
+                        work = std::move(work)](const Status& proved) mutable {
+              if (!proved) return done(fail(ErrorCode::kNotMain, proved.error().message));
+              work(partition, std::move(done));
+            });
       });
 }
 
@@ -75,7 +74,6 @@ void describe_offsets(const Admitted<Action::kOffsetList>& admitted, PartitionAt
                              .end = core.end_offset(),
                              .epoch = core.epoch(),
                              .epochs = found.replicated_log(false).copy().epochs,
-                             .may_be_replaced = !found.replicated_log(false).heard_controller(),
                              .local_start = found.tier().local_start(),
                              .uploaded = found.topic().effective.tiering.enabled
                                              ? std::optional(found.tier().uploaded_offset())
@@ -139,7 +137,7 @@ void delete_below(Partition& partition, Offset before, Done<Offset> done) {
 void delete_messages(const Admitted<Action::kTopicPurge>& admitted, std::uint32_t partition,
                      std::optional<Offset> before, std::uint64_t max_wait_ms, Done<Offset> done) {
   with_serving_partition<Offset>(
-      admitted, {.index = partition}, std::move(done),
+      admitted, {.index = partition, .must_be_current = true}, std::move(done),
       [before, max_wait_ms](Partition& found, Done<Offset> deleted) {
         const Offset committed = found.core().committed_offset();
         if (before > committed) {

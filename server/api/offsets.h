@@ -31,7 +31,6 @@ struct LogOffsets {
   Offset start = 0, stable = 0, committed = 0, end = 0;
   MainEpoch epoch = 0;  // the current one, which need not have any messages
   EpochTable epochs;
-  bool may_be_replaced = false;  // the main has lost contact with the controller
   Offset local_start = 0;
   std::optional<Offset> uploaded{};  // only if the topic is tiered
 };

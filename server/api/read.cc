@@ -5,6 +5,7 @@
 
 #include "frame_generated.h"
 #include "server/broker/over_mains.h"
+#include "server/broker/replication/replication_control.h"
 #include "server/broker/session.h"
 
 namespace andyx::server {
@@ -28,7 +29,15 @@ void read(Admitted<Action::kRead> admitted, const ReadRequest& request, Done<Bat
   with_partition(here, admitted.resource().topic, request.partition,
                  [wanted, done = std::move(done)](Result<Partition*> found) mutable {
                    if (!found) return done(std::unexpected(found.error()));
-                   (*found)->reader().client_reads().read(wanted, std::move(done));
+                   Partition& main = **found;
+                   if (wanted.offset <= main.core().committed_offset())
+                     return main.reader().client_reads().read(wanted, std::move(done));
+                   // If another node has become the main, the offset may be valid there.
+                   main.loop().main_proofs().prove(
+                       main, [&main, wanted, done = std::move(done)](const Status& proved) mutable {
+                         if (!proved) return done(std::unexpected(proved.error()));
+                         main.reader().client_reads().read(wanted, std::move(done));
+                       });
                  });
 }
 
@@ -39,25 +48,37 @@ ProducerId blocking_producer(const Partition& partition) {
   return open.empty() ? 0 : open.front().transaction.producer_id;
 }
 
-void look_up_here(CoreLoop& here, TopicId topic, std::uint32_t partition, const protocol::Start& at,
-                  Done<FoundOffset> done) {
-  with_partition(
-      here, topic, partition, [at, done = std::move(done)](Result<Partition*> found) mutable {
-        if (!found) return done(std::unexpected(found.error()));
-        auto shared = std::make_shared<Done<FoundOffset>>(std::move(done));
-        (*found)->reader().resolve(
-            at.kind(), at.value(),
-            [shared, keep = (*found)->shared_from_this()](Result<Offset> offset) {
-              if (!offset) return (*shared)(std::unexpected(offset.error()));
-              keep->reader().client_reads().find_visible_end(
-                  [shared, keep, offset = *offset,
-                   blocking = blocking_producer(*keep)](Offset end) {
-                    const Offset start = keep->core().start_offset();
-                    end = std::max(start, end);
-                    (*shared)(FoundOffset{std::clamp(offset, start, end), start, end, blocking});
-                  });
+void resolve_offset(Partition& main, const protocol::Start& at, Done<FoundOffset> done) {
+  auto shared = std::make_shared<Done<FoundOffset>>(std::move(done));
+  main.reader().resolve(
+      at.kind(), at.value(), [shared, keep = main.shared_from_this()](Result<Offset> offset) {
+        if (!offset) return (*shared)(std::unexpected(offset.error()));
+        keep->reader().client_reads().find_visible_end(
+            [shared, keep, offset = *offset, blocking = blocking_producer(*keep)](Offset end) {
+              const Offset start = keep->core().start_offset();
+              end = std::max(start, end);
+              (*shared)(FoundOffset{std::clamp(offset, start, end), start, end, blocking});
             });
       });
+}
+
+void look_up_here(CoreLoop& here, TopicId topic, std::uint32_t partition, const protocol::Start& at,
+                  Done<FoundOffset> done) {
+  with_partition(here, topic, partition,
+                 [at, done = std::move(done)](Result<Partition*> found) mutable {
+                   if (!found) return done(std::unexpected(found.error()));
+                   Partition& main = **found;
+                   // If the other nodes are down, this one is all that is left to read the messages
+                   // from.
+                   const ReplicationControl* const control = main.loop().node().replication;
+                   if (!main.serving() || (control != nullptr && control->are_others_down()))
+                     return resolve_offset(main, at, std::move(done));
+                   main.loop().main_proofs().prove(
+                       main, [&main, at, done = std::move(done)](const Status& proved) mutable {
+                         if (!proved) return done(std::unexpected(proved.error()));
+                         resolve_offset(main, at, std::move(done));
+                       });
+                 });
 }
 
 }  // namespace

@@ -145,7 +145,7 @@ class RegistryWork : public std::enable_shared_from_this<RegistryWork> {
 
   void catch_up() {
     has_caught_up_ = true;
-    loop_.schemas().catch_up.request([self = shared_from_this()](const Status& status) {
+    loop_.catch_up().request([self = shared_from_this()](const Status& status) {
       if (!status) return self->done_(std::unexpected(status.error()));
       self->evaluate();
     });

@@ -4,16 +4,19 @@
 #include <chrono>
 #include <utility>
 
+#include "protocol/base/try.h"
 #include "protocol/net/threads.h"
 #include "protocol/tls/certificate_names.h"
 #include "server/app/applied_metadata.h"
 #include "server/app/data_directory.h"
 #include "server/app/fork.h"
+#include "server/app/removal_mark.h"
 #include "server/app/stored_metadata.h"
 #include "server/base/log.h"
 #include "server/cluster/cluster_controller.h"
 #include "server/cluster/prober.h"
 #include "server/core/cluster/formation.h"
+#include "server/core/metadata/removed_nodes.h"
 #include "server/runtime/durable_rows.h"
 
 namespace andyx::server {
@@ -169,11 +172,21 @@ Result<bool> ClusterEntry::check(const NodeSpec& spec) {
   const bool isolated = config.metadata_store.is_raft() && config.join.empty() && !moving() &&
                         !has_known_other_nodes(config.data_dir);
   if (auto covered = check_address(); !covered) return std::unexpected(covered.error());
-  if (cluster_id.is_zero() || isolated) return false;
+  if (cluster_id.is_zero()) return false;
+  ANDYX_TRY(check_removal_mark(*node_.shard, config.node_id));
+  if (isolated) return false;
   const auto deadline = net::steady_now() + kConflictPatience;
   while (true) {
     const auto sightings =
         probe(introductions_->with([](const Whereabouts& all) { return all.targets(true); }));
+    const bool is_removed = introductions_->with([&](Whereabouts& all) {
+      all.check_removal(sightings);
+      return all.is_removed();
+    });
+    if (is_removed) {
+      mark_removed(*node_.shard);
+      return std::unexpected(removed_node_error(config.node_id));
+    }
     Verdict verdict =
         introductions_->with([&](const Whereabouts& all) { return all.judge(sightings); });
     const bool running = std::ranges::any_of(sightings, [&](const Sighting& sighting) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/app/cluster_entry.h"
+#include "server/app/removal_mark.h"
 #include "server/base/log.h"
 #include "server/base/storage_trouble.h"
 #include "server/broker/core_loop.h"
@@ -12,6 +13,7 @@
 #include "server/broker/loop_load.h"
 #include "server/cluster/remote_metadata_log.h"
 #include "server/core/metadata/metadata_peer.h"
+#include "server/core/metadata/removed_nodes.h"
 #include "server/metadata/raft_metadata_log.h"
 
 namespace andyx::server {
@@ -51,7 +53,7 @@ class ClusterParts::Group final : public MetadataGroup {
 ClusterParts::ClusterParts(Node& node, net::Loop& loop, std::vector<net::Address> known)
     : node_(node),
       loop_(loop),
-      links_(NodeLinks::create(loop, link_options(node))),
+      links_(NodeLinks::create(loop, link_options(node), this)),
       peers_(MetadataPeers::create(*links_, node.config.node_id, std::move(known))),
       link_(*links_, peers_, heard_ms_, node.config.failure_timeout),
       progress_(node.config.failure_timeout.scale(kStalledAfterMs)),
@@ -113,6 +115,7 @@ void ClusterParts::set_controller(Controller& controller) {
     extend_lease(answer);
     isolation_.reset();
     replication_->set_successors({});
+    replication_->set_others_down(false);
     cluster_->session_granted(answer.session_ms);
     progress_.controller_has(answer.tail, net::boottime_ns() / 1'000'000);
   };
@@ -141,8 +144,29 @@ void ClusterParts::extend_lease(const NodeSessions::Answer& answer) {
   const std::uint64_t sync_start_ms =
       (net::boottime_ns() / 1'000 - node_.shard->status().sync_running_us) / 1'000;
   const auto hang_ms = static_cast<std::uint64_t>(timeout.scale(ClusterOptions{}.hang_ms));
+  lease_grantor_ = answer.controller;
   replication_->extend_lease(answer.tail,
                              std::min(answer.sent_ms + timeout.ms, sync_start_ms + hang_ms));
+}
+
+// The controller ends a session 200 ms after its connection has closed, long before the lease would
+// expire.
+void ClusterParts::on_down(NodeId node, const Error& /*reason*/) {
+  if (node != lease_grantor_ || !heartbeats_) return;
+  lease_grantor_ = 0;
+  replication_->revoke_lease();
+  loop_.post([this] {
+    if (heartbeats_) heartbeats_->beat_now();
+  });
+}
+
+void ClusterParts::follow_removal() {
+  if (is_removed_ || !on_rejected_) return;
+  is_removed_ = node_.introductions->with([](const Whereabouts& all) { return all.is_removed(); });
+  if (!is_removed_) return;
+  // If the pool is full, the next call tries again.
+  is_removed_ = node_.read_pool->submit([&shard = *node_.shard] { mark_removed(shard); });
+  on_rejected_(removed_node_error(node_.config.node_id));
 }
 
 // Returns why clients must use other nodes, or an empty string if this one can serve them.
@@ -168,7 +192,8 @@ std::string ClusterParts::why_stalled() const {
 void ClusterParts::suspend_or_resume() {
   // The delay lets a node respond to the request for its own removal.
   constexpr std::uint64_t kLeaveAfterRemovalMs = 2'000;
-  if (!registered_ || node_.controller->image()->find_node(node_.config.node_id))
+  follow_removal();
+  if (!is_removed_ && (!registered_ || node_.controller->image()->find_node(node_.config.node_id)))
     member_at_ms_ = loop_.now_ms();
   const bool removed = loop_.now_ms() > member_at_ms_ + kLeaveAfterRemovalMs;
   const std::string why = removed ? "it was removed from the cluster" : why_stalled();
@@ -188,7 +213,8 @@ void ClusterParts::suspend_or_resume() {
                  " does not serve clients, because " + why,
       .specific_remedy =
           removed
-              ? "Connect to another node, and stop this one."
+              ? "Connect to another node. " +
+                    removed_node_error(node_.config.node_id).specific_remedy
               : "Connect to another node. Check this node's disk and its connections to the metadata nodes; it resumes automatically."};
   log::error(reason.message, {{"remedy", reason.specific_remedy}});
   node_.hold.suspend(reason);
@@ -208,6 +234,7 @@ void ClusterParts::check_isolation(const std::vector<Sighting>& sightings) {
   const bool was_isolated = !isolation_.successors().empty();
   const bool disconnects = isolation_.probed(*node_.controller->image(), sightings, loop_.now_ms());
   replication_->set_successors(isolation_.successors());
+  replication_->set_others_down(!isolation_.has_candidates());
   if (!disconnects) return;
   const Error reason{
       .code = ErrorCode::kConnectionLost,
@@ -222,9 +249,13 @@ void ClusterParts::check_isolation(const std::vector<Sighting>& sightings) {
 void ClusterParts::start(std::function<void(const Error&)> rejected,
                          std::function<void(const Error&)> suspended) {
   on_suspended_ = std::move(suspended);
+  on_rejected_ = rejected;
   MemberWatch::Inputs inputs;
   inputs.has_controller = [this] { return has_controller(); };
-  inputs.probed = [this](const std::vector<Sighting>& sightings) { check_isolation(sightings); };
+  inputs.probed = [this](const std::vector<Sighting>& sightings) {
+    follow_removal();
+    check_isolation(sightings);
+  };
   inputs.registered = [this] { return registered_.load(); };
   inputs.addresses_changed = [this] { use_addresses(); };
   inputs.rejected = std::move(rejected);
@@ -238,6 +269,7 @@ void ClusterParts::start(std::function<void(const Error&)> rejected,
 
 void ClusterParts::image(const std::shared_ptr<const Image>& image) {
   node_.introductions->with([&](Whereabouts& whereabouts) { whereabouts.image(image); });
+  follow_removal();
   use_addresses();
   if (clock_) clock_->set_image(image);
   cluster_->image(image);

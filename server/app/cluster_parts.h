@@ -29,7 +29,7 @@ namespace andyx::server {
 
 class RemoteMetadataLog;
 
-class ClusterParts {
+class ClusterParts final : private NodeLinks::Events {
  public:
   // `known`: other nodes, for as long as there is no metadata that names them.
   ClusterParts(Node& node, net::Loop& loop, std::vector<net::Address> known);
@@ -43,7 +43,7 @@ class ClusterParts {
   // Once, before the controller starts.
   void set_controller(Controller& controller);
 
-  // `rejected` is called if the node turns out to be a copy before it has registered.
+  // `rejected` is called if the node turns out to be a copy or removed before it has registered.
   // `suspended` is called to disconnect the clients, if the node stops serving them or is isolated.
   void start(std::function<void(const Error&)> rejected,
              std::function<void(const Error&)> suspended);
@@ -62,6 +62,10 @@ class ClusterParts {
 
  private:
   class Group;
+  void on_push(NodeId /*from*/, NodeFrame /*frame*/) override {}
+  void on_up(NodeId /*node*/) override {}
+  void on_down(NodeId node, const Error& reason) override;
+  void follow_removal();
   NodeReport report() const;
   void extend_lease(const NodeSessions::Answer& answer);
   std::string why_stalled() const;
@@ -94,7 +98,9 @@ class ClusterParts {
   std::string metadata_stopped_;  // why
   MetadataProgress progress_;
   std::uint64_t member_at_ms_ = 0;  // when a heartbeat last found this node in the metadata
-  std::function<void(const Error&)> on_suspended_;
+  NodeId lease_grantor_ = 0;        // 0 if the lease has been revoked
+  bool is_removed_ = false;
+  std::function<void(const Error&)> on_rejected_, on_suspended_;
   std::atomic<std::uint64_t> heard_ms_{0};
   std::atomic<bool> stopping_{false}, may_stop_{false}, registered_{false};
   std::unique_ptr<net::Loop::Timer> leaving_;

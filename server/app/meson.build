@@ -23,6 +23,7 @@ app_sources = files(
   'open_disks.cc',
   'raft_directory.cc',
   'registration.cc',
+  'removal_mark.cc',
   'server.cc',
   'service_notifier.cc',
   'storage_watch.cc',

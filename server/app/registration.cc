@@ -6,7 +6,9 @@
 #include "server/app/applied_metadata.h"
 #include "server/app/data_directory.h"
 #include "server/app/metadata_start.h"
+#include "server/app/removal_mark.h"
 #include "server/base/log.h"
+#include "server/core/metadata/removed_nodes.h"
 
 namespace andyx::server {
 namespace {
@@ -46,9 +48,9 @@ Status Registration::register_node() {
     waiting.specific_remedy = "Set --join to the current addresses of all nodes, and start them.";
   } else if (node_.raft != nullptr) {
     waiting.specific_remedy =
-        "Start the metadata voters. If this node was removed from the cluster, run "
-        "andyx-server metadata rejoin. If a majority of the voters is permanently "
-        "lost, run andyx-server metadata force-recover.";
+        "Start the metadata voters. If a majority of them is permanently lost, run "
+        "andyx-server metadata force-recover. If this node was removed from the cluster, empty "
+        "its data directory to use it as a new node.";
   }
   node_.hold.hold(waiting);
   const auto began = net::steady_now();
@@ -59,7 +61,7 @@ Status Registration::register_node() {
     if (node_.raft != nullptr) {
       if (auto failed = node_.raft->failure()) return std::unexpected(std::move(*failed));
     }
-    if (auto rejected = rejection_.reason()) return std::unexpected(std::move(*rejected));
+    if (auto rejected = rejection_.reason()) return give_up(std::move(*rejected));
     const auto now = net::steady_now();
     if (!looked && !entry_.moving() && now >= began + kAloneAfter) {
       looked = true;
@@ -81,7 +83,7 @@ Status Registration::register_node() {
                {"why", waiting.message},
                {"remedy", waiting.specific_remedy}});
   }
-  if (auto outcome = registered.get(); !outcome) return outcome;
+  if (auto outcome = registered.get(); !outcome) return give_up(std::move(outcome.error()));
   if (node_.raft != nullptr) {
     if (auto confirmed = confirm_metadata_log(*node_.shard); !confirmed) return confirmed;
   }
@@ -89,6 +91,12 @@ Status Registration::register_node() {
   if (auto recorded = record_move(); !recorded) return recorded;
   parts_.registered();
   return ends_proved_ ? Status{} : forget_unproved_ends(*node_.shard);
+}
+
+Status Registration::give_up(Error rejection) {
+  if (rejection.message.contains(removed_node_error(node_.config.node_id).message))
+    mark_removed(*node_.shard);
+  return std::unexpected(std::move(rejection));
 }
 
 // Lets a single node offer all features from its first request on. If this fails, the controller

@@ -30,6 +30,7 @@ class Registration {
   bool is_alone() const { return alone_; }
 
  private:
+  Status give_up(Error rejection);
   void raise_feature_level_if_alone();
   Status record_move();
   std::shared_ptr<const Image> last_image();

@@ -85,6 +85,8 @@ void CoreLoop::release() {
   disks_.abandon();
   coordinators_.clear();
   groups_.release();
+  main_proofs_.release();
+  catch_up_.release();
   schemas_.reset();
   image_waiters_.clear();
   deadlines_.clear();

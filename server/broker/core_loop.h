@@ -22,11 +22,13 @@
 #include "server/broker/image_waiters.h"
 #include "server/broker/loop_counters.h"
 #include "server/broker/loop_load.h"
+#include "server/broker/metadata_catch_up.h"
 #include "server/broker/node.h"
 #include "server/broker/partition/producer_places.h"
 #include "server/broker/replication/former_mains.h"
 #include "server/broker/replication/hand_overs.h"
 #include "server/broker/replication/healing.h"
+#include "server/broker/replication/main_proofs.h"
 #include "server/broker/replication/pull_sessions.h"
 #include "server/broker/session.h"
 #include "server/broker/state_upkeep.h"
@@ -87,6 +89,8 @@ class CoreLoop {
   PullSessions& pulls() { return pulls_; }
   Healing& healing() { return healing_; }
   FormerMains& former_mains() { return former_mains_; }
+  MetadataCatchUp& catch_up() { return catch_up_; }
+  MainProofs& main_proofs() { return main_proofs_; }
   HandOvers& hand_overs() { return hand_overs_; }
   GroupCoordinators& groups() { return groups_; }
   const ReplicaRestores& restores() const { return restores_; }
@@ -199,6 +203,8 @@ class CoreLoop {
   PullSessions pulls_;
   Healing healing_{*this};
   FormerMains former_mains_{*this};
+  MetadataCatchUp catch_up_{*this};
+  MainProofs main_proofs_{*this};
   HandOvers hand_overs_{*this};
   ReplicaRestores restores_{*this};
   std::shared_ptr<const Image> image_;

@@ -85,6 +85,20 @@ bool holds_lease(const CoreLoop& loop) {
                                   node.config.failure_timeout.scale(MainOptions{}.session_ms);
 }
 
+Status check_caught_up_since_start(const CoreLoop& loop) {
+  const Node& node = loop.node();
+  const auto self = loop.image().find_node(node.config.node_id);
+  if (node.replication == nullptr || !self || self->incarnation >= node.incarnation) return {};
+  // Clients would otherwise retry on nodes that are down, and report only that.
+  return std::unexpected(Error{
+      .code = ErrorCode::kNoController,
+      .message = fmt::format("the metadata of node {} may be outdated, because the node has not "
+                             "reached a controller since it started",
+                             node.config.node_id),
+      .in_vain = true,
+      .specific_remedy = "Connect to another node, or start the metadata nodes and try again."});
+}
+
 Status check_active(const Topic& topic) {
   if (topic.effective.tenant_active) return {};
   return fail(ErrorCode::kTenantInactive, "tenant " + topic.name.tenant + " is deactivated");

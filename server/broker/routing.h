@@ -32,6 +32,10 @@ Status check_serving(const Partition& partition, MainEpoch epoch);
 // Returns whether the controller has recently confirmed the roles in the loop's image.
 bool holds_lease(const CoreLoop& loop);
 
+// Returns kNoController if the node has started without a controller and has not registered since,
+// so that its image can lack any number of changes.
+Status check_caught_up_since_start(const CoreLoop& loop);
+
 // kTenantInactive while the topic's tenant is deactivated.
 Status check_active(const Topic& topic);
 

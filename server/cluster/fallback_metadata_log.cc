@@ -36,6 +36,9 @@ class FallbackMetadataLog final : public MetadataLog {
     own_->read(from, max_bytes, or_others<std::vector<LogEntry>>(std::move(done), std::move(some)));
   }
   void tail(LogDone<Result<Position>> done) override { own_->tail(std::move(done)); }
+  void committed_tail(LogDone<Result<Position>> done) override {
+    own_->committed_tail(std::move(done));
+  }
   void put_snapshot(ImageSnapshotBytes snapshot, LogDone<Status> done) override {
     own_->put_snapshot(std::move(snapshot), std::move(done));
   }

@@ -33,6 +33,7 @@ void MemberWatch::look() {
 
 void MemberWatch::seen(const std::vector<Sighting>& sightings) {
   probing_ = false;
+  introductions_.with([&](Whereabouts& whereabouts) { whereabouts.check_removal(sightings); });
   inputs_.probed(sightings);
   const Verdict verdict = introductions_.with([&](Whereabouts& whereabouts) {
     whereabouts.learn(sightings);

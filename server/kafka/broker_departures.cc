@@ -7,8 +7,8 @@
 namespace andyx::server::kafka {
 namespace {
 
-// Longer than a graceful stop, and than librdkafka's default reconnect.backoff.max.ms of 10 s.
-constexpr std::uint64_t kBrokerLingerMs = 15'000;
+// A broker completes its last requests immediately after it has been declared offline.
+constexpr std::uint64_t kBrokerLingerMs = 2'000;
 // By default, librdkafka forgets a coordinator that it has not used for 15 minutes.
 constexpr std::uint64_t kStaleCoordinatorMs = 1'200'000;
 
@@ -29,18 +29,17 @@ void BrokerDepartures::update(const Image& image, std::uint64_t now_ms) {
     follow_brokers(image);
     coordinators_online_ = all_coordinators_online(image);
   }
-  if (coordinators_online_) return;
-  // Failed connections to the old coordinator keep librdkafka looking until there is a new one.
-  for (auto& [id, known] : known_) {
-    if (known.listed_until_ms > now_ms) known.listed_until_ms = now_ms + kBrokerLingerMs;
-  }
-  stale_until_ms_ = now_ms + kStaleCoordinatorMs;
+  if (!coordinators_online_) stale_until_ms_ = now_ms + kStaleCoordinatorMs;
 }
 
 void BrokerDepartures::follow_brokers(const Image& image) {
   for (auto& [id, known] : known_) {
     if (known.listed_until_ms || find_listener(image, id, listener_) != nullptr) continue;
-    known.listed_until_ms = now_ms_ + kBrokerLingerMs;
+    // Below feature level 3, the metadata does not distinguish a shutdown from a failure.
+    const auto node = image.find_node(id);
+    const bool is_shutting_down =
+        node && (node->announced_stop || image.feature_level < FeatureLevel::kSecondFailure);
+    known.listed_until_ms = now_ms_ + (is_shutting_down ? kBrokerLingerMs : 0);
     stale_until_ms_ = now_ms_ + kStaleCoordinatorMs;
   }
   // The addresses of these nodes may belong to another cluster.

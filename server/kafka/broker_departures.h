@@ -1,9 +1,12 @@
 // Tracks the brokers that have gone offline, for the clients of one listener.
 //
 // When a broker disappears from a Metadata response, librdkafka abandons its requests to that
-// broker and sends them again, although a broker that is shutting down still responds to them. It
-// also keeps that broker as the cached coordinator of a group, and looks for another one only when
-// one of its connections opens, closes or fails.
+// broker and sends them again, although a broker that is shutting down still responds to them. Such
+// a broker therefore stays listed for a moment, but only for librdkafka, because other clients keep
+// using a follower for as long as it is listed.
+//
+// librdkafka also keeps a broker that has disappeared as the cached coordinator of a group, and
+// looks for another one only when one of its connections opens, closes or fails.
 //
 // Pure; the loop's. Owned by the listener.
 #pragma once
@@ -12,12 +15,24 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "server/core/metadata/image.h"
 
 namespace andyx::server::kafka {
+
+// What a connection has announced in ApiVersions.
+struct ClientSoftware {
+  bool is_librdkafka = false;
+
+  // Its bindings replace the name, but most of them mention it in the name or the version.
+  static ClientSoftware of(std::string_view name, std::string_view version) {
+    return {.is_librdkafka = name.contains("rdkafka") || version.contains("rdkafka") ||
+                             name.starts_with("confluent-kafka")};
+  }
+};
 
 class BrokerDepartures {
  public:
@@ -32,7 +47,7 @@ class BrokerDepartures {
   // Follows the metadata and the time. Call it regularly, and before the other methods.
   void update(const Image& image, std::uint64_t now_ms);
 
-  // Returns the offline brokers that producers should still see in Metadata responses.
+  // Returns the offline brokers that librdkafka's producers should still see in Metadata responses.
   std::vector<Broker> lingering() const;
   // Returns whether a client may have cached a coordinator that has disappeared from Metadata
   // responses, and would find the new one if it asked now.

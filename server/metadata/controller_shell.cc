@@ -66,6 +66,13 @@ void Controller::Shell::stop(std::move_only_function<void()> stopped) {
   stopping_ = true;
   relay_.stop({ErrorCode::kShuttingDown, "the controller is shutting down"});
   relay_turn();
+  for (std::vector<Proposal>* waiting : {&catch_ups_, &next_catch_ups_}) {
+    for (const Proposal& proposal : std::exchange(*waiting, {})) {
+      relay_.forget(proposal.ticket);
+      complete({.ticket = proposal.ticket,
+                .status = fail(ErrorCode::kShuttingDown, "the controller is shutting down")});
+    }
+  }
   core_.stop();
   act();
 }
@@ -100,6 +107,10 @@ void Controller::Shell::propose_on_loop(Uuid command_id, Wish wish, Open open, b
 
 // Passes the proposal to the core, unless it is a removal that the guard delays or rejects.
 void Controller::Shell::submit(Proposal proposal) {
+  if (std::holds_alternative<CatchUpProposal>(proposal.wish) && core_.leader().here && !stopping_) {
+    next_catch_ups_.push_back(std::move(proposal));
+    return read_committed_tail();
+  }
   const auto* removal = std::get_if<RemoveNodeCommand>(&proposal.wish);
   const bool guarded = removal != nullptr && removal_guard_ && core_.leader().here && !stopping_;
   Status allowed = guarded ? removal_guard_(removal->node_id) : Status{};
@@ -109,6 +120,38 @@ void Controller::Shell::submit(Proposal proposal) {
     return relay_.hand_on(std::move(proposal), loop_.now_ms());
   relay_.forget(proposal.ticket);
   complete({.ticket = proposal.ticket, .status = std::move(allowed), .image = core_.image()});
+}
+
+// A controller that was cut off or paused may have been replaced without knowing it, so only the
+// log can confirm that its image is current.
+void Controller::Shell::read_committed_tail() {
+  if (!catch_ups_.empty() || next_catch_ups_.empty()) return;
+  catch_ups_ = std::exchange(next_catch_ups_, {});
+  log_->committed_tail([&loop = loop_, alive = alive_](Result<Position> tail) {
+    loop.post([alive, tail = std::move(tail)] {
+      if (Shell* const shell = *alive) shell->committed_tail_read(tail);
+    });
+  });
+}
+
+void Controller::Shell::committed_tail_read(const Result<Position>& tail) {
+  for (Proposal& proposal : std::exchange(catch_ups_, {})) {
+    const auto open = open_.find(proposal.ticket);
+    if (open == open_.end()) continue;
+    open->second.min_position = tail.value_or(0);
+    if (tail && *tail > core_.image()->position) {
+      core_.propose(std::move(proposal));  // It completes after the append in flight.
+    } else if (!tail && !core_.leader().here) {
+      hand_on({std::move(proposal)});
+    } else {
+      relay_.forget(proposal.ticket);
+      complete({.ticket = proposal.ticket,
+                .status = tail ? Status{} : std::unexpected(tail.error()),
+                .image = core_.image()});
+    }
+  }
+  read_committed_tail();
+  act();
 }
 
 // Any thread, as propose().
@@ -185,6 +228,8 @@ void Controller::Shell::publish(std::shared_ptr<const Image> image) {
 void Controller::Shell::complete(ControllerCompletion completion) {
   auto open = open_.extract(completion.ticket);
   if (open.empty()) return;  // the relay has given it up
+  if (completion.status && completion.image->position < open.mapped().min_position)
+    completion.status = fail(ErrorCode::kNoController, "this controller has been replaced");
   open.mapped().done(std::move(completion));
 }
 

@@ -24,7 +24,8 @@ struct Controller::Shell {
   // What somebody waits for.
   struct Open {
     OnCompletion done;
-    bool passed_on = false;  // by another node: never handed on again
+    bool passed_on = false;     // by another node: never handed on again
+    Position min_position = 0;  // A catch-up fails unless it completes with this image.
   };
 
   Shell(net::Loop& loop, std::unique_ptr<MetadataLog> log, ControllerOptions options)
@@ -45,6 +46,8 @@ struct Controller::Shell {
                        ControllerEpoch decided_in = 0);
   void propose_for(const Uuid& command_id, Wish wish, AnswerDone done);
   void submit(Proposal proposal);
+  void read_committed_tail();
+  void committed_tail_read(const Result<Position>& tail);
   Error not_leading() const;
   void act();
   void act_once(ControllerActions actions);
@@ -73,6 +76,9 @@ struct Controller::Shell {
   bool stopping_ = false;
   std::uint64_t next_ticket_ = 1;
   std::unordered_map<std::uint64_t, Open> open_;  // bounded by max_pending
+  // The catch-ups that wait for the next read of the log's tail, and for the one in flight. They
+  // are also in open_.
+  std::vector<Proposal> next_catch_ups_, catch_ups_;
   std::unique_ptr<net::Loop::Timer> wake_timer_;
   std::unique_ptr<net::Loop::Timer> relay_timer_;
   bool relay_timer_runs_ = false;

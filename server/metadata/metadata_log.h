@@ -82,6 +82,9 @@ class MetadataLog {
   // Linearizable: not before any append that was answered, or may have been, when the call began.
   virtual void tail(LogDone<Result<Position>> done) = 0;
 
+  // Works like tail(), but may miss appends whose outcome is unknown, and never writes.
+  virtual void committed_tail(LogDone<Result<Position>> done) { tail(std::move(done)); }
+
   // The newest snapshot wins; an older one than the stored is ignored. Where several nodes follow
   // one log, snapshots and trimming may be each node's own: every one of them does both.
   virtual void put_snapshot(ImageSnapshotBytes snapshot, LogDone<Status> done) = 0;

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
-from kafka.protocol.metadata import FindCoordinatorRequest, MetadataRequest
+from kafka.protocol.metadata import ApiVersionsRequest, FindCoordinatorRequest, MetadataRequest
 
 from support.clients import Clients, Process
 from support.coordinator import committed_offsets, find_coordinator
@@ -53,9 +53,11 @@ class Application:
         assert committed_offsets(node, self._group) == {0: self.commits}
 
 
-def listed_brokers(node: Node, *topics: str) -> set[int]:
+def listed_brokers(node: Node, *topics: str, software: str = "librdkafka") -> set[int]:
     request = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name=name) for name in topics])
-    return {broker.node_id for broker in node.request(request, 12).brokers}
+    with node.connect() as connection:
+        connection.request(ApiVersionsRequest(client_software_name=software, client_software_version="1.0"), 3)
+        return {broker.node_id for broker in connection.request(request, 12).brokers}
 
 
 def wait_until_safe_to_stop(node: Node) -> None:
@@ -115,11 +117,12 @@ def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_
 
     survivor = cluster.running()
     wait_for(lambda: lost.id not in listed_brokers(survivor), "the failover")
-    assert lost.id in listed_brokers(survivor, topic)
+    assert lost.id not in listed_brokers(survivor, topic)
     assert committed_offsets(survivor, group) == {0: 1}
     with Process([*list_groups, "--bootstrap-server", survivor.kafka]) as java:
         assert (java.wait(), java.output().split()) == (0, [group])
     admin = AdminClient({"bootstrap.servers": survivor.kafka})
+    assert lost.id not in admin.list_topics(topic, PATIENCE_S).brokers
     listing = admin.list_consumer_groups(request_timeout=PATIENCE_S).result()
     assert ([each.group_id for each in listing.valid], listing.errors) == ([group], [])
 
@@ -127,6 +130,19 @@ def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_
     application.transact()
     assert application.commits == 2
     application.check_results(survivor)
+
+
+@pytest.mark.failover
+def test_only_librdkafka_sees_a_broker_that_is_shutting_down(start_cluster: Callable[..., Cluster], topic: str) -> None:
+    cluster = start_cluster()
+    cluster.create_topic(topic)
+    survivor, leaving = cluster[1], cluster[3]
+    with ThreadPoolExecutor() as pool:
+        stopped = pool.submit(leaving.stop)
+        wait_for(lambda: leaving.id not in listed_brokers(survivor, topic, software="sarama"), "the shutdown")
+        assert leaving.id in listed_brokers(survivor, topic)
+        stopped.result()
+    wait_for(lambda: leaving.id not in listed_brokers(survivor, topic))
 
 
 def test_an_application_survives_the_restart_of_a_single_node(

@@ -101,6 +101,12 @@ Outcome run_command(Session& session, const ClusterRemove& command) {
       "This permanently removes " + node_name(command.node) + " from the cluster.\n";
   return run_confirmed(session, consequences, [&]() -> Outcome {
     const Status removed = session.client.admin().node_remove(command.node);
+    if (removed) {
+      print_note("Stop " + node_name(command.node) +
+                 ", disable its service, and empty its data directories. If it is offline, it "
+                 "learns of its removal only when it reaches another node, and can serve outdated "
+                 "data until then.");
+    }
     return told(session, removed, {{"removed", command.node}},
                 "removed " + node_name(command.node));
   });

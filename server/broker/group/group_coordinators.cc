@@ -60,7 +60,14 @@ void with_group_coordinator(CoreLoop& here, std::uint32_t partition, GroupUse us
   with_partition(here, topic, partition,
                  [use, ready = std::move(ready)](Result<Partition*> found) mutable {
                    if (!found) return ready(std::unexpected(std::move(found.error())));
-                   (*found)->loop().groups().of(**found)->when_ready(use, std::move(ready));
+                   Partition& main = **found;
+                   if (use != GroupUse::kDescribe || !main.serving())
+                     return main.loop().groups().of(main)->when_ready(use, std::move(ready));
+                   main.loop().main_proofs().prove(
+                       main, [&main, use, ready = std::move(ready)](const Status& proved) mutable {
+                         if (!proved) return ready(std::unexpected(proved.error()));
+                         main.loop().groups().of(main)->when_ready(use, std::move(ready));
+                       });
                  });
 }
 

@@ -30,14 +30,6 @@ void ClientReads::read(const Request& request, Done<BatchesRead> done) {
                           partition_.describe(), core.epoch(), request.epoch),
               loop_.node().config.node_id}));
   }
-  // If another node has become the main, the offset may be valid there.
-  if (request.offset > core.committed_offset()) {
-    Partition* const led = loop_.find_partition(partition_.id());
-    if (led == nullptr || !led->replicated_log(false).heard_controller()) {
-      return done(fail(ErrorCode::kNotMain,
-                       partition_.describe() + ": this node may no longer be the main"));
-    }
-  }
   // A client has missed nothing if retention has deleted only the marker at which it waits.
   if (skip_empty(request.offset) < core.start_offset() ||
       request.offset > core.committed_offset()) {

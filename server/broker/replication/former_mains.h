@@ -1,5 +1,6 @@
 // Waits until nodes that may still take themselves for mains have heard that they are none any
-// more. One question to a node for all partitions at a time.
+// more. One question to a node for all partitions at a time. Silence proves nothing, so this only
+// reduces the loss of writes with acks `main`. See main_proofs.h for responses that need a main.
 //
 // Thread: the loop's.
 #pragma once

@@ -74,8 +74,11 @@ bool MainLog::heard_controller() const {
   // Reading the node's lease takes a lock, so the core's copy is used until it is about to end.
   constexpr std::uint64_t kRefreshAheadMs = 500;
   const std::uint64_t now_ms = replication_now_ms();
+  const ReplicationControl* const control = loop_.node().replication;
+  const std::uint64_t revocations = control != nullptr ? control->lease_revocations() : 0;
+  if (std::exchange(lease_revocations_, revocations) != revocations) core_->lease_revoked();
   if (core_->heard_controller(now_ms + kRefreshAheadMs)) return true;
-  if (const auto* control = loop_.node().replication)
+  if (control != nullptr)
     core_->controller_answered(control->lease_start_ms(loop_.image().position));
   return core_->heard_controller(now_ms);
 }

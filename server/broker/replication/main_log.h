@@ -78,6 +78,7 @@ class MainLog {
   CoreLoop& loop_;
   MainOptions options_;
   std::unique_ptr<MainCore> core_;
+  mutable std::uint64_t lease_revocations_ = 0;  // when the core's lease was read
   std::vector<Puller> pullers_;
   std::deque<Appended> recent_;  // what is not durable, and a few before
 };

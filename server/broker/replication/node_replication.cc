@@ -31,6 +31,12 @@ void NodeReplication::extend_lease(Position tail, std::uint64_t until_ms) {
   lease_.extend(tail, until_ms);
 }
 
+void NodeReplication::revoke_lease() {
+  const std::lock_guard lock(mutex_);
+  lease_.revoke();
+  ++revocations_;
+}
+
 bool NodeReplication::is_isolated_from(const ReplicationRecord& record) const {
   if (!has_successors_) return false;
   const std::lock_guard lock(mutex_);

@@ -33,6 +33,10 @@ class NodeReplication final : public ReplicationControl {
   std::uint64_t heard_controller_ms() const override { return heard_ms_(); }
   std::uint64_t lease_start_ms(Position applied) const override;
   void extend_lease(Position tail, std::uint64_t until_ms);  // see Lease::extend
+  void revoke_lease();
+  std::uint64_t lease_revocations() const override { return revocations_; }
+  bool are_others_down() const override { return are_others_down_; }
+  void set_others_down(bool are_down) { are_others_down_ = are_down; }
   bool is_isolated_from(const ReplicationRecord& record) const override;
   void set_successors(std::vector<NodeId> nodes);  // see NodeIsolation::successors
 
@@ -51,6 +55,8 @@ class NodeReplication final : public ReplicationControl {
   const std::function<void()> turned_bad_;
   mutable std::mutex mutex_;
   Lease lease_;
+  std::atomic<std::uint64_t> revocations_{0};
+  std::atomic<bool> are_others_down_{false};
   std::vector<NodeId> successors_;
   std::atomic<bool> has_successors_{false};  // spares reads the lock
   std::set<PartitionId> failing_, damaged_;  // at most the partitions of this node

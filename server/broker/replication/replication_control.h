@@ -28,6 +28,10 @@ class ReplicationControl {
   // Returns the time from which a loop that has applied the metadata up to `applied` holds the
   // lease for one failure timeout.
   virtual std::uint64_t lease_start_ms(Position /*applied*/) const { return heard_controller_ms(); }
+  // Returns a number that changes whenever the lease ends early. It is cheap to read.
+  virtual std::uint64_t lease_revocations() const { return 0; }
+  // Returns whether the last probes have found every other node stopped or without a controller.
+  virtual bool are_others_down() const { return false; }
   // Returns whether this node is isolated from a replica that could be elected in its place.
   virtual bool is_isolated_from(const ReplicationRecord&) const { return false; }
 

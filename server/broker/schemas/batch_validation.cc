@@ -172,11 +172,12 @@ void BatchValidation::log_rejection(const Topic& topic, const Error& error) {
 }
 
 void BatchValidation::catch_up(Stream stream) {
-  catch_up_.request([this, stream, arrived = streams_.at(stream).size()](const Status& status) {
-    auto& batches = streams_.at(stream);
-    for (std::size_t i = 0; i < arrived; ++i) batches[i].caught_up = status;
-    run(stream);
-  });
+  loop_.catch_up().request(
+      [this, stream, arrived = streams_.at(stream).size()](const Status& status) {
+        auto& batches = streams_.at(stream);
+        for (std::size_t i = 0; i < arrived; ++i) batches[i].caught_up = status;
+        run(stream);
+      });
 }
 
 }  // namespace andyx::server

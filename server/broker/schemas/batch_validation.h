@@ -12,9 +12,9 @@
 #include <optional>
 #include <utility>
 #include "server/broker/partition/append_request.h"
-#include "server/broker/schemas/metadata_catch_up.h"
 #include "server/broker/subscription/filter_queue.h"
 #include "server/core/metadata/image.h"
+#include "server/runtime/done.h"
 
 namespace andyx::server {
 
@@ -23,8 +23,7 @@ class BatchValidation {
   // Receives the request again, or its rejection.
   using Validated = std::move_only_function<void(std::expected<AppendRequest, AppendRefusal>)>;
 
-  BatchValidation(CoreLoop& loop, MetadataCatchUp& catch_up, ReadPool& workers)
-      : loop_(loop), catch_up_(catch_up), queue_(loop, &workers) {}
+  BatchValidation(CoreLoop& loop, ReadPool& workers) : loop_(loop), queue_(loop, &workers) {}
 
   // Returns true if a cheap check proves that the batch can be appended now. Otherwise, call add().
   bool passes_immediately(std::uint64_t session, const Topic& topic, const AppendRequest& request);
@@ -48,7 +47,6 @@ class BatchValidation {
   void log_rejection(const Topic& topic, const Error& error);
 
   CoreLoop& loop_;
-  MetadataCatchUp& catch_up_;
   FilterQueue queue_;
   std::uint64_t next_log_ms_ = 0;
   // The write window bounds the batches. Each stream has one job or one catch-up in flight.

@@ -11,9 +11,8 @@ namespace andyx::server {
 
 struct LoopSchemas {
   LoopSchemas(CoreLoop& loop, ReadPool& workers)
-      : catch_up(loop), validation(loop, catch_up, workers), requests(loop, &workers) {}
+      : validation(loop, workers), requests(loop, &workers) {}
 
-  MetadataCatchUp catch_up;
   BatchValidation validation;
   FilterQueue requests;  // to the registry, apart from the batches, which must not wait for them
   std::multiset<std::uint64_t> requesting_sessions;  // one entry for each of those requests

@@ -131,7 +131,7 @@ bool Subscription::await_filter(const SubscriptionCore::Want& want, const Shared
 // Evaluates the wanted message again once this node has caught up with the controller, or has
 // failed to.
 void Subscription::await_schema(const SubscriptionCore::Want& want) {
-  partition_.loop().schemas().catch_up.request(
+  partition_.loop().catch_up().request(
       [this, want, end = end_offset(), alive = std::weak_ptr(alive_)](const Status& status) {
         constexpr std::uint64_t kSchemaRetryMs = 500;
         if (alive.expired()) return;

@@ -75,7 +75,7 @@ struct ProbeAnswer {
   bool same_history = true;  // as far as the receiver can tell
   // What the receiver's metadata says about the caller's node id.
   Endpoint recorded;
-  Uuid recorded_disk;
+  Uuid recorded_disk;  // Without `recorded`, it belongs to a node that was removed.
   bool recorded_alive = false;
   std::vector<Endpoint> others;  // other members whose addresses the receiver vouches for
   NodeCard card;

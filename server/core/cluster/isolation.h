@@ -27,6 +27,8 @@ class NodeIsolation {
   // Ends the isolation. Call it instead of probed() while the node has a controller.
   void reset();
 
+  // Returns whether the last round has found a node that may work without this one.
+  bool has_candidates() const { return due_ms_.has_value(); }
   // Returns the brokers that may have taken over, or nothing if the node is not isolated.
   const std::vector<NodeId>& successors() const { return successors_; }
 

@@ -20,6 +20,8 @@ class Lease {
     if (ends_.size() > kMaxExtensions) ends_.erase(ends_.begin());
   }
 
+  void revoke() { ends_.clear(); }
+
   // Returns when the lease ends for an image at position `applied`, or 0 if there is none.
   std::uint64_t end_ms(Position applied) const {
     auto later = ends_.upper_bound(applied);

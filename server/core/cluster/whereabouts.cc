@@ -6,6 +6,7 @@
 
 #include "protocol/base/limits.h"
 #include "server/core/metadata/lineage.h"
+#include "server/core/metadata/removed_nodes.h"
 
 namespace andyx::server {
 namespace {
@@ -53,6 +54,7 @@ void Whereabouts::image(std::shared_ptr<const Image> image) {
   if (std::tuple(image->group, image->position) < std::tuple(image_->group, image_->position))
     return;
   const auto before = std::exchange(image_, std::move(image));
+  if (image_->removed_nodes.find(disk_id_)) is_removed_ = true;
   card_.group = image_->group;
   card_.position = image_->position;
   card_.relocations = image_->relocations;
@@ -106,6 +108,8 @@ ProbeAnswer Whereabouts::answer(const Probe& probe) {
     answer.recorded = endpoint_of(*record);
     answer.recorded_disk = record->disk_id;
     answer.recorded_alive = record->alive;
+  } else if (const auto removed = last_removed_node(*image_, caller.endpoint.node)) {
+    answer.recorded_disk = removed->disk_id;
   }
   const auto known = addressed();
   for (const NodeRecord& node : known->nodes) {
@@ -224,6 +228,16 @@ Verdict Whereabouts::judge(const std::vector<Sighting>& sightings) const {
     if (verdict.kind > worst.kind) worst = std::move(verdict);
   }
   return worst;
+}
+
+void Whereabouts::check_removal(const std::vector<Sighting>& sightings) {
+  for (const Sighting& sighting : sightings) {
+    if (!is_member(sighting)) continue;
+    const ProbeAnswer& answer = *sighting.answer;
+    if (answer.recorded.node == 0 && !disk_id_.is_zero() && answer.recorded_disk == disk_id_ &&
+        answer.card.group >= card_.group)
+      is_removed_ = true;
+  }
 }
 
 void Whereabouts::learn(const std::vector<Sighting>& sightings) {

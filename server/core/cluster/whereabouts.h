@@ -50,6 +50,10 @@ class Whereabouts {
   Verdict judge(const std::vector<Sighting>& sightings) const;
   void learn(const std::vector<Sighting>& sightings);
 
+  // Returns whether this node's metadata or a member has shown that the node was removed.
+  bool is_removed() const { return is_removed_; }
+  void check_removal(const std::vector<Sighting>& sightings);
+
   // Returns the newest image with the addresses to use. Nodes without one are `left_behind`.
   std::shared_ptr<const Image> addressed() const;
   // Returns the command that records the move, for a node that moved along with its cluster.
@@ -71,6 +75,7 @@ class Whereabouts {
   Uuid first_lineage_;                  // at the start of this process
   std::map<NodeId, Endpoint> learned_;  // from probes; at most limits::kMaxNodes
   bool moving_ = false;
+  bool is_removed_ = false;
 };
 
 }  // namespace andyx::server

@@ -95,6 +95,7 @@ class MainCore {
   void image_moved(const ReplicationRecord& record, std::uint64_t now_ms);
   // The controller has answered something that this node asked at `asked_ms` (5).
   void controller_answered(std::uint64_t asked_ms);
+  void lease_revoked() { heard_ms_ = 0; }
   // At least every 100 ms.
   void tick(std::uint64_t now_ms);
 

@@ -126,7 +126,7 @@ class Publishing : public std::enable_shared_from_this<Publishing> {
 
   // On the loop.
   void catch_up(SchemaValidation mode) {
-    caller_->workers().loop.schemas().catch_up.request(
+    caller_->workers().loop.catch_up().request(
         [self = shared_from_this(), mode](const Status& status) {
           if (!status) return self->respond_(problem(status.error()));
           if (!self->caller_->submit([self, mode] { self->validate_and_begin(mode, true); }))

@@ -23,6 +23,7 @@ using TopicMetadata = wire::MetadataResponse::MetadataResponseTopic;
 // A client asks again for a topic that is not created within these bounds.
 constexpr std::size_t kMaxCreationsPerRequest = 500;
 constexpr std::uint64_t kMaxCreationWaitMs = 2'000;
+constexpr std::uint64_t kMaxCatchUpWaitMs = 5'000;
 
 constexpr std::int16_t kFirstWithNullTopicName = 12;
 
@@ -46,10 +47,14 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
     admitted_ = admitted.has_value();
     collect_topics();
     if (!admitted) return respond();
+    if (wants_all_topics())
+      return respond_when_caught_up(loop_.net_loop().now_ms() + kMaxCatchUpWaitMs);
+    const bool may_be_outdated = !check_caught_up_since_start(loop_);
 
     std::vector<TopicToDescribe*> missing;
     for (TopicToDescribe& topic : topics_) {
       const auto found = look_up(topic);
+      if (may_be_outdated) topic.if_missing = wire::ErrorCode::kLeaderNotAvailable;
       if (!found && topic.id != wire::Uuid{}) {
         topic.authorized = true;
         continue;
@@ -69,6 +74,18 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
  private:
   bool wants_all_topics() const {
     return !request_.topics || (exchange_->version() == 0 && request_.topics->empty());
+  }
+
+  // The response cannot say that a list may be incomplete. Closing the connection makes the client
+  // ask another node.
+  void respond_when_caught_up(std::uint64_t until_ms) {
+    const Status current = check_caught_up_since_start(loop_);
+    if (current) return respond();
+    if (loop_.net_loop().now_ms() >= until_ms) return exchange_->close(current.error());
+    loop_.when_image(loop_.image().position + 1, until_ms,
+                     [self = shared_from_this(), until_ms](bool has_changed) {
+                       self->respond_when_caught_up(has_changed ? until_ms : 0);
+                     });
   }
 
   // Skips repetitions, with which a small request could cause a huge response.
@@ -148,7 +165,8 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
       response.brokers.push_back(
           {.node_id = broker.id, .host = broker.host, .port = broker.port, .rack = broker.rack});
     }
-    if (admitted_ && !topics_.empty()) list_departed_brokers(response);
+    if (admitted_ && !topics_.empty() && exchange_->state<ClientSoftware>().is_librdkafka)
+      list_departed_brokers(response);
     response.cluster_id = cluster_id_text(loop_.image());
     response.controller_id = listed_controller(*exchange_, brokers_);
     if (admitted_ && wants_all_topics()) list_namespace(response.topics);

@@ -45,10 +45,16 @@ void offset_for_leader_epoch(ExchangePtr exchange, wire::OffsetForLeaderEpochReq
                    : admitted.error().code;
       if (result.error_code != wire::ErrorCode::kNone) continue;
       result.error_code = wire::ErrorCode::kNotLeaderOrFollower;
+      const auto index = static_cast<std::uint32_t>(partition.partition);
+      // An epoch that this node does not know may be that of a later main.
+      const MainEpoch wanted_epoch = main_epoch_of(partition.leader_epoch);
+      const bool is_unknown =
+          wanted_epoch == 0 || wanted_epoch > topic.topic()->partitions()[index].main_epoch;
       describe_offsets(
           *admitted,
-          {static_cast<std::uint32_t>(partition.partition),
-           main_epoch_of(partition.current_leader_epoch)},
+          {.index = index,
+           .epoch = main_epoch_of(partition.current_leader_epoch),
+           .must_be_current = is_unknown},
           [pending, &result, leader_epoch = partition.leader_epoch](Result<LogOffsets> offsets) {
             result.error_code =
                 offsets ? wire::ErrorCode::kNone : read_error_code_of(offsets.error());
@@ -56,10 +62,6 @@ void offset_for_leader_epoch(ExchangePtr exchange, wire::OffsetForLeaderEpochReq
             if (const auto end = end_of_epoch(*offsets, leader_epoch)) {
               result.leader_epoch = static_cast<std::int32_t>(end->epoch);
               result.end_offset = static_cast<std::int64_t>(end->end);
-            } else if (offsets->may_be_replaced) {
-              // The epoch may be that of a later main. Without an offset, the consumer would reset
-              // its position.
-              result.error_code = wire::ErrorCode::kNotLeaderOrFollower;
             }
           });
     }

@@ -20,7 +20,7 @@ namespace andyx::server::kafka {
 namespace {
 
 constexpr std::uint32_t kKafkaLingerMs = 1'000;
-constexpr std::uint64_t kStalledOffsetsMs = 3'000;
+constexpr std::uint64_t kStalledOffsetsMs = 2'000;
 
 // franz-go and Sarama fill a request with the batches of many partitions, up to Kafka's default for
 // socket.request.max.bytes. A node with little memory accepts less.

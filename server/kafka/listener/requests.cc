@@ -11,6 +11,7 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
 #include "server/kafka/admin/handlers.h"
+#include "server/kafka/broker_departures.h"
 #include "server/kafka/data/handlers.h"
 #include "server/kafka/groups/handlers.h"
 #include "server/kafka/listener/sasl.h"
@@ -150,6 +151,8 @@ void api_versions(const PendingRequestPtr& pending, const wire::ApiVersionsReque
                                         {"client", pending->client_id()},
                                         {"software", request.client_software_name},
                                         {"version", request.client_software_version}});
+  pending->state<ClientSoftware>() =
+      ClientSoftware::of(request.client_software_name, request.client_software_version);
   if (!expects_other_node(request, pending->loop())) return pending->respond(supported_versions());
   pending->respond(wire::ApiVersionsResponse{.error_code = wire::ErrorCode::kRebootstrapRequired});
 }

@@ -1,4 +1,4 @@
-#include "server/broker/schemas/metadata_catch_up.h"
+#include "server/broker/metadata_catch_up.h"
 
 #include <cstdint>
 #include <memory>
@@ -22,9 +22,7 @@ void MetadataCatchUp::start() {
   loop_.deadlines().add(loop_.net_loop().now_ms() + kCatchUpMs, round_, [this] { finish(false); });
   auto answered = [this, &loop = loop_, round = std::weak_ptr(round_)](const Status& status) {
     loop.net_loop().post([this, round, succeeded = status.has_value()] {
-      // A controller that was paused may not know yet that it has been replaced.
-      if (!round.expired())
-        finish(succeeded && (!loop_.node().controller->leading() || holds_lease(loop_)));
+      if (!round.expired()) finish(succeeded);
     });
   };
   loop_.node().controller->propose(CatchUpProposal{}, when_known(loop_, std::move(answered)));
@@ -33,10 +31,9 @@ void MetadataCatchUp::start() {
 void MetadataCatchUp::finish(bool is_current) {
   Status status;
   if (!is_current)
-    status = fail(
-        ErrorCode::kOverloaded,
-        "this node does not know the schema, and cannot reach the controller to check whether it exists",
-        "Try again. If the error persists, check the status of the cluster.");
+    status = fail(ErrorCode::kOverloaded,
+                  "this node cannot reach the controller to check whether its metadata is current",
+                  "Try again. If the error persists, check the status of the cluster.");
   for (StatusDone& done : std::exchange(in_flight_, {})) done(status);
   round_.reset();
   if (!waiting_.empty()) start();

@@ -1,7 +1,7 @@
 // Makes sure that a loop has all metadata changes that were confirmed before a call. Concurrent
 // calls share one request to the controller.
 //
-// Thread: its loop. Owned by LoopSchemas.
+// Thread: its loop, which owns it.
 #pragma once
 
 #include <memory>
@@ -17,7 +17,14 @@ class MetadataCatchUp {
   explicit MetadataCatchUp(CoreLoop& loop) : loop_(loop) {}
 
   // Calls `done` on the loop, with kOverloaded if no controller responds within a few seconds.
+  // Below feature level 2, it succeeds immediately without having checked anything.
   void request(StatusDone done);
+  // Drops the calls that wait, after all loops have stopped.
+  void release() {
+    in_flight_.clear();
+    waiting_.clear();
+    round_.reset();
+  }
 
  private:
   void start();

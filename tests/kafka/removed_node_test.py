@@ -1,0 +1,102 @@
+"""A removed node never serves again, and a node that starts without a controller lists no outdated metadata."""
+
+import shutil
+from collections.abc import Callable
+from urllib.error import HTTPError
+
+import pytest
+from confluent_kafka import KafkaError
+from harness.process import ServerFailed
+from kafka.protocol.metadata import MetadataRequest
+
+from support.nodes import Cluster, Node
+from support.records import topic_metadata
+from support.waiting import wait_for
+
+pytestmark = pytest.mark.failover
+
+
+def members(node: Node) -> list[int]:
+    return [each["node_id"] for each in node.cli_json("cluster", "nodes")["nodes"]]
+
+
+def assert_does_not_start(node: Node) -> None:
+    earlier = len(node.log())
+    with pytest.raises(ServerFailed):
+        node.start()
+    node.process = None
+    assert "node_conflict" in node.log()[earlier:]
+    assert "empty its --data-dir" in node.log()[earlier:]
+
+
+def start_with_fourth_node(new_cluster: Callable[..., Cluster], roles: str) -> Cluster:
+    cluster = new_cluster(size=4)
+    cluster[4].options += ["--roles", roles]
+    cluster.start()
+    wait_for(lambda: cluster[1].cli_json("cluster", "status")["feature_level"] >= 2, "the feature level")
+    return cluster
+
+
+@pytest.mark.parametrize("roles", ["broker", "broker,metadata"])
+def test_a_node_that_was_removed_while_it_was_stopped_stays_out_until_it_is_emptied(
+    new_cluster: Callable[..., Cluster], roles: str
+) -> None:
+    cluster = start_with_fourth_node(new_cluster, roles)
+    removed = cluster[4]
+    removed.stop()
+    assert "empty its data directories" in cluster[1].try_cli("cluster", "remove", "4", "--yes").stderr
+    assert_does_not_start(removed)
+    assert members(cluster[1]) == [1, 2, 3]
+
+    for node in cluster.nodes[:3]:
+        node.kill()
+    assert_does_not_start(removed)
+
+    shutil.rmtree(removed.data)
+    cluster.start()
+    assert members(cluster[1]) == [1, 2, 3, 4]
+
+
+def test_a_node_that_has_started_alone_stops_serving_when_it_reaches_a_member_without_a_quorum(
+    new_cluster: Callable[..., Cluster],
+) -> None:
+    cluster = start_with_fourth_node(new_cluster, "broker")
+    removed = cluster[4]
+    removed.stop()
+    cluster[1].cli("cluster", "remove", "4", "--yes")
+    for node in cluster.nodes[:3]:
+        node.stop()
+    removed.start()
+    cluster[1].start()
+    wait_for(lambda: "it was removed from the cluster" in removed.log(), "node 4 to learn of its removal")
+    assert removed.try_cli("--timeout", "1000", "topic", "list").returncode != 0
+    removed.stop()
+    cluster[1].kill()
+    assert_does_not_start(removed)
+
+
+def test_a_node_that_starts_without_a_controller_lists_nothing_until_it_has_caught_up(
+    start_cluster: Callable[..., Cluster],
+) -> None:
+    cluster = start_cluster()
+    cluster.create_topic("old")
+    late = cluster[3]
+    late.stop()
+    cluster[1].cli("topic", "create", "new", "--replication-factor", "1")
+    cluster[1].kill()
+    cluster[2].kill()
+    late.start()
+
+    for command in (["topic", "list"], ["tenant", "list"], ["topic", "describe", "new"]):
+        assert "may be outdated" in late.try_cli("--timeout", "1000", *command).stderr
+    with pytest.raises(HTTPError) as rejected:
+        late.http("GET", "/api/v3/topics")
+    assert rejected.value.code == 503
+    assert topic_metadata(late, "new").error_code == KafkaError.LEADER_NOT_AVAILABLE
+    assert topic_metadata(late, "old").error_code == 0
+    with pytest.raises(ConnectionError):
+        late.request(MetadataRequest(topics=None), 12)
+
+    cluster.start()
+    assert len(late.cli_json("topic", "list")["topics"]) == 2
+    assert {"old", "new"} <= {each.name for each in late.request(MetadataRequest(topics=None), 12).topics}
