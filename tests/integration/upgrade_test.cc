@@ -134,6 +134,33 @@ TEST_CASE_FIXTURE(MixedCluster, "new features are used only after the last node 
   CHECK(status().at("nodes").size() == 3);
 }
 
+TEST_CASE_FIXTURE(MixedCluster, "a node can return to 0.4.0 until the feature level rises to 3") {
+  start_released("92ecf9c");
+  REQUIRE(wait_until([&] { return status().at("feature_level") == 2; }));
+  cli().ok({"produce", "t"}, "before\n");
+  for (const std::size_t id : {1U, 2U}) {
+    prepare(id, Version::kCurrent).start();
+    wait_online();
+  }
+  cli().ok({"topic", "create", "mixed"});
+  cli().ok({"produce", "t"}, "mixed\n");
+  CHECK(status().at("feature_level") == 2);
+
+  prepare(1, Version::kReleased).start();
+  wait_online();
+  CHECK(cli().ok({"read", "t"}) == "before\nmixed\n");
+
+  for (const std::size_t id : {1U, 3U}) {
+    prepare(id, Version::kCurrent).start();
+    wait_online();
+  }
+  REQUIRE(wait_until([&] { return status().at("feature_level") == 3; }));
+  ServerProcess& too_old = prepare(4, Version::kReleased);
+  too_old.launch();
+  CHECK(too_old.process().wait().value_or(0) != 0);
+  CHECK(too_old.log().contains("unsupported_version"));
+}
+
 // The longest wait since it was last taken. Any thread.
 class LongestWait {
  public:
@@ -271,6 +298,7 @@ TEST_CASE_FIXTURE(MixedCluster, "a rolling upgrade under load loses and duplicat
   std::string commit;
   SUBCASE("from 0.2.0") { commit = "9cef01d"; }
   SUBCASE("from 0.3.0") { commit = "5b45825"; }
+  SUBCASE("from 0.4.0") { commit = "92ecf9c"; }
   start_released(commit);
   const Cli admin(addresses());
   for (const char* topic : {"orders", "timed"}) {

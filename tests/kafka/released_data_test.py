@@ -54,7 +54,7 @@ def state_of(node: Node) -> dict[str, Any]:
     return state
 
 
-@pytest.mark.parametrize("release", ["5b45825"])
+@pytest.mark.parametrize("release", ["5b45825", "92ecf9c"])
 def test_records_transactions_offsets_and_acls_survive_the_upgrade(servers: Servers, release: str) -> None:
     node = servers.new_node("--kafka-offsets-retention-ms", str(CENTURY_MS))
     folder = node.data.parent

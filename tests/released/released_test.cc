@@ -198,6 +198,59 @@ TEST_CASE("a node whose metadata is in SQLite continues" * doctest::test_suite("
   CHECK(cli.json_lines({"read", "plain"}).size() == 1'001);
 }
 
+// Returns the sorted `total` of the Avro messages that a command prints.
+std::vector<int> totals_of(const Cli& cli, const Words& command) {
+  std::vector<int> totals;
+  for (const Json& message : cli.json_lines(with(command, {"--decode"})))
+    totals.push_back(message.at("decoded").at("total").get<int>());
+  std::ranges::sort(totals);
+  return totals;
+}
+
+std::vector<int> numbers_between(int first, int last) {
+  std::vector<int> numbers;
+  for (int number = first; number <= last; ++number) numbers.push_back(number);
+  return numbers;
+}
+
+// Checks the tiered topic, its schema and its filter. Then checks that today's backups continue the
+// released ones, by restoring the topic from a new one.
+void check_tiered_orders(ServerProcess& server) {
+  server.start();
+  const Cli cli(server);
+  CHECK(totals_of(cli, {"read", "orders"}) == numbers_between(1, 20'000));
+  CHECK(totals_of(cli, {"consume", "orders", "-s", "large", "--no-create", "--count", "100"}) ==
+        numbers_between(19'901, 20'000));
+  cli.ok({"produce", "orders", "--encode"}, "{\"total\":20001}\n");
+  cli.ok({"backup", "create"});
+
+  REQUIRE(server.terminate() == 0);
+  server.start();
+  cli.ok({"backup", "restore-topic", "orders", "--as", "copy"});
+  for (const char* topic : {"orders", "copy"})
+    CHECK(totals_of(cli, {"read", topic}) == numbers_between(1, 20'001));
+}
+
+TEST_CASE("a node with two disks and tiered messages continues" * doctest::test_suite("tiered")) {
+  const Released released;
+  ServerProcess server({.flags = {"--disks", released.directory.file("disk2"), "--object-store",
+                                  "file://" + released.directory.file("objects")},
+                        .environment = {},
+                        .data_dir = released.directory.file("tiered")});
+  check_tiered_orders(server);
+}
+
+TEST_CASE("a cluster can be restored from its object store alone" * doctest::test_suite("tiered")) {
+  const Released released;
+  const std::string store = "file://" + released.directory.file("objects");
+  ServerProcess server({.flags = {"--object-store", store}, .environment = {}, .data_dir = {}});
+  const auto restored =
+      run_command({.argv = {server_binary(), "backup", "restore", "--object-store", store,
+                            "--data-dir", server.data_dir(), "--take-over"}});
+  REQUIRE_MESSAGE(restored.exit_code == 0, restored.err);
+  check_tiered_orders(server);
+}
+
 TEST_CASE("its command line works with this server" * doctest::test_suite("cli")) {
   const std::string archive = find_cli_archive();
   const TempDir directory;
