@@ -134,9 +134,19 @@ TEST_CASE_FIXTURE(MixedCluster, "new features are used only after the last node 
   CHECK(status().at("nodes").size() == 3);
 }
 
-TEST_CASE_FIXTURE(MixedCluster, "a node can return to 0.4.0 until the feature level rises to 3") {
-  start_released("92ecf9c");
-  REQUIRE(wait_until([&] { return status().at("feature_level") == 2; }));
+TEST_CASE_FIXTURE(MixedCluster, "a node can be downgraded until the feature level rises to 3") {
+  std::string commit;
+  int level = 0;
+  SUBCASE("to 0.3.0") {
+    commit = "5b45825";
+    level = 1;
+  }
+  SUBCASE("to 0.4.0") {
+    commit = "92ecf9c";
+    level = 2;
+  }
+  start_released(commit);
+  REQUIRE(wait_until([&] { return status().at("feature_level") == level; }));
   cli().ok({"produce", "t"}, "before\n");
   for (const std::size_t id : {1U, 2U}) {
     prepare(id, Version::kCurrent).start();
@@ -144,7 +154,7 @@ TEST_CASE_FIXTURE(MixedCluster, "a node can return to 0.4.0 until the feature le
   }
   cli().ok({"topic", "create", "mixed"});
   cli().ok({"produce", "t"}, "mixed\n");
-  CHECK(status().at("feature_level") == 2);
+  CHECK(status().at("feature_level") == level);
 
   prepare(1, Version::kReleased).start();
   wait_online();
