@@ -11,6 +11,7 @@
 #include "protocol/link/frame_connection.h"
 #include "protocol/link/proof.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/routing.h"
 #include "server/native/client_connection.h"
 #include "server/native/native_door.h"
 #include "server/native/requests.h"
@@ -300,11 +301,14 @@ void Relay::on_frame(const protocol::Frame& root, SharedBytes frame) {
 }
 
 NodeId Relay::any_broker() {
-  const Image& image = client_.session().loop().image();
-  const auto known = image.find_node(control_);
+  const CoreLoop& loop = client_.session().loop();
+  const NodeId self = loop.node().config.node_id;
+  const auto known = loop.image().find_node(control_);
+  // Outdated metadata does not show which nodes are online, and may list this one as stopped.
   if (!known || !known->alive)
-    control_ =
-        relay_broker(image, client_.session().loop().node().config.node_id, client_.session().id());
+    control_ = check_caught_up_since_start(loop)
+                   ? relay_broker(loop.image(), self, client_.session().id())
+                   : self;
   return control_;
 }
 

@@ -89,6 +89,7 @@ def test_a_node_that_starts_without_a_controller_lists_nothing_until_it_has_caug
 
     for command in (["topic", "list"], ["tenant", "list"], ["topic", "describe", "new"]):
         assert "may be outdated" in late.try_cli("--timeout", "1000", *command).stderr
+    assert late.cli_json("cluster", "status")["status"] == "offline"
     with pytest.raises(HTTPError) as rejected:
         late.http("GET", "/api/v3/topics")
     assert rejected.value.code == 503

@@ -151,12 +151,13 @@ def test_offsets_can_be_listed_without_a_controller(new_cluster: Callable[..., C
     cluster.create_topic(TOPIC, 1, "--replication-factor", "2")
     main, (controller, follower) = choose_main(cluster, is_controller=False)
     controller.kill()
-    wait_for(lambda: fetch(main, TOPIC, 9).error_code == KafkaError.NOT_LEADER_FOR_PARTITION, "the lease to end")
+    wait_for(lambda: fetch(main, TOPIC, 9).error_code == KafkaError.OFFSET_OUT_OF_RANGE, "a proof of the main")
 
     assert produce(main, TOPIC, record_batch([b"x"])).error_code == 0
     wait_for(lambda: list_offset(main, TOPIC, LATEST).offset == 1, "the latest offset")
     follower.kill()
     assert list_offset(main, TOPIC, EARLIEST).offset == 0
+    assert fetch(main, TOPIC, 9).error_code == KafkaError.NOT_LEADER_FOR_PARTITION
 
 
 def test_a_longer_failure_timeout_outlasts_a_pause_that_the_default_does_not(
