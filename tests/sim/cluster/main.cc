@@ -64,6 +64,11 @@ void add_options(CLI::App& app, Arguments& arguments) {
          "The kinds of faults, separated by commas. A deaf node receives nothing, a mute one sends nothing, and a lasting fault stays until all clients have advanced. kill-next-main needs another fault that causes an election. tests/sim/cluster/nodes/faults.cc defines them.")
       ->delimiter(',')
       ->check(CLI::IsMember(fault_names()));
+  app.add_option("--without", scenario.omitted_faults,
+                 "The kinds of faults that the seed must not choose, separated by commas.")
+      ->delimiter(',')
+      ->check(CLI::IsMember(fault_names()).description(""))
+      ->excludes("--faults");
   app.add_option(
          "--seconds", scenario.seconds,
          fmt::format("The virtual time in which faults begin (default: {}).", scenario.seconds))

@@ -16,6 +16,7 @@ cluster_sim_parts = {
     'nodes/log_checker.cc', 'nodes/machine.cc', 'nodes/operator.cc', 'nodes/scenario.cc',
     'nodes/total_corruption.cc',
     'nodes/scale.cc', 'nodes/disaster.cc',
+    'nodes/accepted_loss.cc', 'nodes/failed_disks.cc', 'nodes/recreated_topic.cc', 'nodes/removed_node.cc',
   ),
   'native': files(
     'native/clients.cc', 'native/deliveries.cc', 'native/ledger.cc', 'native/positions.cc',
@@ -26,6 +27,7 @@ cluster_sim_parts = {
     'kafka/group.cc', 'kafka/group_member.cc', 'kafka/group_workload.cc', 'kafka/log_workload.cc',
     'kafka/producer.cc', 'kafka/records.cc', 'kafka/share_workload.cc',
     'kafka/transaction_workload.cc', 'kafka/transactional_producer.cc', 'kafka/workloads.cc',
+    'kafka/main_probe.cc', 'kafka/offset_checker.cc', 'kafka/recorded_topic.cc', 'kafka/topic_identities.cc',
   ),
   'main': files('main.cc'),
 }

@@ -43,6 +43,14 @@ class SeedsTest(unittest.TestCase):
     def test_a_fault_that_never_occurs_is_reported(self):
         self.assertIn("never occurred", self.simulate("--nodes 1 --seconds 1 --workloads log --faults move"))
 
+    def test_omitted_faults_are_not_chosen(self):
+        def chosen(arguments):
+            output = self.simulate(f"--seed 1 --profile planned --nodes 1 --seconds 1 --workloads log --verbose {arguments}")
+            return re.search(r"; faults (\S+)$", output, re.MULTILINE)[1].split(",")
+
+        first, *others = chosen("")
+        self.assertEqual(chosen(f"--without {first}"), others)
+
     def test_bad_arguments_are_rejected(self):
         for arguments in ["--seed -1", "--runs 0", "--nodes 2", "--faults kil", "--workloads none", "--profile wild"]:
             with self.subTest(arguments):

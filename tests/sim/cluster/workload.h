@@ -29,6 +29,8 @@ struct Plan {
   bool skips_days = false;           // the wall clocks jump by days while the clients are idle
   bool hits_only_followers = false;  // so no acks level may lose a message
   bool has_several_disks = false;
+  bool has_spare_broker = false;  // a machine with only the broker role
+  bool probes_mains = false;      // see kafka/main_probe.h
   bool has_object_store = false;  // then all topics are backed up, and usually tiered
   bool is_large = false;          // see run_at_scale()
 };

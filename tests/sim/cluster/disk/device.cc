@@ -1,5 +1,7 @@
 #include "tests/sim/cluster/disk/device.h"
 
+#include "tests/sim/cluster/runtime/history.h"
+
 namespace andyx::simulation {
 namespace {
 
@@ -22,6 +24,10 @@ Status Device::sync(const std::function<bool()>& gives_up) {
 void Device::read() {
   const bool is_cached = !rng.one_in(4);
   sleep(rng.between(5, is_cached ? 50 : 2 * typical_sync_ + faults.longest_delay));
+  if (faults.reads_hang) {
+    note("a read hangs");
+    count("disk.hung-reads");
+  }
   while (faults.reads_hang) sleep(kHungDiskPoll);
 }
 

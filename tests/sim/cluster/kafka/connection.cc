@@ -50,7 +50,7 @@ struct Connection::State final : net::ConnectionHandler {
 };
 
 Connection::Connection(net::Loop& loop, const net::Address& address)
-    : loop_(loop), state_(std::make_shared<State>()) {
+    : loop_(loop), host_(address.host), state_(std::make_shared<State>()) {
   loop.post([&] {
     state_->connecting = net::connect(loop, address, kConnectTimeoutMs, [this](auto result) {
       state_->on_connected(std::move(result));
@@ -60,6 +60,8 @@ Connection::Connection(net::Loop& loop, const net::Address& address)
 }
 
 bool Connection::is_open() const { return state_ && !state_->is_closed; }
+
+bool Connection::has_response() const { return state_ && state_->has_frame(); }
 
 // The socket must be destroyed on its loop.
 void Connection::close() {
@@ -75,9 +77,9 @@ void Connection::write_header(wire::Writer& out, const wire::Api& kind) {
   out.tag_count(0);
 }
 
-void Connection::send_frame(const wire::Encoded& request, bool has_response) {
+void Connection::send_frame(const wire::Encoded& request, bool expects_response) {
   if (!is_open()) return;
-  if (has_response) headers_.push_back(request.fields.slice(0, kRequestHeaderBytes));
+  if (expects_response) headers_.push_back(request.fields.slice(0, kRequestHeaderBytes));
   net::Pieces pieces;
   std::size_t at = 0;
   for (const auto& [position, records] : request.records) {

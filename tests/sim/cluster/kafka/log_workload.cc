@@ -63,8 +63,7 @@ class LogWorkload final : public KafkaWorkload {
     Records records;                             // by offset, as first read
     std::multimap<std::int64_t, Record> unread;  // acknowledged, by offset
     std::int64_t last_idempotent_value = -1;
-    std::int64_t committed_end = 0;  // of what was read, or acknowledged with acks=all
-    std::int64_t durable_end = 0;    // of what must not be lost
+    std::int64_t durable_end = 0;  // of what must not be lost
     std::int64_t deleted_below = 0, old_reader_offset = 0;
   };
 
@@ -123,7 +122,6 @@ class LogWorkload final : public KafkaWorkload {
         log.unread.emplace(record.offset, record);
       }
     }
-    if (kind.acks == kAcksAll) log.committed_end = std::max(log.committed_end, end);
     if (!may_lose(kind)) log.durable_end = std::max(log.durable_end, end);
     check_acknowledged(log);
   }
@@ -159,11 +157,7 @@ class LogWorkload final : public KafkaWorkload {
       const Fetched fetched = fetcher.fetch(log.old_reader_offset);
       log.old_reader_offset = check_read(log, fetched);
       if (!fetched.records.empty()) progress.advance();
-      if (!client.rng().one_in(3)) continue;
-      const std::int64_t committed = log.committed_end;
-      if (const std::int64_t end = fetcher.high_watermark(); end < committed)
-        violation("kafka-stale-end", "ListOffsets returns {} after {} was committed", end,
-                  committed);
+      if (client.rng().one_in(3)) fetcher.high_watermark();  // the connection checks it
     }
   }
 
@@ -184,7 +178,6 @@ class LogWorkload final : public KafkaWorkload {
                   first, record.value);
     }
     count("checked.kafka-reads", fetched.records.size());
-    log.committed_end = std::max(log.committed_end, fetched.next);
     log.durable_end = std::max(log.durable_end, fetched.next);
     check_acknowledged(log);
     return fetched.next;

@@ -52,6 +52,8 @@ bool Producer::send(std::span<Records> batches) {
         record.offset = offset++;
         record.leader_epoch = leader_.leader_epoch();
       }
+      if (options_.acks == kAcksAll)
+        known_offsets()[{leader_.name(), leader_.partition()}].note_committed(offset);
     }
     leader_.handle("Produce", error);
     if (options_.transactional_id &&

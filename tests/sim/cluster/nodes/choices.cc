@@ -34,9 +34,10 @@ std::vector<WorkloadKind> choose_workloads(const std::vector<std::string>& names
 }
 
 // A run that omits most kinds reaches states that the other kinds would keep it from.
-std::vector<FaultKind> draw_faults(Profile profile) {
+std::vector<FaultKind> draw_faults(Profile profile, const std::vector<std::string>& omitted) {
   std::vector<FaultKind> kinds;
   for (const FaultKind& kind : fault_kinds()) {
+    if (std::ranges::count(omitted, kind.name) > 0) continue;
     const std::uint32_t permille = kind.permille * (profile == Profile::kPlanned ? 2 : 1);
     if (random_stream(fmt::format("use {}", kind.name)).permille(permille)) kinds.push_back(kind);
   }
@@ -63,7 +64,7 @@ Choices choose_run(const ScenarioOptions& options) {
     plan.profile = rng.one_in(4) ? Profile::kCalm : Profile::kPlanned;
   plan.profile = options.profile.value_or(plan.profile);
 
-  if (options.faults.empty()) choices.faults = draw_faults(plan.profile);
+  if (options.faults.empty()) choices.faults = draw_faults(plan.profile, options.omitted_faults);
   std::erase_if(choices.faults, [&](const FaultKind& kind) {
     const bool is_excluded = plan.profile == Profile::kCalm || plan.nodes < kind.min_nodes ||
                              (plan.profile == Profile::kPlanned && !kind.is_planned);
@@ -73,7 +74,9 @@ Choices choose_run(const ScenarioOptions& options) {
   });
   for (const FaultKind& kind : choices.faults) {
     if (kind.loses_disks()) plan.loses_disks = true;
-    if (kind.name.ends_with("one-of-disks")) plan.has_several_disks = true;
+    if (kind.name.ends_with("one-of-disks") || kind.is_disk_drill()) plan.has_several_disks = true;
+    if (kind.name == "removed-broker-returns") plan.has_spare_broker = true;
+    if (kind.name == "reset-main" || kind.name == "probe-main") plan.probes_mains = true;
     if (kind.name == "failing-store" || kind.name == "lost-cluster") plan.has_object_store = true;
     if (kind.name == "two-wiped-disks") plan.recovers_metadata = true;
     if (kind.name == "idle" || kind.name == "long-stop") plan.skips_days = true;

@@ -54,7 +54,14 @@ std::string describe_partition(const server::Topic& topic, const server::Partiti
                      record.replicas, record.in_sync, record.eligible);
 }
 
-Cluster::Cluster(const Plan& plan) : used_machines_(plan.nodes) {
+bool is_complete(const server::Topic& topic, const server::PartitionRecord& record) {
+  return record.main != 0 && record.replicas.size() == topic.replication_factor &&
+         record.in_sync.size() + record.observers.size() == record.replicas.size();
+}
+
+Cluster::Cluster(const Plan& plan)
+    : used_machines_(plan.nodes),
+      full_machines_(plan.nodes + (plan.is_large ? plan.nodes : kSpareMachines)) {
   Rng rng = random_stream("cluster");
   server::Config config = draw_common_config(rng);
   if (plan.has_object_store) {
@@ -63,7 +70,7 @@ Cluster::Cluster(const Plan& plan) : used_machines_(plan.nodes) {
                      .interval_ms = rng.between(700, 4'000),
                      .retention_ms = rng.one_in(2) ? rng.between(4'000, 30'000) : 86'400'000};
   }
-  for (NodeId id = 1; id <= plan.nodes + (plan.is_large ? plan.nodes : kSpareMachines); ++id) {
+  for (NodeId id = 1; id <= full_machines_ + (plan.has_spare_broker ? 1 : 0); ++id) {
     config.node_id = id;
     config.data_dir = fmt::format("node-{}", id);
     config.listen = {fmt::format("10.0.0.{}", id), kNodeNativePort};
@@ -75,6 +82,7 @@ Cluster::Cluster(const Plan& plan) : used_machines_(plan.nodes) {
       config.cores = 1;
       config.roles = id <= 3 ? server::kAllRoles : server::kBrokerRole;
     }
+    if (id > full_machines_) config.roles = server::kBrokerRole;
     Machine& created = machines_.emplace_back(config, plan.profile == Profile::kFaulty);
     for (int disks = plan.has_several_disks ? 2 : 0; disks > 0; --disks)
       created.config().disks.push_back(created.disk().add_disk().directory());
@@ -95,16 +103,29 @@ std::vector<net::Address> Cluster::addresses(std::uint16_t port) const {
 
 Machine* Cluster::add_member() {
   if (!has_spare()) return nullptr;
-  Machine* const added = members_.emplace_back(&machines_[used_machines_++]);
+  start_member(machines_[used_machines_++]);
+  return members_.back();
+}
+
+Machine& Cluster::add_broker() {
+  start_member(machines_.at(full_machines_));
+  return *members_.back();
+}
+
+void Cluster::start_member(Machine& added) {
+  members_.push_back(&added);
   update_join_lists();
-  added->release();
-  return added;
+  added.release();
 }
 
 void Cluster::remove_member(Machine& member) {
+  await("removed-node-registered", [&] {
+    return image()->find_node(member.id()) ? fmt::format("node {} is still a member", member.id())
+                                           : "";
+  });
+  removed_.push_back(member.id());
   std::erase(members_, &member);
   update_join_lists();
-  member.stop();
 }
 
 void Cluster::update_join_lists() {
@@ -132,6 +153,10 @@ std::shared_ptr<const server::Image> Cluster::image() {
       violation("metadata-diverged", "node {} at position {}", member->id(), seen->position);
     if (seen->position > image_->position) image_ = std::move(seen);
   }
+  for (const NodeId id : removed_) {
+    if (image_->find_node(id))
+      violation("removed-node-registered", "node {} was removed, but is a member again", id);
+  }
   return image_;
 }
 
@@ -158,9 +183,25 @@ std::string Cluster::why_unhealthy() {
   if (newest->feature_level != server::kSupportedFeatureLevel) return "the feature level is low";
   for (const server::Topic& topic : newest->topics_by_id) {
     for (const server::PartitionRecord& record : topic.partitions()) {
-      if (record.main == 0 || record.replicas.size() != topic.replication_factor ||
-          record.in_sync.size() + record.observers.size() != record.replicas.size())
-        return describe_partition(topic, record) + " is incomplete";
+      if (!is_complete(topic, record)) return describe_partition(topic, record) + " is incomplete";
+    }
+  }
+  return {};
+}
+
+void Cluster::await_replicas() {
+  await("no-recovery", [this] { return why_unhealthy(); });
+}
+
+std::string Cluster::find_replica_on(const Machine& node, const Disk& disk,
+                                     const std::string& skipped_topic) {
+  const auto newest = image();
+  for (const server::Topic& topic : newest->topics_by_id) {
+    if (topic.name.topic == skipped_topic) continue;
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      if (server::holds(record.replicas, node.id()) &&
+          &node.disk().holder_of(server::data_log(record.partition_id)) == &disk)
+        return describe_partition(topic, record) + " still has a replica on " + disk.directory();
     }
   }
   return {};

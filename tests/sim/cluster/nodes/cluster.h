@@ -17,6 +17,8 @@ namespace andyx::simulation {
 inline constexpr std::uint16_t kNodeNativePort = 6540, kNodeKafkaPort = 9092;
 
 std::string describe_partition(const server::Topic& topic, const server::PartitionRecord& record);
+// Returns whether the partition has a main, and all its replicas are in place and in sync.
+bool is_complete(const server::Topic& topic, const server::PartitionRecord& record);
 
 class Cluster {
  public:
@@ -27,9 +29,13 @@ class Cluster {
   Machine& machine(NodeId id) { return machines_.at(id - 1); }
   std::vector<net::Address> addresses(std::uint16_t port) const;
   const std::vector<Machine*>& members() const { return members_; }
-  bool has_spare() const { return used_machines_ < machines_.size(); }
+  bool has_spare() const { return used_machines_ < full_machines_; }
   // Starts a spare machine. Returns null if none is left.
   Machine* add_member();
+  // Starts the machine of Plan::has_spare_broker. It can be called once.
+  Machine& add_broker();
+  // Waits until the metadata lacks the node, and fails the run if it ever has it again. It does not
+  // stop the node.
   void remove_member(Machine& member);
 
   // Returns the newest image that a node has been seen with.
@@ -38,6 +44,11 @@ class Cluster {
   Machine* controller() const;
   // Returns an empty string if all members serve and all replicas are in place and in sync.
   std::string why_unhealthy();
+  // Waits until why_unhealthy() returns an empty string.
+  void await_replicas();
+  // Returns a replica that the node stores on `disk`, or an empty string. It skips one topic.
+  std::string find_replica_on(const Machine& node, const Disk& disk,
+                              const std::string& skipped_topic = {});
 
   // Blocks until `obstacle` returns an empty string. The run fails under `rule` if that takes more
   // than a minute, counted from the latest disturb().
@@ -45,12 +56,15 @@ class Cluster {
   void disturb() { disturbed_ = now(); }
 
  private:
+  void start_member(Machine& added);
   void update_join_lists();
   std::string describe();
 
   std::deque<Machine> machines_;
   std::vector<Machine*> members_;
   std::size_t used_machines_;
+  const std::size_t full_machines_;  // all but the spare broker
+  std::vector<NodeId> removed_;
   std::shared_ptr<const server::Image> image_ = std::make_shared<server::Image>();
   Time disturbed_ = 0;
 };

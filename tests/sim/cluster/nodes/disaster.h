@@ -12,7 +12,7 @@ bool lose_cluster(const Fault& fault);
 
 // Restores some backups onto an empty disk, one after the other, and lets the workloads check them.
 // It skips those with metadata from before `first_version`.
-void check_restores(Cluster& cluster, server::Position first_version,
+void check_restores(Cluster& cluster, World& world, server::Position first_version,
                     std::span<const std::unique_ptr<Workload>> workloads);
 
 }  // namespace andyx::simulation

@@ -6,7 +6,9 @@
 #include "server/broker/core_loop.h"
 #include "server/broker/partition/partition.h"
 #include "tests/sim/cluster/disk/objects.h"
+#include "tests/sim/cluster/kafka/main_probe.h"
 #include "tests/sim/cluster/nodes/disaster.h"
+#include "tests/sim/cluster/nodes/drills.h"
 #include "tests/sim/cluster/nodes/total_corruption.h"
 #include "tests/sim/cluster/runtime/network.h"
 
@@ -40,17 +42,27 @@ void Fault::hold(std::string_view target, Time longest) const {
   note("{} ends: {}", name, target);
 }
 
-namespace {
-
-using network::kEveryHost;
-using Routes = std::vector<std::pair<std::string, std::string>>;
-
 std::vector<Machine*> shuffled_members(const Fault& fault) {
   std::vector<Machine*> members = fault.cluster.members();
   for (std::size_t i = 1; i < members.size(); ++i)
     std::swap(members[i], members[fault.rng.below(i + 1)]);
   return members;
 }
+
+bool can_lose_disk(Cluster& cluster) {
+  const auto image = cluster.image();
+  for (const server::Topic& topic : image->topics_by_id) {
+    for (const server::PartitionRecord& record : topic.partitions()) {
+      if (record.in_sync.size() < 3) return false;
+    }
+  }
+  return true;
+}
+
+namespace {
+
+using network::kEveryHost;
+using Routes = std::vector<std::pair<std::string, std::string>>;
 
 // ---- Processes
 
@@ -118,14 +130,16 @@ bool kill_next_main(const Fault& fault) {
   return true;
 }
 
-bool pause_node(const Fault& fault) {
-  Process* const process = fault.victim().process();
+bool pause_machine(const Fault& fault, const Machine& victim) {
+  Process* const process = victim.process();
   if (process == nullptr || process->is_paused()) return false;
   process->pause();
   fault.hold(process->host());
   process->resume();
   return true;
 }
+
+bool pause_node(const Fault& fault) { return pause_machine(fault, fault.victim()); }
 
 bool delay_threads(const Fault& fault) {
   set_scheduling_delays(fault.rng.between(3, 50), fault.rng.between(kMs, 200 * kMs));
@@ -214,13 +228,17 @@ bool isolate_node(const Fault& fault) {
   return block_routes(fault, {{fault.victim().host(), kEveryHost}}, kDirection);
 }
 
-// The clients still reach the victim.
-bool cut_off(const Fault& fault, const Machine& victim) {
+Routes routes_to_members(const Fault& fault, const Machine& victim) {
   Routes routes;
   for (const Machine* other : fault.cluster.members()) {
     if (other != &victim) routes.emplace_back(victim.host(), other->host());
   }
-  return block_routes(fault, routes, draw_direction(fault.rng));
+  return routes;
+}
+
+// The clients still reach the victim.
+bool cut_off(const Fault& fault, const Machine& victim) {
+  return block_routes(fault, routes_to_members(fault, victim), draw_direction(fault.rng));
 }
 
 bool cut_from_nodes(const Fault& fault) { return cut_off(fault, fault.victim()); }
@@ -282,6 +300,52 @@ bool delay_links(const Fault& fault) {
   fault.hold(fmt::format("{} -> {} by {} ms", from, to, delay / kMs), 10 * kSecond);
   network::set_delay(from, to, 0);
   return true;
+}
+
+// ---- Former mains
+
+// The controller ends the main's session early, because its connection has closed. The main itself
+// may or may not see the resets.
+bool reset_and_cut_off(const Fault& fault, Machine& main) {
+  const Routes routes = routes_to_members(fault, main);
+  const bool main_notices = fault.rng.one_in(2);
+  for (const auto& [host, other] : routes) {
+    network::reset_ends(other, host);
+    if (main_notices) network::reset_ends(host, other);
+  }
+  return block_routes(fault, routes, Blocked::kBoth);
+}
+
+// A paused main finds the requests of the whole pause waiting when it continues.
+bool replace_without_reset(const Fault& fault, Machine& main) {
+  if (fault.rng.one_in(3)) {
+    const auto topic = fault.cluster.image()->topic_named(kafka::kProbedTopic).value();
+    const bool is_moving = fault.admin.move_partition_of(*topic);
+    fault.hold(main.host() + " during a move", 2 * kSecond);
+    return is_moving;
+  }
+  return fault.rng.one_in(2) ? cut_off(fault, main) : pause_machine(fault, main);
+}
+
+template <bool (*kReplace)(const Fault&, Machine&)>
+bool probe_main(const Fault& fault) {
+  Cluster& cluster = fault.cluster;
+  const auto find_record = [&cluster] {
+    return cluster.image()->topic_named(kafka::kProbedTopic).value()->partitions()[0];
+  };
+  const server::PartitionRecord first = find_record();
+  if (first.main == 0) return false;
+  const auto find_main = [&] {
+    const NodeId main = find_record().main;
+    return net::Address{cluster.machine(main == 0 ? first.main : main).host(), kNodeKafkaPort};
+  };
+  const kafka::MainProbe probe(fault.clients, fault.rng, find_main,
+                               static_cast<std::int32_t>(first.main_epoch));
+  sleep(fault.rng.between(50 * kMs, 300 * kMs));
+  const bool has_occurred = kReplace(fault, cluster.machine(first.main));
+  sleep(300 * kMs);
+  if (find_record().main != first.main) count("probe.replaced-mains");
+  return has_occurred;
 }
 
 // ---- Disks
@@ -351,16 +415,6 @@ bool starve_followers(const Fault& fault) {
     main.release();
   }
   sleep(2 * kSecond);
-  return true;
-}
-
-bool can_lose_disk(Cluster& cluster) {
-  const auto image = cluster.image();
-  for (const server::Topic& topic : image->topics_by_id) {
-    for (const server::PartitionRecord& record : topic.partitions()) {
-      if (record.in_sync.size() < 3) return false;
-    }
-  }
   return true;
 }
 
@@ -592,6 +646,8 @@ std::span<const FaultKind> fault_kinds() {
       {"split", split_nodes, kAny, 400, kMany, 3},
       {"cut-clients", cut_clients},
       {"reset", reset_node_connections},
+      {"reset-main", probe_main<reset_and_cut_off>, kAny, 250, 2, 3},
+      {"probe-main", probe_main<replace_without_reset>, kAny, 120, 2, 3},
       {"delay", delay_links, kAny, 500},
       {"late-proposal", delay_proposal, kProcedure, 200, kMany, 3},
       {"abandoned-connections", abandon_connections, kAlone, 0, kMany, 3},
@@ -603,6 +659,8 @@ std::span<const FaultKind> fault_kinds() {
       {"full-disk", break_disk<&Disk::fill, 6>, kAny, 300},
       {"break-one-of-disks", break_one_of_disks, kAny, 150, 4},
       {"drain-one-of-disks", drain_one_of_disks, kAny, 150},
+      {"two-failed-disks", fail_two_disks, kAlone, 50, 1, 3},
+      {"abandoned-hung-disk", hang_one_disk, kAlone, 40, 1, 3},
       {"starve-followers", starve_followers, kProcedure, 300, 2, 3},
       {"corrupt-disk", corrupt_disk, kFromHealthy, 200, 2, 3},
       {"corrupt-all-replicas", corrupt_all_replicas, kAlone, 100, 1},
@@ -620,6 +678,11 @@ std::span<const FaultKind> fault_kinds() {
       {"drain", operate<&Operator::drain_briefly>, kProcedure, 300, kMany, 1, true},
       {"remove-node", operate<&Operator::remove_node>, kProcedure, 300, 4, 3, true},
       {"rolling-restart", operate<&Operator::restart_in_turn>, kProcedure, 200, 2, 1, true},
+      {"recreate-topic", recreate_topic, kAlone, 80, 1, 1, true},
+      {"give-up-disks", give_up_disks, kAlone, 60, 1, 3},
+      {"force-election", force_election, kAlone, 60, 1, 3},
+      {"removed-broker-returns", restart_removed_broker, kAlone, 50, 1, 3},
+      {"removed-node-returns", restart_removed_node, kAlone, 30, 1, 3},
       {"shrink", operate<&Operator::shrink_to_one_node>, kFinal, 100, 1, 1, true},
 
       {"lasting-kill", take_down<&Machine::kill>, kLasting, 60, 1, 3},

@@ -27,6 +27,10 @@ struct Fault {
   void hold(std::string_view target, Time longest = 6 * kSecond) const;
 };
 
+std::vector<Machine*> shuffled_members(const Fault& fault);
+// Returns whether every partition has three replicas in sync.
+bool can_lose_disk(Cluster& cluster);
+
 struct FaultKind {
   enum class Timing : std::uint8_t {
     kAny,          // overlaps with other faults
@@ -50,9 +54,12 @@ struct FaultKind {
   bool is_procedure() const {
     return timing == Timing::kProcedure || timing == Timing::kReplacement;
   }
+  bool is_disk_drill() const {
+    return name == "give-up-disks" || name == "two-failed-disks" || name == "abandoned-hung-disk";
+  }
   bool loses_disks() const {
     return timing == Timing::kFromHealthy || timing == Timing::kReplacement ||
-           name == "two-wiped-disks";
+           name == "two-wiped-disks" || is_disk_drill();
   }
 };
 

@@ -21,14 +21,14 @@ const char* check_partition_record(const server::Image& image, const PartitionRe
   return nullptr;
 }
 
-const char* check_partition_change(const PartitionRecord& was, PartitionRecord is) {
+const char* check_partition_change(const PartitionRecord& was, PartitionRecord is, bool may_lose) {
   is.discarded = was.discarded;
   if (was == is) return nullptr;
   if (is.version <= was.version || is.main_epoch < was.main_epoch) return "version-not-raised";
   if (is.main != 0 && is.main != was.main && is.main_epoch == was.main_epoch)
     return "epoch-not-raised";
   if (is.version > was.version + 1) return nullptr;
-  if (is.main != 0 && !holds(was.in_sync, is.main) && !holds(was.eligible, is.main))
+  if (!may_lose && is.main != 0 && !holds(was.in_sync, is.main) && !holds(was.eligible, is.main))
     return "unclean-election";
   if (was.moving_from != 0 && was.joining != 0 && !holds(is.replicas, was.moving_from))
     return "move-ended-early";
@@ -54,14 +54,16 @@ Time last_eligible_election(const std::string& partition) {
   return eligible_elections()[partition];
 }
 
-void check_image(const server::Image& earlier, const server::Image& image) {
+void check_image(const server::Image& earlier, const server::Image& image,
+                 const std::set<PartitionId>& excused) {
   for (const server::Topic& topic : image.topics_by_id) {
     for (const PartitionRecord& record : topic.partitions()) {
       if (const char* rule = check_partition_record(image, record))
         violation(rule, "{}", describe_partition(topic, record));
       const PartitionRecord* const was = earlier.find_partition(topic.id, record.index);
       if (was == nullptr) continue;
-      const char* rule = was == &record ? nullptr : check_partition_change(*was, record);
+      const bool may_lose = excused.contains(record.partition_id);
+      const char* rule = was == &record ? nullptr : check_partition_change(*was, record, may_lose);
       if (rule == nullptr) rule = check_restarted_main(earlier, *was, image, record);
       if (rule != nullptr) {
         violation(rule, "{} became {}", describe_partition(topic, *was),

@@ -47,6 +47,12 @@ void LogChecker::excuse_disk(NodeId node) {
   lost_disks_[node] = cluster_.image()->find_node(node)->disk_id;
 }
 
+void LogChecker::excuse_partition(PartitionId id) {
+  excused_.insert(id);
+  known_.erase(server::data_log(id));
+  known_.erase(server::internal_log(id));
+}
+
 void LogChecker::check() {
   const auto image = cluster_.image();
   const std::size_t replaced = std::erase_if(lost_disks_, [&](const auto& lost) {
@@ -56,6 +62,7 @@ void LogChecker::check() {
   for (const server::Topic& topic : image->topics_by_id) {
     for (const server::PartitionRecord& record : topic.partitions()) {
       const PartitionId id = record.partition_id;
+      if (excused_.contains(id)) continue;
       const Log messages{topic, record, false}, internal{topic, record, true};
       Known &of_messages = known_[messages.id()], &of_internal = known_[internal.id()];
       if (replaced > 0) of_messages.version = of_internal.version = 0;  // to check the new disk

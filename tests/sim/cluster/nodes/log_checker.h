@@ -24,6 +24,11 @@ class LogChecker {
   void check();
   // Expects nothing of the node's disk until the metadata shows its replacement.
   void excuse_disk(NodeId node);
+  // Expects nothing of a partition whose loss an operator accepts, until end_excuses(). Its checks
+  // then start again from its new history.
+  void excuse_partition(PartitionId id);
+  void end_excuses() { excused_.clear(); }
+  const std::set<PartitionId>& excused() const { return excused_; }
   // Returns how the replicas' disks differ, or an empty string if they do not.
   std::string find_difference();
   // Returns a log that a member stores without being its replica, or an empty string.
@@ -61,6 +66,7 @@ class LogChecker {
   Cluster& cluster_;
   std::map<storage::LogId, Known> known_;
   std::map<NodeId, server::Uuid> lost_disks_;
+  std::set<PartitionId> excused_;
 };
 
 }  // namespace andyx::simulation

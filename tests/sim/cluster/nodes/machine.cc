@@ -50,7 +50,7 @@ void Machine::start_if_released() {
 void Machine::run_server() {
   auto started = server::Server::start(config_, disk_);
   if (!started) {
-    if (!may_fail_) violation("start-failed", "{}", started.error().message);
+    if (!may_fail_ && !is_leaving_) violation("start-failed", "{}", started.error().message);
     note("the start failed with {}: {}", started.error().name(), started.error().message);
     count("node.failed-starts");
     return after(kSecond, [this] { start_if_released(); });
@@ -60,18 +60,20 @@ void Machine::run_server() {
   server::Server& running = **started;
   node_ = &running.node();
   main_thread_ = current_fiber();
-  // There are no signals, so wait_for_end() returns only for a restart.
-  bool wants_restart = false;
+  // There are no signals, so wait_for_end() returns only if the node ends by itself.
+  bool has_ended = false;
   net::Thread([&] {
-    wants_restart = running.wait_for_end() == server::Server::End::kRestart;
+    running.wait_for_end();
+    has_ended = true;
     wake(main_thread_);
   }).detach();
-  while (holds_ == 0 && !wants_restart) suspend(std::nullopt);
+  while (holds_ == 0 && !has_ended) suspend(std::nullopt);
   stopping_node_ = std::exchange(node_, nullptr);
   const Status stopped = running.stop();
-  if (!may_fail_ && (!stopped || wants_restart)) violation("node-failed", "storage has stopped");
+  if (!may_fail_ && (!stopped || (has_ended && !is_leaving_)))
+    violation("node-failed", "storage has stopped");
   note("stopped");
-  if (wants_restart) count("node.automatic-restarts");
+  if (has_ended) count("node.automatic-restarts");
   after(kMs, [this] { start_if_released(); });
   // The other thread still refers to the server, so the process must end before that is destroyed.
   end_process(Disk::Unsynced::kKeep);

@@ -35,6 +35,8 @@ class Machine {
   void cut_power();
   void stop();  // works like SIGTERM, and blocks until the process has ended
   void release();
+  // Permits the node to end by itself, and to fail when it starts, in every profile.
+  void expect_removal() { is_leaving_ = true; }
 
  private:
   void start_if_released();
@@ -43,6 +45,7 @@ class Machine {
 
   server::Config config_;
   const bool may_fail_;
+  bool is_leaving_ = false;
   std::shared_ptr<Disk> disk_;
   Process* process_ = nullptr;
   server::Node* node_ = nullptr;

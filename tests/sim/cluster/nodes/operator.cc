@@ -46,17 +46,23 @@ void Operator::await_health() {
 }
 
 void Operator::change_metadata() {
-  insist(
-      "create a topic", [this] { return without_topic_info(admin_.create_topic("probe")); },
-      ErrorCode::kTopicExists);
-  insist(
-      "delete a topic", [this] { return admin_.delete_topic("probe"); }, ErrorCode::kUnknownTopic);
+  create_topic("probe", 1);
+  delete_topic("probe");
 }
 
 void Operator::create_topic(const std::string& name, std::uint32_t partitions) {
   insist(
       "create a topic", [&] { return without_topic_info(admin_.create_topic(name, partitions)); },
       ErrorCode::kTopicExists);
+}
+
+void Operator::delete_topic(const std::string& name) {
+  insist("delete a topic", [&] { return admin_.delete_topic(name); }, ErrorCode::kUnknownTopic);
+}
+
+void Operator::force_election(const std::string& topic, std::uint32_t partition, NodeId node) {
+  milestone("force the election of node {} in {}/{}", node, topic, partition);
+  insist("force an election", [&] { return admin_.partition_elect(topic, partition, node, true); });
 }
 
 void Operator::tier_all_topics() {
@@ -181,6 +187,12 @@ bool Operator::drain_briefly() {
 }
 
 void Operator::drain_and_remove(Machine& member) {
+  drain(member);
+  remove(member);
+  member.stop();
+}
+
+void Operator::drain(const Machine& member) {
   const NodeId id = member.id();
   set_draining(id, true);
   cluster_.await("operator-stuck", [&] {
@@ -192,7 +204,12 @@ void Operator::drain_and_remove(Machine& member) {
     }
     return image->loads.of(id).copies == 0 ? "" : fmt::format("node {} is not drained", id);
   });
+}
+
+void Operator::remove(Machine& member) {
+  const NodeId id = member.id();
   milestone("remove node {}", id);
+  member.expect_removal();
   insist("remove a node",
          [&] { return cluster_.image()->find_node(id) ? admin_.node_remove(id) : Status{}; });
   cluster_.remove_member(member);
@@ -223,7 +240,7 @@ bool Operator::restart_in_turn() {
     member->stop();
     sleep(rng_.below(kSecond));
     member->release();
-    cluster_.await("no-recovery", [this] { return cluster_.why_unhealthy(); });
+    cluster_.await_replicas();
     has_restarted = true;
   }
   return has_restarted;

@@ -21,6 +21,9 @@ class Operator {
   // Creates and deletes a topic.
   void change_metadata();
   void create_topic(const std::string& name, std::uint32_t partitions);
+  void delete_topic(const std::string& name);
+  // Makes a node the main, and accepts the loss of the messages that it lacks.
+  void force_election(const std::string& topic, std::uint32_t partition, NodeId node);
   void pause_balancing();
   void tier_all_topics();
   // Waits for a consistent backup. It takes the store over if the metadata was recovered by force.
@@ -28,6 +31,7 @@ class Operator {
 
   // Moves a random replica or main. This can overlap with anything.
   bool move();
+  bool move_partition_of(const server::Topic& topic);
   // Creates a topic, writes to it, and deletes it during a move. This too can overlap.
   bool delete_moving_topic();
 
@@ -39,14 +43,16 @@ class Operator {
   bool shrink_to_one_node();
   // Gives a topic with three replicas another replication factor for a few seconds.
   bool replicate_briefly(std::uint32_t factor);
-  void drain_and_remove(Machine& member);
+  void drain_and_remove(Machine& member);  // and stops it
+  // These are its steps.
+  void drain(const Machine& member);
+  void remove(Machine& member);
 
  private:
   // Repeats a request until it succeeds or fails with `done`.
   void insist(std::string_view what, const std::function<Status()>& request,
               ErrorCode done = ErrorCode::kOk);
   void set_draining(NodeId node, bool is_on);
-  bool move_partition_of(const server::Topic& topic);
   void restore_replication_factors();
   void await_start(const Machine& member);
 

@@ -1,6 +1,7 @@
 #include "tests/sim/cluster/scenario.h"
 
 #include "protocol/net/threads.h"
+#include "tests/sim/cluster/kafka/main_probe.h"
 #include "tests/sim/cluster/nodes/choices.h"
 #include "tests/sim/cluster/nodes/coordinator_checker.h"
 #include "tests/sim/cluster/nodes/disaster.h"
@@ -45,6 +46,7 @@ void Scenario::run(Time duration) {
     count(fmt::format("workload.{}", kind.name));
     workloads_.emplace_back(kind.create(clients_))->start();
   }
+  if (choices_.plan.probes_mains) operator_->create_topic(kafka::kProbedTopic, 1);
   milestone("the workloads have started");
   const server::Position with_topics = cluster_.image()->position;
   // Slower disks are not a fault, but they prolong every hand-over.
@@ -71,7 +73,7 @@ void Scenario::run(Time duration) {
   if (disaster == choices_.faults.end()) return;
   inject(*disaster);
   is_lost_ = true;
-  check_restores(cluster_, with_topics, workloads_);
+  check_restores(cluster_, clients_, with_topics, workloads_);
 }
 
 void Scenario::keep_checking() {
@@ -80,7 +82,7 @@ void Scenario::keep_checking() {
   for (auto earlier = cluster_.image(); !is_lost_; sleep(rng.between(kMs, 40 * kMs))) {
     const auto image = cluster_.image();
     if (image == earlier && !rng.one_in(5)) continue;
-    if (image != earlier) check_image(*std::exchange(earlier, image), *image);
+    if (image != earlier) check_image(*std::exchange(earlier, image), *image, logs_.excused());
     logs_.check();
     coordinators.check(cluster_);
     clients_.check();

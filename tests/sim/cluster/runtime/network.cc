@@ -81,6 +81,12 @@ void network::reset_connections(const std::string& host, std::uint32_t permille)
   }
 }
 
+void network::reset_ends(const std::string& host, const std::string& peer) {
+  for (Socket* socket : link_between(host, peer).senders) {
+    if (socket->is_connected()) socket->reset();
+  }
+}
+
 void network::set_power(const std::string& host, bool is_on) {
   if (is_on)
     hosts_without_power.erase(host);

@@ -19,6 +19,9 @@ void unblock(const std::string& from, const std::string& to);
 void set_delay(const std::string& from, const std::string& to, Time delay);
 // Resets each connection between `host` and another host with the given probability.
 void reset_connections(const std::string& host, std::uint32_t permille);
+// Resets only the ends on `host` of its connections with `peer`. If the link is blocked next, the
+// peer does not notice.
+void reset_ends(const std::string& host, const std::string& peer);
 // A host without power neither sends nor responds, so its peers do not notice that its processes
 // are killed afterwards. Once it has power again, it resets the old connections that they use.
 void set_power(const std::string& host, bool is_on);

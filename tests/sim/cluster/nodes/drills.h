@@ -1,0 +1,31 @@
+// The incidents that take several steps of an operator, and check their own outcome. Each needs a
+// healthy cluster to itself, while the workloads continue. README.md lists their rules.
+#pragma once
+
+#include "tests/sim/cluster/nodes/faults.h"
+
+namespace andyx::simulation {
+
+// accepted_loss.cc: the commands that may lose what they name, and nothing else.
+
+// Gives up one disk after another on a node, and adds each again with its old content.
+bool give_up_disks(const Fault& fault);
+// Elects an outdated replica in one of two partitions whose main is down.
+bool force_election(const Fault& fault);
+
+// failed_disks.cc: the partitions that have an intact replica are restored, although others wait.
+
+bool fail_two_disks(const Fault& fault);
+bool hang_one_disk(const Fault& fault);
+
+// removed_node.cc: a removed node keeps running or starts again, with or without a network.
+
+bool restart_removed_broker(const Fault& fault);  // it has only the broker role
+bool restart_removed_node(const Fault& fault);
+
+// recreated_topic.cc
+
+// Deletes a topic and creates it again, in some runs while a node is down.
+bool recreate_topic(const Fault& fault);
+
+}  // namespace andyx::simulation
