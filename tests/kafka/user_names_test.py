@@ -48,7 +48,7 @@ def test_only_the_tenant_with_the_longest_matching_pattern_can_claim_a_name(star
 
     token = node.data / "lab.password"
     token.write_text(PASSWORD)
-    as_lab = ["--server", node.native, "--user", "lab", "--password-file", token]
+    as_lab: list[str | Path] = ["--server", node.native, "--user", "lab", "--password-file", token]
     assert "unauthorized" in run_cli(*as_lab, "tenant", "settings", "lab", "--set", "user-names=*").stderr
     assert not assign(node, "shop", "")
     assert claims(lab, "db.example.org")

@@ -457,7 +457,8 @@ void MainCore::fetch(const FetchEntry& entry, std::uint64_t deadline_ms, std::ui
 
 // The entry by value: it may be the one that is parked.
 void MainCore::answer(Peer& peer, FetchEntry entry, FetchAnswer answer) {
-  answer.main_epoch = epoch_;
+  // A follower that knows a later epoch would drop the rejection, and wait for its timeout.
+  answer.main_epoch = answer.kind == FetchAnswer::Kind::kRefused ? entry.main_epoch : epoch_;
   answer.incarnation = entry.incarnation;
   answer.request = entry.request;
   answer.start = copy_.start;

@@ -105,7 +105,7 @@ TEST_CASE("foreign, stale and malformed entries are refused and change nothing")
     f.fetch(entry);
     const FetchAnswer& answer = f.answer();
     return answer.kind == Kind::kRefused && answer.refusal == why &&
-           answer.request == entry.request;
+           answer.request == entry.request && answer.main_epoch == entry.main_epoch;
   };
   FetchEntry entry = f.entry(2, 10, 4, 10);
   entry.main_epoch = 4;
