@@ -12,6 +12,7 @@
 
 #include "protocol/base/durable_file.h"
 #include "protocol/tls/certificates.h"
+#include "server/app/shell_word.h"
 
 namespace andyx::server {
 namespace {
@@ -31,13 +32,6 @@ constexpr const char* kUsage =
     "\n"
     "Certificates are valid for one year. They are signed by the CA in DIR/ca.pem, which is created\n"
     "if it does not exist. Anyone who can read DIR/ca.key can impersonate any node or user.\n";
-
-// For a command that is pasted into a shell.
-std::string shell_quoted(const std::string& path) {
-  std::string text = "'";
-  for (const char c : path) text += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return text + "'";
-}
 
 std::string text_of_file(const std::string& path) {
   std::ifstream file(path, std::ios::binary);

@@ -15,6 +15,7 @@ app_sources = files(
   'held_metadata.cc',
   'http_service.cc',
   'kept_logs.cc',
+  'manual_repair.cc',
   'metadata_command.cc',
   'metadata_group.cc',
   'metadata_recovery.cc',

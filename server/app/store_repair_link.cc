@@ -5,6 +5,7 @@
 
 #include "protocol/base/try.h"
 #include "server/app/cluster_entry.h"
+#include "server/app/manual_repair.h"
 #include "server/broker/node.h"
 #include "server/cluster/introductions.h"
 #include "server/cluster/prober.h"
@@ -56,6 +57,9 @@ StoreRepairOptions StoreRepairLink::options(const Uuid& cluster_id, Position kno
   options.on_repaired = [self] {
     const std::scoped_lock lock(self->mutex_);
     if (self->node_ != nullptr) ++self->node_->metadata_store_repairs;
+  };
+  options.manual_repair = [config](Position version) {
+    return manual_repair_remedy(config, version);
   };
   return options;
 }

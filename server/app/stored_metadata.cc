@@ -7,6 +7,7 @@
 #include "protocol/base/try.h"
 #include "protocol/net/threads.h"
 #include "server/app/applied_metadata.h"
+#include "server/app/manual_repair.h"
 #include "server/app/store_repair_link.h"
 #include "server/base/log.h"
 #include "server/broker/node.h"
@@ -18,7 +19,8 @@ namespace andyx::server {
 namespace {
 
 // That it is the store of this cluster, and has what this node has seen.
-Status check_content(MetadataStore& store, const Membership& membership, Position known) {
+Status check_content(MetadataStore& store, const Config& config, const Membership& membership,
+                     Position known) {
   const auto head = store.head();
   if (!head) return std::unexpected(head.error());
   const std::string cluster = membership.cluster_id.text();
@@ -29,19 +31,21 @@ Status check_content(MetadataStore& store, const Membership& membership, Positio
                 "Specify the new store with --metadata-store.");
   }
   if (head->end == 0 && (known != 0 || !membership.founder)) {
-    return fail(ErrorCode::kBadArgument,
-                store.name() + " contains no metadata for cluster " + cluster,
-                "Specify the same --metadata-store as on the other metadata nodes. If "
-                "they use Raft, omit the option. To move the metadata to this store, first run "
-                "andyx-server metadata copy.");
+    return fail(
+        ErrorCode::kBadArgument, store.name() + " contains no metadata for cluster " + cluster,
+        "Specify the same --metadata-store as on the other metadata nodes. If "
+        "they use Raft, omit the option. To move the metadata to this store, first run "
+        "andyx-server metadata copy." +
+            (known == 0
+                 ? ""
+                 : " If the previous store is lost: " + manual_repair_remedy(config, known)));
   }
   if (head->end >= known) return {};
   return fail(ErrorCode::kDataLoss,
               store.name() + " contains outdated metadata for cluster " + cluster +
                   ": it has version " + std::to_string(head->end) +
                   ", but this node had already applied version " + std::to_string(known),
-              "Stop all nodes. Then, on the node with the highest version, run: "
-              "andyx-server metadata copy --from kept --to STORE --force");
+              manual_repair_remedy(config, known));
 }
 
 }  // namespace
@@ -95,19 +99,23 @@ Result<StoredMetadata> open_stored_metadata(Node& host, const NodeSpec& node,
   const bool away = !store && store.error().code == ErrorCode::kUnreachable && met;
   if (away) {
     log::warn("the metadata store is unreachable; waiting for it",
-              {{"message", store.error().message}});
+              {{"message", store.error().message},
+               {"remedy", store.error().specific_remedy.empty()
+                              ? "Check the database, and the network between it and this node."
+                              : store.error().specific_remedy}});
     store = await_metadata_store(config.metadata_store, cluster);
   }
   if (!store) return std::unexpected(store.error());
   if (!away &&
       (!met || host.introductions->with([](const Whereabouts& all) { return all.moving(); })))
-    ANDYX_TRY(check_content(**store, **membership, known));
+    ANDYX_TRY(check_content(**store, config, **membership, known));
   const auto link = std::make_shared<StoreRepairLink>(host);
   store = make_repairing_store(std::move(*store), link->options((*membership)->cluster_id, known));
   if (!away && met) {
-    // The node must run for a repair, which the store reports as being unreachable.
-    if (auto fits = check_content(**store, **membership, known);
-        !fits && fits.error().code != ErrorCode::kUnreachable)
+    // The node must run for a repair, which the store reports as being unreachable. It also waits
+    // for a store that has failed since it was opened.
+    if (auto fits = check_content(**store, config, **membership, known);
+        !fits && fits.error().code != ErrorCode::kUnreachable && !perhaps_done(fits.error().code))
       return std::unexpected(fits.error());
   }
   if (!met) {

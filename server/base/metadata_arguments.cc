@@ -97,6 +97,7 @@ std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const c
       ->required();
   copy.add_option("--to", arguments.to, "Destination: raft, or a database as in --metadata-store.")
       ->option_text("STORE")
+      ->envname("ANDYX_METADATA_STORE")
       ->required();
   copy.add_option("--from-password-file", arguments.from_password_file,
                   "File that contains the password for the source. Overrides "

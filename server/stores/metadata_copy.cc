@@ -40,6 +40,7 @@ Status MetadataCopy::load() {
   ANDYX_TRY(row);
   head_ = {};
   if (*row && (*row)->size() == sizeof head_) std::memcpy(&head_, (*row)->data(), sizeof head_);
+  ANDYX_TRY(archive_.load({head_.store_id, head_.first, hashes_through(head_.first).front()}));
   is_loaded_ = true;
   return {};
 }
@@ -75,24 +76,51 @@ Status MetadataCopy::set_epoch(ControllerEpoch epoch) {
 
 Status MetadataCopy::compact(const ImageSnapshotBytes& snapshot) {
   Head next = head_;
-  // Each repair adds a snapshot, and a later loss can reach back beyond several of those.
+  // After a downgrade, version 0.4.0 can repair only as far back as the entries reach.
   constexpr Position kMinEntriesKept = 1'000;
   next.first =
       std::clamp(head_.end - std::min(head_.end, kMinEntriesKept), head_.first, head_.snapshot);
   next.snapshot = snapshot.position;
-  return replace_snapshot(next, snapshot.bytes, next.first);
+  const auto hashes = hashes_through(next.first);
+  return replace_snapshot(
+      next, snapshot.bytes, next.first,
+      archive_.add(head_.first, hashes, {next.store_id, next.first, hashes.back()}));
 }
 
 Status MetadataCopy::reset(std::uint64_t store_id,
-                           const std::optional<ImageSnapshotBytes>& snapshot) {
-  if (!snapshot) return replace_snapshot({.store_id = store_id}, {}, head_.end);
-  const auto image = decode_snapshot(snapshot->bytes);
-  ANDYX_TRY(image);
-  const Position at = snapshot->position;
-  return replace_snapshot({store_id, at, at, at, (*image)->chain_hash}, snapshot->bytes, head_.end);
+                           const std::optional<ImageSnapshotBytes>& snapshot, History history) {
+  Head next{.store_id = store_id};
+  if (snapshot) {
+    const auto image = decode_snapshot(snapshot->bytes);
+    ANDYX_TRY(image);
+    const Position at = snapshot->position;
+    next = {store_id, at, at, at, (*image)->chain_hash};
+  }
+  std::vector<std::uint64_t> hashes;
+  if (history == History::kSame)
+    hashes = hashes_through(head_.end);
+  else
+    archive_.clear();
+  const EntryBytes none;
+  Status replaced =
+      replace_snapshot(next, snapshot ? snapshot->bytes : none, head_.end,
+                       archive_.add(head_.first, hashes, {store_id, next.first, next.chain_hash}));
+  if (!replaced) is_loaded_ = false;  // loading undoes clear()
+  return replaced;
 }
 
-Status MetadataCopy::replace_snapshot(Head next, const EntryBytes& bytes, Position drop_below) {
+// Returns the chain hashes from the first version of the copy through `last`. An entry that cannot
+// be read yields 0 instead of an error, because it must still be possible to drop it.
+std::vector<std::uint64_t> MetadataCopy::hashes_through(Position last) const {
+  std::vector<std::uint64_t> hashes;
+  hashes.reserve(last - head_.first + 1);
+  for (Position position = head_.first; position <= last; ++position)
+    hashes.push_back(chain_hash_at(position).value_or(std::nullopt).value_or(0));
+  return hashes;
+}
+
+Status MetadataCopy::replace_snapshot(Head next, const EntryBytes& bytes, Position drop_below,
+                                      std::vector<storage::StatePut> puts) {
   next.slot = 1 - head_.slot;
   next.parts = 0;
   for (ByteSpan rest = bytes; !rest.empty();) {
@@ -100,13 +128,12 @@ Status MetadataCopy::replace_snapshot(Head next, const EntryBytes& bytes, Positi
     ANDYX_TRY(rows_.write({copy_row(copy_part_key(next.slot, next.parts++), part)}));
     rest = rest.subspan(part.size());
   }
-  std::vector<storage::StatePut> deletions;
-  deletions.reserve(head_.parts + drop_below - head_.first + 1);
+  puts.reserve(puts.size() + head_.parts + drop_below - head_.first + 1);
   for (std::uint64_t part = 0; part < head_.parts; ++part)
-    deletions.push_back({storage::Table::kMeta, copy_part_key(head_.slot, part), std::nullopt});
+    puts.push_back({storage::Table::kMeta, copy_part_key(head_.slot, part), std::nullopt});
   for (Position position = head_.first; position < drop_below; ++position)
-    deletions.push_back({storage::Table::kMeta, copy_entry_key(position), std::nullopt});
-  return commit(next, std::move(deletions));
+    puts.push_back({storage::Table::kMeta, copy_entry_key(position), std::nullopt});
+  return commit(next, std::move(puts));
 }
 
 Result<EntryBytes> MetadataCopy::read_row(const std::string& key) const {
@@ -119,7 +146,8 @@ Result<EntryBytes> MetadataCopy::read_row(const std::string& key) const {
 Result<std::optional<std::uint64_t>> MetadataCopy::chain_hash_at(Position position) const {
   if (position == head_.end) return head_.chain_hash;
   if (position == 0) return Image().chain_hash;
-  if (position < head_.first || position > head_.end) return std::nullopt;
+  if (position > head_.end) return std::nullopt;
+  if (position < head_.first) return archive_.hash_at(position);
   const auto bytes = read_row(copy_entry_key(position));
   ANDYX_TRY(bytes);
   const auto entry = decode_entry(*bytes);

@@ -1,5 +1,5 @@
-// A node's durable copy of a metadata log that is stored in a database: a snapshot, and the entries
-// since the snapshot before it. Each change is atomic.
+// A node's durable copy of a metadata log that is stored in a database: a snapshot, the entries
+// since the snapshot before it, and the chain hashes of earlier versions. Each change is atomic.
 //
 // Thread: one at a time. All calls block.
 #pragma once
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "server/metadata/metadata_log.h"
+#include "server/stores/chain_archive.h"
 
 namespace andyx::server {
 
@@ -19,7 +20,7 @@ class MetadataCopy {
   // Rows of storage::Table::kMeta. A write that fails may have taken effect, but not after a later
   // read has succeeded.
   struct Rows {
-    std::function<Result<std::optional<std::string>>(const std::string& key)> read;
+    ReadRow read;
     std::function<Status(std::vector<storage::StatePut>)> write{};
   };
   // This is stored as it is.
@@ -31,7 +32,7 @@ class MetadataCopy {
     std::uint64_t slot = 0, parts = 0;  // of the snapshot, which alternates between two slots
   };
 
-  explicit MetadataCopy(Rows rows) : rows_(std::move(rows)) {}
+  explicit MetadataCopy(Rows rows) : rows_(std::move(rows)), archive_(rows_.read) {}
 
   // Reads the head if that is necessary. Call it first, and after each failure.
   Status load();
@@ -43,8 +44,10 @@ class MetadataCopy {
   // Replaces the snapshot with a later one of this history, and drops the entries before the old
   // one unless they are recent.
   Status compact(const ImageSnapshotBytes& snapshot);
-  // Replaces everything.
-  Status reset(std::uint64_t store_id, const std::optional<ImageSnapshotBytes>& snapshot);
+  // Replaces everything, except for the hashes if the snapshot belongs to the same history.
+  enum class History : std::uint8_t { kSame, kOther };
+  Status reset(std::uint64_t store_id, const std::optional<ImageSnapshotBytes>& snapshot,
+               History history);
 
   // Returns nothing if the copy does not cover the position.
   Result<std::optional<std::uint64_t>> chain_hash_at(Position position) const;
@@ -52,10 +55,13 @@ class MetadataCopy {
 
  private:
   Result<EntryBytes> read_row(const std::string& key) const;
-  Status replace_snapshot(Head next, const EntryBytes& bytes, Position drop_below);
+  std::vector<std::uint64_t> hashes_through(Position last) const;
+  Status replace_snapshot(Head next, const EntryBytes& bytes, Position drop_below,
+                          std::vector<storage::StatePut> puts);
   Status commit(const Head& next, std::vector<storage::StatePut> puts);
 
   Rows rows_;
+  ChainArchive archive_;
   Head head_;
   bool is_loaded_ = false;
 };

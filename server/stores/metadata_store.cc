@@ -16,10 +16,14 @@ Status put_parts(MetadataStore& store, const ImageSnapshotBytes& snapshot,
   return {};
 }
 
+std::string MetadataStore::manual_repair() const {
+  return "Stop all metadata nodes. Then, on the node with the highest version, run: "
+         "andyx-server metadata copy --from kept --to STORE --force";
+}
+
 std::unexpected<Error> lost_metadata(const MetadataStore& store, const std::string& evidence) {
   return fail(ErrorCode::kDataLoss, store.name() + " has lost committed metadata: " + evidence,
-              "Stop all metadata nodes. Then, on the node with the highest version, run: "
-              "andyx-server metadata copy --from kept --to STORE --force");
+              store.manual_repair());
 }
 
 }  // namespace andyx::server

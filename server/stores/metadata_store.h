@@ -75,7 +75,14 @@ class MetadataStore {
   // For an operator: which one it is, without passwords, and what its durability is worth.
   virtual std::string name() const = 0;
   virtual std::string worth() const = 0;
+  // Returns what to do if it has lost changes that the nodes cannot restore.
+  virtual std::string manual_repair() const;
 };
+
+// Returns whether a call that has failed with this code may have taken effect.
+inline bool perhaps_done(ErrorCode code) {
+  return code == ErrorCode::kTimedOut || code == ErrorCode::kConnectionLost;
+}
 
 // Of the user of a database, asked for at each connection: it may have changed.
 using StorePassword = std::function<Result<std::string>()>;

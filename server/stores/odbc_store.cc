@@ -169,9 +169,10 @@ class OdbcStore final : public MetadataStore {
     if (!upload_.is_complete(snapshot)) return upload_lost(name());
     const std::uint64_t none = 0, position = snapshot + 1;
     SqlStep replace{
-        "UPDATE andyx_metadata SET token = ?, epoch = ?, holder = ?, beats = ?, "
+        "UPDATE andyx_metadata SET token = ?, epoch = ?, holder = ?, ttl_ms = ?, beats = ?, "
         "start_position = ?, end_position = ?, snapshot_position = ? WHERE cluster_id = ?",
-        {claim.token, claim.epoch, none, none, snapshot, snapshot, position, cluster_},
+        {claim.token, claim.epoch, std::uint64_t{claim.holder}, std::uint64_t{claim.ttl_ms}, none,
+         snapshot, snapshot, position, cluster_},
         1};
     if (seen) {
       replace.sql += " AND token = ? AND end_position = ?";

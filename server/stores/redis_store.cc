@@ -10,6 +10,7 @@
 #include <iterator>
 #include <optional>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -211,15 +212,22 @@ class RedisStore final : public MetadataStore {
     if (seen)
       expected = {{"token", seen->claim.token},
                   {"end", seen->end == 0 ? "" : std::to_string(seen->end)}};
-    const auto begun =
-        change(expected,
-               {{"RENAME", upload_key(), image},
-                {"PERSIST", image},
-                {"DEL", key_, old == snapshot ? key_ : image_key(old)},
-                {"HSET", key_, "token", claim.token, "epoch", std::to_string(claim.epoch), "format",
-                 std::to_string(kMetadataStoreFormat), "start", at, "end", at, "snapshot", at,
-                 "image", image, "unsaved", server_.is_garnet ? "1" : "0"}},
-               Kind::kPublishUpload);
+    const auto begun = change(expected,
+                              {{"RENAME", upload_key(), image},
+                               {"PERSIST", image},
+                               {"DEL", key_, old == snapshot ? key_ : image_key(old)},
+                               {"HSET",     key_,
+                                "token",    claim.token,
+                                "epoch",    std::to_string(claim.epoch),
+                                "holder",   std::to_string(claim.holder),
+                                "ttl",      std::to_string(claim.ttl_ms),
+                                "format",   std::to_string(kMetadataStoreFormat),
+                                "start",    at,
+                                "end",      at,
+                                "snapshot", at,
+                                "image",    image,
+                                "unsaved",  server_.is_garnet ? "1" : "0"}},
+                              Kind::kPublishUpload);
     ANDYX_TRY(begun);
     if (!*begun) return fail(ErrorCode::kOverloaded, name() + " was changed by another node");
     return server_.is_garnet ? save() : Status{};
@@ -276,15 +284,29 @@ class RedisStore final : public MetadataStore {
 
   // After a loss, Garnet's append-only file has a point beyond which no restart replays. Only a
   // checkpoint gets past it. Every node that finds the field "unsaved" takes one before it writes.
+  //
+  // Garnet takes one checkpoint at a time. One that is in progress may have started before the
+  // repair, so this waits until its owner removes the field, or until it can take its own.
   Status save() {
+    constexpr std::uint64_t kPatienceMs = 60'000;
+    constexpr auto kPause = std::chrono::milliseconds(100);
+    const std::uint64_t deadline_ms = net::boottime_ms() + kPatienceMs;
     ANDYX_TRY(connect());
     ANDYX_TRY(leave_transaction());
-    // This also fails while another node's checkpoint is in progress.
-    if (const auto saved = connection_->call_slow({"SAVE"}); !saved) {
-      connection_.reset();
-      return fail(
-          ErrorCode::kUnreachable, "cannot save the repaired metadata: " + saved.error().message,
-          "If this persists, check Garnet's disk, and that the user is permitted to run SAVE.");
+    for (;;) {
+      const auto saved = connection_->call_slow({"SAVE"});
+      if (saved) break;
+      if (!saved.error().message.contains("already in progress") ||
+          net::boottime_ms() >= deadline_ms) {
+        connection_.reset();
+        return fail(
+            ErrorCode::kUnreachable, "cannot save the repaired metadata: " + saved.error().message,
+            "If this persists, check Garnet's disk, and that the user is permitted to run SAVE.");
+      }
+      std::this_thread::sleep_for(kPause);
+      const auto unsaved = call({"HGET", key_, "unsaved"});
+      ANDYX_TRY(unsaved);
+      if (number_of(**unsaved) == 0) return {};
     }
     ANDYX_TRY(call({"HDEL", key_, "unsaved"}));
     return {};

@@ -11,6 +11,7 @@
 #include "server/base/log.h"
 #include "server/core/metadata/apply.h"
 #include "server/metadata/snapshot.h"
+#include "server/stores/repair_receipt.h"
 
 namespace andyx::server {
 namespace {
@@ -28,9 +29,16 @@ class RepairingStore final : public MetadataStore {
   Result<StoreHead> head() override {
     auto head = store_->head();
     if (!head && head.error().code == ErrorCode::kDataLoss) head = store_->head();  // now empty
+    // A proof holds only for the state of the store that was examined.
+    if (!head || !seen_ || seen_->claim.token != head->claim.token || seen_->end != head->end) {
+      can_repair_ = false;
+      retry_at_ms_ = 0;
+    }
     seen_ = head ? std::optional(*head) : std::nullopt;
+    if (head) report_repair(receipt_.on_head(*head));
     Status usable = copy_.load();
     if (usable) usable = head ? reconcile(*head) : std::unexpected(head.error());
+    if (usable) usable = complete_own_repair();
     publish();
     if (usable) return *seen_;
     may_have_lost_ = true;
@@ -44,7 +52,7 @@ class RepairingStore final : public MetadataStore {
   Result<bool> claim(const std::string& seen, const StoreClaim& next) override {
     if (loss_) return std::unexpected(*loss_);
     if (next.holder != 0 && may_have_lost_ && options_.repairs) ANDYX_TRY(check_nobody_is_ahead());
-    auto claimed = store_->claim(seen, next);
+    auto claimed = replace_claim(seen, next);
     if (claimed == true) own_token_ = next.token;
     if (claimed == true && copy_.load()) ANDYX_TRY(copy_.set_epoch(next.epoch));
     return claimed;
@@ -92,6 +100,9 @@ class RepairingStore final : public MetadataStore {
   }
   std::string name() const override { return store_->name(); }
   std::string worth() const override { return store_->worth(); }
+  std::string manual_repair() const override {
+    return options_.manual_repair ? options_.manual_repair(version()) : store_->manual_repair();
+  }
 
  private:
   bool is_same_store() const { return copy_.head().store_id == options_.store_id; }
@@ -99,12 +110,16 @@ class RepairingStore final : public MetadataStore {
     return std::max(options_.known, is_same_store() ? copy_.head().end : 0);
   }
 
+  bool has_diverged() const { return loss_ && loss_->code == ErrorCode::kDataLoss; }
+
+  // A node that has found a different history does not see "the same store", which stops the
+  // others.
   StoreReport report() const {
     const MetadataCopy::Head& copy = copy_.head();
     return {.version = version(),
             .chain_hash = copy.end == version() ? copy.chain_hash : 0,
             .epoch = copy.epoch,
-            .sees_store = seen_ && is_same_store() && options_.repairs,
+            .sees_store = seen_ && is_same_store() && options_.repairs && !has_diverged(),
             .store_token = seen_ ? seen_->claim.token : "",
             .store_version = seen_ ? seen_->end : 0,
             .wants_repair = loss_.has_value(),
@@ -115,10 +130,11 @@ class RepairingStore final : public MetadataStore {
   // Brings either the copy or the store up to date. The caller reports a store that must not be
   // repaired.
   Status reconcile(const StoreHead& head) {
-    if (loss_ && loss_->code == ErrorCode::kDataLoss) return std::unexpected(*loss_);
+    if (has_diverged()) return std::unexpected(*loss_);
     if (head.claim.holder == kMovedAway) return {};
     const bool may_repair = options_.repairs && is_same_store();
-    if (!may_repair && head.end < options_.known) return {};
+    const bool was_emptied = is_same_store() && head.end == 0;
+    if (!may_repair && head.end < options_.known && !was_emptied) return {};
     const bool lost_epoch = may_repair && head.end > 0 && head.end == version() &&
                             head.claim.epoch < copy_.head().epoch;
     if (head.end >= version() && !lost_epoch) {
@@ -127,9 +143,9 @@ class RepairingStore final : public MetadataStore {
       can_repair_ = false;
       return follow(head);
     }
-    if (!may_repair) return lost_metadata(*store_, describe_loss(head));
+    if (!may_repair) return lost_metadata(*this, describe_loss(head));
     if (loss_ && net::boottime_ms() < retry_at_ms_) return std::unexpected(*loss_);
-    loss_ = waiting("the nodes are comparing their copies").error();
+    loss_ = waiting("the nodes are comparing their copies", "Wait for a few seconds.").error();
     Status repaired = repair(head);
     retry_at_ms_ = net::boottime_ms() + options_.retry_ms;
     loss_ = repaired ? std::nullopt : std::optional(repaired.error());
@@ -140,23 +156,28 @@ class RepairingStore final : public MetadataStore {
 
   Status follow(const StoreHead& head) {
     const MetadataCopy::Head& copy = copy_.head();
-    bool must_reset = !is_same_store() || head.start > copy.end;
-    if (!must_reset && verified_token_ != head.claim.token) {
+    // A node that has missed trimmed entries cannot compare the histories, and trusts its store.
+    const bool has_gap = head.start > copy.end;
+    bool continues = is_same_store();
+    if (!has_gap && copy.end <= head.end && verified_token_ != head.claim.token) {
       const auto hash = store_hash_at(head, copy.end);
       ANDYX_TRY(hash);
-      must_reset = *hash != copy.chain_hash;
-      const std::string difference = fmt::format("its history differs at version {}", copy.end);
-      if (must_reset && verified_token_) return lost_metadata(*store_, difference);
-      if (must_reset)
+      continues = *hash == copy.chain_hash;
+      if (!continues && is_same_store()) {
+        const std::string difference = fmt::format("its history differs at version {}", copy.end);
+        if (verified_token_) return lost_metadata(*this, difference);
         log::warn("replacing this node's copy of the metadata with that of the store",
                   {{"why", difference}});
+      }
     }
-    if (must_reset) {
+    if (has_gap || !continues || !is_same_store()) {
       const auto snapshot = store_->get_snapshot();
       ANDYX_TRY(snapshot);
       if ((*snapshot ? (*snapshot)->position : 0) != head.snapshot.value_or(0))
         return changed_meanwhile();
-      ANDYX_TRY(copy_.reset(options_.store_id, *snapshot));
+      ANDYX_TRY(
+          copy_.reset(options_.store_id, *snapshot,
+                      continues ? MetadataCopy::History::kSame : MetadataCopy::History::kOther));
     }
     verified_token_ = head.claim.token;
     while (copy.end < head.end)
@@ -177,7 +198,7 @@ class RepairingStore final : public MetadataStore {
     if (entries->empty()) return changed_meanwhile();
     Status copied = copy_.append(*entries);
     if (!copied && copied.error().code == ErrorCode::kDataLoss)
-      return lost_metadata(*store_, copied.error().message);
+      return lost_metadata(*this, copied.error().message);
     return copied;
   }
 
@@ -232,69 +253,107 @@ class RepairingStore final : public MetadataStore {
     ANDYX_TRY(store_hash);
     const auto own_hash = copy_.chain_hash_at(head.end);
     ANDYX_TRY(own_hash);
-    can_repair_ = *own_hash == *store_hash && copy_.head().end == version();
     if (*own_hash && **own_hash != *store_hash)
-      return lost_metadata(*store_, describe_loss(head) + ", and its history differs");
+      return lost_metadata(*this, describe_loss(head) + ", and its history differs");
+    if (*own_hash && copy_.head().end == version()) can_repair_ = true;
     publish();
     const auto others = ask_others();
     ANDYX_TRY(others);
-    ANDYX_TRY(check_is_repairer(head, *others));
+    ANDYX_TRY(compare_with_others(head, *others));
+    ANDYX_TRY(check_is_repairer(*others));
 
-    StoreClaim claim{.token = Uuid::random().text(),
-                     .epoch = std::max(head.claim.epoch, copy_.head().epoch) + 1};
-    for (const auto& [node, other] : *others) claim.epoch = std::max(claim.epoch, other->epoch + 1);
+    ControllerEpoch epoch = std::max(head.claim.epoch, copy_.head().epoch);
+    for (const auto& [node, other] : *others) epoch = std::max(epoch, other->epoch);
+    const StoreClaim claim = RepairReceipt::claim_for(options_.node, epoch + 1, head.end);
     const Position end = image_->position;
     ANDYX_TRY(put_parts(*store_, {end, encode_snapshot(*image_)}, [] {}));
-    if (Status written = store_->begin_anew(claim, end, head); !written) {
-      const auto now = store_->head();  // the write may have succeeded nevertheless
-      if (!now || now->start != end || now->claim.epoch < claim.epoch) return written;
-    }
-    log::warn("the metadata store had lost committed changes, and this node has repaired it",
-              {{"store", name()},
-               {"found_version", head.end},
-               {"restored_version", end},
-               {"remedy", "Check why the database lost data."}});
-    options_.on_repaired();
+    // If this takes effect despite an error, the next head shows it.
+    ANDYX_TRY(store_->begin_anew(claim, end, head));
     seen_ = StoreHead{.claim = claim, .start = end, .end = end, .snapshot = end};
+    can_repair_ = false;
     return {};
   }
 
   // All nodes must see the same store, because some could still be using another primary.
-  Status check_is_repairer(const StoreHead& head, const StoreReports& others) {
+  Status compare_with_others(const StoreHead& head, const StoreReports& others) {
+    for (const auto& [node, other] : others) {
+      if (!other)
+        return waiting(fmt::format("node {} does not respond", node),
+                       "Start that node. If that is not possible: " + manual_repair());
+      if (!other->sees_store || other->store_token != head.claim.token ||
+          other->store_version != head.end)
+        return waiting(fmt::format("node {} does not see the same store", node),
+                       "If this persists, and that node can reach the store: " + manual_repair());
+      const auto hash = copy_.chain_hash_at(other->version);
+      ANDYX_TRY(hash);
+      if (!*hash || other->chain_hash == 0) continue;
+      if (**hash != other->chain_hash)
+        return lost_metadata(*this, fmt::format("{}, and node {} has a different history",
+                                                describe_loss(head), node));
+      // This node may have skipped the store's version. It can rely on the proof of a node whose
+      // history it continues. That node must be older, or two nodes could rely on each other.
+      if (other->can_repair && other->version < version() && copy_.head().end == version())
+        can_repair_ = true;
+    }
+    return {};
+  }
+
+  Status check_is_repairer(const StoreReports& others) const {
     const auto rank = [](NodeId node, const StoreReport& of) {
       return std::tuple(of.version, of.can_repair, of.wants_repair, ~node);
     };
     std::pair<NodeId, StoreReport> best{options_.node, report()};
+    bool has_proof = can_repair_;
     for (const auto& [node, other] : others) {
-      if (!other) return waiting(fmt::format("node {} does not respond", node));
-      if (!other->sees_store || other->store_token != head.claim.token ||
-          other->store_version != head.end)
-        return waiting(fmt::format("node {} does not see the same store", node));
-      const auto hash = copy_.chain_hash_at(other->version);
-      ANDYX_TRY(hash);
-      if (*hash && other->chain_hash != 0 && **hash != other->chain_hash)
-        return lost_metadata(*store_, fmt::format("{}, and node {} has a different history",
-                                                  describe_loss(head), node));
+      has_proof = has_proof || other->can_repair;
       if (rank(node, *other) > rank(best.first, best.second)) best = {node, *other};
     }
-    if (!best.second.can_repair)
-      return waiting(
-          "no copy reaches back to the version in the store, so it is repaired only if you empty it");
-    if (best.first != options_.node)
-      return waiting(fmt::format("node {} will repair it", best.first));
+    if (has_proof && best.first != options_.node)
+      return waiting(fmt::format("node {} will repair it", best.first),
+                     "If this persists, follow the remedy in the log of that node.");
+    if (!can_repair_)
+      return waiting("the nodes cannot verify that it holds an earlier state of their history",
+                     manual_repair());
     return {};
+  }
+
+  // ---- Reporting a repair ----
+
+  // Frees the claim that this node's repair has written, even if it has restarted since.
+  Status complete_own_repair() {
+    const StoreClaim claim = seen_->claim;
+    if (claim.holder != options_.node || !RepairReceipt::found_version(claim.token)) return {};
+    const StoreClaim freed{.token = Uuid::random().text(), .epoch = claim.epoch + 1};
+    const auto replaced = replace_claim(claim.token, freed);
+    ANDYX_TRY(replaced);
+    if (*replaced) seen_->claim = freed;
+    return {};
+  }
+
+  Result<bool> replace_claim(const std::string& seen, const StoreClaim& next) {
+    auto replaced = store_->claim(seen, next);
+    report_repair(receipt_.on_claim(seen, next, replaced));
+    return replaced;
+  }
+
+  void report_repair(std::optional<Position> found_version) const {
+    if (!found_version) return;
+    log::warn("the metadata store had lost committed changes, and this node has repaired it",
+              {{"store", name()},
+               {"found_version", *found_version},
+               {"restored_version", version()},
+               {"remedy", "Check why the database lost data."}});
+    options_.on_repaired();
   }
 
   std::string describe_loss(const StoreHead& head) const {
     return fmt::format("it ends at version {}, but previously had version {}", head.end, version());
   }
-  std::unexpected<Error> waiting(std::string_view why) const {
-    return fail(
-        ErrorCode::kUnreachable,
-        fmt::format("{} has lost changes up to version {}, and awaits its repair: {}", name(),
-                    version(), why),
-        "Start all metadata nodes. If this persists, stop them, and run on the one with the highest version: "
-        "andyx-server metadata copy --from kept --to STORE --force");
+  std::unexpected<Error> waiting(std::string_view why, const std::string& remedy) const {
+    return fail(ErrorCode::kUnreachable,
+                fmt::format("{} has lost changes up to version {}, and awaits its repair: {}",
+                            name(), version(), why),
+                remedy);
   }
   std::unexpected<Error> changed_meanwhile() const {
     return fail(ErrorCode::kUnreachable, name() + " changed while it was being read");
@@ -311,9 +370,10 @@ class RepairingStore final : public MetadataStore {
   bool may_have_lost_ = true;  // nothing was appended since the start or the last failure
 
   std::optional<Error> loss_;  // why a store that has lost changes is not repaired yet
-  bool can_repair_ = false;
+  bool can_repair_ = false;    // the copy is known to continue the history of `seen_`
   std::uint64_t retry_at_ms_ = 0;
   std::shared_ptr<const Image> image_;  // of the copy
+  RepairReceipt receipt_;
 };
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "server/core/cluster/introduction.h"
 #include "server/stores/metadata_copy.h"
@@ -30,7 +31,9 @@ struct StoreRepairOptions {
   MetadataCopy::Rows rows;
   std::function<void(const StoreReport&)> publish;
   std::function<StoreReports(const Image&)> ask_others;
-  std::function<void()> on_repaired;
+  std::function<void()> on_repaired;  // called on one node for each repair
+  // Returns MetadataStore::manual_repair() for a node that has seen this version.
+  std::function<std::string(Position)> manual_repair;
 };
 
 std::unique_ptr<MetadataStore> make_repairing_store(std::unique_ptr<MetadataStore> store,

@@ -24,10 +24,6 @@ constexpr std::uint32_t kBeatsPerTtl = 4;
 constexpr std::uint64_t kClaimPauseMs = 1'000;  // when the store refuses one
 constexpr auto kStopTime = std::chrono::seconds(4);
 
-bool perhaps_done(ErrorCode code) {
-  return code == ErrorCode::kTimedOut || code == ErrorCode::kConnectionLost;
-}
-
 // What ends the following of the log stays as it is; all else is a store that may come back.
 Error for_now(Error error) {
   const bool final = error.code == ErrorCode::kCorrupt || error.code == ErrorCode::kDataLoss ||
@@ -111,6 +107,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
                                           ", but previously had epoch " +
                                           std::to_string(last_held_epoch_));
       }
+      const std::uint64_t claimed_ms = net::boottime_ms();
       const auto taken = store_->claim(before.token, next);
       if (noted(taken); !taken) {
         claim_again_ms_ = net::boottime_ms() + kClaimPauseMs;
@@ -118,7 +115,7 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
         return std::unexpected(for_now(taken.error()));
       }
       if (*taken) {
-        hold(next, asked_ms);
+        hold(next, claimed_ms);
         last_held_epoch_ = next.epoch;
         return next.epoch;
       }
@@ -315,8 +312,13 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
 
   void hold(const StoreClaim& claim, std::uint64_t asked_ms) {
     const std::lock_guard lock(mutex_);
-    held_ = claim;
     held_until_ms_ = asked_ms + claim.ttl_ms;
+    // The store can take longer to respond than the claim lasts.
+    if (net::boottime_ms() >= held_until_ms_) {
+      held_ = {};
+      return tell({});
+    }
+    held_ = claim;
     tell({.here = true, .node = options_.node});
     changed_.notify_all();
   }
@@ -396,7 +398,8 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
     const NodeId holder = free ? 0 : head->claim.holder;
     if (holder != 0) unwritable_.reset();  // that is another one's business now
     const std::lock_guard lock(mutex_);
-    held_ = {};
+    // Without a claim, nothing would end the controller's role if the store hangs.
+    if (!std::exchange(held_, {}).token.empty()) tell({});
     tell({.here = may_claim, .node = may_claim ? options_.node : holder});
   }
 

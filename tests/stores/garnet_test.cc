@@ -10,6 +10,7 @@
 #include "tests/integration/support/three_nodes.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/stores/store_checks.h"
+#include "tests/stores/store_cluster.h"
 
 namespace andyx::server::test::garnet_test {
 namespace {
@@ -52,6 +53,12 @@ class MockGarnet final : public andyx::test::Database {
   const RedisServer& redis_;
   Words settings_;
 };
+
+std::string cluster_key(const RedisServer& redis) {
+  std::string key = redis.ask({"KEYS", "andyx:{*}"});
+  std::erase(key, '\n');
+  return key;
+}
 
 TEST_CASE("a Garnet with an unsafe setting is rejected, even with assume-durable") {
   const RedisServer redis;
@@ -102,8 +109,7 @@ TEST_CASE("the nodes repair each kind of loss, and the repair survives the next 
       return cli.run({"tenant", "list"}).out.contains(tenant);
     }));
   };
-  std::string key = redis.ask({"KEYS", "andyx:{*}"});
-  std::erase(key, '\n');
+  const std::string key = cluster_key(redis);
   for (const std::string loss : {"CRASH-IN-EXEC", "SPLIT-CHECKPOINT", "TORN-WRITE"}) {
     CAPTURE(loss);
     garnet.imitate(loss.c_str());
@@ -122,6 +128,54 @@ TEST_CASE("the nodes repair each kind of loss, and the repair survives the next 
     CHECK(std::stoull(repaired_at) > 0);
     CHECK(redis.ask({"-n", "1", "HGET", key, "start"}) == repaired_at);
   }
+}
+
+TEST_CASE("the nodes repair a Garnet that has lost everything since its previous crash") {
+  const RedisServer redis;
+  const MockGarnet garnet(redis, safe_settings());
+  StoreCluster cluster({"--metadata-store", garnet.url()});
+  const std::string key = cluster_key(redis);
+  const auto store = must_open(store_at(redis.url()), key.substr(key.find('{') + 1, 32));
+  garnet.imitate("CRASH");
+  cluster.pass_many_snapshots([&] { return store->head().value().end; });
+  cluster.create_tenant("first");
+  garnet.imitate("CRASH");
+  cluster.create_tenant("second");
+  CHECK(cluster.has_tenant("first"));
+  cluster.check_repairs(1);
+}
+
+TEST_CASE("each repair is reported once, although another node takes its checkpoint") {
+  const RedisServer redis;
+  const MockGarnet garnet(redis, safe_settings());
+  StoreCluster cluster({"--metadata-store", garnet.url()});
+  garnet.imitate("CRASH");
+  cluster.create_tenant("first");
+  // The second crash returns to the checkpoint of the first repair.
+  for (const std::size_t repairs : {1U, 2U}) {
+    garnet.imitate("CRASH");
+    cluster.create_tenant("after-" + std::to_string(repairs));
+    cluster.check_repairs(repairs);
+  }
+  CHECK(cluster.count_in_logs("cannot save") == 0);
+}
+
+TEST_CASE("a repair is reported once if its node dies before the checkpoint") {
+  const RedisServer redis;
+  const MockGarnet garnet(redis, safe_settings());
+  StoreCluster cluster({"--metadata-store", garnet.url()});
+  const std::string key = cluster_key(redis);
+  garnet.imitate("CRASH");
+  cluster.create_tenant("first");
+  garnet.imitate("HOLD-CHECKPOINTS");
+  garnet.imitate("CRASH");
+  REQUIRE(andyx::test::wait_until([&] { return redis.ask({"HGET", key, "unsaved"}) == "1\n"; }));
+  const int repairer = std::stoi(redis.ask({"HGET", key, "holder"})), other = 1 + repairer % 3;
+  cluster.node(repairer).kill_now();
+  garnet.imitate("RELEASE-CHECKPOINTS");
+  cluster.create_tenant("second", other);
+  CHECK(cluster.has_tenant("first", other));
+  cluster.check_repairs(1);
 }
 
 TEST_CASE("another node takes the checkpoint if a repair was interrupted before it") {

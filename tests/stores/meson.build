@@ -24,14 +24,14 @@ test('metadata-stores', metadata_stores_tests, timeout: 300, suite: 'integration
 # What is particular to each kind of store. Some of these tests start nodes.
 sql_server_driver = shared_module('mock_sql_server_driver', files('mock_sql_server_driver.cc'),
   dependencies: odbc.partial_dependency(compile_args: true, includes: true))
-store_suites = ['garnet', 'mysql', 'redis', 'sentinel', 'sql', 'sql_server', 'store_upgrade']
-store_sources = files('store_checks.cc', '../server/metadata/metadata_log_conformance.cc')
+store_suites = ['far_behind', 'garnet', 'mysql', 'redis', 'sentinel', 'sql', 'sql_server', 'store_upgrade']
+store_sources = files('store_checks.cc', 'store_cluster.cc', '../server/metadata/metadata_log_conformance.cc')
 foreach suite : store_suites
   store_sources += files(suite + '_test.cc')
 endforeach
 store_kinds_tests = executable('store_kinds_tests', store_sources,
   override_options: test_options,
-  dependencies: [control_dep, integration_dep])
+  dependencies: [control_dep, clients_dep, integration_dep])
 store_programs = programs + {
   'ANDYX_MOCK_GARNET': meson.current_source_dir() / 'mock_garnet.py',
   'ANDYX_MOCK_SQL_SERVER': sql_server_driver.full_path(),

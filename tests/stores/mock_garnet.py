@@ -9,18 +9,30 @@ what Garnet would recover after a crash. The command MOCK imitates the losses of
   MOCK SPLIT-CHECKPOINT   takes a checkpoint inside a transaction; restarts drop what follows it
   MOCK TORN-WRITE         restarts find nothing
   MOCK RESTART            returns to the recoverable state
+  MOCK CRASH              disconnects all clients and restarts; from then on, only checkpoints are recoverable, so each
+                          crash loses everything since the previous crash or checkpoint
 
-Only SAVE makes later writes recoverable again.
+After the first three, SAVE makes later writes recoverable again. It takes a second, or lasts from MOCK HOLD-CHECKPOINTS
+until MOCK RELEASE-CHECKPOINTS, and a concurrent SAVE fails. The SAVE of a client that has written a repair arrives late,
+so that other nodes get ahead of it.
 """
 
 import socket
 import socketserver
 import sys
+import threading
+import time
 from typing import BinaryIO
 
 PORT, REDIS_PORT = int(sys.argv[1]), int(sys.argv[2])
 SETTINGS = dict(argument.encode().partition(b"=")[::2] for argument in sys.argv[3:])
 INFO = b"# Server\r\ngarnet_version:2.1.4\r\nredis_mode:standalone\r\nrole:master\r\n"
+CHECKPOINT_SECONDS, LATE_SECONDS = 1.0, 0.3
+
+checkpoint = threading.Lock()
+checkpoints_may_end = threading.Event()
+checkpoints_may_end.set()
+crashes: list[float] = []
 
 
 def bulk(value: bytes) -> bytes:
@@ -44,12 +56,13 @@ def read_value(stream: BinaryIO) -> bytes:
 def recovery_script(command: bytes) -> bytes:
     """Returns Lua code, so that Redis runs each command atomically. Database 2 has the state of the file."""
     steps = {
-        b"COMMITAOF": b"if redis.call('EXISTS', 'broken') == 0 then copy(0, 1) end",
+        b"COMMITAOF": b"if redis.call('EXISTS', 'broken', 'crashed') == 0 then copy(0, 1) end",
         b"SAVE": b"redis.call('DEL', 'broken') copy(0, 1)",
         b"CRASH-IN-EXEC": b"redis.call('SET', 'broken', 1)",
         b"SPLIT-CHECKPOINT": b"redis.call('SET', 'broken', 1) copy(0, 1)",
         b"TORN-WRITE": b"redis.call('SET', 'broken', 1) copy(3, 1)",
         b"RESTART": b"copy(1, 0)",
+        b"CRASH": b"redis.call('SET', 'crashed', 1) copy(1, 0)",
     }
     script = b"""
         local function copy(from, to)
@@ -62,23 +75,58 @@ def recovery_script(command: bytes) -> bytes:
 
 class Handler(socketserver.StreamRequestHandler):
     disable_nagle_algorithm = True
+    has_written_repair = False
 
     def handle(self) -> None:
-        with socket.create_connection(("127.0.0.1", REDIS_PORT)) as redis:
-            requests, replies = self.connection.makefile("rb"), redis.makefile("rb")
-            while request := read_value(requests):
-                words = request.split(b"\r\n")[2::2]
-                if words[0] == b"INFO":
-                    reply = bulk(INFO)
-                elif words[0] == b"CONFIG":
-                    name = words[2]
-                    reply = array(name, SETTINGS[name]) if name in SETTINGS else array()
-                else:
-                    if words[0] in (b"COMMITAOF", b"SAVE", b"MOCK"):
-                        request = array(b"EVAL", recovery_script(words[-1]), b"0")
-                    redis.sendall(request)
-                    reply = read_value(replies)
-                self.wfile.write(reply)
+        earlier_crashes = len(crashes)
+        with socket.create_connection(("127.0.0.1", REDIS_PORT)) as self.redis:
+            requests, self.replies = self.connection.makefile("rb"), self.redis.makefile("rb")
+            while (request := read_value(requests)) and len(crashes) == earlier_crashes:
+                self.wfile.write(self.respond(request))
+
+    def respond(self, request: bytes) -> bytes:
+        words = request.split(b"\r\n")[2::2]
+        match words:
+            case [b"INFO", *_]:
+                return bulk(INFO)
+            case [b"CONFIG", _, name, *_]:
+                return array(name, SETTINGS[name]) if name in SETTINGS else array()
+            case [b"SAVE"]:
+                return self.save()
+            case [b"MOCK", b"HOLD-CHECKPOINTS"]:
+                checkpoints_may_end.clear()
+                return b"+OK\r\n"
+            case [b"MOCK", b"RELEASE-CHECKPOINTS"]:
+                checkpoints_may_end.set()
+                return b"+OK\r\n"
+            case [b"MOCK", event] | [b"COMMITAOF" as event]:
+                if event == b"CRASH":
+                    crashes.append(time.monotonic())
+                return self.imitate(event)
+            case [b"HSET", *_, b"unsaved", b"1"]:
+                self.has_written_repair = True
+        return self.forward(request)
+
+    def save(self) -> bytes:
+        if self.has_written_repair:
+            self.has_written_repair = False
+            time.sleep(LATE_SECONDS)
+        if not checkpoint.acquire(blocking=False):
+            return b"-ERR checkpoint already in progress\r\n"
+        try:
+            reply = self.imitate(b"SAVE")
+            time.sleep(CHECKPOINT_SECONDS)
+            checkpoints_may_end.wait()
+            return reply
+        finally:
+            checkpoint.release()
+
+    def imitate(self, event: bytes) -> bytes:
+        return self.forward(array(b"EVAL", recovery_script(event), b"0"))
+
+    def forward(self, request: bytes) -> bytes:
+        self.redis.sendall(request)
+        return read_value(self.replies)
 
 
 socketserver.ThreadingTCPServer(("127.0.0.1", PORT), Handler).serve_forever()

@@ -12,6 +12,7 @@ struct StoreContent {
   StoreHead head;
   std::map<Position, EntryBytes> entries;
   EntryBytes snapshot;
+  int lost_claim_requests = 0, lost_claim_responses = 0;  // the next ones
 };
 
 class LossyStore final : public MetadataStore {
@@ -26,8 +27,10 @@ class LossyStore final : public MetadataStore {
     return primary_->head;
   }
   Result<bool> claim(const std::string& seen, const StoreClaim& next) override {
+    if (take_one(primary_->lost_claim_requests)) return timed_out();
     if (primary_->head.claim.token != seen) return false;
     primary_->head.claim = next;
+    if (take_one(primary_->lost_claim_responses)) return timed_out();
     return true;
   }
   Result<bool> beat(const std::string& token) override {
@@ -68,14 +71,20 @@ class LossyStore final : public MetadataStore {
     if (fails_() ||
         (seen && (seen->claim != primary_->head.claim || seen->end != primary_->head.end)))
       return timed_out();
-    *primary_ = {
-        {.claim = claim, .start = snapshot, .end = snapshot, .snapshot = snapshot}, {}, upload_};
+    primary_->head = {.claim = claim, .start = snapshot, .end = snapshot, .snapshot = snapshot};
+    primary_->entries.clear();
+    primary_->snapshot = upload_;
     return fails_() ? Status(timed_out()) : Status();
   }
   std::string name() const override { return "the store"; }
   std::string worth() const override { return {}; }
 
  private:
+  static bool take_one(int& count) {
+    if (count == 0) return false;
+    --count;
+    return true;
+  }
   static std::unexpected<Error> timed_out() { return fail(ErrorCode::kTimedOut, "no response"); }
 
   StoreContent* const& primary_;

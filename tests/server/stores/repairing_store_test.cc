@@ -71,6 +71,31 @@ struct ThreeCopies {
                               history.entries().end());
     return store.append(head->end, members[id].primary->head.claim.token, entries) == true;
   }
+  // The controller writes more entries than a copy keeps, in several snapshots. The `readers` see
+  // each of them, and the other nodes only the last snapshot.
+  void pass_snapshots(NodeId controller, const std::vector<NodeId>& readers) {
+    REQUIRE(change(controller));
+    MetadataStore& store = *members[controller].store;
+    for (int snapshot = 0; snapshot < 4; ++snapshot) {
+      std::vector<EntryBytes> entries(400);
+      for (EntryBytes& entry : entries) {
+        history.create_topic("same");
+        entry = history.entries().back();
+      }
+      REQUIRE(store.append(content.head.end, content.head.claim.token, entries) == true);
+      REQUIRE(put_parts(store, {content.head.end, encode_snapshot(history.image())}, [] {}));
+      REQUIRE(store.put_snapshot(content.head.end));
+      REQUIRE(store.head());
+      for (const NodeId reader : readers) REQUIRE(members[reader].store->head());
+      REQUIRE(store.trim(content.head.end));
+    }
+    REQUIRE(settle());
+  }
+  void check_repaired(int times) {
+    REQUIRE(settle());
+    CHECK(content.head.end == history.image().position);
+    CHECK(repairs == times);
+  }
   // Returns whether all nodes can use their stores after a few polls.
   bool settle() {
     std::ptrdiff_t usable = 0;
@@ -178,6 +203,103 @@ TEST_CASE_FIXTURE(ThreeCopies,
   REQUIRE(members[1].store->head());
   CHECK_FALSE(members[1].store->claim(earlier.head.claim.token,
                                       {.token = "again", .epoch = 9, .holder = 1}));
+}
+
+TEST_CASE_FIXTURE(ThreeCopies, "a store that is many snapshots behind is repaired") {
+  const StoreContent earlier = content;
+  SUBCASE("all nodes have followed it") { pass_snapshots(1, {2, 3}); }
+  SUBCASE("each node has skipped some entries since") {
+    pass_snapshots(1, {});
+    pass_snapshots(2, {});
+  }
+  SUBCASE("version 0.4.0 has written the copies") {
+    for (auto& [id, member] : members) {
+      REQUIRE(std::erase_if(member.disk, [](auto& row) { return row.first.contains("hashes"); }) >
+              0);
+      start(id);
+    }
+    pass_snapshots(1, {2, 3});
+  }
+  for (const NodeId id : kIds) start(id);
+  content = earlier;
+  check_repaired(1);
+  const StoreContent repaired = content;
+  pass_snapshots(3, {1, 2});
+  content = repaired;
+  check_repaired(2);
+}
+
+TEST_CASE_FIXTURE(ThreeCopies, "the newest node repairs a state that only an older node has seen") {
+  REQUIRE(change(1));
+  const StoreContent earlier = content;
+  pass_snapshots(1, {});
+  REQUIRE(change(3));
+  content = earlier;
+  check_repaired(1);
+}
+
+TEST_CASE_FIXTURE(ThreeCopies, "a store that diverged many snapshots ago is not overwritten") {
+  StoreContent diverged = content;
+  History other = history;
+  other.create_topic("other");
+  diverged.entries[diverged.head.end++] = other.entries().back();
+  pass_snapshots(1, {2});
+  REQUIRE(change(3));
+  content = diverged;
+  CHECK_FALSE(settle());
+  CHECK(code_of(members[1].store->head()) == ErrorCode::kDataLoss);
+  // The newest node has skipped that version.
+  CHECK(code_of(members[3].store->head()) == ErrorCode::kUnreachable);
+  CHECK(content.snapshot.empty());
+}
+
+TEST_CASE_FIXTURE(ThreeCopies, "a state that no copy can verify is left to the operator") {
+  const StoreContent earlier = content;
+  pass_snapshots(1, {2, 3});
+  for (auto& [id, member] : members) {
+    std::erase_if(member.disk, [](auto& row) { return row.first.contains("hashes"); });
+    start(id);
+  }
+  content = earlier;
+  CHECK_FALSE(settle());
+  CHECK(content.snapshot.empty());
+  for (const NodeId id : kIds) {
+    MetadataStore& store = *members[id].store;
+    CHECK(store.head().error().specific_remedy == store.manual_repair());
+  }
+}
+
+TEST_CASE_FIXTURE(ThreeCopies, "a repair is reported once, whatever happens after it is written") {
+  const StoreContent earlier = content;
+  REQUIRE(change(1));
+  REQUIRE(settle());
+  content = earlier;
+  for (const NodeId id : {2U, 3U}) REQUIRE_FALSE(members[id].store->head());
+  const auto write_repair = [&](int& fault) {
+    fault = 1;
+    REQUIRE_FALSE(members[1].store->head());
+    REQUIRE(content.head.end == history.image().position);
+  };
+  SUBCASE("its node continues") { write_repair(content.lost_claim_requests); }
+  SUBCASE("its node restarts") {
+    write_repair(content.lost_claim_requests);
+    start(1);
+  }
+  SUBCASE("another node completes it") {
+    write_repair(content.lost_claim_requests);
+    REQUIRE(change(2));
+    CHECK(repairs == 1);
+  }
+  SUBCASE("its node does not learn that it has completed it") {
+    write_repair(content.lost_claim_responses);
+    REQUIRE(change(2));
+  }
+  SUBCASE("another node does not learn that it has completed it") {
+    write_repair(content.lost_claim_requests);
+    content.lost_claim_responses = 1;
+    REQUIRE_FALSE(change(2));
+  }
+  check_repaired(1);
 }
 
 }  // namespace
