@@ -120,6 +120,14 @@ std::expected<MetadataArguments, int> parse_metadata_arguments(int argc, const c
                      "File that contains the password for the database.")
         ->option_text("FILE")
         ->envname("ANDYX_METADATA_STORE_PASSWORD_FILE");
+    command
+        ->add_option("--metadata-store-query-timeout-ms", arguments.store.query_timeout_ms,
+                     "How long a statement in an SQL database can take. The statements that check "
+                     "a new connection can take five times as long.")
+        ->option_text("N")
+        ->envname("ANDYX_METADATA_STORE_QUERY_TIMEOUT_MS")
+        ->check(CLI::Range(1'000U, 60'000U))
+        ->capture_default_str();
   }
   try {
     app.parse(argc, argv);

@@ -12,9 +12,7 @@
 namespace andyx::server {
 namespace {
 
-constexpr auto kPatience = std::chrono::seconds(5);
-// Enough for two slow logins: see SqlSession::open().
-constexpr auto kConnectPatience = std::chrono::seconds(25);
+constexpr auto kEndPatience = std::chrono::seconds(5);
 constexpr std::size_t kMostLeftBehind = 8;
 
 // A store with its thread, which holds on to it.
@@ -42,7 +40,7 @@ class StoreThread : public std::enable_shared_from_this<StoreThread> {
   void end() {
     leave();
     std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, kPatience, [this] { return ended_; });
+    changed_.wait_for(lock, kEndPatience, [this] { return ended_; });
   }
 
  private:
@@ -74,15 +72,16 @@ class StoreThread : public std::enable_shared_from_this<StoreThread> {
 
 class BoundedStore final : public MetadataStore {
  public:
-  explicit BoundedStore(std::function<std::unique_ptr<MetadataStore>()> make)
-      : make_(std::move(make)) {}
+  BoundedStore(std::function<std::unique_ptr<MetadataStore>()> make, SqlTimeouts timeouts)
+      : make_(std::move(make)), timeouts_(timeouts) {}
   // Drivers do not go on well while the process ends.
   ~BoundedStore() override {
     if (thread_) thread_->end();
   }
 
   Status connect() override {
-    return call<Status>(kConnectPatience, [](MetadataStore& store) { return store.connect(); });
+    return call<Status>(timeouts_.connecting(),
+                        [](MetadataStore& store) { return store.connect(); });
   }
   Result<StoreHead> head() override {
     return within<Result<StoreHead>>([](MetadataStore& store) { return store.head(); });
@@ -136,11 +135,11 @@ class BoundedStore final : public MetadataStore {
     if (!connected_) {
       if (auto connected = connect(); !connected) return std::unexpected(connected.error());
     }
-    return call<T>(kPatience, std::move(work));
+    return call<T>(timeouts_.call(), std::move(work));
   }
 
   template <typename T>
-  T call(std::chrono::seconds patience, std::function<T(MetadataStore&)> work) {
+  T call(std::chrono::milliseconds patience, std::function<T(MetadataStore&)> work) {
     connected_ = false;
     if (!thread_) {
       std::erase_if(left_behind_, [](const auto& thread) { return thread.expired(); });
@@ -170,6 +169,7 @@ class BoundedStore final : public MetadataStore {
   }
 
   const std::function<std::unique_ptr<MetadataStore>()> make_;
+  const SqlTimeouts timeouts_;
   std::shared_ptr<StoreThread> thread_;
   std::vector<std::weak_ptr<StoreThread>> left_behind_;
   std::string name_ = "a database", worth_;
@@ -179,8 +179,8 @@ class BoundedStore final : public MetadataStore {
 }  // namespace
 
 std::unique_ptr<MetadataStore> make_bounded_store(
-    std::function<std::unique_ptr<MetadataStore>()> make) {
-  return std::make_unique<BoundedStore>(std::move(make));
+    std::function<std::unique_ptr<MetadataStore>()> make, SqlTimeouts timeouts) {
+  return std::make_unique<BoundedStore>(std::move(make), timeouts);
 }
 
 }  // namespace andyx::server

@@ -7,11 +7,12 @@
 #include <memory>
 
 #include "server/stores/metadata_store.h"
+#include "server/stores/sql_timeouts.h"
 
 namespace andyx::server {
 
 // `make`: a store that is not connected yet.
 std::unique_ptr<MetadataStore> make_bounded_store(
-    std::function<std::unique_ptr<MetadataStore>()> make);
+    std::function<std::unique_ptr<MetadataStore>()> make, SqlTimeouts timeouts);
 
 }  // namespace andyx::server

@@ -8,7 +8,8 @@ else
   stores_args += '-DANDYX_WITHOUT_REDIS'
 endif
 if odbc.found()
-  stores_sources += files('odbc_connection.cc', 'odbc_store.cc', 'sql_dialect.cc', 'sql_session.cc')
+  stores_sources += files('odbc_connection.cc', 'odbc_error.cc', 'odbc_store.cc', 'sql_dialect.cc',
+    'sql_login.cc', 'sql_session.cc')
 else
   stores_args += '-DANDYX_WITHOUT_ODBC'
 endif

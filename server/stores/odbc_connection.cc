@@ -6,14 +6,17 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <filesystem>
+#include <limits>
+#include <optional>
 #include <utility>
+
+#include "server/stores/odbc_error.h"
 
 namespace andyx::server {
 namespace {
 
-constexpr std::uintptr_t kQueryTimeoutSeconds = 2;
-// A login to a cloud database can take several seconds.
-constexpr std::uintptr_t kLoginTimeoutSeconds = 10;
+constexpr SQLSMALLINT kMaxDiagnostics = 8;
 constexpr std::size_t kPieceBytes = 65'536;
 
 SQLCHAR* sql_text(std::string_view text) {
@@ -22,65 +25,54 @@ SQLCHAR* sql_text(std::string_view text) {
 
 SQLPOINTER as_pointer(std::uintptr_t number) { return std::bit_cast<SQLPOINTER>(number); }
 
-// By the class of the SQLSTATE, which all databases share.
-ErrorCode code_of(std::string_view state) {
-  if (state == "HYT00" || state == "HYT01") return ErrorCode::kTimedOut;
-  if (state.starts_with("08")) return ErrorCode::kConnectionLost;
-  if (state.starts_with("28")) return ErrorCode::kUnauthorized;
-  if (state.starts_with("23")) return ErrorCode::kNotEmpty;
-  if (state.starts_with("53")) return ErrorCode::kDiskFull;
-  return ErrorCode::kOverloaded;
+SQLPOINTER as_seconds(std::chrono::milliseconds timeout) {
+  return as_pointer(static_cast<std::uintptr_t>(whole_seconds(timeout)));
 }
 
-Error error_of(SQLSMALLINT kind, SQLHANDLE handle) {
-  std::array<SQLCHAR, 6> state{};
-  std::array<SQLCHAR, 1'024> message{};
-  SQLINTEGER native = 0;
-  SQLSMALLINT size = 0;
-  if (!SQL_SUCCEEDED(SQLGetDiagRec(kind, handle, 1, state.data(), &native, message.data(),
-                                   static_cast<SQLSMALLINT>(message.size()), &size)))
-    return {ErrorCode::kConnectionLost, "the database reported an error without details"};
-  const std::string code(reinterpret_cast<const char*>(state.data()));
-  std::string text(reinterpret_cast<const char*>(message.data()));
-  std::ranges::replace(text, '\n', ' ');
-  return {code_of(code), "the database reported " + code + ": " + text};
-}
-
-// The drivers' SQLSTATEs say little of it: PostgreSQL's calls all 08001, MariaDB's all HY000, and
-// FreeTDS a wrong password 42000.
-// What passes by itself is kUnreachable; all else waits for an operator.
-ErrorCode why_not_connected(const Error& error) {
-  const auto says = [&](std::string_view text) { return error.message.contains(text); };
-  if (error.code == ErrorCode::kUnauthorized || says("authentication failed") ||
-      says("Access denied") || says("no password supplied") || says("Login failed"))
-    return ErrorCode::kUnauthorized;
-  const bool wrong = (says("does not exist") && !says("unavailable")) || says("Unknown database") ||
-                     says("no pg_hba.conf entry") || says("not permitted to log in") ||
-                     says("certificate");
-  const bool is_driver = says(": [unixODBC][Driver Manager]") || says("IM00");
-  return wrong || is_driver ? ErrorCode::kBadArgument : ErrorCode::kUnreachable;
-}
-
-const char* connect_remedy(const Error& error) {
-  if (error.code == ErrorCode::kUnauthorized) {
-    return "Check UID in the connection string, and the password in PWD or in "
-           "--metadata-store-password-file.";
+OdbcDiagnostics diagnostics_of(SQLSMALLINT kind, SQLHANDLE handle) {
+  OdbcDiagnostics diagnostics;
+  for (SQLSMALLINT record = 1; record <= kMaxDiagnostics; ++record) {
+    std::array<SQLCHAR, 6> state{};
+    std::array<SQLCHAR, 1'024> message{};
+    SQLINTEGER number = 0;
+    SQLSMALLINT size = 0;
+    if (!SQL_SUCCEEDED(SQLGetDiagRec(kind, handle, record, state.data(), &number, message.data(),
+                                     static_cast<SQLSMALLINT>(message.size()), &size)))
+      break;
+    diagnostics.push_back({reinterpret_cast<const char*>(state.data()), number,
+                           reinterpret_cast<const char*>(message.data())});
   }
-  if (error.code != ErrorCode::kBadArgument) return "";
-  if (error.message.contains("[Driver Manager]")) {
-    return "Install the database's ODBC driver, and specify its name with Driver=. "
-           "odbcinst -q -d lists the installed drivers.";
+  return diagnostics;
+}
+
+// Returns nothing if the text is not valid UTF-8.
+std::optional<std::u16string> as_utf16(const std::string& text) {
+  try {
+    return std::filesystem::path(std::u8string(text.begin(), text.end())).u16string();
+  } catch (const std::filesystem::filesystem_error&) {
+    return std::nullopt;
   }
-  return "Check the connection string, and that the database accepts this user from this host.";
+}
+
+SQLRETURN driver_connect(SQLHANDLE handle, const OdbcLogin& login) {
+  static_assert(sizeof(SQLWCHAR) == sizeof(char16_t));
+  if (auto wide = login.is_wide ? as_utf16(login.connection) : std::nullopt) {
+    return SQLDriverConnectW(handle, nullptr, reinterpret_cast<SQLWCHAR*>(wide->data()),
+                             static_cast<SQLSMALLINT>(wide->size()), nullptr, 0, nullptr,
+                             SQL_DRIVER_NOPROMPT);
+  }
+  return SQLDriverConnect(handle, nullptr, sql_text(login.connection),
+                          static_cast<SQLSMALLINT>(login.connection.size()), nullptr, 0, nullptr,
+                          SQL_DRIVER_NOPROMPT);
 }
 
 // Frees itself.
 class Statement {
  public:
-  Statement(SQLHANDLE connection, bool with_timeout) {
+  Statement(SQLHANDLE connection, std::chrono::milliseconds timeout) {
     SQLAllocHandle(SQL_HANDLE_STMT, connection, &handle_);
-    if (with_timeout)
-      SQLSetStmtAttr(handle_, SQL_ATTR_QUERY_TIMEOUT, as_pointer(kQueryTimeoutSeconds), 0);
+    if (timeout.count() != 0)
+      SQLSetStmtAttr(handle_, SQL_ATTR_QUERY_TIMEOUT, as_seconds(timeout), 0);
   }
   ~Statement() { SQLFreeHandle(SQL_HANDLE_STMT, handle_); }
   Statement(const Statement&) = delete;
@@ -88,7 +80,7 @@ class Statement {
 
   SQLHANDLE get() const { return handle_; }
   std::unexpected<Error> error() const {
-    return std::unexpected(error_of(SQL_HANDLE_STMT, handle_));
+    return std::unexpected(statement_error(diagnostics_of(SQL_HANDLE_STMT, handle_)));
   }
 
  private:
@@ -101,7 +93,8 @@ struct Bound {
 };
 
 // `value` and `bound` stay where they are until the statement has run.
-bool bind(const Statement& statement, std::size_t index, const SqlValue& value, Bound& bound) {
+bool bind(const Statement& statement, std::size_t index, const SqlValue& value, Bound& bound,
+          bool is_microsoft_driver) {
   const auto place = static_cast<SQLUSMALLINT>(index + 1);
   if (const auto* number = std::get_if<std::uint64_t>(&value)) {
     bound.number = static_cast<SQLBIGINT>(*number);
@@ -112,11 +105,19 @@ bool bind(const Statement& statement, std::size_t index, const SqlValue& value, 
   const auto* bytes = std::get_if<SqlBytes>(&value);
   const std::size_t size = text != nullptr ? text->size() : bytes->size();
   const void* data = text != nullptr ? static_cast<const void*>(text->data()) : bytes->data();
+  if (size == 0) data = "";  // FreeTDS rejects the null pointer of an empty vector
   bound.size = static_cast<SQLLEN>(size);
+  SQLSMALLINT type = text != nullptr ? SQL_VARCHAR : SQL_LONGVARBINARY;
+  SQLULEN declared_size = std::max<SQLULEN>(size, 1);
+  // Microsoft's driver sends SQL_LONGVARBINARY as the deprecated type image, and this as
+  // VARBINARY(MAX). With FreeTDS, the size 0 would silently drop the value.
+  if (bytes != nullptr && is_microsoft_driver) {
+    type = SQL_VARBINARY;
+    declared_size = 0;
+  }
   return SQL_SUCCEEDED(SQLBindParameter(
-      statement.get(), place, SQL_PARAM_INPUT, text != nullptr ? SQL_C_CHAR : SQL_C_BINARY,
-      text != nullptr ? SQL_VARCHAR : SQL_LONGVARBINARY, std::max<SQLULEN>(size, 1), 0,
-      const_cast<void*>(data), bound.size, &bound.size));
+      statement.get(), place, SQL_PARAM_INPUT, text != nullptr ? SQL_C_CHAR : SQL_C_BINARY, type,
+      declared_size, 0, const_cast<void*>(data), bound.size, &bound.size));
 }
 
 bool is_binary(SQLSMALLINT type) {
@@ -160,28 +161,28 @@ Result<SqlResult> fetch_rows(const Statement& statement, SQLSMALLINT columns) {
 
 }  // namespace
 
-Result<std::unique_ptr<OdbcConnection>> OdbcConnection::open(const std::string& connection_string) {
+Result<std::unique_ptr<OdbcConnection>> OdbcConnection::open(const OdbcLogin& login) {
+  if (std::cmp_greater(login.connection.size(), std::numeric_limits<SQLSMALLINT>::max()) ||
+      login.connection.contains('\0')) {
+    return fail(ErrorCode::kBadArgument,
+                "the connection string with its password is too long or contains a null byte",
+                "Check the connection string and --metadata-store-password-file.");
+  }
   std::unique_ptr<OdbcConnection> connection(new OdbcConnection);
   if (!SQL_SUCCEEDED(SQLAllocHandle(SQL_HANDLE_ENV, nullptr, &connection->environment_)))
     return fail(ErrorCode::kUnreachable, "cannot initialize the ODBC driver manager");
   SQLSetEnvAttr(connection->environment_, SQL_ATTR_ODBC_VERSION, as_pointer(SQL_OV_ODBC3), 0);
   SQLAllocHandle(SQL_HANDLE_DBC, connection->environment_, &connection->connection_);
   SQLHANDLE handle = connection->connection_;
-  SQLSetConnectAttr(handle, SQL_ATTR_LOGIN_TIMEOUT, as_pointer(kLoginTimeoutSeconds), 0);
-  const SQLRETURN connected = SQLDriverConnect(handle, nullptr, sql_text(connection_string),
-                                               static_cast<SQLSMALLINT>(connection_string.size()),
-                                               nullptr, 0, nullptr, SQL_DRIVER_NOPROMPT);
-  if (!SQL_SUCCEEDED(connected)) {
-    Error error = error_of(SQL_HANDLE_DBC, handle);
-    error.code = why_not_connected(error);
-    error.specific_remedy = connect_remedy(error);
-    return std::unexpected(std::move(error));
-  }
+  SQLSetConnectAttr(handle, SQL_ATTR_LOGIN_TIMEOUT, as_seconds(login.timeouts.login()), 0);
+  if (const SQLRETURN connected = driver_connect(handle, login); !SQL_SUCCEEDED(connected))
+    return std::unexpected(connect_error(diagnostics_of(SQL_HANDLE_DBC, handle)));
   connection->connected_ = true;
   // A data source or a server may have another default.
   SQLSetConnectAttr(handle, SQL_ATTR_AUTOCOMMIT, as_pointer(SQL_AUTOCOMMIT_ON), 0);
   connection->product_ = connection->info(SQL_DBMS_NAME);
   connection->version_ = connection->info(SQL_DBMS_VER);
+  connection->is_microsoft_driver_ = connection->info(SQL_DRIVER_NAME).contains("msodbcsql");
   return connection;
 }
 
@@ -206,7 +207,7 @@ Result<SqlResult> OdbcConnection::run(const std::string& sql, const std::vector<
   const Statement statement(connection_, query_timeout_);
   std::vector<Bound> bound(values.size());
   for (std::size_t i = 0; i < values.size(); ++i) {
-    if (!bind(statement, i, values[i], bound[i])) return statement.error();
+    if (!bind(statement, i, values[i], bound[i], is_microsoft_driver_)) return statement.error();
   }
   const SQLRETURN ran =
       SQLExecDirect(statement.get(), sql_text(sql), static_cast<SQLINTEGER>(sql.size()));

@@ -2,6 +2,7 @@
 // statements must be started explicitly. Blocks, as long as the driver does; one thread.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "protocol/base/error.h"
+#include "server/stores/sql_timeouts.h"
 
 namespace andyx::server {
 
@@ -24,20 +26,28 @@ struct SqlResult {
   std::string text() const { return rows.empty() ? std::string{} : rows.front().front(); }
 };
 
+struct OdbcLogin {
+  std::string connection;  // an ODBC connection string
+  SqlTimeouts timeouts{};
+  bool is_wide = false;  // passes the string as UTF-16, if it is valid UTF-8
+
+  bool operator==(const OdbcLogin&) const = default;
+};
+
 class OdbcConnection {
  public:
   // kUnreachable, kUnauthorized, kBadArgument (no such driver or data source, or a TLS
   // certificate was rejected).
-  static Result<std::unique_ptr<OdbcConnection>> open(const std::string& connection_string);
+  static Result<std::unique_ptr<OdbcConnection>> open(const OdbcLogin& login);
   ~OdbcConnection();
   OdbcConnection(const OdbcConnection&) = delete;
   OdbcConnection& operator=(const OdbcConnection&) = delete;
 
-  // kConnectionLost, kTimedOut: the connection is of no use any more. kNotEmpty: a key is taken.
+  // Fails with a statement_error() (odbc_error.h).
   // Of several statements, returns the rows of the first one that has any columns.
   Result<SqlResult> run(const std::string& sql, const std::vector<SqlValue>& values = {});
-  // Makes the driver cancel each later statement that takes more than two seconds.
-  void enable_query_timeout() { query_timeout_ = true; }
+  // Makes the driver cancel each later statement that takes longer.
+  void set_query_timeout(std::chrono::milliseconds timeout) { query_timeout_ = timeout; }
 
   const std::string& product() const { return product_; }  // "PostgreSQL"
   const std::string& version() const { return version_; }
@@ -49,7 +59,8 @@ class OdbcConnection {
   void* environment_ = nullptr;
   void* connection_ = nullptr;
   bool connected_ = false;
-  bool query_timeout_ = false;
+  std::chrono::milliseconds query_timeout_{0};  // 0: the driver's default
+  bool is_microsoft_driver_ = false;
   std::string product_, version_;
 };
 

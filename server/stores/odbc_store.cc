@@ -26,7 +26,8 @@ std::uint64_t number(const std::string& text) {
 class OdbcStore final : public MetadataStore {
  public:
   OdbcStore(SqlTarget target, std::string cluster)
-      : session_(std::move(target)), cluster_(std::move(cluster)) {}
+      : session_(std::move(target), /*gives_advice=*/!cluster.empty()),
+        cluster_(std::move(cluster)) {}
 
   Status connect() override {
     if (auto connected = session_.connect(); !connected) return connected;
@@ -290,7 +291,7 @@ Result<std::string> odbc_store_schema(const SqlTarget& target) {
   const auto dialect = find_sql_dialect((*database)->product());
   if (!dialect) return std::unexpected(dialect.error());
   std::string text, grants = "-- If Andy X connects as a different user, also run:\n";
-  for (const SqlTable& table : metadata_tables(**dialect)) {
+  for (const SqlTable& table : metadata_tables(*dialect)) {
     text += table.create + ";\n";
     grants += "-- GRANT SELECT, INSERT, UPDATE, DELETE ON " + table.name + " TO ...;\n";
   }

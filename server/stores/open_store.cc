@@ -1,6 +1,7 @@
 #include "server/stores/open_store.h"
 
 #include <algorithm>
+#include <chrono>
 #include <string_view>
 #include <utility>
 
@@ -32,7 +33,8 @@ constexpr std::string_view kOdbc = "odbc:";
 SqlTarget sql_target(const MetadataStoreConfig& config) {
   return {.connection = config.url.substr(kOdbc.size()),
           .password = password_in(config.password_file),
-          .assume_durable = config.assume_durable};
+          .assume_durable = config.assume_durable,
+          .timeouts = {std::chrono::milliseconds(config.query_timeout_ms)}};
 }
 #endif
 
@@ -71,8 +73,9 @@ Result<std::unique_ptr<MetadataStore>> await_metadata_store(
 #ifdef ANDYX_WITHOUT_ODBC
     return not_built("ODBC", "odbc");
 #else
-    return make_bounded_store(
-        [target = sql_target(config), cluster] { return make_odbc_store(target, cluster); });
+    const SqlTarget target = sql_target(config);
+    return make_bounded_store([target, cluster] { return make_odbc_store(target, cluster); },
+                              target.timeouts);
 #endif
   }
 #ifdef ANDYX_WITHOUT_REDIS

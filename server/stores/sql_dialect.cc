@@ -1,22 +1,51 @@
 #include "server/stores/sql_dialect.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cctype>
+#include <utility>
 
 namespace andyx::server {
 namespace {
 
-const std::vector<SqlDialect>& dialects() {
-  static const std::vector<SqlDialect::Setting> mysql_settings{
+std::vector<SqlDialect::Setting> sql_server_settings() {
+  using enum SqlDialect::Setting::Need;
+  return {
+      {"SELECT CASE delayed_durability WHEN 2 THEN 'forced' ELSE 'not forced' END "
+       "FROM sys.databases WHERE name = DB_NAME()",
+       "not forced", "set DELAYED_DURABILITY = DISABLED"},
+      {"SELECT CAST(DATABASEPROPERTYEX(DB_NAME(), 'Updateability') AS VARCHAR(20))", "READ_WRITE",
+       "connect to the primary instead, or make the database writable", kRequired, "is read-only"},
+      {"SELECT CASE DB_NAME() WHEN 'tempdb' THEN 'tempdb' ELSE 'permanent' END", "permanent",
+       "specify a permanent one with Database= in the connection string", kRequired,
+       "empties this database at each restart"},
+      {"SELECT CASE WHEN DB_NAME() IN ('master', 'model', 'msdb') THEN DB_NAME() ELSE 'user' END",
+       "user",
+       "create a database, and specify it with Database= in the connection string. Move existing "
+       "metadata there with andyx-server metadata copy",
+       kAdvised, "stores the metadata in a system database"},
+      {"SELECT CASE is_read_committed_snapshot_on WHEN 1 THEN 'on' ELSE 'off' END "
+       "FROM sys.databases WHERE name = DB_NAME()",
+       "on", "set READ_COMMITTED_SNAPSHOT ON", kAdvised, "makes reads wait for writes"}};
+}
+
+std::vector<SqlDialect> dialects(const SqlTimeouts& timeouts) {
+  const std::vector<SqlDialect::Setting> mysql_settings{
       {"SELECT @@innodb_flush_log_at_trx_commit IN (1, 3)", "1",
        "set innodb_flush_log_at_trx_commit = 1"},
       {"SELECT @@log_bin = 0 OR @@sync_binlog = 1", "1", "set sync_binlog = 1"},
       {"SELECT @@max_allowed_packet >= 16000000", "1", "set max_allowed_packet = 16M"},
       {"SELECT @@read_only", "0", "connect to the primary instead"}};
   // MariaDB's and Oracle's drivers spell these differently, and each works with both servers.
-  static const std::vector<std::string_view> mysql_options{"READ_TIMEOUT=3", "WRITE_TIMEOUT=3",
-                                                           "READTIMEOUT=3", "WRITETIMEOUT=3"};
-  static const std::vector<SqlDialect> all{
+  // They cannot be changed later, so they must allow for the first statements.
+  std::vector<std::string> mysql_options;
+  for (const char* name : {"READ_TIMEOUT", "WRITE_TIMEOUT", "READTIMEOUT", "WRITETIMEOUT"})
+    mysql_options.push_back(
+        fmt::format("{}={}", name, whole_seconds(timeouts.first_queries()) + 1));
+  const std::string mysql_waits = fmt::format("net_read_timeout = 3, innodb_lock_wait_timeout = {}",
+                                              whole_seconds(timeouts.query));
+  return {
       {.product = "PostgreSQL",
        .bytes_type = "BYTEA",
        .table_suffix = "",
@@ -24,9 +53,11 @@ const std::vector<SqlDialect>& dialects() {
        .driver_options = {"pqopt={tcp_user_timeout=3000 keepalives_idle=1 keepalives_interval=1 "
                           "keepalives_count=2}",
                           "Protocol=7.4-1", "UseServerSidePrepare=0"},
-       .session_setup = nullptr,
-       .begin = "BEGIN; SET LOCAL synchronous_commit = on; SET LOCAL statement_timeout = 2000; "
-                "SET LOCAL idle_in_transaction_session_timeout = 3000",
+       .session_setup = {},
+       .begin = fmt::format(
+           "BEGIN; SET LOCAL synchronous_commit = on; SET LOCAL statement_timeout = {}; "
+           "SET LOCAL idle_in_transaction_session_timeout = 3000",
+           timeouts.query.count()),
        .shares_sessions = true,
        .settings = {{"SHOW fsync", "on", "set fsync = on"},
                     {"SELECT CASE WHEN pg_is_in_recovery() THEN 'replica' ELSE 'primary' END",
@@ -37,8 +68,9 @@ const std::vector<SqlDialect>& dialects() {
        .bytes_type = "LONGBLOB",
        .table_suffix = " ENGINE=InnoDB",
        .driver_options = mysql_options,
-       .session_setup = "SET SESSION idle_transaction_timeout = 3, net_read_timeout = 3, "
-                        "innodb_lock_wait_timeout = 2",
+       .session_setup = "SET SESSION idle_transaction_timeout = 3, " + mysql_waits,
+       .limit_statements =
+           fmt::format("SET SESSION max_statement_time = {} / 1000", timeouts.query.count()),
        .begin = "START TRANSACTION",
        .shares_sessions = false,
        .settings = mysql_settings},
@@ -47,15 +79,16 @@ const std::vector<SqlDialect>& dialects() {
        .table_suffix = " ENGINE=InnoDB",
        .driver_options = mysql_options,
        // MySQL has no timeout for idle transactions, only one for idle connections.
-       .session_setup =
-           "SET SESSION wait_timeout = 3, net_read_timeout = 3, innodb_lock_wait_timeout = 2",
+       .session_setup = "SET SESSION wait_timeout = 3, " + mysql_waits,
+       .limit_statements =
+           fmt::format("SET SESSION max_execution_time = {}", timeouts.query.count()),
        .begin = "START TRANSACTION",
        .shares_sessions = false,
        .settings = mysql_settings},
       {.product = "SQLite",
        .bytes_type = "BLOB",
        .table_suffix = "",
-       .driver_options = {"Timeout=1500"},
+       .driver_options = {fmt::format("Timeout={}", timeouts.query.count() * 3 / 4)},
        .session_setup = "PRAGMA synchronous = EXTRA",
        .begin = "BEGIN IMMEDIATE",
        .shares_sessions = false,
@@ -69,12 +102,9 @@ const std::vector<SqlDialect>& dialects() {
        .session_setup =
            "SET IMPLICIT_TRANSACTIONS OFF; SET LOCK_TIMEOUT 500; SET TEXTSIZE 2147483647",
        // SQL Server has no timeout for idle transactions or connections.
-       .begin = nullptr,
+       .begin = {},
        .shares_sessions = false,
-       .settings = {{"SELECT CASE delayed_durability WHEN 2 THEN 'forced' ELSE 'not forced' END "
-                     "FROM sys.databases WHERE name = DB_NAME()",
-                     "not forced", "set DELAYED_DURABILITY = DISABLED"}}}};
-  return all;
+       .settings = sql_server_settings()}};
 }
 
 struct ValueRange {
@@ -104,6 +134,13 @@ std::optional<ValueRange> find_attribute(std::string_view connection, std::strin
 
 }  // namespace
 
+std::optional<std::string> connection_attribute(std::string_view connection,
+                                                std::string_view name) {
+  const auto value = find_attribute(connection, name);
+  if (!value) return std::nullopt;
+  return std::string(connection.substr(value->start, value->end - value->start));
+}
+
 std::string with_driver_options(std::string connection, const SqlDialect& dialect) {
   for (const std::string_view option : dialect.driver_options) {
     const std::string_view name = option.substr(0, option.find('='));
@@ -123,9 +160,9 @@ std::string with_driver_options(std::string connection, const SqlDialect& dialec
   return connection;
 }
 
-Result<const SqlDialect*> find_sql_dialect(const std::string& product) {
-  for (const SqlDialect& dialect : dialects()) {
-    if (product.starts_with(dialect.product)) return &dialect;
+Result<SqlDialect> find_sql_dialect(const std::string& product, const SqlTimeouts& timeouts) {
+  for (SqlDialect& dialect : dialects(timeouts)) {
+    if (product.starts_with(dialect.product)) return std::move(dialect);
   }
   return fail(ErrorCode::kBadArgument, "the metadata cannot be stored in " + product,
               "Use PostgreSQL, MariaDB, MySQL, SQLite or Microsoft SQL Server.");

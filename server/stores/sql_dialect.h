@@ -1,4 +1,4 @@
-// The differences between the SQL databases that can store the metadata. Constant data and pure
+// The differences between the SQL databases that can store the metadata. Values and pure
 // functions, for any thread.
 //
 // Every dialect ensures that a node which freezes at any point holds no lock for more than a few
@@ -25,9 +25,17 @@ struct SqlStep {
 
 struct SqlDialect {
   struct Setting {
+    enum class Need : std::uint8_t {
+      kDurability,  // must be known to be right, unless the operator vouches for it
+      kRequired,    // must not be known to be wrong
+      kAdvised,     // causes a warning if it is wrong
+    };
+
     const char* query;
-    const char* required;  // the result with which no committed change can be lost
+    const char* required;  // the right result
     const char* remedy;
+    Need need = Need::kDurability;
+    const char* problem = "is not configured to store metadata durably";
   };
 
   std::string_view product;  // a prefix of the name that the driver reports
@@ -35,10 +43,12 @@ struct SqlDialect {
   const char* table_suffix;
   // Options for the connection string. They keep the driver from waiting indefinitely for a
   // database that is gone, and from making unnecessary round trips.
-  std::vector<std::string_view> driver_options;
-  const char* session_setup;  // null if there is none
-  // Starts a transaction. If null, each transaction is sent as one batch: see as_batch().
-  const char* begin;
+  std::vector<std::string> driver_options;
+  std::string session_setup;  // empty if there is none
+  // Sets the query timeout once a connection is checked, for drivers that ignore their own.
+  std::string limit_statements{};
+  // Starts a transaction. If empty, each transaction is sent as one batch: see as_batch().
+  std::string begin;
   // A connection pool may run each transaction in a different session, which it shares with other
   // clients. Every write then needs `begin`, and nothing may change the session.
   bool shares_sessions;
@@ -46,7 +56,10 @@ struct SqlDialect {
 };
 
 // Returns kBadArgument if the product is not supported.
-Result<const SqlDialect*> find_sql_dialect(const std::string& product);
+Result<SqlDialect> find_sql_dialect(const std::string& product, const SqlTimeouts& timeouts = {});
+
+// Returns the value of an attribute of an ODBC connection string, whose names have no case.
+std::optional<std::string> connection_attribute(std::string_view connection, std::string_view name);
 
 // Returns the ODBC connection string with those of the dialect's options that it does not set. An
 // option in braces is a list of settings, which is merged with the user's list.

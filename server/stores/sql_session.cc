@@ -1,13 +1,29 @@
 #include "server/stores/sql_session.h"
 
+#include <fmt/format.h>
+
 #include <utility>
+
+#include "protocol/base/try.h"
+#include "server/base/log.h"
 
 namespace andyx::server {
 namespace {
 
 // The drivers do not reliably distinguish a rejected commit from a lost response.
 std::unexpected<Error> outcome_unknown(const Error& error) {
-  return fail(ErrorCode::kTimedOut, error.message);
+  return fail(ErrorCode::kTimedOut, error.message, error.specific_remedy);
+}
+
+// With XACT_ABORT, an error that SQL Server reports for a statement has rolled the batch back.
+bool has_rolled_back(const Error& error) {
+  return !perhaps_done(error.code) && error.code != ErrorCode::kOverloaded;
+}
+
+std::string describe_setting(const std::string& database, const SqlDialect::Setting& setting,
+                             const SqlResult& result) {
+  return fmt::format("{} {}: {} returns {}", database, setting.problem, setting.query,
+                     result.text());
 }
 
 bool has_required_rows(const SqlStep& step, const SqlResult& result) {
@@ -15,21 +31,6 @@ bool has_required_rows(const SqlStep& step, const SqlResult& result) {
 }
 
 }  // namespace
-
-Result<std::unique_ptr<OdbcConnection>> open_sql_database(const SqlTarget& target) {
-  std::string connection = target.connection;
-  if (!connection.contains("PWD=")) {
-    const auto password = target.password();
-    if (!password) return std::unexpected(password.error());
-    if (!password->empty()) {
-      connection += connection.empty() || connection.ends_with(';') ? "PWD={" : ";PWD={";
-      for (const char c : *password) connection += c == '}' ? std::string("}}") : std::string(1, c);
-      connection +=
-          "};";  // without the semicolon, FreeTDS treats the brace as part of the password
-    }
-  }
-  return OdbcConnection::open(connection);
-}
 
 // If the periodic check fails, a new connection either works or reports the reason.
 Status SqlSession::connect() {
@@ -45,9 +46,9 @@ Status SqlSession::connect() {
 Status SqlSession::open() {
   auto opened = open_sql_database(target_);
   if (!opened) return std::unexpected(opened.error());
-  const auto dialect = find_sql_dialect((*opened)->product());
+  const auto dialect = find_sql_dialect((*opened)->product(), target_.timeouts);
   if (!dialect) return std::unexpected(dialect.error());
-  const bool is_first = std::exchange(dialect_, *dialect) == nullptr;
+  const bool is_first = !std::exchange(dialect_, *dialect);
   if (is_first && !dialect_->driver_options.empty()) {
     target_.connection = with_driver_options(target_.connection, *dialect_);
     opened = open_sql_database(target_);
@@ -55,32 +56,43 @@ Status SqlSession::open() {
   }
   database_ = std::move(*opened);
   name_ = database_->product() + ' ' + database_->version();
-  // PostgreSQL's driver implements this timeout by changing the session.
-  if (!dialect_->shares_sessions) database_->enable_query_timeout();
-  if (dialect_->session_setup != nullptr) {
-    if (auto set = database_->run(dialect_->session_setup); !set)
-      return std::unexpected(set.error());
-  }
-  if (auto safe = check_settings(); !safe) return safe;
-  return create_tables();
+  set_query_timeout(target_.timeouts.first_queries());
+  if (!dialect_->session_setup.empty()) ANDYX_TRY(database_->run(dialect_->session_setup));
+  ANDYX_TRY(check_settings());
+  ANDYX_TRY(create_tables());
+  if (!std::exchange(has_advised_, true)) give_advice();
+  set_query_timeout(target_.timeouts.query);
+  // If a proxy rejects this, the limit on each call of the store still applies.
+  if (!dialect_->limit_statements.empty()) (void)database_->run(dialect_->limit_statements);
+  check_timer_.restart();  // on a slow database, it would already be due
+  return {};
 }
 
-// Distinguishes a rejected statement from a failed connection, which the SQLSTATEs do not.
-bool SqlSession::responds() { return database_->run("SELECT 1").has_value(); }
+// PostgreSQL's driver implements this timeout by changing the session.
+void SqlSession::set_query_timeout(std::chrono::milliseconds timeout) {
+  if (!dialect_->shares_sessions) database_->set_query_timeout(timeout);
+}
+
+// Returns whether the statement may succeed later without an operator. The SQLSTATEs do not always
+// distinguish a rejected statement from a failed connection.
+bool SqlSession::may_pass(const Error& error) {
+  return error.code == ErrorCode::kUnreachable || perhaps_done(error.code) ||
+         !database_->run("SELECT 1");
+}
 
 Status SqlSession::check_settings() {
+  using enum SqlDialect::Setting::Need;
   std::string unavailable;  // why a setting could not be queried
   for (const SqlDialect::Setting& setting : dialect_->settings) {
+    if (setting.need == kAdvised) continue;
     const std::string query = setting.query;
     const auto result = database_->run(query);
-    if (!result && (result.error().code == ErrorCode::kTimedOut || !responds()))
-      return std::unexpected(result.error());
+    if (!result && may_pass(result.error())) return std::unexpected(result.error());
+    if (setting.need == kRequired && (!result || result->text().empty())) continue;
     if (!result || result->rows.empty()) {
       unavailable = query + (result ? " returns nothing" : " failed: " + result.error().message);
     } else if (result->text() != setting.required) {
-      return fail(ErrorCode::kBadArgument,
-                  name_ + " is not configured to store metadata durably: " + query + " returns " +
-                      result->text(),
+      return fail(ErrorCode::kBadArgument, describe_setting(name_, setting, *result),
                   std::string("To use this database, ") + setting.remedy + ".");
     }
   }
@@ -90,17 +102,30 @@ Status SqlSession::check_settings() {
   return {};
 }
 
+void SqlSession::give_advice() {
+  for (const SqlDialect::Setting& setting : dialect_->settings) {
+    if (setting.need != SqlDialect::Setting::Need::kAdvised) continue;
+    const auto result = database_->run(setting.query);
+    if (!result || result->text().empty() || result->text() == setting.required) continue;
+    log::warn("the metadata store is not configured as recommended",
+              {{"message", describe_setting(name_, setting, *result)},
+               {"remedy", fmt::format("If possible, {}.", setting.remedy)}});
+  }
+}
+
 // Any of the tables may exist already: an earlier start may have been interrupted, and another node
 // may be creating them at the same time.
 Status SqlSession::create_tables() {
   for (const SqlTable& table : metadata_tables(*dialect_)) {
     const std::string probe = "SELECT COUNT(*) FROM " + table.name + " WHERE 1 = 0";
-    if (database_->run(probe)) continue;
+    const auto existing = database_->run(probe);
+    if (existing) continue;
+    if (may_pass(existing.error())) return std::unexpected(existing.error());
     const auto created = database_->run(table.create);
     const auto found = database_->run(probe);
     if (found) continue;
-    if (found.error().code == ErrorCode::kTimedOut || !responds())
-      return std::unexpected(found.error());
+    if (may_pass(found.error())) return std::unexpected(found.error());
+    if (!created && may_pass(created.error())) return std::unexpected(created.error());
     return fail(ErrorCode::kBadArgument,
                 name_ + ": the table " + table.name + " cannot be read (" + found.error().message +
                     ")" + (created ? "" : " or created (" + created.error().message + ")"),
@@ -113,7 +138,8 @@ Status SqlSession::create_tables() {
 Result<SqlResult> SqlSession::select(const std::string& sql, const std::vector<SqlValue>& values) {
   if (auto connected = connect(); !connected) return std::unexpected(connected.error());
   auto result = database_->run(sql, values);
-  if (!result) database_.reset();
+  // A read that has waited too long for a lock leaves the connection intact.
+  if (!result && result.error().code != ErrorCode::kUnreachable) database_.reset();
   return result;
 }
 
@@ -129,6 +155,7 @@ Result<bool> SqlSession::run_transaction(const std::vector<SqlStep>& steps) {
   if (uses_batches()) {
     const SqlStep batch = as_batch(steps);
     const auto result = database_->run(batch.sql, batch.values);
+    if (!result && has_rolled_back(result.error())) return std::unexpected(result.error());
     if (!result) return outcome_unknown(result.error());
     if (result->rows.empty())
       return fail(ErrorCode::kTimedOut, name_ + " did not report the outcome of a transaction");

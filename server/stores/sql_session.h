@@ -4,6 +4,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,21 +13,15 @@
 #include "server/stores/metadata_store.h"
 #include "server/stores/odbc_connection.h"
 #include "server/stores/sql_dialect.h"
+#include "server/stores/sql_login.h"
 
 namespace andyx::server {
 
-struct SqlTarget {
-  std::string connection;  // an ODBC connection string
-  StorePassword password;  // used if `connection` contains none
-  bool assume_durable = false;
-};
-
-// Opens a connection without checking or creating anything.
-Result<std::unique_ptr<OdbcConnection>> open_sql_database(const SqlTarget& target);
-
 class SqlSession {
  public:
-  explicit SqlSession(SqlTarget target) : target_(std::move(target)) {}
+  // With `gives_advice`, it warns once about settings that are safe, but not recommended.
+  SqlSession(SqlTarget target, bool gives_advice)
+      : target_(std::move(target)), has_advised_(!gives_advice) {}
 
   // Succeeds if there is a connection whose settings were checked recently. The other calls do this
   // themselves. Returns kBadArgument if a setting is unsafe.
@@ -39,18 +34,21 @@ class SqlSession {
   const std::string& name() const { return name_; }
   bool is_verified() const { return verified_; }  // all settings could be queried
   // Is known after connect() has succeeded.
-  bool uses_batches() const { return dialect_->begin == nullptr; }
+  bool uses_batches() const { return dialect_->begin.empty(); }
 
  private:
   Status open();
   Status check_settings();
+  void give_advice();
   Status create_tables();
-  bool responds();
+  void set_query_timeout(std::chrono::milliseconds timeout);
+  bool may_pass(const Error& error);
   Result<bool> run_transaction(const std::vector<SqlStep>& steps);
 
   SqlTarget target_;
+  bool has_advised_;
   std::string name_ = "a database";
-  const SqlDialect* dialect_ = nullptr;
+  std::optional<SqlDialect> dialect_;
   std::unique_ptr<OdbcConnection> database_;
   bool verified_ = true;
   CheckTimer check_timer_;

@@ -22,8 +22,6 @@ metadata_stores_tests = executable('metadata_stores_tests',
 test('metadata-stores', metadata_stores_tests, timeout: 300, suite: 'integration')
 
 # What is particular to each kind of store. Some of these tests start nodes.
-sql_server_driver = shared_module('mock_sql_server_driver', files('mock_sql_server_driver.cc'),
-  dependencies: odbc.partial_dependency(compile_args: true, includes: true))
 store_suites = ['far_behind', 'garnet', 'mysql', 'redis', 'sentinel', 'sql', 'sql_server', 'store_upgrade']
 store_sources = files('store_checks.cc', 'store_cluster.cc', '../server/metadata/metadata_log_conformance.cc')
 foreach suite : store_suites
@@ -34,14 +32,14 @@ store_kinds_tests = executable('store_kinds_tests', store_sources,
   dependencies: [control_dep, clients_dep, integration_dep])
 store_programs = programs + {
   'ANDYX_MOCK_GARNET': meson.current_source_dir() / 'mock_garnet.py',
-  'ANDYX_MOCK_SQL_SERVER': sql_server_driver.full_path(),
+  'ANDYX_MOCK_SQL_SERVER': meson.current_source_dir() / 'mock_sql_server.py',
   'ANDYX_MYSQL': run_command(meson.project_source_root() / 'tools' / 'setup', '--mysql',
     check: true).stdout().strip(),
 }
 foreach suite : store_suites
   test('stores-' + suite, store_kinds_tests, args: '--source-file=*/' + suite + '_test.cc',
     suite: 'integration', env: store_programs,
-    depends: [andyx_server, andyx_cli, sql_server_driver], timeout: 300)
+    depends: [andyx_server, andyx_cli], timeout: 300)
 endforeach
 
 benchmark('metadata-stores',

@@ -49,7 +49,8 @@ std::function<void()> own_write(const Database& database) {
     std::shared_ptr redis = *server::RedisConnection::open(*server::RedisTarget::parse(url));
     return [=]() mutable { REQUIRE(redis->call({"SET", "value", value()})); };
   }
-  std::shared_ptr sql = *server::OdbcConnection::open(url.substr(url.find(':') + 1));
+  std::shared_ptr sql =
+      *server::OdbcConnection::open({.connection = url.substr(url.find(':') + 1)});
   if (sql->product() == "SQLite") REQUIRE(sql->run("PRAGMA synchronous = EXTRA"));
   REQUIRE(sql->run("CREATE TABLE own (value VARCHAR(200))"));
   REQUIRE(sql->run("INSERT INTO own VALUES (?)", {value()}));

@@ -93,7 +93,7 @@ TEST_CASE("the user's pqopt overrides only the TCP timeouts that it sets") {
 }
 
 TEST_CASE("only an attribute with the same name replaces a driver option") {
-  const SqlDialect& sqlite = *find_sql_dialect("SQLite").value();
+  const SqlDialect sqlite = find_sql_dialect("SQLite").value();
   for (const std::string other : {"LoginTimeout=1", "PWD={a}};Timeout=1}", "PWD={a", "a"})
     CHECK(with_driver_options(other, sqlite) == other + ";Timeout=1500");
   CHECK(with_driver_options("PWD={;}; timeout=1", sqlite) == "PWD={;}; timeout=1");
@@ -105,6 +105,71 @@ TEST_CASE("a missing driver and a failed login have a specific remedy") {
   const std::string url = mariadb->url().substr(0, mariadb->url().find("UID="));
   CHECK(rejection_of(store_at(url + "UID=nobody;PWD=wrong"))
             .contains("--metadata-store-password-file"));
+}
+
+TEST_CASE("any password from a file reaches PostgreSQL and MariaDB") {
+  const andyx::test::TempDir directory;
+  const std::string file = directory.file("password");
+  const auto postgres = start_database("postgresql", directory.path());
+  const auto mariadb = start_database("mariadb");
+  SqlClient postgres_admin(postgres->url()), mariadb_admin(mariadb->url());
+  postgres_admin.run("CREATE ROLE andyx LOGIN");
+  mariadb_admin.run("CREATE USER andyx@localhost");
+  mariadb_admin.run("GRANT ALL ON metadata.* TO andyx@localhost");
+  write_file(directory.file("data/pg_hba.conf"), "host all all 127.0.0.1/32 password\n");
+  postgres_admin.run("SELECT pg_reload_conf()");
+  const auto log_in = [&](const Database& database) {
+    MetadataStoreConfig config =
+        store_at(database.url().substr(0, database.url().find("UID=")) + "UID=andyx");
+    config.password_file = file;
+    return metadata_schema(config);
+  };
+  write_file(file, "wrong");
+  REQUIRE(wait_until([&] { return !log_in(*postgres); }));
+  for (const std::string& password : difficult_passwords()) {
+    CAPTURE(password);
+    write_file(file, password);
+    postgres_admin.run("ALTER ROLE andyx PASSWORD '" + password + "'");
+    mariadb_admin.run("ALTER USER andyx@localhost IDENTIFIED BY '" + password + "'");
+    CHECK(log_in(*postgres));
+    const auto outcome = log_in(*mariadb);
+    CHECK((outcome || (password.starts_with(' ') && outcome.error().remedy().contains("space"))));
+  }
+}
+
+TEST_CASE("the query timeout applies to PostgreSQL and MariaDB") {
+  for (const std::string name : {"postgresql", "mariadb"}) {
+    CAPTURE(name);
+    const auto database = start_database(name);
+    MetadataStoreConfig config = store_at(database->url());
+    config.query_timeout_ms = 20'000;
+    const auto patient = must_open(config);
+    config.query_timeout_ms = 1'000;
+    const auto impatient = must_open(config);
+    // By default, a statement can take 2 seconds.
+    SqlClient admin(database->url());
+    if (name == "postgresql") {
+      admin.run(
+          "CREATE FUNCTION slow() RETURNS TRIGGER LANGUAGE plpgsql AS "
+          "'BEGIN PERFORM pg_sleep(3.5); RETURN NEW; END'");
+    }
+    admin.run(
+        "CREATE TRIGGER slow BEFORE UPDATE ON andyx_metadata FOR EACH ROW " +
+        std::string(name == "postgresql" ? "EXECUTE FUNCTION slow()" : "SET @slept = SLEEP(3.5)"));
+    CHECK(patient->beat("") == true);
+    CHECK_FALSE(impatient->beat("").has_value());
+  }
+}
+
+TEST_CASE("a table that is locked while a node connects is a reason to wait") {
+  const auto postgres = start_database("postgresql");
+  must_open(store_at(postgres->url()));
+  SqlClient admin(postgres->url());
+  admin.run("ALTER DATABASE postgres SET lock_timeout = 50");
+  admin.run("BEGIN; LOCK TABLE andyx_metadata_entries");
+  const auto store = open_metadata_store(store_at(postgres->url()), kTestCluster);
+  REQUIRE_FALSE(store);
+  CHECK(store.error().code == ErrorCode::kUnreachable);
 }
 
 TEST_CASE("missing tables are created, and concurrent writers cannot corrupt a snapshot") {

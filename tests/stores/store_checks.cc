@@ -68,6 +68,11 @@ void skip_unless_exists(const std::string& path, const char* reason) {
   _exit(kSkipped);
 }
 
+std::vector<std::string> difficult_passwords() {
+  return {"Ab1}cdefgh", "Ab1cdefgh}", "a}}b",   "{braces}",  "a;b=c{d 1X",         "a;}b",
+          "a};b",       " spaces ",   "a+b%41", "pässwörd€", std::string(128, 'x')};
+}
+
 void create_certificate(const std::string& name) {
   REQUIRE(
       andyx::test::run_command({.argv = {"openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
@@ -79,7 +84,7 @@ void create_certificate(const std::string& name) {
 }
 
 SqlClient::SqlClient(const std::string& url) {
-  auto opened = OdbcConnection::open(url.substr(url.find(':') + 1));
+  auto opened = OdbcConnection::open({.connection = url.substr(url.find(':') + 1)});
   if (!opened) FAIL(opened.error().message);
   connection_ = std::move(*opened);
 }

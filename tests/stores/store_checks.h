@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "server/stores/odbc_connection.h"
 #include "server/stores/open_store.h"
@@ -27,6 +28,9 @@ void check_rejects_writes(MetadataStore& store, const std::string& text);
 std::string required_variable(const char* name);
 // Ends the program with the status that meson reports as a skip, unless `path` exists.
 void skip_unless_exists(const std::string& path, const char* reason);
+
+// Returns passwords whose characters have a meaning in a connection string or to some driver.
+std::vector<std::string> difficult_passwords();
 
 // Creates NAME.pem and NAME.key: a self-signed certificate for 127.0.0.1.
 void create_certificate(const std::string& name);
