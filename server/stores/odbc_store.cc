@@ -26,7 +26,8 @@ std::uint64_t number(const std::string& text) {
 class OdbcStore final : public MetadataStore {
  public:
   OdbcStore(SqlTarget target, std::string cluster)
-      : session_(std::move(target)), cluster_(std::move(cluster)) {}
+      : session_(std::move(target), /*gives_advice=*/!cluster.empty()),
+        cluster_(std::move(cluster)) {}
 
   Status connect() override {
     if (auto connected = session_.connect(); !connected) return connected;
@@ -169,9 +170,10 @@ class OdbcStore final : public MetadataStore {
     if (!upload_.is_complete(snapshot)) return upload_lost(name());
     const std::uint64_t none = 0, position = snapshot + 1;
     SqlStep replace{
-        "UPDATE andyx_metadata SET token = ?, epoch = ?, holder = ?, beats = ?, "
+        "UPDATE andyx_metadata SET token = ?, epoch = ?, holder = ?, ttl_ms = ?, beats = ?, "
         "start_position = ?, end_position = ?, snapshot_position = ? WHERE cluster_id = ?",
-        {claim.token, claim.epoch, none, none, snapshot, snapshot, position, cluster_},
+        {claim.token, claim.epoch, std::uint64_t{claim.holder}, std::uint64_t{claim.ttl_ms}, none,
+         snapshot, snapshot, position, cluster_},
         1};
     if (seen) {
       replace.sql += " AND token = ? AND end_position = ?";
@@ -289,7 +291,7 @@ Result<std::string> odbc_store_schema(const SqlTarget& target) {
   const auto dialect = find_sql_dialect((*database)->product());
   if (!dialect) return std::unexpected(dialect.error());
   std::string text, grants = "-- If Andy X connects as a different user, also run:\n";
-  for (const SqlTable& table : metadata_tables(**dialect)) {
+  for (const SqlTable& table : metadata_tables(*dialect)) {
     text += table.create + ";\n";
     grants += "-- GRANT SELECT, INSERT, UPDATE, DELETE ON " + table.name + " TO ...;\n";
   }
