@@ -210,6 +210,10 @@ class StoreLog : public std::enable_shared_from_this<StoreLog> {
       if (!taken) return std::unexpected(for_now(taken.error()));
       if (*taken) hold(next, asked_ms);
     }
+    return committed_tail();
+  }
+
+  Result<Position> committed_tail() {
     const auto head = look_at_head();
     if (!head) return std::unexpected(head.error());
     return head->end;
@@ -517,6 +521,9 @@ class StoreMetadataLog final : public MetadataLog {
   }
   void tail(LogDone<Result<Position>> done) override {
     log_->submit(std::move(done), [](StoreLog& log) { return log.linear_tail(); });
+  }
+  void committed_tail(LogDone<Result<Position>> done) override {
+    log_->submit(std::move(done), [](StoreLog& log) { return log.committed_tail(); });
   }
   void put_snapshot(ImageSnapshotBytes snapshot, LogDone<Status> done) override {
     log_->submit(std::move(done),

@@ -77,6 +77,7 @@ TEST_CASE("a rolling upgrade shares the entries and snapshots of a metadata stor
   std::string commit;
   SUBCASE("from 0.2.0") { commit = "9cef01d"; }
   SUBCASE("from 0.3.0") { commit = "5b45825"; }
+  SUBCASE("from 0.4.0") { commit = "92ecf9c"; }
   const std::string archive =
       required_variable("ANDYX_RELEASED_PROGRAMS") + "/" + commit + "/andyx-server.xz";
   skip_unless_exists(archive,
