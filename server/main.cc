@@ -4,9 +4,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <functional>
 #include <iostream>
 #include <limits>
 #include <memory>
@@ -64,6 +66,24 @@ int report_failed_start(const andyx::Error& error) {
   std::cerr << "andyx-server: " << error.name() << ": " << error.message << "\n  " << error.remedy()
             << "\n";
   return 1;
+}
+
+// Ends the process if the stop takes too long, which is as safe as a crash.
+andyx::Status stop_in_time(andyx::server::Server& server,
+                           const std::function<void()>& before_exit) {
+  constexpr std::chrono::seconds kStopLimit(25);
+  const andyx::net::Promise<> ended;
+  const andyx::net::Thread deadline("andyx-deadline", [&] {
+    if (ended.wait_for(kStopLimit)) return;
+    andyx::server::log::error(
+        "abandoning the shutdown, probably because a disk hangs; no acknowledged messages are lost",
+        {{"waited_s", kStopLimit.count()}});
+    before_exit();
+    std::_Exit(1);
+  });
+  andyx::Status stopped = server.stop();
+  ended.set();
+  return stopped;
 }
 
 }  // namespace
@@ -152,8 +172,14 @@ int main(int argc, char** argv) {
   std::fflush(stdout);
   const auto end = (*started)->wait_for_end();
   notifier.stopping(end == server::Server::End::kRestart);
-  auto stopped = (*started)->stop();
-  if (end == server::Server::End::kRestart && !(*started)->signalled()) {
+  const auto restarts = [&] {
+    return end == server::Server::End::kRestart && !(*started)->signalled();
+  };
+  auto stopped = stop_in_time(**started, [&] {
+    if (restarts() && !temporary)
+      net::start_process_anew(arguments_of_next_start(argc, argv).data());
+  });
+  if (restarts()) {
     if (temporary) {
       server::log::error("storage has stopped, and a temporary server does not restart");
       return 1;

@@ -91,6 +91,7 @@ Status RocksdbShard::submit(WriteGroup group, WriteObserver& observer) {
 Result<std::vector<SharedBytes>> RocksdbShard::read(LogId log, Offset from, std::size_t max_bytes) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
+  const HangWatch::Scope watched(core_->guard().reads());
   const ForegroundReads::Scope reading(core_->database().foreground_reads());
   return LogReader(core_->database(), core_->table()).read(log, from, max_bytes);
 }
@@ -98,30 +99,35 @@ Result<std::vector<SharedBytes>> RocksdbShard::read(LogId log, Offset from, std:
 Result<Offset> RocksdbShard::find_time(LogId log, TimeUs time_us, TimeUs future_us) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
+  const HangWatch::Scope watched(core_->guard().reads());
   return LogLookup(core_->database(), core_->table(), log).find_time(time_us, future_us);
 }
 
 Result<std::vector<TimedStretch>> RocksdbShard::producer_times(LogId log, Offset from, Offset to) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
+  const HangWatch::Scope watched(core_->guard().reads());
   return LogLookup(core_->database(), core_->table(), log).producer_times(from, to);
 }
 
 Result<StorageShard::Sized> RocksdbShard::find_size(LogId log, std::uint64_t max_bytes) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
+  const HangWatch::Scope watched(core_->guard().reads());
   return LogLookup(core_->database(), core_->table(), log).find_size(max_bytes);
 }
 
 Result<std::uint64_t> RocksdbShard::bytes_from(LogId log, Offset from) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
+  const HangWatch::Scope watched(core_->guard().reads());
   return LogLookup(core_->database(), core_->table(), log).bytes_from(from);
 }
 
 Result<std::uint64_t> RocksdbShard::bytes_below(LogId log, Offset to) {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
+  const HangWatch::Scope watched(core_->guard().reads());
   return LogLookup(core_->database(), core_->table(), log).bytes_below(to);
 }
 
@@ -186,6 +192,7 @@ Status RocksdbShard::reset_log(LogId log, Offset start, std::vector<StatePut> pu
 Result<std::optional<std::string>> RocksdbShard::get(Table table, std::string_view key) const {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
+  const HangWatch::Scope watched(core_->guard().reads());
   return core_->database().get(table, key);
 }
 
@@ -194,8 +201,15 @@ Status RocksdbShard::scan_from(
     const std::function<bool(std::string_view, std::string_view)>& visit) const {
   const auto in_use = use_to_read();
   if (!in_use) return std::unexpected(in_use.error());
+  HangWatch::Scope watched(core_->guard().reads());
+  const auto unwatched_visit = [&](std::string_view key, std::string_view value) {
+    watched.pause();
+    const bool continues = visit(key, value);
+    watched.restart();
+    return continues;
+  };
   const Family family = table == Table::kMeta ? Family::kMeta : Family::kCursor;
-  return core_->database().visit_rows_from(family, first, visit, prefix, Caching::kOn);
+  return core_->database().visit_rows_from(family, first, unwatched_visit, prefix, Caching::kOn);
 }
 
 void RocksdbShard::upgrade_format(Format format) {

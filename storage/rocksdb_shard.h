@@ -23,6 +23,7 @@ struct RecoveryReport {
   std::uint64_t replayed_bytes = 0;
   // False: of some log here nobody can say that its end is all that was acknowledged.
   bool ends_proved = true;
+  bool was_salvaged = false;          // accept_data_loss was needed to open it
   std::string data_loss;              // what is missing; StorageShard::lost() has all of it
   std::vector<std::string> warnings;  // damage that was found, and what was done
 };

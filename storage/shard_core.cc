@@ -122,6 +122,7 @@ Result<Round> ShardCore::open_database(std::shared_ptr<rocksdb::FileSystem> fs,
     if (Status saved = Database::salvage(fs, database_options()); !saved)
       return std::unexpected(saved.error());
     round = recover(true);
+    report.was_salvaged = true;
     report.ends_proved = false;
     report.data_loss = damage + (report.data_loss.empty() ? "" : "; ") + report.data_loss;
   }

@@ -42,6 +42,10 @@ void ShardGuard::run_watch() {
       health_.fence("a flush has been stalled for more than " +
                     std::to_string(kFlushPatience * options_.hung_sync_ms) + " ms");
     }
+    if (reads_.advance(step_ms) > options_.hung_sync_ms) {
+      health_.fence("a disk read has been stalled for more than " +
+                    std::to_string(options_.hung_sync_ms) + " ms");
+    }
     const std::int64_t since = mark_sync_since_us_.load(std::memory_order_acquire);
     if (since != 0 && steady_us() - since > static_cast<std::int64_t>(limit_us)) {
       health_.fence("a sync of the watermark has been stalled for more than " +
@@ -67,7 +71,10 @@ void ShardGuard::run_sync() {
 }
 
 void ShardGuard::check_free_space() {
-  const auto free = directory_.free_bytes();
+  const auto free = [this] {
+    const HangWatch::Scope watched(reads_);
+    return directory_.free_bytes();
+  }();
   if (!free) return;  // unknown: a full disk then shows as a failed write
   free_bytes_.store(*free, std::memory_order_relaxed);
   const std::uint64_t half = options_.min_free_bytes / 2;

@@ -1,6 +1,6 @@
-// What goes on beside the writer: a watch on writes that hang, the watermark's syncs, the free
-// space of the disk and what is kept of it. Two threads, so that a hung sync of the watermark does
-// not keep the watch from seeing it.
+// What goes on beside the writer: a watch on writes and reads that hang, the watermark's syncs, the
+// free space of the disk and what is kept of it. Two threads, so that a hung sync of the watermark
+// does not keep the watch from seeing it.
 #pragma once
 
 #include <atomic>
@@ -11,6 +11,7 @@
 
 #include "storage/data_directory.h"
 #include "storage/disk_reserve.h"
+#include "storage/hang_watch.h"
 #include "storage/shard_health.h"
 #include "storage/shard_writer.h"
 #include "storage/watermark.h"
@@ -39,6 +40,7 @@ class ShardGuard {
   void run_sync();   // a thread; until stop()
   void stop();       // any thread
 
+  HangWatch& reads() { return reads_; }
   void check_free_space();  // once before the threads start, then by run_sync
   std::uint64_t free_bytes() const { return free_bytes_.load(std::memory_order_relaxed); }
 
@@ -55,6 +57,7 @@ class ShardGuard {
   std::condition_variable wake_;
   bool stopping_ = false;
   bool was_full_ = false;
+  HangWatch reads_;
   std::atomic<std::uint64_t> free_bytes_{0};
   std::atomic<std::int64_t> mark_sync_since_us_{0};
 };

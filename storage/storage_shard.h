@@ -272,7 +272,7 @@ struct ShardOptions {
   // Deleted batches are gone from all files after this time.
   std::uint64_t erase_within_ms = 30ULL * 24 * 3'600 * 1'000;
   std::size_t index_cache_bytes = std::size_t{32} << 20;  // for the blocks of all RocksDB tables
-  std::uint64_t hung_sync_ms = 10'000;  // a write or sync under way for longer fences the shard
+  std::uint64_t hung_sync_ms = 10'000;  // a read, write or sync that takes longer fences the shard
   bool direct_io = false;      // large rounds may go past the page cache; ask suits_direct_io()
   bool reclaims_space = true;  // false: no segment is changed or deleted
 };

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "server/broker/core_loop.h"
+#include "server/broker/disks/disk_set.h"
 #include "server/broker/partition/partition.h"
 
 namespace andyx::server {
@@ -28,7 +29,7 @@ std::uint32_t count_closed_logs(const Node& node, const AppliedDeletions& applie
   std::unordered_set<storage::LogId> needed;
   for (const AppliedDeletions::Replica& replica : applied.replicas)
     needed.insert({data_log(replica.partition), internal_log(replica.partition)});
-  std::uint32_t count = 0;
+  auto count = static_cast<std::uint32_t>(node.disks == nullptr ? 0 : node.disks->copies().size());
   for (const storage::LogId id : node.shard->logs()) {
     if (needed.contains(id)) continue;
     const auto state = node.shard->log_state(id);

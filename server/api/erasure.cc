@@ -8,6 +8,7 @@
 #include "frame_generated.h"
 #include "server/api/applied_deletions.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/disks/disk_commands.h"
 #include "server/broker/over_mains.h"
 
 namespace andyx::server {
@@ -21,8 +22,16 @@ constexpr std::uint64_t kPollDeletionsMs = 200;
 NodeErasureState local_erasure(const Node& node, bool start) {
   const std::uint64_t pass = start ? node.shard->start_erasure() : 0;
   storage::ShardStatus shard = node.shard->status();
+  std::string note;
+  if (const auto kept = node.disk_commands ? node.disk_commands->kept_copies() : nullptr;
+      kept && !kept->empty())
+    note = fmt::format(
+        "its kept copies, such as that of {}, may contain deleted messages; list them with andyx-cli "
+        "cluster disk copies {}, and delete them",
+        kept->front().name(), node.config.node_id);
   // A pass of failed storage may never end.
-  return {.note = shard.error == ErrorCode::kStorageFailed ? "its storage has " + shard.state : "",
+  if (shard.error == ErrorCode::kStorageFailed) note = "its storage has " + shard.state;
+  return {.note = std::move(note),
           .incarnation = node.incarnation,
           .requested_pass = pass,
           .status = std::move(shard.erasure)};

@@ -13,6 +13,7 @@ api_sources = files(
   'consumers_view.cc',
   'dead_letters.cc',
   'delegation.cc',
+  'disks.cc',
   'epoch_end.cc',
   'erasure.cc',
   'group_changes.cc',

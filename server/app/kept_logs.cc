@@ -1,6 +1,8 @@
 #include "server/app/kept_logs.h"
 #include "server/runtime/durable_rows.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstring>
 #include <iterator>
@@ -14,6 +16,7 @@
 #include "protocol/net/loop.h"
 #include "server/app/applied_metadata.h"
 #include "server/base/log.h"
+#include "server/broker/disks/disk_reports.h"
 #include "server/broker/partition/abort_index.h"
 #include "server/broker/partition/due_rows.h"
 #include "server/broker/partition/log_ids.h"
@@ -232,6 +235,33 @@ Result<KeptLogs> logs_to_keep(storage::StorageShard& shard, const Image& image, 
   }
   if (!logs.empty()) say(logs, *owners, image, data_dir, self);
   return logs;
+}
+
+std::string describe_kept_logs(const storage::StorageShard& shard, const KeptLogs& logs,
+                               std::size_t max_listed) {
+  std::set<PartitionId> ids;
+  for (const storage::LogId log : logs) ids.insert(log / 2);
+  std::string text;
+  std::size_t listed = 0;
+  for (const PartitionId id : ids) {
+    if (listed++ == max_listed)
+      return fmt::format("{}, and {} more", text, ids.size() - max_listed);
+    const auto row = shard.get(storage::Table::kCursor, log_owner_key(id));
+    StoredPartition stored;
+    if (const auto state = shard.log_state(data_log(id))) {
+      stored.start = state->start_offset;
+      stored.end = state->end_offset;
+    }
+    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ",
+                        row && *row ? LogOwner::decode(**row).describe()
+                                    : fmt::format("the partition with id {} on another disk", id),
+                        stored.offsets());
+  }
+  return text;
+}
+
+Result<KeptLogs> read_kept_logs(const storage::StorageShard& shard) {
+  return read_kept(shard, kKeptKey);
 }
 
 Result<std::size_t> give_up_kept_logs(storage::StorageShard& shard) {

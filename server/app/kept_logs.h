@@ -19,6 +19,11 @@ Result<KeptLogs> logs_to_keep(storage::StorageShard& shard, const Image& image, 
                               const std::string& data_dir,
                               const std::vector<PartitionId>& offline = {});
 
+// Returns the partitions of up to `max_listed` of these logs, with their offsets. Blocks.
+std::string describe_kept_logs(const storage::StorageShard& shard, const KeptLogs& logs,
+                               std::size_t max_listed = SIZE_MAX);
+Result<KeptLogs> read_kept_logs(const storage::StorageShard& shard);
+
 // The operator's decision: the next start frees them. How many there are. Blocks.
 Result<std::size_t> give_up_kept_logs(storage::StorageShard& shard);
 

@@ -9,6 +9,7 @@ app_sources = files(
   'cluster_entry.cc',
   'cluster_parts.cc',
   'data_directory.cc',
+  'disk_directory.cc',
   'fork.cc',
   'health_command.cc',
   'health_listener.cc',

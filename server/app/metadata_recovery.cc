@@ -12,6 +12,8 @@
 #include "server/app/kept_logs.h"
 #include "server/app/metadata_group.h"
 #include "server/app/stopped_node.h"
+#include "server/broker/disks/disk_reports.h"
+#include "server/core/replication/replication_record.h"
 #include "server/metadata/image_backup.h"
 #include "server/metadata/recovered_image.h"
 
@@ -37,6 +39,25 @@ std::size_t not_in_sync(const Image& image, NodeId node) {
         }));
   }
   return count;
+}
+
+// Lists the partitions for which this node is not in sync, with what it stores of them in
+// --data-dir.
+std::string list_not_in_sync(const Image& image, NodeId self, const storage::StorageShard& shard) {
+  std::string text;
+  for (const Topic& topic : image.topics) {
+    for (const PartitionRecord& partition : topic.partitions()) {
+      if (holds(partition.in_sync, self)) continue;
+      StoredPartition stored{topic.name.path(), partition.index};
+      if (const auto state = shard.log_state(data_log(partition.partition_id))) {
+        stored.start = state->start_offset;
+        stored.end = state->end_offset;
+      }
+      text += (text.empty() ? ". Not in sync on this node: " : ", ") + stored.name() + " (" +
+              (holds(partition.replicas, self) ? stored.offsets() : "no replica") + ")";
+    }
+  }
+  return text;
 }
 
 // What Raft's store has, where the backup may take its place.
@@ -179,7 +200,8 @@ Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool ac
   const std::string loss = text_of(*found, target.node_id) + ". All other metadata nodes (" +
                            others_of(*found->image, target.node_id) +
                            ") must be stopped or permanently lost; if one of them is started while "
-                           "this node is running, it rejoins as a new member";
+                           "this node is running, it rejoins as a new member" +
+                           list_not_in_sync(*found->image, target.node_id, *directory->shard);
   if (!accept_data_loss)
     return fail(ErrorCode::kDataLoss, loss + ". Nothing was changed",
                 "To proceed, run the command again with --accept-data-loss.");
@@ -221,10 +243,14 @@ Result<std::string> free_kept_logs(const RecoveryTarget& target) {
     return std::unexpected(checked.error());
   auto directory = open_directory(target);
   if (!directory) return std::unexpected(directory.error());
+  const auto kept = read_kept_logs(*directory->shard);
+  if (!kept) return std::unexpected(kept.error());
+  const std::string listed = describe_kept_logs(*directory->shard, *kept);
   const auto logs = give_up_kept_logs(*directory->shard);
   if (!logs) return std::unexpected(logs.error());
   if (auto closed = directory->shard->close(); !closed) return std::unexpected(closed.error());
-  return "the next start will free the disk space of " + count_text(*logs, "log");
+  return "the next start will free the disk space of " + count_text(*logs, "log") +
+         (listed.empty() ? "" : ": " + listed);
 }
 
 }  // namespace andyx::server

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "protocol/base/limits.h"
+#include "server/app/disk_directory.h"
 #include "server/base/config.h"
 #include "server/base/disk_trial.h"
 #include "storage/disk_reserve.h"
@@ -27,8 +28,7 @@ class RocksDbStorage final : public NodeStorage {
   }
   Result<std::unique_ptr<storage::StorageShard>> open_additional_shard(
       const storage::ShardOptions& options, storage::RecoveryReport* report) override {
-    return additional_.emplace_back(std::make_unique<RocksDbStorage>(file_system_, reserve_bytes_))
-        ->open_shard(options, report);
+    return RocksDbStorage(file_system_, reserve_bytes_).open_shard(options, report);
   }
 
   Result<std::unique_ptr<raft::RaftStore>> open_raft_store(
@@ -38,13 +38,13 @@ class RocksDbStorage final : public NodeStorage {
   Status try_disk(const std::string& directory) override {
     return server::try_disk(directory + "/trial");
   }
+  void probe_disk(const std::string& directory) override { probe_directory(directory); }
   NodeStorage& without_reserve() override { return rocksdb_storage(); }
 
  private:
   std::shared_ptr<rocksdb::FileSystem> file_system_;
   std::uint64_t reserve_bytes_ = 0;
   std::shared_ptr<storage::DiskReserve> reserve_;  // of the shard that was opened last
-  std::vector<std::unique_ptr<RocksDbStorage>> additional_;
 };
 
 }  // namespace

@@ -1,6 +1,6 @@
 // How a node opens its shard and its Raft stores. The default is RocksDB; a simulator provides its
-// own. Every call blocks. try_disk() can be called on any thread, and the other functions on the
-// thread that starts the node.
+// own. Every call blocks. try_disk(), probe_disk() and open_additional_shard() can be called on any
+// thread, and the other functions on the thread that starts the node.
 #pragma once
 
 #include <memory>
@@ -29,6 +29,8 @@ class NodeStorage {
       const raft::StoreOptions& options) = 0;
   // Checks that the disk accepts writes and returns them. It hangs for as long as the disk does.
   virtual Status try_disk(const std::string& directory) = 0;
+  // Uses an additional disk in every way, without a sync. All that matters is whether it returns.
+  virtual void probe_disk(const std::string& /*directory*/) {}
 
   virtual Result<std::unique_ptr<ObjectStore>> open_objects(const ObjectStoreConfig& config) {
     return open_object_store(config);

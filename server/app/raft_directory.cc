@@ -111,12 +111,13 @@ std::string store_path(const std::string& data_dir, const Membership& membership
 
 Status put_store_in_place(const std::string& data_dir, const Membership& membership) {
   const std::string fresh = store_path(data_dir, membership);
-  const std::string replaced = replaced_path(data_dir);
   std::error_code error;
   if (!fs::exists(fresh, error)) return {};
   if (fs::exists(store_path(data_dir), error)) {
-    fs::remove_all(replaced, error);
-    if (error) return fail(ErrorCode::kIo, "cannot remove " + replaced + ": " + error.message());
+    // An earlier one can be the only copy of what a first, mistaken recovery has replaced.
+    std::string replaced = replaced_path(data_dir);
+    for (int number = 2; fs::exists(replaced, error); ++number)
+      replaced = replaced_path(data_dir) + '-' + std::to_string(number);
     if (Status moved = rename_durably(store_path(data_dir), replaced); !moved) return moved;
   }
   // The second copies go with it. Whichever of the two is not in its place is made from the other.

@@ -1,7 +1,9 @@
 #include "server/app/server.h"
 
+#include <algorithm>
 #include <chrono>
 #include <csignal>
+#include <iterator>
 
 #include "protocol/auth/crypto.h"
 #include "protocol/base/try.h"
@@ -19,6 +21,7 @@
 #include "server/base/memory_limit.h"
 #include "server/broker/activity/activity_recorder.h"
 #include "server/broker/compaction/cleaner.h"
+#include "server/broker/disks/disk_commands.h"
 #include "server/broker/disks/disk_mover.h"
 #include "server/broker/partition/abort_index.h"
 #include "server/broker/partition/due_rows.h"
@@ -48,6 +51,17 @@ T run_on(net::Loop& loop, std::function<T()> work) {
 std::unexpected<Error> of_setting(std::string_view setting, Error error) {
   error.message.insert(0, std::string(setting) + ": ");
   return std::unexpected(std::move(error));
+}
+
+void log_lost_ranges(const Node& node) {
+  for (const storage::LostStretch& lost : node.shard->lost()) {
+    log::warn(
+        "a range of messages is unreadable on this node, and is fetched from other replicas if possible",
+        {{"partition", partition_name_on(node, lost.log / 2)},
+         {"log", lost.log == data_log(lost.log / 2) ? "messages" : "subscriptions"},
+         {"from", lost.from},
+         {"to", lost.to}});
+  }
 }
 
 }  // namespace
@@ -187,7 +201,9 @@ Status Server::open_storage() {
              {"logs", report.logs},
              {"replayed_batches", report.replayed_batches},
              {"replayed_bytes", report.replayed_bytes}});
-  ANDYX_TRY(open_disks(node_, *storage_, options, report));
+  auto given_up = open_disks(node_, storage_, options, report);
+  ANDYX_TRY(given_up);
+  given_up_disks_ = std::move(*given_up);
   for (const std::string& warning : report.warnings) log::warn("storage", {{"message", warning}});
   if (!report.data_loss.empty()) {
     log::error("messages are corrupt or missing on this disk",
@@ -201,6 +217,8 @@ Status Server::open_storage() {
     if (auto dropped = drop_lost_due_rows(*node_.shard); !dropped)
       return std::unexpected(dropped.error());
   }
+  // Giving up a disk must not also return to older metadata.
+  if (!given_up_disks_.empty()) node_.config.accept_data_loss = false;
   auto proved = ends_stay_proved(*node_.shard, report.ends_proved);
   if (!proved) return std::unexpected(proved.error());
   ends_proved_ = *proved;
@@ -402,15 +420,20 @@ void Server::send_clients_away() {
 
 Status Server::start_loops() {
   entry_->stop_listening();
+  for (const DiskIndex disk : given_up_disks_) give_up_disk(node_, disk);
+  if (node_.config.accept_data_loss) log_lost_ranges(node_);
+  std::vector<PartitionId> unexamined = node_.disks->partitions_with_copies();
   if (registration_->is_alone()) {  // old metadata free nothing
     const auto logs = node_.shard->logs();
     node_.kept_logs = {logs.begin(), logs.end()};
+    for (const PartitionId id : unexamined) node_.kept_logs.insert(data_log(id));
   } else {
-    auto kept = logs_to_keep(
-        *node_.shard, *controller_->image(), node_.config.node_id, node_.config.data_dir,
-        node_.disks == nullptr ? std::vector<PartitionId>() : node_.disks->offline_partitions());
+    std::ranges::copy(node_.disks->offline_partitions(), std::back_inserter(unexamined));
+    auto kept = logs_to_keep(*node_.shard, *controller_->image(), node_.config.node_id,
+                             node_.config.data_dir, unexamined);
     if (!kept) return std::unexpected(kept.error());
     node_.kept_logs = std::move(*kept);
+    node_.kept_logs_note = describe_kept_logs(*node_.shard, node_.kept_logs, 10);
   }
   node_.make_links = [this](net::Loop& loop, NodeLinks::Events& events) {
     return NodeLinks::create(loop, link_options(node_), &events);
@@ -459,12 +482,11 @@ Status Server::start_loops() {
   drop_orphan_logs(*node_.shard, *image, node_.kept_logs);
   drop_orphan_due_rows(*node_.shard, *image, node_.kept_logs);
   drop_orphan_abort_rows(*node_.shard, *image, node_.kept_logs);
-  if (node_.disks != nullptr) {
-    node_.disks->release_unclaimed([this](PartitionId id) {
-      return registration_->is_alone() || node_.kept_logs.contains(data_log(id));
-    });
-    disk_mover_ = std::make_unique<DiskMover>(node_);
-  }
+  node_.disks->release_unclaimed([this](PartitionId id) {
+    return registration_->is_alone() || node_.kept_logs.contains(data_log(id));
+  });
+  disk_mover_ = std::make_unique<DiskMover>(node_);
+  node_.disk_commands->start();
   // A node that waits for others to join keeps clients out until then.
   if (!entry_->forming()) release_hold();
   for (NativeDoor* door : doors) {
@@ -506,14 +528,22 @@ void Server::release_hold() {
   });
 }
 
+// They have a dedicated loop, because a hung --data-dir can hold up any other.
 void Server::watch_signals() {
-  run_on<bool>(*control_loop_, [this] {
-    signals_ = net::watch_termination(*control_loop_, [this](int number) {
+  auto loop = net::Loop::create();
+  if (!loop) return log::warn("cannot watch signals", {{"error", loop.error().message}});
+  signal_loop_ = std::move(*loop);
+  signal_thread_ = net::Thread("andyx-signals", [this] { signal_loop_->run(); });
+  run_on<bool>(*signal_loop_, [this] {
+    signals_ = net::watch_termination(*signal_loop_, [this](int number) {
       if (number == SIGHUP) {
-        if (certificate_) return certificate_->look();
-        return log::info(
-            "ignored SIGHUP: there are no certificates or keys to reload, and "
-            "options are read only at startup");
+        control_loop_->post([this] {
+          if (certificate_) return certificate_->look();
+          log::info(
+              "ignored SIGHUP: there are no certificates or keys to reload, and "
+              "options are read only at startup");
+        });
+        return;
       }
       log::info("stopping", {{"signal", number}});
       signalled_ = true;
@@ -524,7 +554,7 @@ void Server::watch_signals() {
 }
 
 void Server::end(End how) {
-  if (!std::exchange(ending_, true)) end_.set(how);
+  if (!ending_.exchange(true)) end_.set(how);
 }
 
 Server::End Server::wait_for_end() { return end_.get(); }
@@ -587,7 +617,6 @@ void Server::stop_threads() {
   loop_threads_.clear();
   if (control_thread_.joinable()) {
     run_on<bool>(*control_loop_, [this] {
-      signals_.reset();
       certificate_.reset();
       storage_watch_.reset();
       stray_guard_.close();
@@ -596,6 +625,14 @@ void Server::stop_threads() {
       parts_->close();
       return true;
     });
+  }
+  if (signal_thread_.joinable()) {
+    run_on<bool>(*signal_loop_, [this] {
+      signals_.reset();
+      return true;
+    });
+    signal_loop_->stop();
+    signal_thread_.join();
   }
   if (control_loop_) control_loop_->stop();
   if (control_thread_.joinable()) control_thread_.join();
@@ -611,6 +648,7 @@ Status Server::stop() {
     drain_loops();
   }
   if (node_.disks != nullptr) node_.disks->stop_waiting();
+  if (node_.disk_commands) node_.disk_commands->stop();
   disk_mover_.reset();
   stop_threads();
   if (node_.backups) node_.backups->stop();

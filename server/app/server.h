@@ -42,8 +42,8 @@ class Server {
 
   Node& node() { return node_; }  // for adding a frontend
   const net::Address& address() const { return node_.address; }
-  // Drains, syncs, closes: everything accepted is answered. Blocks for at most about 5 s.
-  // Idempotent.
+  // Drains, syncs, closes: everything accepted is answered. Blocks for at most about 5 s,
+  // unless a disk hangs. Idempotent.
   Status stop();
   // From here on until stop() SIGTERM, SIGINT and SIGHUP are noticed.
   void watch_signals();
@@ -90,14 +90,16 @@ class Server {
   std::unique_ptr<Registration> registration_;
   std::unique_ptr<AppliedMetadata> applied_;  // of the control loop
   std::unique_ptr<Controller> controller_;
-  std::unique_ptr<net::SignalWatch> signals_;      // of the control loop, as the flag
+  std::unique_ptr<net::Loop> signal_loop_;
+  std::unique_ptr<net::SignalWatch> signals_;      // of that loop
   std::unique_ptr<CertificateWatch> certificate_;  // of the control loop
   std::unique_ptr<StorageWatch> storage_watch_;    // of the control loop
   std::unique_ptr<DiskMover> disk_mover_;
-  bool ending_ = false;
+  std::vector<std::size_t> given_up_disks_;  // by --accept-data-loss
+  std::atomic<bool> ending_{false};
   std::atomic<bool> signalled_{false};
   net::Promise<End> end_;
-  net::Thread control_thread_;
+  net::Thread control_thread_, signal_thread_;
   std::vector<net::Thread> loop_threads_;
   std::unique_ptr<HttpService> http_;  // of the control loop while that runs; null: off
   std::vector<KnownNode> known_;       // other nodes, before there is metadata that names them

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <utility>
 #include <vector>
 #include "protocol/base/try.h"
@@ -205,6 +206,22 @@ std::function<Status(std::size_t)> BackupAgent::pace_for(Cut& cut, bool is_urgen
   };
 }
 
+// A backlog can use up the time of an upload, so the partitions with the fewest in-sync replicas go
+// first, and those that keep failing go last.
+std::vector<const LogBackup*> BackupAgent::upload_order(const BackupRequest& request) const {
+  const auto image = node_.controller->image();
+  std::vector<const LogBackup*> order;
+  order.reserve(request.logs.size());
+  for (const LogBackup& log : request.logs) order.push_back(&log);
+  std::ranges::stable_sort(order, {}, [&](const LogBackup* log) {
+    const PartitionRef* const ref =
+        image->loads.replicas_of(node_.config.node_id).find(log->partition);
+    return std::pair(failures_.has(log->partition),
+                     ref == nullptr ? 0 : image->partition(*ref).in_sync.size());
+  });
+  return order;
+}
+
 Result<BackupResponse> BackupAgent::upload(Cut& cut, const BackupRequest& request) {
   constexpr std::uint64_t kMaxTailAgeMs = 3'600'000;
   std::unique_lock lock(cut.mutex);
@@ -231,15 +248,29 @@ Result<BackupResponse> BackupAgent::upload(Cut& cut, const BackupRequest& reques
   BackupResponse response;
   std::map<PartitionId, Cut::Adoption> adoptions;
   std::map<PartitionId, Offset> evictions;
-  for (const LogBackup& previous : request.logs) {
-    ANDYX_TRY(queue.status());
+  std::map<PartitionId, std::pair<std::string, std::chrono::nanoseconds>> attempts;  // names, times
+  const auto report = [&](const std::string& name, const Error& error) {
+    response.state.set_problem(error);
+    response.state.problem.insert(0, "cannot back up " + name + ": ");
+  };
+  failures_.keep_only(request.logs);
+  for (const LogBackup* next : upload_order(request)) {
+    if (!queue.status()) break;
+    const LogBackup& previous = *next;
     const auto taken = logs.extract(previous.partition);  // which unpins it after its upload
     if (!taken || cut.is_cancelled) return backup_was_cancelled();
     const LogCut& log = taken.mapped();
-    const auto uploaded = upload_log(context, log, previous);
+    const net::Instant began = net::steady_now();
+    const Status is_due = request.is_urgent ? Status() : failures_.check_due(log.partition, began);
+    if (failures_.has(log.partition)) queue.expect_failure(log.partition);
+    const Result<UploadedLog> uploaded =
+        is_due ? upload_log(context, log, previous) : std::unexpected(is_due.error());
+    const net::Instant ended = net::steady_now();
+    if (uploaded) attempts[log.partition] = {log.name, ended - began};
     if (!uploaded) {
-      response.state.set_problem(uploaded.error());
-      response.state.problem.insert(0, "cannot back up " + log.name + ": ");
+      if (is_due && !cut.is_cancelled)
+        failures_.add(log.partition, uploaded.error(), ended - began, ended);
+      report(log.name, uploaded.error());
       // A corrupt range may wait for a repair from the chunks.
       if (uploaded.error().code == ErrorCode::kCorrupt && previous.start <= log.start)
         adoptions[log.partition] = {log.main_epoch, previous, {}};
@@ -257,6 +288,20 @@ Result<BackupResponse> BackupAgent::upload(Cut& cut, const BackupRequest& reques
     if (log.pin && uploaded->evict_below > log.pin->start)
       evictions[log.partition] = uploaded->evict_below;
   }
+  const std::map<PartitionId, Error>& failed = queue.failed();
+  for (const auto& [id, attempt] : attempts) {
+    const auto failure = failed.find(id);
+    if (failure == failed.end()) {
+      failures_.forget(id);
+      continue;
+    }
+    failures_.add(id, failure->second, attempt.second, net::steady_now());
+    report(attempt.first, failure->second);
+    adoptions.erase(id);
+    evictions.erase(id);
+  }
+  std::erase_if(response.logs,
+                [&](const LogBackup& log) { return failed.contains(log.partition); });
   const auto bundles = queue.finish();
   ANDYX_TRY(bundles);
   response.bundles = *bundles;

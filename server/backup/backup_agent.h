@@ -10,6 +10,7 @@
 #include <memory>
 #include <mutex>
 #include "server/backup/log_upload.h"
+#include "server/backup/upload_failures.h"
 #include "server/core/backup/backup_messages.h"
 
 namespace andyx::server {
@@ -37,12 +38,14 @@ class BackupAgent {
                        const std::shared_ptr<Gathering>& gathering);
   static void visit_main(Partition& main, BackupStep step, Cut* cut, BackupResponse& response);
   Result<BackupResponse> upload(Cut& cut, const BackupRequest& request);
+  std::vector<const LogBackup*> upload_order(const BackupRequest& request) const;
   std::function<Status(std::size_t)> pace_for(Cut& cut, bool is_urgent);
 
   Node& node_;
   std::mutex mutex_;
   net::Condition cancelled_;
   std::shared_ptr<Cut> cut_;
+  UploadFailures failures_;  // of the uploader
   ReadPool writers_, uploader_{1, 16, "andyx-upload"};
 };
 

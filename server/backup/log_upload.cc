@@ -264,7 +264,7 @@ class LogUpload {
     last_index_ = index;
     log_.chunks = index->head();
     log_.chunk_bytes += bytes;
-    return context_.queue.add_chunk(*index, std::move(blocks));
+    return context_.queue.add_chunk(cut_.partition, *index, std::move(blocks));
   }
 
   // Reads batches that begin below `to`. Only a gap can reach past `limit`, and is shortened.

@@ -93,20 +93,16 @@ void apply_dev_defaults(CLI::App& app, Config& config) {
 std::string check_disks(const Config& config) {
   constexpr std::size_t kMaxDisks = 63;
   if (config.disks.size() > kMaxDisks) return "--disks can have at most 63 directories";
-  const auto resolved = [](const std::string& path) {
+  // A disk can hang, so links and mounts are compared only when it is opened.
+  const auto normalized = [](const std::string& path) {
     std::error_code ignored;
-    return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) /
-            "")
-        .string();
+    return (std::filesystem::absolute(path, ignored) / "").lexically_normal().string();
   };
   std::vector<std::string> all{config.data_dir};
   for (const std::string& disk : config.disks) {
     for (const std::string& other : all) {
-      // A process can lock a directory twice, and would corrupt it. A broken disk has no path.
-      const std::string one = resolved(disk), two = resolved(other);
-      const bool is_nested =
-          !one.empty() && !two.empty() && (one.starts_with(two) || two.starts_with(one));
-      if (std::error_code ignored; is_nested || std::filesystem::equivalent(disk, other, ignored))
+      const std::string one = normalized(disk), two = normalized(other);
+      if (!one.empty() && !two.empty() && (one.starts_with(two) || two.starts_with(one)))
         return fmt::format("--disks: '{}' and '{}' must be separate directories", disk, other);
     }
     all.push_back(disk);

@@ -337,7 +337,8 @@ bool CoreLoop::open_partition(const std::shared_ptr<const Topic>& topic,
         {{"topic", topic->name.path()},
          {"partition", record.index},
          {"error", why},
-         {"remedy", is_foreign || partition.error().code == ErrorCode::kStorageFailed
+         {"remedy", is_foreign || partition.error().code == ErrorCode::kStorageFailed ||
+                            partition.error().code == ErrorCode::kOverloaded
                         ? std::string(partition.error().remedy())
                         : "start the node once with --accept-data-loss; the missing messages are "
                           "then fetched from other replicas"}});

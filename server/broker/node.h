@@ -42,6 +42,7 @@ class ActivityRecorder;
 class Backups;
 class Cleaner;
 class ClusterController;
+class DiskCommands;
 class DiskSet;
 class Introductions;
 class JwtKeys;
@@ -70,9 +71,11 @@ struct Node {
   std::uint64_t incarnation = 0;
   std::uint64_t started_ns = 0;
   std::unique_ptr<storage::StorageShard> shard;
-  DiskSet* disks = nullptr;         // owned by `shard`; null if the node has only --data-dir
+  DiskSet* disks = nullptr;  // owned by `shard`; null only in tests
+  std::shared_ptr<DiskCommands> disk_commands;
   std::unique_ptr<AuditLog> audit;  // null: none
   KeptLogs kept_logs;               // not to be freed at start
+  std::string kept_logs_note;       // lists them for operators; empty if there are none
   std::unique_ptr<ReadPool> read_pool;
   std::shared_ptr<Cleaner> cleaner;       // null: nothing is compacted
   std::shared_ptr<RemoteStorage> remote;  // both are null without an object store

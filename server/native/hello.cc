@@ -4,6 +4,7 @@
 #include "protocol/frame/protocol_version.h"
 #include "protocol/net/certified.h"
 #include "server/api/backups.h"
+#include "server/api/disks.h"
 #include "server/api/erasure.h"
 #include "server/broker/activity/activity_report.h"
 #include "server/broker/core_loop.h"
@@ -151,7 +152,7 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
         node.config.idle_timeout_ms, relayed,
         kReadsCopies | kKnowsIdentities | kGivesTails | kTellsLagging | kAnswersProbes |
             kKnowsQueues | kReportsActivity | kSupportsErasure | kKnowsFiltersAndGroups |
-            kKnowsBackups | takes_secret);
+            kKnowsBackups | kAnswersDiskCommands | takes_secret);
   });
 }
 

@@ -10,6 +10,7 @@ native_sources = files(
   'consume.cc',
   'controller_propose.cc',
   'dead_letters.cc',
+  'disk_admin.cc',
   'group_admin.cc',
   'group_list.cc',
   'hello.cc',

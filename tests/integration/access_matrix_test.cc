@@ -116,6 +116,7 @@ constexpr Row kRows[] = {
     {Action::kTransactionList, kKnown, "GET /api/v3/transactions"},
     {Action::kClusterErase, kAdmin, R"(POST /api/v3/clusters/erasure {"node":9})"},
     {Action::kErasureStatus, kKnown, "GET /api/v3/clusters/erasure"},
+    {Action::kDiskCommand, kAdmin},
     {Action::kBackupCreate, kAdmin, "POST /api/v3/clusters/backups {}"},
     {Action::kBackupList, kAdmin, "GET /api/v3/clusters/backups"},
     {Action::kBackupStatus, kAdmin, "GET /api/v3/clusters/backups/status"},

@@ -63,6 +63,24 @@ def test_a_restore_has_messages_positions_and_dead_letters(start_node: StartNode
     assert int(back_up(node)) > int(backup)
 
 
+def test_a_partition_whose_chunks_fail_does_not_block_the_others(start_node: StartNode, store: Store) -> None:
+    node = start_node(*store.options, *SMALL_CHUNKS)
+    for topic in "blocked", "other":
+        node.create_topic(topic)
+    back_up(node)
+    obstacle = store.path / "chunks" / f"{node.partitions('blocked')[0]['partition_id']:010}"
+    obstacle.parent.mkdir(exist_ok=True)
+    obstacle.touch()
+    values = {topic: fill(node, topic, 100) for topic in ("blocked", "other")}
+    assert "cannot back up default/default/default/blocked" in node.try_cli("backup", "create").stderr
+    assert node.partitions("other")[0]["uploaded_offset"] > 0
+    obstacle.unlink()
+    backup = back_up(node)
+    for topic, expected in values.items():
+        node.cli("backup", "restore-topic", topic, "--as", f"{topic}-2", "--backup", backup)
+        assert read(node, f"{topic}-2") == expected
+
+
 def test_turning_backups_on_includes_the_earlier_messages(start_node: StartNode, store: Store) -> None:
     node = start_node(*store.options)
     node.create_topic("t", 1, "--set", "backup=false")

@@ -136,7 +136,7 @@ def test_replicas_leave_a_full_disk(disk: LoopDisk, start_node: Callable[..., No
     assert stored(node) == written
 
 
-def test_an_earlier_copy_with_more_messages_is_kept(start_node: Callable[..., Node], tmp_path: Path) -> None:
+def test_an_earlier_copy_is_not_overwritten_by_a_move(start_node: Callable[..., Node], tmp_path: Path) -> None:
     node, added = start_node(), tmp_path / "added"
     written: list[str] = []
     added.mkdir()
@@ -148,7 +148,7 @@ def test_an_earlier_copy_with_more_messages_is_kept(start_node: Callable[..., No
     node.create_topic("empty")  # The smallest replica moves last.
     restart(node, "--disks", added, "--drain-disks", node.data)
     wait_for(lambda: replicas(node)[1] > 0)
-    restart(node, "--disks", added, "--accept-data-loss")
+    node.cli("cluster", "disk", "return-to-copy", "1", "t", "0", "--accept-data-loss")
     assert stored(node) == written
 
 

@@ -97,6 +97,7 @@ core_suites = {
   'cluster-core': [
     'core/cluster/arrange_test.cc',
     'core/cluster/balance_test.cc',
+    'core/cluster/blocked_moves_test.cc',
     'core/cluster/cluster_core_test.cc',
     'core/cluster/cluster_status_test.cc',
     'core/cluster/divergence_test.cc',
@@ -168,7 +169,8 @@ node_suites = {
   'jwt': [
     'base/jwt_keys_test.cc',
   ],
-  'backup': ['backup/remote_log_test.cc'],
+  'backup': ['backup/remote_log_test.cc', 'backup/upload_failures_test.cc'],
+  'disks': ['broker/disks/isolated_shard_test.cc', 'broker/disks/restore_queue_test.cc'],
   'kafka-batch': [
     'broker/partition/time_lookup_test.cc',
     'core/batch/batch_editor_test.cc',

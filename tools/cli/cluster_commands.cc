@@ -29,6 +29,27 @@ std::string partition_name(std::uint32_t partition, const std::string& topic) {
   return "partition " + number(partition) + " of " + topic_url(topic);
 }
 
+// Returns the offsets that a forced election loses, as far as the partition's main knows them.
+std::string loss_of_election(Session& session, const ClusterElect& command) {
+  const auto topic = session.client.admin().describe_topic(command.topic);
+  if (topic && command.partition < topic->partitions.size()) {
+    const client::PartitionInfo& info = topic->partitions[command.partition];
+    if (std::ranges::count(info.in_sync, command.to) > 0 ||
+        std::ranges::count(info.eligible, command.to) > 0)
+      return "its replica has all committed messages";
+    const auto at = static_cast<std::size_t>(std::ranges::find(info.replicas, command.to) -
+                                             info.replicas.begin());
+    const Offset end = at < info.replica_offsets.size() ? info.replica_offsets[at] : kNoOffset;
+    if (info.note.empty() && end != kNoOffset && end < info.committed_offset)
+      return "its replica lacks the offsets " + std::to_string(end) + " to " +
+             std::to_string(info.committed_offset - 1);
+    if (info.note.empty() && info.main != 0)
+      return "its replica may lack messages below the committed offset " +
+             std::to_string(info.committed_offset);
+  }
+  return "the offsets that its replica lacks are unknown, because no main reports them";
+}
+
 // How a node becomes one of the cluster.
 std::string start_text(NodeId node, const client::ClusterStatus& cluster) {
   std::string addresses;
@@ -205,10 +226,12 @@ Outcome run_command(Session& session, const ClusterMove& command) {
 
 Outcome run_command(Session& session, const ClusterElect& command) {
   std::string consequences;
+  const std::string loss = command.accept_data_loss ? loss_of_election(session, command) : "";
   if (command.accept_data_loss) {
     consequences = "This makes " + node_name(command.to) + " the main of " +
                    partition_name(command.partition, command.topic) +
-                   ". Acknowledged messages that its replica lacks are permanently lost.\n";
+                   ". Acknowledged messages that its replica lacks are permanently lost.\n" +
+                   note_line(loss);
   }
   return run_confirmed(session, consequences, [&]() -> Outcome {
     const Status elected = session.client.admin().partition_elect(
@@ -217,8 +240,8 @@ Outcome run_command(Session& session, const ClusterElect& command) {
                 {{"topic", topic_url(command.topic)},
                  {"partition", command.partition},
                  {"main", command.to}},
-                partition_name(command.partition, command.topic) + ": " + node_name(command.to) +
-                    " is the main");
+                note_line(loss) + partition_name(command.partition, command.topic) + ": " +
+                    node_name(command.to) + " is the main");
   });
 }
 

@@ -1,5 +1,8 @@
 #include "tools/cli/cluster_options.h"
 
+#include <memory>
+
+#include "tools/cli/disk_commands.h"
 #include "tools/common/options.h"
 
 namespace andyx::cli {
@@ -82,6 +85,45 @@ void add_erase_command(CLI::App& group, ClusterErase& erase, Chosen& chosen) {
       "has not applied all deletions or restarts, the exit status is 3.");
 }
 
+void add_disk_commands(CLI::App& cluster, Chosen& chosen) {
+  using Action = client::DiskCommand::Action;
+  CLI::App& group =
+      add_group(cluster, "disk", "Add or give up a disk of a node, and manage its kept copies");
+  const auto add = [&](Action action, const char* name, const char* what) {
+    const auto options = std::make_shared<DiskOptions>();
+    client::DiskCommand& command = options->command;
+    command.action = action;
+    CLI::App& app = add_call(group, name, what, chosen, [options](Session& session) {
+      return run_disk_command(session, *options);
+    });
+    add_node(app, options->node);
+    if (action == Action::kListCopies) return;
+    if (action == Action::kAdd || action == Action::kGiveUp) {
+      app.add_option("DIRECTORY", command.directory, "Path on the node's machine")
+          ->required()
+          ->type_name("");
+    } else {
+      add_topic_name(app, command.topic);
+      tools::add_number<std::uint32_t>(app, "PARTITION", command.partition, "",
+                                       "Partition number, starting at 0")
+          ->required();
+      app.add_option("--disk", command.directory,
+                     "Directory of the copy, if several disks have one")
+          ->type_name("DIRECTORY");
+    }
+    if (action != Action::kAdd)
+      app.add_flag(
+          "--accept-data-loss", command.accept_data_loss,
+          "Carry out the command. Without this flag, it only lists what it would affect, and exits with status 3");
+  };
+  add(Action::kAdd, "add", "Start using a new or repaired disk, without a restart");
+  add(Action::kGiveUp, "give-up", "Continue without the messages that only an offline disk has");
+  add(Action::kListCopies, "copies", "List the earlier copies of partitions that a node keeps");
+  add(Action::kReturnToCopy, "return-to-copy",
+      "Replace a partition with a kept copy, and keep the present replica instead");
+  add(Action::kDeleteCopy, "delete-copy", "Permanently delete a kept copy");
+}
+
 }  // namespace
 
 void add_cluster_commands(CLI::App& app, ClusterValues& values, Chosen& chosen) {
@@ -116,6 +158,7 @@ void add_cluster_commands(CLI::App& app, ClusterValues& values, Chosen& chosen) 
                  "Elect the node even if its replica may lack acknowledged messages");
 
   add_erase_command(group, values.erase, chosen);
+  add_disk_commands(group, chosen);
 }
 
 }  // namespace andyx::cli

@@ -14,6 +14,7 @@ namespace andyx::client {
 inline constexpr std::uint64_t kErasureAbility = 1U << 8U;
 inline constexpr std::uint64_t kFiltersAndGroupsAbility = 1U << 9U;
 inline constexpr std::uint64_t kBackupsAbility = 1U << 10U;
+inline constexpr std::uint64_t kDiskCommandsAbility = 1U << 11U;
 inline constexpr std::uint64_t kRegistryAbility = kBackupsAbility;  // Both are new in 0.4.0.
 
 // Calls `done` once, with true if the server has this bit of HelloReply::abilities.
@@ -44,16 +45,16 @@ inline Status require_queue_support(ClientImpl& client, const std::string& featu
   return {};
 }
 
-// Fails with kUnsupportedVersion if the server lacks an ability of version 0.4.0. Not on the
-// client's thread.
-inline Status require_ability(ClientImpl& client, std::uint64_t ability,
-                              const std::string& feature) {
+// Fails with kUnsupportedVersion if the server lacks an ability of `version`. Not on the client's
+// thread.
+inline Status require_ability(ClientImpl& client, std::uint64_t ability, const std::string& feature,
+                              const std::string& version = "0.4.0") {
   const auto supported = client.wait<bool>(
       [&client, ability](auto done) { ask_has_ability(client, ability, std::move(done)); });
   if (!supported) return std::unexpected(supported.error());
   if (*supported) return {};
   return fail(ErrorCode::kUnsupportedVersion, "the server does not support " + feature,
-              "Upgrade all nodes of the cluster to version 0.4.0 or later.");
+              "Upgrade all nodes of the cluster to version " + version + " or later.");
 }
 
 inline Status require_erasure_support(ClientImpl& client) {

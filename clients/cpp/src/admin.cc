@@ -23,6 +23,18 @@ Result<std::string> placed_path_of(const std::string& topic) {
   return path_of(topic);
 }
 
+Result<DiskResult> disk_result_of(const ReplyFrame& reply) {
+  const auto* body = reply.frame->body_as_DiskReply();
+  if (body == nullptr || body->partitions() == nullptr) return unexpected_response("the request");
+  DiskResult result{.unlisted = body->unlisted(), .note = flatbuffers::GetString(body->note())};
+  for (const protocol::DiskPartition* one : *body->partitions()) {
+    result.partitions.push_back({flatbuffers::GetString(one->topic()), one->partition(),
+                                 flatbuffers::GetString(one->directory()), one->start_offset(),
+                                 one->end_offset(), flatbuffers::GetString(one->note())});
+  }
+  return result;
+}
+
 Result<Page<TopicInfo>> topics_of(const ReplyFrame& reply) {
   return page_of(reply.frame->body_as_TopicReply(), &protocol::TopicReply::topics, topic_info);
 }
@@ -513,6 +525,19 @@ Status Admin::set_move_rate(std::uint64_t bytes_per_second) {
     return fail(ErrorCode::kUnsupportedVersion, "a move rate requires version 0.4.0 on all nodes");
   const auto rate = static_cast<std::int64_t>(std::min<std::uint64_t>(bytes_per_second, INT64_MAX));
   return ask_done(*impl_, request(protocol::CreateBalancePause, false, rate), Repeat::kYes);
+}
+
+Result<DiskResult> Admin::disk_command(NodeId node, const DiskCommand& command) {
+  constexpr std::uint32_t kOpenDiskMs = 120'000;
+  const auto path = command.topic.empty() ? Result<std::string>("") : placed_path_of(command.topic);
+  if (!path) return std::unexpected(path.error());
+  if (auto able = require_ability(*impl_, kDiskCommandsAbility, "disk commands", "0.5.0"); !able)
+    return std::unexpected(able.error());
+  return ask<DiskResult>(
+      *impl_, 0,
+      request(protocol::CreateDiskCommand, node, static_cast<protocol::DiskAction>(command.action),
+              command.directory, *path, command.partition, command.accept_data_loss),
+      Repeat::kNo, disk_result_of, kOpenDiskMs);
 }
 
 Result<ErasureStatus> Admin::erase_deleted(NodeId node) {

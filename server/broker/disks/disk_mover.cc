@@ -1,10 +1,13 @@
 #include "server/broker/disks/disk_mover.h"
 
 #include <algorithm>
+#include <cassert>
+#include <tuple>
 
 #include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/disks/disk_reports.h"
 #include "server/broker/disks/replica_data.h"
 #include "server/core/metadata/cluster_scope.h"
 #include "server/metadata/controller.h"
@@ -14,6 +17,7 @@ namespace andyx::server {
 namespace {
 
 constexpr auto kMoverPoll = std::chrono::milliseconds(10);
+constexpr std::chrono::seconds kMaxMovePause(300);
 
 struct DiskContent {
   std::vector<std::pair<double, PartitionId>> replicas{};  // with their bytes, the largest first
@@ -51,28 +55,58 @@ void DiskMover::run() {
   while (!stopped_.wait_for(kPlanInterval)) {
     set_.forget_released();
     const auto image = node_.controller->image();
-    if (image->feature_level < FeatureLevel::kLongRunning) continue;
-    const std::uint64_t changes = set_.error_changes();
-    for (const Move& move : plan(!image->balancing_paused)) {
-      if (node_.stopping || set_.error_changes() != changes ||
+    if (set_.is_single() || image->feature_level < FeatureLevel::kLongRunning) continue;
+    std::erase_if(failures_, [now = net::steady_now()](const auto& entry) {
+      return now > entry.second.retry_at + kMaxMovePause;
+    });
+    planned_at_changes_ = set_.error_changes();
+    for (const Move& move : plan(*image)) {
+      if (node_.stopping || set_.error_changes() != planned_at_changes_ ||
           node_.controller->image()->balancing_paused != image->balancing_paused)
         break;
-      if (!set_.begin_move(move.id, move.from)) continue;
+      if (!set_.begin_move(move.id, move.from, move.to)) continue;
       const Status moved = carry_out(move);
       if (!moved && moved.error().code == ErrorCode::kShuttingDown) return;
       set_.end_move();
-      if (moved)
-        log::info("moved a replica to another disk",
-                  {{"partition_id", move.id}, {"to", set_.disks()[move.to].path}});
-      else
-        log::warn("could not move a replica to another disk; this will be retried",
-                  {{"partition_id", move.id}, {"error", moved.error().message}});
+      note_outcome(move, moved);
     }
   }
 }
 
+void DiskMover::note_outcome(const Move& move, const Status& moved) {
+  constexpr std::chrono::seconds kFirstPause(4);
+  const std::string name = partition_name_on(node_, move.id);
+  if (moved) {
+    failures_.erase(move.id);
+    return log::info(
+        "moved a replica to another disk",
+        {{"partition_id", move.id}, {"partition", name}, {"to", set_.disks()[move.to].path}});
+  }
+  Failure& failure = failures_[move.id];
+  failure.pause = std::clamp(2 * failure.pause, kFirstPause, kMaxMovePause);
+  failure.retry_at = net::steady_now() + failure.pause;
+  log::warn("could not move a replica to another disk; this will be retried",
+            {{"partition_id", move.id},
+             {"partition", name},
+             {"error", moved.error().message},
+             {"retry_in_s", failure.pause.count()}});
+}
+
+// Replicas that accept no messages go first, and then those with the fewest replicas in sync.
+void DiskMover::sort_by_danger(std::vector<Move>& moves, const Image& image) const {
+  const std::vector<DiskState> states = set_.states();
+  std::ranges::stable_sort(moves, {}, [&](const Move& move) {
+    const PartitionRef* const ref = image.loads.replicas_of(node_.config.node_id).find(move.id);
+    return std::tuple(
+        states[move.from].status.error != ErrorCode::kDiskFull, !move.is_required,
+        failures_.contains(move.id),
+        move.is_required && ref != nullptr ? image.partition(*ref).in_sync.size() : 0);
+  });
+}
+
 // As between nodes, the number of replicas and their bytes count equally.
-std::vector<DiskMover::Move> DiskMover::plan(bool evens_out) const {
+std::vector<DiskMover::Move> DiskMover::plan(const Image& image) const {
+  const bool evens_out = !image.balancing_paused;
   constexpr double kStartAbove = 1.25, kStopBelow = 1.05, kMinReplicaBytes = 256 * limits::kMiB;
   const std::vector<DiskState> states = set_.states();
   std::vector<DiskContent> disks;
@@ -93,11 +127,12 @@ std::vector<DiskMover::Move> DiskMover::plan(bool evens_out) const {
     double threshold = source.spare_bytes < 0 ? kStopBelow : kStartAbove;
     for (const auto& replica : source.replicas) {
       const double size = replica.first;
+      if (const auto failure = failures_.find(replica.second);
+          failure != failures_.end() && net::steady_now() < failure->second.retry_at)
+        continue;
       const auto fits = [&](const DiskContent& disk) {
-        // A disk that has returned can hold the best remaining copy, which a move would overwrite.
         return disk.is_target && &disk != &source && disk.spare_bytes >= size &&
-               !has_more_messages(shard(static_cast<DiskIndex>(&disk - disks.data())), shard(from),
-                                  replica.second);
+               !set_.has_copy({replica.second, static_cast<DiskIndex>(&disk - disks.data())});
       };
       const auto target = std::ranges::min_element(disks, {}, [&](const DiskContent& disk) {
         return std::pair(!fits(disk), score(disk, size + per_replica));
@@ -107,7 +142,8 @@ std::vector<DiskMover::Move> DiskMover::plan(bool evens_out) const {
           (!evens_out || score(source) <= threshold * score(*target, size + per_replica)))
         continue;
       threshold = kStopBelow;
-      moves.push_back({replica.second, from, static_cast<DiskIndex>(target - disks.begin())});
+      moves.push_back(
+          {replica.second, from, static_cast<DiskIndex>(target - disks.begin()), must_leave});
       source.bytes -= size;
       --source.count;
       target->bytes += size;
@@ -115,6 +151,7 @@ std::vector<DiskMover::Move> DiskMover::plan(bool evens_out) const {
       target->spare_bytes -= size;
     }
   }
+  sort_by_danger(moves, image);
   return moves;
 }
 
@@ -122,10 +159,15 @@ std::vector<DiskMover::Move> DiskMover::plan(bool evens_out) const {
 Status DiskMover::carry_out(const Move& move) {
   constexpr std::uint64_t kMaxRemainderBytes = 16 * limits::kMiB;
   constexpr int kMaxRounds = 100;
+  assert(move.from != move.to && !set_.has_copy({move.id, move.to}));
+  set_.set_mark({move.id, move.to}, CopyMark::kSuperseded);
   Status status = delete_replica_data(shard(move.to), move.id);
   for (int round = 1; status; ++round) {
-    const auto copied =
-        copy_replica_logs(shard(move.from), shard(move.to), move.id, [&](std::size_t bytes) {
+    const auto copied = copy_replica_logs(
+        shard(move.from), shard(move.to), move.id, [&](std::size_t bytes) -> Status {
+          // A throttled move can take hours, and another disk may need the mover now.
+          if (set_.error_changes() != planned_at_changes_ && !move.is_required)
+            return fail(ErrorCode::kOverloaded, "the state of a disk has changed");
           // Otherwise, a replica that grows faster than the rate would never move.
           const DiskState source = set_.states()[move.from];
           return throttle(bytes, round == 1 && source.spare_bytes() >= 0 &&
@@ -141,33 +183,48 @@ Status DiskMover::carry_out(const Move& move) {
   while (set_.has_old_readers()) {
     if (stopped_.wait_for(kMoverPoll)) return fail(ErrorCode::kShuttingDown, {});
   }
-  const Status deleted = delete_replica_data(shard(status ? move.from : move.to), move.id);
-  if (status && !deleted)
-    log::warn("could not delete a moved replica from its former disk; the next start does so",
-              {{"error", deleted.error().message}});
+  // If the replica's disk has just failed, the other one may have all that is left.
+  const DiskIndex routed = status ? move.to : move.from, other = status ? move.from : move.to;
+  if (shard(routed).status().error == ErrorCode::kStorageFailed ||
+      !delete_replica_data(shard(other), move.id))
+    set_.add_copy({move.id, other});
+  else
+    set_.set_mark({move.id, other}, CopyMark::kNone);
   return status;
 }
 
+Status DiskMover::copy_remainder(const Move& move) {
+  const auto check = [this](std::size_t) { return set_.check_move(); };
+  ANDYX_TRY(copy_replica_logs(shard(move.from), shard(move.to), move.id, check));
+  ANDYX_TRY(copy_log_starts(shard(move.from), shard(move.to), move.id));
+  ANDYX_TRY(copy_replica_rows(shard(move.from), shard(move.to), move.id));
+  // A write to Table::kMeta is synced even with --fsync false.
+  ANDYX_TRY(remove_durably(shard(move.to), "sync"));
+  // A failed write may or may not be in the log.
+  if (shard(move.from).status().error == ErrorCode::kStorageFailed)
+    return fail(ErrorCode::kStorageFailed, "its disk has failed");
+  return set_.check_move();
+}
+
 Status DiskMover::switch_disks(const Move& move) {
+  constexpr std::uint64_t kMaxTargetStallMs = 2'000;
   CoreLoop& loop = node_.loop_of(move.id);
   const net::Promise<> paused, resumed;
   loop.net_loop().post(
       [&loop, id = move.id, paused] { loop.disks().pause(id, [paused] { paused.set(); }); });
   if (!await(paused)) return fail(ErrorCode::kShuttingDown, {});
-  const auto copy_remainder = [&]() -> Status {
-    ANDYX_TRY(set_.freeze_move());
-    const auto check = [this](std::size_t) { return set_.check_move(); };
-    ANDYX_TRY(copy_replica_logs(shard(move.from), shard(move.to), move.id, check));
-    ANDYX_TRY(copy_log_starts(shard(move.from), shard(move.to), move.id));
-    ANDYX_TRY(copy_replica_rows(shard(move.from), shard(move.to), move.id));
-    // A write to Table::kMeta is synced even with --fsync false.
-    ANDYX_TRY(remove_durably(shard(move.to), "sync"));
-    // A failed write may or may not be in the log.
-    if (shard(move.from).status().error == ErrorCode::kStorageFailed)
-      return fail(ErrorCode::kStorageFailed, "its disk has failed");
-    return set_.check_move();
-  };
-  const Status copied = copy_remainder();
+  Status copied = set_.freeze_move();
+  // The replica's writes are waiting, so they must not wait for a target that hangs. The thread is
+  // joined after they have resumed.
+  const net::Promise<Status> remainder;
+  net::Thread copier;
+  if (copied) copier = net::Thread([&] { remainder.set(copy_remainder(move)); });
+  while (copied && !remainder.wait_for(10 * kMoverPoll)) {
+    const DiskState target = set_.states()[move.to];
+    if (std::max(target.stalled_ms, target.status.sync_running_us / 1'000) > kMaxTargetStallMs)
+      copied = fail(ErrorCode::kOverloaded, "the other disk is not responding");
+  }
+  if (copied) copied = remainder.get();
   Status committed = copied ? set_.commit_move(move.to) : copied;
   set_.thaw_move();
   if (copied && !committed && committed.error().code == ErrorCode::kStorageFailed)

@@ -1,10 +1,14 @@
 #include "server/broker/disks/disk_set.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <cassert>
 #include <cstring>
 #include <tuple>
 
 #include "protocol/base/try.h"
+#include "server/broker/disks/isolated_shard.h"
 #include "server/broker/disks/replica_data.h"
 #include "server/core/partition/state_keys.h"
 #include "server/runtime/durable_rows.h"
@@ -13,6 +17,7 @@ namespace andyx::server {
 namespace {
 
 constexpr std::string_view kRoutePrefix = "disk-of/";
+constexpr std::string_view kCopyMarkPrefix = "disk-copy/";
 
 }  // namespace
 
@@ -34,25 +39,111 @@ storage::StatePut route_row(PartitionId id, std::uint32_t number) {
   return row;
 }
 
-DiskSet::DiskSet(std::vector<NodeDisk> disks, const std::map<PartitionId, DiskIndex>& routes)
-    : disks_(std::move(disks)), states_(disks_.size()) {
+Result<CopyMarks> read_copy_marks(const storage::StorageShard& first) {
+  CopyMarks marks;
+  const auto take = [&](std::string_view key, std::string_view value) {
+    key.remove_prefix(kCopyMarkPrefix.size() - 1);
+    if (key.size() == 10 && value.size() == 1)
+      marks[{partition_of_state_key(key), partition_of_state_key(key.substr(5))}] =
+          static_cast<CopyMark>(value.front());
+    return true;
+  };
+  ANDYX_TRY(first.scan(storage::Table::kMeta, kCopyMarkPrefix, take));
+  return marks;
+}
+
+storage::StatePut copy_mark_row(PartitionId id, std::uint32_t number, CopyMark mark) {
+  storage::StatePut row{
+      storage::Table::kMeta,
+      std::string(kCopyMarkPrefix) + state_key('/', id).substr(1) + state_key('/', number),
+      std::nullopt};
+  if (mark != CopyMark::kNone) row.value.emplace(1, static_cast<char>(mark));
+  return row;
+}
+
+DiskSet::DiskSet(std::vector<NodeDisk> disks, const std::map<PartitionId, DiskIndex>& routes,
+                 CopyMarks marks, std::set<EarlierCopy> copies)
+    : count_(disks.size()),
+      states_(disks.size()),
+      rejected_reads_(kMaxIndexes),
+      marks_(std::move(marks)),
+      copies_(std::move(copies)) {
+  assert(!disks.empty() && disks.size() <= kMaxIndexes);
+  std::ranges::move(disks, disks_.begin());
   for (const auto& [id, disk] : routes) route_of(id)->disk = disk;
   refresh();
 }
 
+std::string DiskSet::name_of(DiskIndex disk) const {
+  const NodeDisk& named = disks_[disk];
+  const auto all = disks();
+  const bool was_replaced = std::ranges::any_of(all, [&](const NodeDisk& other) {
+    return other.path == named.path && other.number > named.number;
+  });
+  return was_replaced ? fmt::format("{} (former disk {})", named.path, named.number) : named.path;
+}
+
+void DiskSet::add(NodeDisk disk, const std::set<PartitionId>& stored) {
+  assert(disk.isolated != nullptr && count_ < kMaxIndexes);
+  const DiskState state{.status = disk.isolated->recent_status()};
+  const Lock lock(mutex_);
+  const DiskIndex index = count_;
+  for (DiskIndex earlier = 0; earlier < index; ++earlier) {
+    if (disks_[earlier].number != disk.number) continue;
+    assert(states_[earlier].is_offline());
+    states_[earlier].is_retired = true;
+    states_[earlier].is_given_up = false;
+    std::erase_if(copies_, [earlier](const EarlierCopy& copy) { return copy.disk == earlier; });
+  }
+  // This includes the replicas that wait for the disk, until they have rejoined it.
+  for (const PartitionId id : stored) copies_.insert({id, index});
+  disks_[index] = std::move(disk);
+  states_.push_back(state);
+  ++count_;
+  ++error_changes_;
+}
+
+void DiskSet::give_up(DiskIndex disk) {
+  const Lock lock(mutex_);
+  assert(disk != 0 && states_[disk].is_offline());
+  states_[disk].is_given_up = true;
+  ++error_changes_;
+}
+
 void DiskSet::refresh() {
-  for (DiskIndex index = 0; index < disks_.size(); ++index) {
-    const NodeDisk& disk = disks_[index];
-    storage::ShardStatus status = disk.shard
-                                      ? disk.shard->status()
-                                      : storage::ShardStatus{.state = "failed: " + disk.why_missing,
-                                                             .error = ErrorCode::kStorageFailed};
-    status.free_bytes /=
-        static_cast<std::uint64_t>(std::ranges::count(disks_, disk.device, &NodeDisk::device));
-    if (status.error == ErrorCode::kStorageFailed) status.free_bytes = 0;
+  const auto all = disks();
+  for (DiskIndex index = 0; index < all.size(); ++index) {
+    const NodeDisk& disk = all[index];
+    storage::ShardStatus status{.state = "failed: " + disk.why_missing,
+                                .error = ErrorCode::kStorageFailed};
+    std::uint64_t stalled_ms = 0, rejected = 0;
+    if (disk.isolated != nullptr) {
+      status = disk.isolated->recent_status();
+      stalled_ms = disk.isolated->threads().stalled_ms();
+      rejected = disk.isolated->threads().rejected_loop_reads();
+    } else if (disk.shard) {
+      status = disk.shard->status();
+    }
     const Lock lock(mutex_);
-    if (states_[index].status.error != status.error) ++error_changes_;
-    states_[index].status = std::move(status);
+    std::uint64_t sharing = 1;
+    bool was_replaced = false;
+    for (DiskIndex other = 0; other < all.size(); ++other) {
+      if (other != index && all[other].device == disk.device && !states_[other].is_offline())
+        ++sharing;
+      was_replaced =
+          was_replaced || (other > index && all[other].path == disk.path && all[other].shard);
+    }
+    status.free_bytes = status.error == ErrorCode::kStorageFailed ? 0 : status.free_bytes / sharing;
+    DiskState& state = states_[index];
+    assert(!state.is_offline() || index == 0 || status.error != ErrorCode::kOk);
+    if (state.status.error != status.error) ++error_changes_;
+    // The loops then try again to open the replicas that they could not wait for.
+    if (stalled_ms < DiskThreads::kStalledMs &&
+        std::exchange(rejected_reads_[index], rejected) != rejected)
+      ++error_changes_;
+    state.status = std::move(status);
+    state.stalled_ms = stalled_ms;
+    if (was_replaced && state.replicas == 0) state.is_retired = true;
   }
 }
 
@@ -62,6 +153,7 @@ std::vector<DiskState> DiskSet::states() const {
 }
 
 DiskIndex DiskSet::disk_of(PartitionId id) const {
+  if (is_single()) return 0;
   const Lock lock(mutex_);
   const auto found = routes_.find(id);
   return found == routes_.end() ? 0 : found->second->disk;
@@ -78,6 +170,15 @@ std::vector<PartitionId> DiskSet::replicas_on(DiskIndex disk) const {
   std::vector<PartitionId> ids;
   for (const auto& [id, route] : routes_) {
     if (route->disk == disk && route->is_claimed) ids.push_back(id);
+  }
+  return ids;
+}
+
+std::vector<PartitionId> DiskSet::routed_to(std::uint32_t number) const {
+  const Lock lock(mutex_);
+  std::vector<PartitionId> ids;
+  for (const auto& [id, route] : routes_) {
+    if (disks_[route->disk].number == number) ids.push_back(id);
   }
   return ids;
 }
@@ -143,6 +244,10 @@ Status DiskSet::advance_start(storage::LogId log, Offset start) {
 }
 
 void DiskSet::stop_waiting() {
+  constexpr std::uint64_t kStopLimitMs = 3'000;
+  for (const NodeDisk& disk : disks()) {
+    if (disk.isolated != nullptr) disk.isolated->threads().hurry(kStopLimitMs);
+  }
   const Lock lock(mutex_);
   is_stopping_ = true;
   changed_.notify_all();
@@ -150,15 +255,21 @@ void DiskSet::stop_waiting() {
 
 // ---- The life of a replica
 
-DiskIndex DiskSet::best_disk() const {
+std::vector<storage::StatePut> DiskSet::route_rows(PartitionId id, DiskIndex disk) const {
+  return {route_row(id, disks_[disk].number),
+          copy_mark_row(id, disks_[disk].number, CopyMark::kNone)};
+}
+
+std::optional<DiskIndex> DiskSet::best_disk(PartitionId id) const {
   const auto rank = [this](DiskIndex index) {
     const DiskState& state = states_[index];
     return std::tuple(state.is_offline(), !state.accepts_writes(), disks_[index].is_draining,
                       state.spare_bytes() < 0, (state.replicas + 0.5) / state.capacity());
   };
-  DiskIndex best = 0;
-  for (DiskIndex index = 1; index < disks_.size(); ++index) {
-    if (disks_[index].shard && rank(index) < rank(best)) best = index;
+  std::optional<DiskIndex> best;
+  for (DiskIndex index = 0; index < states_.size(); ++index) {
+    if ((index != 0 && states_[index].is_offline()) || copies_.contains({id, index})) continue;
+    if (!best || rank(index) < rank(*best)) best = index;
   }
   return best;
 }
@@ -168,9 +279,9 @@ bool DiskSet::claim(PartitionId id, bool may_choose, const std::function<void(Er
   released_.erase(id);
   const std::shared_ptr<Route> route = route_of(id);
   if (std::exchange(route->is_claimed, true)) return false;
-  const DiskIndex before = route->disk, best = best_disk();
+  const DiskIndex before = route->disk, best = best_disk(id).value_or(before);
   ++states_[before].replicas;
-  if (!may_choose || best == before || id == moving_ || route->is_changing ||
+  if (!may_choose || best == before || id == moving_ || id == pinned_ || route->is_changing ||
       states_[before].is_offline())
     return false;
   // The replica counts on its new disk from now on, because the other loops choose at the same
@@ -192,9 +303,10 @@ bool DiskSet::claim(PartitionId id, bool may_choose, const std::function<void(Er
   lock.lock();
   route->disk = best;
   if (is_new &&
-      write_then(*disks_[0].shard, {.appends = {}, .puts = {route_row(id, disks_[best].number)}},
-                 on_stored))
+      write_then(*disks_[0].shard, {.appends = {}, .puts = route_rows(id, best)}, on_stored)) {
+    remember_mark({id, best}, CopyMark::kNone);
     return true;
+  }
   set_disk(*route, before);
   route->is_changing = false;
   changed_.notify_all();
@@ -228,8 +340,9 @@ void DiskSet::forget_released() {
     const bool has_data = shard && has_replica_data(**shard, id);
     lock.lock();
     const Route& route = *routes_.at(id);
+    // Without its route, an earlier copy on disk 0 would count as the replica.
     if (has_data || !released_.contains(id) || !released_.at(id) || route.is_changing ||
-        route.writers > 0)
+        route.writers > 0 || id == moving_ || id == pinned_ || copies_.contains({id, 0}))
       continue;
     // Under the lock, this precedes the route of a later claim.
     if (route.disk != 0 &&
@@ -241,33 +354,172 @@ void DiskSet::forget_released() {
   }
 }
 
-Status DiskSet::relocate(PartitionId id) {
+Status DiskSet::relocate(PartitionId id, CopyMark mark) {
   Lock lock(mutex_);
   const std::shared_ptr<Route> route = route_of(id);
-  const DiskIndex to = best_disk();
-  if (id == moving_ || route->is_changing || !states_[route->disk].is_offline() ||
-      !states_[to].accepts_writes() ||
-      (states_[to].spare_bytes() < 0 && !disks_[route->disk].is_given_up))
+  const DiskIndex from = route->disk, to = best_disk(id).value_or(from);
+  if (id == moving_ || id == pinned_ || route->is_changing || !states_[from].is_offline() ||
+      returned_as(from) || !states_[to].accepts_writes() ||
+      (states_[to].spare_bytes() < 0 && !states_[from].is_given_up))
     return fail(ErrorCode::kOverloaded, "no disk can take the replica now");
+  assert(!copies_.contains({id, to}));
   route->is_changing = true;
   ++states_[to].replicas;
+  std::vector<storage::StatePut> rows = route_rows(id, to);
+  rows.push_back(copy_mark_row(id, disks_[from].number, mark));
+  // The replica that has superseded other copies is being given up itself.
+  for (auto at = marks_.lower_bound({id, 0});
+       mark == CopyMark::kKept && at != marks_.end() && at->first.first == id; ++at) {
+    if (at->first.second != disks_[to].number)
+      rows.push_back(copy_mark_row(id, at->first.second, at->second = mark));
+  }
   lock.unlock();
   Status done = delete_replica_data(*disks_[to].shard, id);
-  if (done) done = write_durably(*disks_[0].shard, {route_row(id, disks_[to].number)});
+  if (done) done = write_durably(*disks_[0].shard, std::move(rows));
   lock.lock();
   --states_[to].replicas;
-  if (done) set_disk(*route, to);
+  if (done) {
+    set_disk(*route, to);
+    remember_mark({id, to}, CopyMark::kNone);
+    remember_mark({id, from}, mark);
+  }
   route->is_changing = false;
   changed_.notify_all();
   return done;
 }
 
+std::optional<DiskIndex> DiskSet::returned_as(DiskIndex disk) const {
+  for (DiskIndex later = disk + 1; later < states_.size(); ++later) {
+    if (disks_[later].number == disks_[disk].number && !states_[later].is_offline()) return later;
+  }
+  return std::nullopt;
+}
+
+bool DiskSet::has_disk_returned(PartitionId id) const {
+  const DiskIndex disk = disk_of(id);
+  const Lock lock(mutex_);
+  return returned_as(disk).has_value();
+}
+
+void DiskSet::rejoin_disk(PartitionId id) {
+  const Lock lock(mutex_);
+  const auto found = routes_.find(id);
+  if (found == routes_.end() || found->second->is_changing || id == moving_) return;
+  const auto disk = returned_as(found->second->disk);
+  if (!disk) return;
+  set_disk(*found->second, *disk);
+  copies_.erase({id, *disk});
+}
+
+// ---- Earlier copies
+
+std::vector<EarlierCopy> DiskSet::copies() const {
+  const Lock lock(mutex_);
+  std::vector<EarlierCopy> found;
+  for (const EarlierCopy& copy : copies_) {
+    const auto route = routes_.find(copy.id);
+    const DiskIndex routed = route == routes_.end() ? 0 : route->second->disk;
+    if (!states_[copy.disk].is_offline() && disks_[routed].number != disks_[copy.disk].number)
+      found.push_back(copy);
+  }
+  return found;
+}
+
+std::vector<PartitionId> DiskSet::partitions_with_copies() const {
+  const Lock lock(mutex_);
+  std::vector<PartitionId> ids;
+  ids.reserve(copies_.size());
+  for (const EarlierCopy& copy : copies_) ids.push_back(copy.id);
+  for (const auto& [key, mark] : marks_) {
+    if (mark == CopyMark::kKept) ids.push_back(key.first);
+  }
+  return ids;
+}
+
+bool DiskSet::has_copy(EarlierCopy copy) const {
+  const Lock lock(mutex_);
+  return copies_.contains(copy);
+}
+
+void DiskSet::add_copy(EarlierCopy copy) {
+  const Lock lock(mutex_);
+  copies_.insert(copy);
+}
+
+void DiskSet::forget_copy(EarlierCopy copy) {
+  set_mark(copy, CopyMark::kNone);
+  const Lock lock(mutex_);
+  copies_.erase(copy);
+}
+
+CopyMark DiskSet::mark_of(EarlierCopy copy) const {
+  const Lock lock(mutex_);
+  const auto found = marks_.find({copy.id, disks_[copy.disk].number});
+  return found == marks_.end() ? CopyMark::kNone : found->second;
+}
+
+void DiskSet::remember_mark(EarlierCopy copy, CopyMark mark) {
+  const std::pair key(copy.id, disks_[copy.disk].number);
+  if (mark == CopyMark::kNone)
+    marks_.erase(key);
+  else
+    marks_[key] = mark;
+}
+
+void DiskSet::set_mark(EarlierCopy copy, CopyMark mark) {
+  if (mark_of(copy) == mark) return;
+  const Lock lock(mutex_);
+  const storage::StatePut row = copy_mark_row(copy.id, disks_[copy.disk].number, mark);
+  if (write_then(*disks_[0].shard, {.appends = {}, .puts = {row}}, [](ErrorCode) {}))
+    remember_mark(copy, mark);
+}
+
+bool DiskSet::pin(PartitionId id) {
+  const Lock lock(mutex_);
+  assert(pinned_ == 0);
+  if (id == moving_ || route_of(id)->is_changing) return false;
+  pinned_ = id;
+  return true;
+}
+
+void DiskSet::unpin() {
+  const Lock lock(mutex_);
+  pinned_ = 0;
+}
+
+Status DiskSet::return_to(EarlierCopy copy) {
+  Lock lock(mutex_);
+  assert(copy.id == pinned_ && copies_.contains(copy));
+  const std::shared_ptr<Route> route = route_of(copy.id);
+  const EarlierCopy replaced{copy.id, route->disk};
+  route->is_changing = true;
+  changed_.wait(lock, [&] { return route->writers == 0 || is_stopping_; });
+  Status stored =
+      is_stopping_ ? fail(ErrorCode::kShuttingDown, "the node is shutting down") : Status{};
+  lock.unlock();
+  std::vector<storage::StatePut> rows = route_rows(copy.id, copy.disk);
+  rows.push_back(copy_mark_row(copy.id, disks_[replaced.disk].number, CopyMark::kKept));
+  if (stored) stored = write_durably(*disks_[0].shard, std::move(rows));
+  lock.lock();
+  if (stored) {
+    set_disk(*route, copy.disk);
+    copies_.erase(copy);
+    copies_.insert(replaced);
+    remember_mark(copy, CopyMark::kNone);
+    remember_mark(replaced, CopyMark::kKept);
+  }
+  route->is_uncertain = !stored && stored.error().code == ErrorCode::kStorageFailed;
+  route->is_changing = false;
+  changed_.notify_all();
+  return stored;
+}
+
 // ---- Moving an open replica
 
-bool DiskSet::begin_move(PartitionId id, DiskIndex from) {
+bool DiskSet::begin_move(PartitionId id, DiskIndex from, DiskIndex to) {
   const Lock lock(mutex_);
   assert(moving_ == 0);
-  if (!routes_.contains(id)) return false;
+  if (!routes_.contains(id) || id == pinned_ || copies_.contains({id, to})) return false;
   Route& route = *routes_.at(id);
   if (route.disk != from || !route.is_claimed || route.is_changing || route.is_uncertain ||
       route.writers > 0)
@@ -298,7 +550,10 @@ Status DiskSet::freeze_move() {
 }
 
 Status DiskSet::commit_move(DiskIndex to) {
-  Status stored = write_durably(*disks_[0].shard, {route_row(moving_, disks_[to].number)});
+  const EarlierCopy source{moving_, disk_of(moving_)};
+  std::vector<storage::StatePut> rows = route_rows(moving_, to);
+  rows.push_back(copy_mark_row(source.id, disks_[source.disk].number, CopyMark::kSuperseded));
+  Status stored = write_durably(*disks_[0].shard, std::move(rows));
   const Lock lock(mutex_);
   std::shared_ptr<Route>& route = routes_.at(moving_);
   assert(route->is_changing && route->writers == 0);
@@ -311,6 +566,8 @@ Status DiskSet::commit_move(DiskIndex to) {
   old_route_ = route;
   route = std::make_shared<Route>(*route);
   set_disk(*route, to);
+  remember_mark({moving_, to}, CopyMark::kNone);
+  remember_mark(source, CopyMark::kSuperseded);
   return {};
 }
 

@@ -1,10 +1,14 @@
 #include "server/broker/disks/loop_disks.h"
 
 #include <algorithm>
+#include <cassert>
+#include <limits>
 
 #include "protocol/base/try.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/disks/disk_reports.h"
 #include "server/broker/disks/disk_set.h"
+#include "server/broker/disks/isolated_shard.h"
 #include "server/broker/partition/partition.h"
 #include "server/metadata/controller.h"
 
@@ -37,16 +41,21 @@ LoopDisks::Queues::Queues(CoreLoop& loop, storage::StorageShard& shard)
 }
 
 LoopDisks::LoopDisks(CoreLoop& loop) : loop_(loop), set_(loop.node().disks) {
-  // No replica is opened on a missing disk, so its queues stay unused.
-  if (set_ != nullptr) {
-    for (const NodeDisk& disk : set_->disks())
-      queues_.emplace_back(loop, disk.shard ? *disk.shard : *loop.node().shard);
-  }
   queues_.emplace_back(loop, *loop.node().shard);
+  queues_.emplace_back(loop, set_ == nullptr ? *loop.node().shard : *set_->disks().front().shard);
+}
+
+LoopDisks::Queues& LoopDisks::on_disk(std::size_t disk) {
+  // No replica is opened on a missing disk, so its queues stay unused.
+  while (queues_.size() <= disk + 1) {
+    const NodeDisk& next = set_->disks()[queues_.size() - 1];
+    queues_.emplace_back(loop_, next.shard ? *next.shard : *loop_.node().shard);
+  }
+  return queues_[disk + 1];
 }
 
 LoopDisks::Queues& LoopDisks::routed(PartitionId id) {
-  return id != 0 && id == paused_ ? queues_.back() : queues_[set_->disk_of(id)];
+  return id != 0 && id == paused_ ? queues_.front() : on_disk(set_->disk_of(id));
 }
 
 bool LoopDisks::idle() const {
@@ -55,6 +64,7 @@ bool LoopDisks::idle() const {
 }
 
 void LoopDisks::abandon() {
+  retries_.clear();
   for (Queues& each : queues_) {
     each.messages.abandon();
     each.cursors.abandon();
@@ -96,6 +106,16 @@ Status LoopDisks::claim(TopicId topic, const PartitionRecord& record) {
     (*held)->messages.hold();
     (*held)->cursors.hold();
   }
+  if (const auto hold = held_until_.find(id); hold != held_until_.end()) {
+    if (record.main_epoch < hold->second)
+      return fail(ErrorCode::kOverloaded, "it is being replaced with a kept copy");
+    held_until_.erase(hold);
+  }
+  // A main needs a new epoch, because its followers can have batches that its disk has lost.
+  const auto waiting = offline_.find(id);
+  if (waiting != offline_.end() && (record.main != loop_.node().config.node_id ||
+                                    record.main_epoch != waiting->second.closed_in))
+    set_->rejoin_disk(id);
   const auto shard = set_->access(id, DiskSet::Intent::kRead);
   if (shard)
     offline_.erase(id);
@@ -120,79 +140,169 @@ bool LoopDisks::is_moving(PartitionId id) const { return set_ != nullptr && set_
 
 void LoopDisks::short_tick() {
   constexpr std::uint64_t kRestoreIntervalMs = 200;
-  if (set_ == nullptr || loop_.draining()) return;
+  for (net::Task& retry : std::exchange(retries_, {})) retry();
+  if (set_ == nullptr || set_->is_single() || loop_.draining()) return;
+  std::erase_if(closing_, [](const Closing& closing) {
+    if (!closing.replica.expired()) return false;
+    closing.done();
+    return true;
+  });
   const bool is_due = loop_.net_loop().now_ms() >= restore_at_ms_;
   const std::uint64_t changes = set_->error_changes();
-  if (std::exchange(seen_changes_, changes) != changes || (is_due && !on_full_disks_.empty()))
-    find_affected_replicas();
+  const bool has_changed = std::exchange(seen_changes_, changes) != changes;
+  if (has_changed) {
+    restores_.retry_now();
+    reopen_unopened();
+  }
+  if (has_changed || (is_due && !on_full_disks_.empty())) find_affected_replicas();
+  // The start waits for a slow disk, but a loop that serves other replicas must not.
+  for (; loop_.image().position > 0 && known_disks_ < set_->disks().size(); ++known_disks_) {
+    if (IsolatedShard* const shard = set_->disks()[known_disks_].isolated)
+      shard->threads().never_stall(net::current_thread());
+  }
   if (!is_due) return;
   restore_at_ms_ = loop_.net_loop().now_ms() + kRestoreIntervalMs;
   // An image from before this start cannot show that a replica has left the in-sync set.
   const auto self = loop_.image().find_node(loop_.node().config.node_id);
   if (!self || self->incarnation != loop_.node().incarnation) return;
-  std::erase_if(catching_up_, [&](const PartitionRef& ref) {
-    if (offline_.contains(ref.id)) return !offline_.at(ref.id).is_busy;
-    const PartitionRecord* const record = loop_.image().find_partition(ref.topic, ref.index);
-    return record == nullptr || record->main == 0 || !holds(record->replicas, self->id) ||
-           holds(record->in_sync, self->id) || holds(record->observers, self->id);
-  });
-  for (auto& [id, replica] : offline_) {
-    if (!replica.is_busy) restore(id, replica);
+  for (auto at = losses_.begin(); at != losses_.end();)
+    at = has_ended(at->second) ? losses_.erase(at) : std::next(at);
+  restore_replicas();
+}
+
+// Opening a replica fails if its disk stalls or fails at that moment.
+void LoopDisks::reopen_unopened() {
+  std::vector<PartitionRef> refs;
+  for (const auto& [id, why] : loop_.unopened()) {
+    const PartitionRef* const ref =
+        loop_.image().loads.replicas_of(loop_.node().config.node_id).find(id);
+    if (ref != nullptr && !offline_.contains(id) && set_->disk_of(id) != 0) refs.push_back(*ref);
   }
+  std::ranges::sort(refs);
+  for (const PartitionRef& ref : refs) loop_.reopen(ref.topic, ref.index);
 }
 
 void LoopDisks::find_affected_replicas() {
   on_full_disks_.clear();
   for (const auto& [id, partition] : loop_.partitions()) {
-    if (set_->disk_of(id) == 0 || partition->removed()) continue;
+    const DiskIndex disk = set_->disk_of(id);
+    if (disk == 0 || partition->removed()) continue;
     const ErrorCode error = set_->error_of(id);
     if (error == ErrorCode::kDiskFull) on_full_disks_.insert(id);
     // A paused replica may be about to switch to a healthy disk.
-    if (error == ErrorCode::kStorageFailed && id != paused_) partition->close_offline();
+    if (error != ErrorCode::kStorageFailed || id == paused_) continue;
+    losses_[id] = {{partition->topic_id(), partition->index(), id}, disk};
+    partition->close_offline();
   }
   loop_.healing().tell_damaged();
 }
 
-// The replica starts again empty, but only once the metadata says that nothing depends on it.
-void LoopDisks::restore(PartitionId id, OfflineReplica& replica) {
+bool LoopDisks::is_safe_elsewhere(const PartitionRecord& record) const {
+  return has_other_complete_replica(loop_.image(), record, loop_.node().config.node_id);
+}
+
+bool LoopDisks::is_counted_on(const PartitionRecord& record, const OfflineReplica& replica) const {
   const NodeId self = loop_.node().config.node_id;
-  const PartitionRecord& record = *loop_.image().find_partition(replica.topic, replica.index);
-  const auto can_lead = [&](NodeId node) {
-    return node != self && loop_.image().find_node(node)->alive;
-  };
-  const bool accepts_loss = set_->disks()[set_->disk_of(id)].is_given_up ||
-                            (loop_.image().find_topic(replica.topic)->effective.unclean_election &&
-                             std::ranges::any_of(record.replicas, can_lead));
-  if (!accepts_loss && std::ranges::none_of(record.in_sync, can_lead) &&
-      std::ranges::none_of(record.eligible, can_lead))
-    return;
-  const auto try_to_open = [this, id](const Status&) {
-    loop_.net_loop().post([this, id] {
+  return (record.main != 0 && record.main_epoch == replica.closed_in) ||
+         holds(record.in_sync, self) || holds(record.eligible, self);
+}
+
+bool LoopDisks::has_ended(Loss& loss) {
+  const NodeId self = loop_.node().config.node_id;
+  const PartitionId id = loss.ref.id;
+  const PartitionRecord* const record =
+      loop_.image().find_partition(loss.ref.topic, loss.ref.index);
+  if (record == nullptr || !is_safe_elsewhere(*record)) return true;
+  const bool is_assigned = holds(record->replicas, self);
+  if (loss.epoch == 0) {
+    const auto replica = offline_.find(id);
+    if (replica != offline_.end() && !is_counted_on(*record, replica->second))
+      loss.epoch = record->main_epoch;
+    // It was removed, or its disk has returned.
+    return replica == offline_.end() && (!is_assigned || set_->disk_of(id) != loss.disk);
+  }
+  if (record->main_epoch != loss.epoch) return true;
+  if (is_assigned && !holds(record->in_sync, self) && !holds(record->observers, self)) return false;
+  if (is_assigned && offline_.contains(id)) return false;
+  if (!is_assigned || set_->disks()[set_->disk_of(id)].number != set_->disks()[loss.disk].number)
+    set_->set_mark({id, loss.disk}, CopyMark::kSuperseded);
+  return true;
+}
+
+std::function<void(const Status&)> LoopDisks::then_reopen(PartitionId id) {
+  return [this, id](const Status& status) {
+    loop_.net_loop().post([this, id, has_failed = !status] {
       const auto found = offline_.find(id);
       if (found == offline_.end()) return;
       found->second.is_busy = false;
+      if (has_failed) restores_.failed(id, loop_.net_loop().now_ms());
       loop_.reopen(found->second.topic, found->second.index);
     });
   };
-  const bool is_counted_on = (record.main != 0 && record.main_epoch == replica.closed_in) ||
-                             holds(record.in_sync, self) || holds(record.eligible, self);
-  // The sizes are unknown, so only a few are fetched at a time, and only while a disk has room.
-  constexpr std::size_t kMaxCatchingUp = 4;
-  if (is_counted_on && record.replicas.size() > 1) {
-    replica.is_busy = true;
-    loop_.node().controller->propose(
-        LoseReplicaCommand{replica.topic, replica.index, self, record.main_epoch, accepts_loss},
-        try_to_open);
-  } else if (catching_up_.size() < kMaxCatchingUp) {
-    catching_up_.insert({replica.topic, replica.index, id});
+}
+
+// A replica starts again empty, but only once the metadata says that nothing depends on it.
+void LoopDisks::restore_replicas() {
+  const Image& image = loop_.image();
+  const NodeId self = loop_.node().config.node_id;
+  const std::uint64_t now_ms = loop_.net_loop().now_ms();
+  restores_.update(now_ms, [&](PartitionId id) -> std::optional<Offset> {
+    const PartitionRef* const ref = image.loads.replicas_of(self).find(id);
+    if (ref == nullptr) return std::nullopt;
+    if (offline_.contains(id))
+      return offline_.at(id).is_busy ? std::optional<Offset>(0) : std::nullopt;
+    const PartitionRecord& record = image.partition(*ref);
+    if (holds(record.in_sync, self) || holds(record.observers, self)) return std::nullopt;
+    return loop_.node().shard->log_state(data_log(id)).value_or(storage::LogState{}).end_offset;
+  });
+  if (offline_.empty()) return restores_.retry_now();
+  const std::vector<DiskState> states = set_->states();
+  std::vector<RestoreQueue::Candidate> candidates;
+  for (auto& [id, replica] : offline_) {
+    if (replica.is_busy || held_until_.contains(id) || !restores_.is_due(id, now_ms)) continue;
+    const PartitionRecord& record = *image.find_partition(replica.topic, replica.index);
+    if (set_->has_disk_returned(id)) {
+      replica.is_busy = true;
+      if (record.main == self && record.main_epoch == replica.closed_in)
+        loop_.node().controller->propose(ElectMainCommand{.topic_id = replica.topic,
+                                                          .partition = replica.index,
+                                                          .node = self,
+                                                          .main_epoch = record.main_epoch},
+                                         then_reopen(id));
+      else
+        then_reopen(id)({});
+      continue;
+    }
+    const auto is_online = [&](NodeId node) {
+      return node != self && image.find_node(node)->alive;
+    };
+    const bool accepts_loss = states[set_->disk_of(id)].is_given_up ||
+                              (image.find_topic(replica.topic)->effective.unclean_election &&
+                               std::ranges::any_of(record.replicas, is_online));
+    if (!is_safe_elsewhere(record)) {
+      replica.was_last = true;
+      if (!accepts_loss) continue;
+    }
+    if (is_counted_on(record, replica) && record.replicas.size() > 1) {
+      replica.is_busy = true;
+      loop_.node().controller->propose(
+          LoseReplicaCommand{replica.topic, replica.index, self, record.main_epoch, accepts_loss},
+          then_reopen(id));
+    } else {
+      candidates.push_back({id, record.in_sync.size(), record.min_in_sync});
+    }
+  }
+  for (const PartitionId id : restores_.admit(std::move(candidates), now_ms)) {
+    OfflineReplica& replica = offline_.at(id);
     replica.is_busy = loop_.node().read_pool->submit_background(
-        [this, id, try_to_open] { try_to_open(set_->relocate(id)); });
+        [this, id, mark = replica.was_last ? CopyMark::kKept : CopyMark::kNone,
+         done = then_reopen(id)] { done(set_->relocate(id, mark)); });
   }
 }
 
 void LoopDisks::pause(PartitionId id, const std::function<void()>& done) {
   assert(paused_ == 0);
-  Queues &before = of(id), &aside = queues_.back();
+  Queues &before = of(id), &aside = queues_.front();
   paused_ = id;
   const auto one_done = after_calls(2, done);
   for (const auto queue : {&Queues::messages, &Queues::cursors}) {
@@ -205,7 +315,7 @@ void LoopDisks::resume(const std::function<void()>& done) {
   const DiskIndex disk = set_->disk_of(std::exchange(paused_, 0));
   const auto one_done = after_calls(2, done);
   for (const auto queue : {&Queues::messages, &Queues::cursors}) {
-    WriteQueue &aside = queues_.back().*queue, &next = queues_[disk].*queue;
+    WriteQueue &aside = queues_.front().*queue, &next = on_disk(disk).*queue;
     next.hold();
     aside.redirect(*set_->disks()[disk].shard);
     aside.after_writes(&next, [&next, one_done] {
@@ -215,6 +325,22 @@ void LoopDisks::resume(const std::function<void()>& done) {
     aside.release();
   }
   if (set_->states()[disk].is_offline()) find_affected_replicas();
+}
+
+void LoopDisks::hold_closed(PartitionId id, std::function<void()> done) {
+  assert(id != paused_);
+  held_until_[id] = std::numeric_limits<MainEpoch>::max();
+  losses_.erase(id);
+  const auto found = loop_.partitions().find(id);
+  if (found == loop_.partitions().end()) return done();
+  closing_.push_back({found->second, std::move(done)});
+  if (!found->second->removed()) found->second->close_offline();
+}
+
+void LoopDisks::open_from(const PartitionRef& ref, MainEpoch epoch) {
+  assert(held_until_.contains(ref.id));
+  held_until_[ref.id] = epoch;
+  loop_.reopen(ref.topic, ref.index);
 }
 
 }  // namespace andyx::server

@@ -6,8 +6,11 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
+#include <vector>
 
+#include "server/broker/disks/restore_queue.h"
 #include "server/core/metadata/image.h"
 #include "server/runtime/write_queue.h"
 
@@ -15,6 +18,7 @@ namespace andyx::server {
 
 class CoreLoop;
 class DiskSet;
+class Partition;
 
 class LoopDisks {
  public:
@@ -25,7 +29,7 @@ class LoopDisks {
 
   explicit LoopDisks(CoreLoop& loop);
 
-  Queues& of(PartitionId id) { return set_ == nullptr ? queues_.front() : routed(id); }
+  Queues& of(PartitionId id) { return set_ == nullptr ? queues_[1] : routed(id); }
   bool idle() const;
   void abandon();
   void after_all_writes(const std::function<void()>& done);
@@ -48,25 +52,55 @@ class LoopDisks {
   // Sends them to the partition's present disk.
   void resume(const std::function<void()>& done);
 
+  // Closes the replica and keeps it closed. Calls `done` when nothing uses its data any longer.
+  void hold_closed(PartitionId id, std::function<void()> done);
+  // Lets it open again once its partition has reached that epoch.
+  void open_from(const PartitionRef& ref, MainEpoch epoch);
+  // Runs `retry` soon, for a read that a stalled disk has rejected with kOverloaded.
+  void retry_read(net::Task retry) { retries_.push_back(std::move(retry)); }
+
  private:
   struct OfflineReplica {
     TopicId topic = 0;
     std::uint32_t index = 0;
     MainEpoch closed_in = 0;  // the mains of later epochs have never heard from it
     bool is_busy = false;
+    bool was_last = false;  // at some time, no other online replica had all its messages
+  };
+  // A replica that was open when its disk failed. If it catches up elsewhere without any change of
+  // the main, then nothing was lost, and the copy on that disk is no longer needed.
+  struct Loss {
+    PartitionRef ref;
+    std::size_t disk = 0;
+    MainEpoch epoch = 0;  // in which the partition continued without it; 0: not yet
+  };
+  struct Closing {
+    std::weak_ptr<Partition> replica;
+    std::function<void()> done;
   };
 
   Queues& routed(PartitionId id);
   void find_affected_replicas();
-  void restore(PartitionId id, OfflineReplica& replica);
+  Queues& on_disk(std::size_t disk);
+  void reopen_unopened();
+  void restore_replicas();
+  bool is_counted_on(const PartitionRecord& record, const OfflineReplica& replica) const;
+  bool is_safe_elsewhere(const PartitionRecord& record) const;
+  bool has_ended(Loss& loss);
+  std::function<void(const Status&)> then_reopen(PartitionId id);
 
   CoreLoop& loop_;
-  DiskSet* const set_;         // null if the node has one disk
-  std::deque<Queues> queues_;  // by disk; with a set, the last is for the paused partition
+  DiskSet* const set_;         // null only in tests
+  std::deque<Queues> queues_;  // the first is for the paused partition, and the others are by disk
+  std::size_t known_disks_ = 1;
   PartitionId paused_ = 0;
   std::uint64_t seen_changes_ = 0, restore_at_ms_ = 0;
   std::map<PartitionId, OfflineReplica> offline_;
-  std::set<PartitionRef> catching_up_;  // in their new places
+  RestoreQueue restores_;
+  std::map<PartitionId, Loss> losses_;
+  std::map<PartitionId, MainEpoch> held_until_;
+  std::vector<Closing> closing_;
+  std::vector<net::Task> retries_;  // at most one for each read in flight
   std::set<PartitionId> on_full_disks_;
 };
 

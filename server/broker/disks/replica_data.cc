@@ -5,6 +5,7 @@
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_reader.h"
+#include "protocol/net/threads.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/log_source.h"
 #include "server/core/partition/state_keys.h"
@@ -84,11 +85,36 @@ bool has_owner(const storage::StorageShard& shard, PartitionId id) {
   return !row || row->has_value();
 }
 
-bool has_more_messages(const storage::StorageShard& one, const storage::StorageShard& other,
-                       PartitionId id) {
-  return state_or_empty(one, data_log(id)).end_offset >
-             state_or_empty(other, data_log(id)).end_offset &&
-         has_owner(one, id);
+std::set<PartitionId> stored_partitions(const storage::StorageShard& shard) {
+  std::set<PartitionId> ids;
+  for (const storage::LogId log : shard.logs()) {
+    if (state_or_empty(shard, log).end_offset > 0) ids.insert(log / 2);
+  }
+  return ids;
+}
+
+Containment find_copy_in(storage::StorageShard& replica, storage::StorageShard& copy,
+                         PartitionId id) {
+  const storage::LogId log = data_log(id);
+  const storage::LogState state = state_or_empty(copy, log);
+  if (state.start_offset == state.end_offset) {
+    const auto remote = copy.get(storage::Table::kCursor, remote_range_key(id));
+    if (!remote) return Containment::kUnknownYet;
+    return *remote ? Containment::kNotContained : Containment::kContained;
+  }
+  // A corrupt replica may need the copy.
+  if (state_or_empty(replica, log).end_offset < state.end_offset ||
+      std::ranges::count(replica.lost(), log, &storage::LostStretch::log) > 0)
+    return Containment::kUnknownYet;
+  const auto ours = copy.read(log, state.end_offset - 1, 1);
+  const auto theirs = replica.read(log, state.end_offset - 1, 1);
+  for (const auto* read : {&ours, &theirs}) {
+    if (!*read && read->error().code == ErrorCode::kOverloaded) return Containment::kUnknownYet;
+    if (!*read || (*read)->empty()) return Containment::kNotContained;
+  }
+  return std::ranges::equal(ours->front().span(), theirs->front().span())
+             ? Containment::kContained
+             : Containment::kNotContained;
 }
 
 Status delete_replica_data(storage::StorageShard& shard, PartitionId id) {
@@ -102,7 +128,9 @@ Status delete_replica_data(storage::StorageShard& shard, PartitionId id) {
 Result<std::uint64_t> copy_replica_logs(storage::StorageShard& from, storage::StorageShard& to,
                                         PartitionId id,
                                         const std::function<Status(std::size_t bytes)>& copied) {
+  constexpr int kMaxEmptyParts = 500;
   std::uint64_t total = 0;
+  int empty_parts = 0;
   for (const storage::LogId log : {data_log(id), internal_log(id)}) {
     for (const Offset end = state_or_empty(from, log).end_offset;
          state_or_empty(to, log).end_offset < end;) {
@@ -110,6 +138,10 @@ Result<std::uint64_t> copy_replica_logs(storage::StorageShard& from, storage::St
       ANDYX_TRY(bytes);
       ANDYX_TRY(copied(*bytes));
       total += *bytes;
+      empty_parts = *bytes == 0 ? empty_parts + 1 : 0;
+      if (empty_parts == kMaxEmptyParts)
+        return fail(ErrorCode::kOverloaded, "its log cannot be read at present");
+      if (empty_parts > 1) net::sleep_for(std::chrono::milliseconds(10));
     }
   }
   return total;

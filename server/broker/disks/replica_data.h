@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 
 #include "storage/storage_shard.h"
 
@@ -14,9 +15,14 @@ inline bool has_replica_data(const storage::StorageShard& shard, PartitionId id)
   return has_batches(shard, id) || has_owner(shard, id);
 }
 
-// Returns whether `one` has a complete copy with later messages than `other`.
-bool has_more_messages(const storage::StorageShard& one, const storage::StorageShard& other,
-                       PartitionId id);
+// Returns the partitions that have batches in the shard. Does not block.
+std::set<PartitionId> stored_partitions(const storage::StorageShard& shard);
+
+enum class Containment : std::uint8_t { kContained, kNotContained, kUnknownYet };
+// Returns whether `replica` has received all messages of `copy`. The two can have unrelated
+// histories, in which offsets prove nothing, so it must hold the very same last batch.
+Containment find_copy_in(storage::StorageShard& replica, storage::StorageShard& copy,
+                         PartitionId id);
 
 Status delete_replica_data(storage::StorageShard& shard, PartitionId id);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/base/try.h"
+#include "server/base/log.h"
 #include "server/core/partition/state_keys.h"
 #include "server/runtime/durable_rows.h"
 
@@ -44,8 +45,10 @@ class RoutingShard final : public storage::StorageShard {
       ANDYX_TRY(hold(id, Intent::kWriteRows));
       parts[set_->disk_of(id)].puts.push_back(std::move(put));
     }
-    for (auto& [disk, part] : parts)
+    for (auto& [disk, part] : parts) {
+      part.may_use_reserve = group.may_use_reserve;
       ANDYX_TRY(write_durably(*set_->disks()[disk].shard, std::move(part)));
+    }
     observer.on_written({{.token = group.token}});
     return {};
   }
@@ -90,7 +93,9 @@ class RoutingShard final : public storage::StorageShard {
   Status drop_log(LogId log) override {
     Status outcome;
     for (const auto& [disk, shard] : online()) {
-      if (disk != set_->disk_of(log / 2) && !shard->log_state(log)) continue;
+      if (disk != set_->disk_of(log / 2) &&
+          (!shard->log_state(log) || set_->has_copy({log / 2, disk})))
+        continue;
       if (Status dropped = shard->drop_log(log); !dropped) outcome = dropped;
     }
     return outcome;
@@ -98,6 +103,7 @@ class RoutingShard final : public storage::StorageShard {
 
   // A shard still knows this after it has failed, and an open replica must not appear empty.
   std::optional<storage::LogState> log_state(LogId log) const override {
+    if (set_->is_single()) return first_.log_state(log);
     const auto held = set_->access(log / 2, Intent::kRead);
     const StorageShard* const shard =
         held ? held->get() : set_->disks()[set_->disk_of(log / 2)].shard.get();
@@ -140,7 +146,8 @@ class RoutingShard final : public storage::StorageShard {
 
   Status scan_from(storage::Table table, std::string_view prefix, std::string_view first,
                    const Visit& visit) const override {
-    if (table == storage::Table::kMeta) return first_.scan_from(table, prefix, first, visit);
+    if (table == storage::Table::kMeta || set_->is_single())
+      return first_.scan_from(table, prefix, first, visit);
     if (prefix.size() == 1) return scan_partitions(prefix, std::string(first), visit);
     return on_disk_of(2 * partition_of_state_key(prefix), Intent::kRead, &StorageShard::scan_from,
                       table, prefix, first, visit);
@@ -152,6 +159,7 @@ class RoutingShard final : public storage::StorageShard {
 
   // The number of a pass is the sum of the disks' numbers.
   std::uint64_t start_erasure() override {
+    if (set_->is_single()) return first_.start_erasure();
     const std::lock_guard lock(erasure_mutex_);
     const bool was_idle = awaited_passes_.empty();
     std::uint64_t sum = 0;
@@ -164,6 +172,7 @@ class RoutingShard final : public storage::StorageShard {
 
   storage::ShardStatus status() const override {
     using Sum = storage::ShardStatus;
+    if (set_->is_single()) return first_.status();
     const std::vector<DiskState> states = set_->states();
     Sum sum = first_.status();
     sum.free_bytes = states[0].status.free_bytes;
@@ -187,14 +196,20 @@ class RoutingShard final : public storage::StorageShard {
   }
 
   Status close() override {
-    Status outcome;
+    if (std::exchange(is_closed_, true)) return first_.close();
     const std::vector<DiskState> states = set_->states();
-    for (DiskIndex disk = states.size(); disk-- > 0;) {
-      const auto& shard = set_->disks()[disk].shard;
-      const Status closed = shard ? shard->close() : Status{};
-      if (!closed && (disk == 0 || !states[disk].is_offline())) outcome = closed;
+    std::vector<net::Thread> closing;  // several disks can hang
+    for (DiskIndex disk = 1; disk < states.size(); ++disk) {
+      const NodeDisk& one = set_->disks()[disk];
+      if (!one.shard) continue;
+      closing.emplace_back([&one, was_online = !states[disk].is_offline()] {
+        if (const Status closed = one.shard->close(); !closed && was_online)
+          log::warn("could not close a disk; the next start recovers it",
+                    {{"directory", one.path}, {"error", closed.error().message}});
+      });
     }
-    return outcome;
+    closing.clear();
+    return first_.close();
   }
 
  private:
@@ -246,9 +261,10 @@ class RoutingShard final : public storage::StorageShard {
     const std::lock_guard lock(erasure_mutex_);
     for (DiskIndex disk = 0; disk < states.size(); ++disk) {
       const storage::ErasureStatus& one = states[disk].status.erasure;
-      sum.erased_until_us = std::min(sum.erased_until_us, one.erased_until_us);
       if (states[disk].is_offline() || one.ended_passes >= awaited_passes_[disk])
         awaited_passes_.erase(disk);
+      if (states[disk].is_retired) continue;
+      sum.erased_until_us = std::min(sum.erased_until_us, one.erased_until_us);
       if (states[disk].is_offline()) {
         sum.error = "the disk " + set_->disks()[disk].path + " is offline";
         continue;
@@ -273,6 +289,7 @@ class RoutingShard final : public storage::StorageShard {
   mutable std::mutex erasure_mutex_;
   mutable std::map<DiskIndex, std::uint64_t> awaited_passes_;
   std::uint64_t first_open_request_ = 0, last_request_ = 0;
+  bool is_closed_ = false;
 };
 
 }  // namespace

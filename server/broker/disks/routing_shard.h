@@ -3,7 +3,7 @@
 // different disks can complete in any order, so the loops' write queues use the disks directly.
 //
 // The status has the sums of all disks, but the errors of the first, because only those stop the
-// node.
+// node. Every node has one, so that a disk can be added at any time.
 #pragma once
 
 #include <memory>

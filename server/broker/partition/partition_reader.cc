@@ -288,6 +288,12 @@ void PartitionReader::read_in_pool(LogRead read) {
   }
   read.room = gate.charge(read_bytes);
   loop_.net_loop().post([this, read = std::move(read), run = std::move(run)]() mutable {
+    if (!run && run.error().code == ErrorCode::kOverloaded &&
+        !read.source->remote().holds(read.offset)) {
+      read.room.reset();
+      return loop_.disks().retry_read(
+          [this, again = std::move(read)]() mutable { submit(std::move(again)); });
+    }
     // The batches may have left the disk since the read was submitted.
     if (!run && !read.source->remote().holds(read.offset) &&
         partition_.tier().source().remote().holds(read.offset))

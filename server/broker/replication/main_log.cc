@@ -270,7 +270,12 @@ void MainLog::read_directly(Offset from, std::size_t max_bytes, BatchesDone done
   loop_.off_loop([this, from, max_bytes, done = std::move(done)]() mutable {
     auto read = read_for_replica(*loop_.node().shard, log_.id(), from, max_bytes);
     loop_.net_loop().post(
-        [read = std::move(read), done = std::move(done)]() mutable { done(std::move(read)); });
+        [this, from, max_bytes, read = std::move(read), done = std::move(done)]() mutable {
+          if (read || read.error().code != ErrorCode::kOverloaded) return done(std::move(read));
+          loop_.disks().retry_read([this, from, max_bytes, again = std::move(done)]() mutable {
+            read_directly(from, max_bytes, std::move(again));
+          });
+        });
   });
 }
 

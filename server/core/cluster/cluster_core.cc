@@ -357,6 +357,10 @@ void ClusterCore::arrange(std::int64_t now_ms) {
   if (!may_spread) balancer_.interrupt();
   const std::size_t max_steps =
       limits::kMaxClusterActions - std::min<std::size_t>(tried_.size(), limits::kMaxClusterActions);
+  view_.failing_pulls.clear();
+  for (const auto& [node, session] : sessions_) {
+    for (const PartitionId id : session.health.failing_pulls) view_.failing_pulls.emplace(id, node);
+  }
   MoveSlots slots(unsettled_, view_);
   std::vector<Wish> steps = converge(unsettled_, slots, view_, now_ms, max_steps, may_spread);
   if (!steps.empty()) balancer_.replicas_moved(now_ms);

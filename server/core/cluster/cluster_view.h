@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "server/core/cluster/measured_load.h"
 #include "server/core/metadata/image.h"
@@ -25,6 +26,8 @@ struct ClusterView {
   // Whose copies have known damage that is not repaired. They are in sync all the same, and lead
   // only where no whole one can.
   std::map<PartitionId, std::set<NodeId>> damaged;
+  // The replicas whose main does not respond to them, as of the last round.
+  std::set<std::pair<PartitionId, NodeId>> failing_pulls;
 
   NodeRooms rooms;
 

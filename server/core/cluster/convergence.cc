@@ -380,10 +380,18 @@ class Converger {
 std::vector<Wish> converge(Unsettled& unsettled, MoveSlots& slots, const ClusterView& view,
                            std::int64_t now_ms, std::size_t max_steps, bool restore_spread) {
   std::vector<PartitionRef> partitions = unsettled.next_waiting(limits::kMaxClusterActions);
-  partitions.insert(partitions.begin(), unsettled.moving().begin(), unsettled.moving().end());
-  std::set<PartitionRef> damaged = view.damaged_partitions(unsettled.image());
+  const Image& image = unsettled.image();
+  std::set<PartitionRef> damaged = view.damaged_partitions(image);
   for (const PartitionRef& ref : partitions) damaged.erase(ref);
-  partitions.insert(partitions.end(), damaged.begin(), damaged.end());
+  for (const PartitionRef& ref : unsettled.moving()) damaged.erase(ref);
+  // The replicas of failed disks compete with the other repairs, and go before drains.
+  if (!damaged.empty()) {
+    partitions.insert(partitions.end(), damaged.begin(), damaged.end());
+    std::ranges::stable_sort(partitions, {}, [&](const PartitionRef& ref) {
+      return danger_rank(*image.topics_by_id.lower_bound(ref.topic), image.partition(ref));
+    });
+  }
+  partitions.insert(partitions.begin(), unsettled.moving().begin(), unsettled.moving().end());
   if (partitions.empty()) return {};
   return Converger(unsettled, slots, view, now_ms).run(partitions, max_steps, restore_spread);
 }

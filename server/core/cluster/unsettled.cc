@@ -13,6 +13,7 @@ void Unsettled::update(std::shared_ptr<const Image> image) {
     if (update_zones() || before->nodes.empty()) {
       moving_.clear();
       waiting_.clear();
+      endangered_ = {};
       for (const Topic& topic : image_->topics_by_id) examine_topic(nullptr, &topic);
       return;
     }
@@ -51,9 +52,12 @@ void Unsettled::examine_nodes(const Image& before) {
 
 void Unsettled::examine_topic(const Topic* before, const Topic* topic) {
   if (topic == nullptr) {
-    for (auto* set : {&moving_, &waiting_})
-      set->erase(set->lower_bound({.topic = before->id}),
-                 set->lower_bound({.topic = before->id + 1}));
+    const auto erase_from = [before](std::set<PartitionRef>& set) {
+      set.erase(set.lower_bound({.topic = before->id}), set.lower_bound({.topic = before->id + 1}));
+    };
+    erase_from(moving_);
+    erase_from(waiting_);
+    std::ranges::for_each(endangered_, erase_from);
   } else if (before == nullptr || before->replication_factor != topic->replication_factor) {
     for (const PartitionRecord& partition : topic->partitions()) examine(*topic, partition);
   } else {
@@ -68,10 +72,14 @@ void Unsettled::examine(const Topic& topic, const PartitionRecord& partition) {
   const PartitionRef ref{topic.id, partition.index, partition.partition_id};
   moving_.erase(ref);
   waiting_.erase(ref);
-  if (partition.joining != 0 || partition.moving_from != 0)
+  for (auto& set : endangered_) set.erase(ref);
+  if (partition.joining != 0 || partition.moving_from != 0) {
     moving_.insert(ref);
-  else if (!is_settled(topic, partition))
+  } else if (!is_settled(topic, partition)) {
     waiting_.insert(ref);
+    if (const std::size_t rank = danger_rank(topic, partition); rank != kNotEndangered)
+      endangered_[rank].insert(ref);
+  }
 }
 
 bool Unsettled::is_settled(const Topic& topic, const PartitionRecord& partition) const {
@@ -88,11 +96,18 @@ bool Unsettled::is_settled(const Topic& topic, const PartitionRecord& partition)
 }
 
 std::vector<PartitionRef> Unsettled::next_waiting(std::size_t count) {
-  if (waiting_.size() <= count) return {waiting_.begin(), waiting_.end()};
+  const bool all_fit = waiting_.size() <= count;
   std::vector<PartitionRef> next;
-  for (auto at = waiting_.upper_bound(turn_); next.size() < count; ++at) {
+  for (const auto& set : endangered_) {
+    for (auto at = set.begin(); at != set.end() && (all_fit || next.size() < count / 2); ++at)
+      next.push_back(*at);
+  }
+  const std::set<PartitionRef> taken(next.begin(), next.end());
+  auto at = all_fit ? waiting_.begin() : waiting_.upper_bound(turn_);
+  for (; next.size() < std::min(count, waiting_.size()); ++at) {
     if (at == waiting_.end()) at = waiting_.begin();
-    next.push_back(turn_ = *at);
+    if (!all_fit) turn_ = *at;
+    if (!taken.contains(*at)) next.push_back(*at);
   }
   return next;
 }

@@ -2,6 +2,8 @@
 // between images, so that the controller does not have to look at the others. Pure; one thread.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <map>
 #include <memory>
 #include <set>
@@ -13,6 +15,8 @@
 
 namespace andyx::server {
 
+inline constexpr std::size_t kNotEndangered = 4;
+
 class Unsettled {
  public:
   // All partitions are examined in the first call, and if the choice of zones has changed.
@@ -21,7 +25,8 @@ class Unsettled {
   const Image& image() const { return *image_; }
   const ZoneMap& zones() const { return zones_; }
   const std::set<PartitionRef>& moving() const { return moving_; }
-  // Returns up to `count` of those that are not moving. If there are more, they take turns.
+  // Returns up to `count` of those that are not moving, the most endangered first. If there are
+  // more, half of the result is for the endangered ones, and all take turns in the rest.
   std::vector<PartitionRef> next_waiting(std::size_t count);
 
  private:
@@ -37,8 +42,19 @@ class Unsettled {
   std::vector<NodeId> samples_;  // enough brokers of each zone for any partition
   std::map<std::string, std::uint32_t> samples_per_zone_;
   std::set<PartitionRef> moving_, waiting_;
+  std::array<std::set<PartitionRef>, kNotEndangered> endangered_;  // of `waiting_`, by rank
   PartitionRef turn_;
 };
+
+// Returns 0 if the partition rejects writes for lack of replicas, a higher rank for each in-sync
+// replica that it has, and kNotEndangered if it lacks none or cannot be repaired without a main.
+inline std::size_t danger_rank(const Topic& topic, const PartitionRecord& partition) {
+  const std::size_t in_sync = partition.in_sync.size();
+  if (partition.main == 0 ||
+      in_sync + partition.observers.size() >= topic.wanted_replicas(partition))
+    return kNotEndangered;
+  return in_sync < partition.min_in_sync ? 0 : std::min(in_sync, kNotEndangered - 1);
+}
 
 inline bool leaving(const NodeRecord& node) {
   return node.draining || (node.roles & kBrokerRole) == 0;

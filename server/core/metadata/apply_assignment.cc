@@ -79,7 +79,7 @@ Status assign_replicas(Image& image, const AssignReplicasCommand& command) {
   changed.moving_from = 0;
   Topic topic = *found->topic;
   ReplicationRecord record = replication_record(image, changed);
-  want_min_in_sync(record, topic.wanted_min_in_sync(changed));
+  want_min_in_sync(record, min_in_sync_for(image, topic, changed));
   store_record(record, changed);
   ++changed.version;
   topic.put_partition(changed);

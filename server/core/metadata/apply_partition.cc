@@ -87,8 +87,10 @@ Result<PartitionRecord> record_after(const Image& image, const ChangeInSyncComma
   ReplicationRecord record = replication_record(image, *found->record);
   if (auto status = change_in_sync(record, command.proposal); !status)
     return std::unexpected(status.error());
-  want_min_in_sync(record, found->topic->wanted_min_in_sync(*found->record));
   PartitionRecord changed = *found->record;
+  PartitionRecord with_new_set = changed;
+  store_record(record, with_new_set);
+  want_min_in_sync(record, min_in_sync_for(image, *found->topic, with_new_set));
   store_record(record, changed);
   return changed;
 }

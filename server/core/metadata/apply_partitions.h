@@ -43,6 +43,21 @@ struct FoundPartition {
 // kUnknownTopic, kBadArgument (it has no such partition).
 Result<FoundPartition> find_partition(const Image& image, TopicId topic, std::uint32_t index);
 
+// Returns the min-in-sync that the partition should have now. A reassignment to fewer replicas
+// lowers an explicit one only when those replicas are in sync, and the others are about to go.
+inline std::uint32_t min_in_sync_for(const Image& image, const Topic& topic,
+                                     const PartitionRecord& partition) {
+  const std::uint32_t wanted = topic.wanted_min_in_sync(partition);
+  if (image.feature_level < FeatureLevel::kSecondFailure || !partition.is_reassigning())
+    return wanted;
+  const bool is_awaited = std::ranges::any_of(partition.assigned, [&](NodeId id) {
+    const auto node = image.find_node(id);
+    return !holds(partition.in_sync, id) && node && !node->draining;
+  });
+  const auto before = static_cast<std::uint32_t>(partition.assigned_before.size());
+  return is_awaited ? std::max(wanted, std::min(topic.effective.min_in_sync, before)) : wanted;
+}
+
 // In the place of the one with its index.
 void put_partition(Image& image, const Topic& topic, PartitionRecord partition);
 

@@ -157,8 +157,9 @@ void change_min_in_sync(const Image& image, Topic& topic, Raise raise) {
   const PartitionList before = topic.partitions();
   for (const PartitionRecord& partition : before) {
     ReplicationRecord record = replication_record(image, partition);
-    want_min_in_sync(record, topic.wanted_min_in_sync(partition));
-    if (raise == Raise::kImmediately) record.min_in_sync = topic.wanted_min_in_sync(partition);
+    const std::uint32_t wanted = min_in_sync_for(image, topic, partition);
+    want_min_in_sync(record, wanted);
+    if (raise == Raise::kImmediately) record.min_in_sync = wanted;
     PartitionRecord changed = partition;
     store_record(record, changed);
     if (changed == partition) continue;

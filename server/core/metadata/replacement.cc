@@ -11,7 +11,7 @@
 namespace andyx::server {
 namespace {
 
-constexpr std::size_t kMaxListed = 20;
+constexpr std::size_t kMaxListed = 500;  // so that the message fits a frame
 
 bool is_safe_without(const Image& image, const PartitionRecord& partition, NodeId node) {
   return std::ranges::any_of(partition.in_sync, [&](NodeId other) {

@@ -8,6 +8,7 @@
 #include "server/base/storage_trouble.h"
 #include "server/broker/authentication.h"
 #include "server/broker/core_loop.h"
+#include "server/broker/disks/disk_reports.h"
 #include "server/broker/replication/replication_control.h"
 #include "server/broker/session.h"
 #include "server/core/cluster/node_in_sync.h"
@@ -96,7 +97,12 @@ void answer_healthz(const Asker& asker, Request, Respond respond) {
 }
 
 void answer_readyz(const Asker& asker, Request, Respond respond) {
-  respond(health_response("ready", what_is_missing(asker.session), may_see_reason(asker.session)));
+  // Clients still need the node for the replicas on its other disks.
+  const bool show_reason = may_see_reason(asker.session);
+  const std::string offline =
+      show_reason ? why_replicas_are_offline(asker.session.loop().node()) : "";
+  respond(health_response(offline.empty() ? "ready" : "ready, but " + offline,
+                          what_is_missing(asker.session), show_reason));
 }
 
 void answer_in_sync(const Asker& asker, Request, Respond respond) {
@@ -106,6 +112,7 @@ void answer_in_sync(const Asker& asker, Request, Respond respond) {
   const auto image = session.loop().image_pointer();
   const auto self = image->find_node(node.config.node_id);  // a node that is ready has a record
   std::string trouble = what_is_missing(session);
+  if (trouble.empty()) trouble = why_replicas_are_offline(node);
   if (trouble.empty()) trouble = why_image_is_stale(node, *self);
   if (trouble.empty()) trouble = why_replicas_lag(*image, self->id);
   if (!trouble.empty() || node.raft == nullptr)

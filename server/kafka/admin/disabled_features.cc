@@ -2,6 +2,7 @@
 // which the feature is off, because tools guess the version of a broker from the requests that it
 // lists.
 #include "server/broker/core_loop.h"
+#include "server/broker/disks/disk_set.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/names.h"
 
@@ -40,7 +41,8 @@ void alter_replica_log_dirs(const ExchangePtr& exchange,
                                ? wire::ErrorCode::kNone
                                : wire::ErrorCode::kLogDirNotFound;
     // A node with several disks places its replicas itself.
-    if (exchange->session()->loop().node().disks != nullptr)
+    if (const DiskSet* disks = exchange->session()->loop().node().disks;
+        disks != nullptr && !disks->is_single())
       code = wire::ErrorCode::kPolicyViolation;
     for (const auto& [name, partitions] : topics) {
       response.results.push_back({.topic_name = std::string(name)});

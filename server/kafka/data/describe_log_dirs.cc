@@ -68,7 +68,7 @@ void describe_log_dirs(ExchangePtr exchange, wire::DescribeLogDirsRequest reques
   }
   for (const DiskReport& report : report_disks(session.loop().node())) {
     const storage::ShardStatus& storage = report.status;
-    const DiskIndex disk = response.results.size();
+    const DiskIndex disk = report.index;
     LogDirResult& directory = response.results.emplace_back();
     directory.log_dir = shown_log_dir(session) + (disk == 0 ? "" : std::to_string(disk));
     if (session.access().shows_all_quotas(session)) directory.log_dir = report.path;

@@ -46,6 +46,10 @@ def sync_library() -> Path:
     return _shared_library(PROGRAMS / "delayed_sync.cc")
 
 
+def faulty_disk_library() -> Path:
+    return _shared_library(PROGRAMS / "faulty_disk.cc")
+
+
 def clock_library() -> Path:
     return _shared_library(packages.REPOSITORY / "tests/integration/support/clock_shim.cc")
 

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "server/app/metadata_start.h"
+#include "server/app/raft_directory.h"
 #include "storage/rocksdb_shard.h"
 #include "tests/raft/host/group.h"
 #include "tests/server/metadata/metadata_log_conformance.h"
@@ -77,6 +78,18 @@ TEST_CASE_FIXTURE(Fixture, "a node whose Raft store is gone does not begin anoth
   REQUIRE_MESSAGE(accepted.has_value(), accepted.error().message);
   CHECK(accepted->membership.cluster_id == cluster);
   CHECK(accepted->membership.group != 0);
+}
+
+TEST_CASE_FIXTURE(Fixture, "a second recovery keeps the store that the first one has replaced") {
+  std::filesystem::create_directories(store_path(directory) + "/original");
+  for (const std::uint64_t group : {1U, 2U}) {
+    Membership membership;
+    membership.group = group;
+    std::filesystem::create_directories(store_path(directory, membership) + "/recovered");
+    REQUIRE(put_store_in_place(directory, membership));
+  }
+  CHECK(std::filesystem::exists(directory + "/raft.replaced/original"));
+  CHECK(std::filesystem::exists(directory + "/raft.replaced-2/recovered"));
 }
 
 raft::NodeStatus status_of(RaftMetadataLog& log) {

@@ -48,6 +48,31 @@ struct PartitionInfo {
   std::uint64_t remote_bytes = 0;  // the size of those chunks
 };
 
+// See docs/operate/disks.md. Without `accept_data_loss`, the last three actions only list what they
+// would affect.
+struct DiskCommand {
+  enum class Action : std::uint8_t { kListCopies, kAdd, kGiveUp, kReturnToCopy, kDeleteCopy };
+
+  Action action = Action::kListCopies;
+  std::string directory{};  // for a copy, it is needed only if several disks have one
+  std::string topic{};      // of the copy
+  std::uint32_t partition = 0;
+  bool accept_data_loss = false;
+};
+struct DiskResult {
+  struct Partition {
+    std::string topic{};
+    std::uint32_t partition = 0;
+    std::string directory{};
+    Offset start_offset = 0, end_offset = 0;  // kNoOffset: the disk cannot be read
+    std::string note{};                       // what the action does to it
+  };
+
+  std::vector<Partition> partitions{};
+  std::uint32_t unlisted = 0;  // further partitions that did not fit into the response
+  std::string note{};
+};
+
 struct TopicSpec {
   std::uint32_t partitions = 1;
   std::uint32_t replication_factor = 0;  // copies of each partition; 0: min(3, brokers)
@@ -308,6 +333,8 @@ class Admin {
   Status balance_pause(bool paused);
   Status set_move_rate(std::uint64_t bytes_per_second);  // 0 removes the limit
   Result<StopAdvice> safe_to_stop(NodeId node);
+  // Runs a command for the disks of one node. Requires servers of version 0.5.0 or later.
+  Result<DiskResult> disk_command(NodeId node, const DiskCommand& command);
   // Starts erasing deleted messages from the files of one node, or of all (0), without waiting. A
   // pass is over when erasure_status() reports, with the same incarnation, that ended_passes has
   // reached the requested_pass of this result. Requires servers of version 0.4.0 or later.

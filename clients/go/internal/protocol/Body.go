@@ -157,6 +157,9 @@ const (
 	BodyBackupCall             Body = 147
 	BodyRegistryRequest        Body = 148
 	BodyRegistryReply          Body = 149
+	BodyDiskCommand            Body = 150
+	BodyNodeDiskCommand        Body = 151
+	BodyDiskReply              Body = 152
 )
 
 var EnumNamesBody = map[Body]string{
@@ -310,6 +313,9 @@ var EnumNamesBody = map[Body]string{
 	BodyBackupCall:             "BackupCall",
 	BodyRegistryRequest:        "RegistryRequest",
 	BodyRegistryReply:          "RegistryReply",
+	BodyDiskCommand:            "DiskCommand",
+	BodyNodeDiskCommand:        "NodeDiskCommand",
+	BodyDiskReply:              "DiskReply",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -463,6 +469,9 @@ var EnumValuesBody = map[string]Body{
 	"BackupCall":             BodyBackupCall,
 	"RegistryRequest":        BodyRegistryRequest,
 	"RegistryReply":          BodyRegistryReply,
+	"DiskCommand":            BodyDiskCommand,
+	"NodeDiskCommand":        BodyNodeDiskCommand,
+	"DiskReply":              BodyDiskReply,
 }
 
 func (v Body) String() string {

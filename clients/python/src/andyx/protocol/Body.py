@@ -153,3 +153,6 @@ class Body(object):
     BackupCall = 147
     RegistryRequest = 148
     RegistryReply = 149
+    DiskCommand = 150
+    NodeDiskCommand = 151
+    DiskReply = 152

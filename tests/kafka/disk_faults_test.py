@@ -1,0 +1,152 @@
+"""Disks that hang, that return while the node runs, and that fail on two nodes."""
+
+import signal
+import urllib.error
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from disks_test import note, replicas, restart, stored, write
+from support.faulty_disk import FaultyDisk
+from support.nodes import Cluster, Node
+from support.waiting import wait_for
+
+
+def is_offline(node: Node) -> bool:
+    return " is offline" in str(node.cli_json("node", "status"))
+
+
+def is_readable(node: Node, partition: int) -> bool:
+    return node.try_cli("--timeout", "2s", "read", "t", "-p", str(partition)).returncode == 0
+
+
+@pytest.mark.parametrize("kinds", ["r", "s", "d"])
+def test_a_hung_disk_goes_offline_and_returns(start_node: Callable[..., Node], tmp_path: Path, kinds: str) -> None:
+    node = start_node()
+    written: list[str] = []
+    disk = FaultyDisk(node, tmp_path / "disk")
+    restart(node, "--disks", disk.path)
+    node.create_topic("t", 4)
+    write(node, written)
+    node.stop()
+    node.start()
+    assert replicas(node) == [2, 2]
+    disk.hang(kinds)
+    wait_for(lambda: is_offline(node))
+    assert sorted(is_readable(node, index) for index in range(4)) == [False, False, True, True]
+    assert str(disk.path) in node.http("GET", "/readyz")
+    with pytest.raises(urllib.error.HTTPError, match="503"):
+        node.http("GET", "/readyz/in-sync")
+    disk.repair()
+    wait_for(lambda: node.try_cli("cluster", "disk", "add", "1", disk.path).returncode == 0)
+    wait_for(lambda: node.try_cli("cluster", "status", "--check").returncode == 0)
+    write(node, written)
+    assert (stored(node), replicas(node), node.http("GET", "/readyz")) == (written, [2, 2], "ready\n")
+
+
+def test_a_hung_disk_prevents_neither_a_stop_nor_a_start(start_node: Callable[..., Node], tmp_path: Path) -> None:
+    node = start_node()
+    written: list[str] = []
+    disk = FaultyDisk(node, tmp_path / "disk")
+    restart(node, "--disks", disk.path)
+    node.create_topic("t", 4)
+    write(node, written)
+    disk.hang("rwsd")
+    node.stop()
+    node.start()
+    assert is_offline(node)
+    assert sorted(is_readable(node, index) for index in range(4)) == [False, False, True, True]
+    node.stop()
+    disk.repair()
+    node.start()
+    assert stored(node) == written
+
+
+def test_a_stop_ends_although_the_data_directory_hangs(start_node: Callable[..., Node]) -> None:
+    node = start_node()
+    written: list[str] = []
+    disk = FaultyDisk(node, node.data)
+    node.create_topic("t")
+    write(node, written)
+    node.stop()
+    node.start()
+    disk.hang("r")
+    assert not is_readable(node, 0)
+    wait_for(lambda: "a disk read has been stalled" in node.log())
+    with pytest.raises(urllib.error.HTTPError, match="503"):
+        node.http("GET", "/readyz")
+    assert node.process
+    process, node.process = node.process, None
+    process.send_signal(signal.SIGTERM)
+    assert process.wait(60) == 1
+    disk.repair()
+    node.start()
+    assert stored(node) == written
+
+
+def test_a_target_that_hangs_does_not_cost_the_moving_replica(start_node: Callable[..., Node], tmp_path: Path) -> None:
+    node = start_node()
+    written: list[str] = []
+    disk = FaultyDisk(node, tmp_path / "disk")
+    node.create_topic("t")
+    restart(node, "--disks", disk.path, "--drain-disks", node.data)
+    # The log is empty, so the first write to the target is in the switch, while the replica is paused.
+    disk.hang("w")
+    wait_for(lambda: "could not move a replica" in node.log() or is_offline(node))
+    write(node, written)
+    assert (stored(node), replicas(node)) == (written, [1, 0])
+
+
+def test_a_disk_that_was_added_by_a_command_survives_a_restart(start_node: Callable[..., Node], tmp_path: Path) -> None:
+    node, added = start_node(), tmp_path / "added"
+    written: list[str] = []
+    add = "cluster", "disk", "add", "1"
+    node.create_topic("t", 8)
+    added.mkdir()
+    (tmp_path / "link").symlink_to(node.data)
+    (added / "file").touch()
+    for wrong in "relative", tmp_path / "missing", tmp_path / "link", node.data, added:
+        assert node.try_cli(*add, wrong).returncode != 0
+    (added / "file").unlink()
+    assert "--disks" in node.cli(*add, added)
+    assert node.try_cli(*add, added).returncode != 0
+    wait_for(lambda: write(node, written) or replicas(node) == [4, 4])
+    wait_for(lambda: "not in --disks" in note(node))
+
+    restart(node, "--accept-data-loss")
+    wait_for(lambda: "4 without a main" in note(node))
+    assert f"cluster disk add 1 {added}" in note(node)
+    restart(node, "--disks", added)
+    assert stored(node) == written
+    assert "--disks" not in note(node)
+
+
+@pytest.mark.failover
+def test_hopeless_replicas_do_not_block_a_restore(new_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
+    cluster = new_cluster()
+    written: list[str] = []
+    disks = [FaultyDisk(node, tmp_path / f"disk-{node.id}") for node in cluster]
+    for node, disk in zip(cluster, disks, strict=True):
+        node.options += ["--cores", "1", "--disks", str(disk.path), "--drain-disks", str(node.data)]
+    cluster.start()
+    cluster[3].cli("cluster", "balance", "--pause")
+    cluster.create_topic("pairs", 60, "--replication-factor", "2")
+    cluster.create_topic("t", 6)
+    write(cluster[3], written)
+    disks[0].fail()
+    disks[1].fail()
+    wait_for(lambda: [node.try_cli("--timeout", "1s", "produce", "pairs", "x") and is_offline(node) for node in cluster][:2] == [True] * 2)
+    wait_for(lambda: all(replicas(cluster[each])[0] >= 6 for each in (1, 2)))
+    wait_for(lambda: all(len(each["in_sync"]) == 3 for each in cluster[3].partitions("t")))
+    write(cluster[3], written)
+    assert stored(cluster[3]) == written
+
+    # The disks return with the last replicas of some partitions, and with copies that nobody needs.
+    for each in 1, 2:
+        disks[each - 1].repair()
+        cluster[3].cli("cluster", "disk", "add", str(each), disks[each - 1].path)
+    cluster.settle()
+    for each in "12":
+        wait_for(lambda each=each: not cluster[3].cli_json("cluster", "disk", "copies", each)["partitions"])
+    assert stored(cluster[3]) == written
