@@ -165,9 +165,8 @@ Status DiskMover::carry_out(const Move& move) {
   for (int round = 1; status; ++round) {
     const auto copied = copy_replica_logs(
         shard(move.from), shard(move.to), move.id, [&](std::size_t bytes) -> Status {
-          // A throttled move can take hours, and another disk may need the mover now.
-          if (set_.error_changes() != planned_at_changes_ && !move.is_required)
-            return fail(ErrorCode::kOverloaded, "the state of a disk has changed");
+          if (must_give_way(move))
+            return fail(ErrorCode::kOverloaded, "another disk is full, and its replicas go first");
           // Otherwise, a replica that grows faster than the rate would never move.
           const DiskState source = set_.states()[move.from];
           return throttle(bytes, round == 1 && source.spare_bytes() >= 0 &&
@@ -191,6 +190,16 @@ Status DiskMover::carry_out(const Move& move) {
   else
     set_.set_mark({move.id, other}, CopyMark::kNone);
   return status;
+}
+
+// A throttled move can take hours, while the replicas on a full disk accept no messages.
+bool DiskMover::must_give_way(const Move& move) const {
+  if (set_.error_changes() == planned_at_changes_) return false;
+  const std::vector<DiskState> states = set_.states();
+  const auto is_full = [](const DiskState& state) {
+    return state.status.error == ErrorCode::kDiskFull && state.replicas > 0;
+  };
+  return !is_full(states[move.from]) && std::ranges::any_of(states, is_full);
 }
 
 Status DiskMover::copy_remainder(const Move& move) {

@@ -39,6 +39,7 @@ class DiskMover {
   void sort_by_danger(std::vector<Move>& moves, const Image& image) const;
   void note_outcome(const Move& move, const Status& moved);
   Status carry_out(const Move& move);
+  bool must_give_way(const Move& move) const;
   Status switch_disks(const Move& move);
   Status copy_remainder(const Move& move);
   Status throttle(std::size_t bytes, bool has_rate);

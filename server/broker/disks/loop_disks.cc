@@ -258,17 +258,24 @@ void LoopDisks::restore_replicas() {
   if (offline_.empty()) return restores_.retry_now();
   const std::vector<DiskState> states = set_->states();
   std::vector<RestoreQueue::Candidate> candidates;
-  for (auto& [id, replica] : offline_) {
+  for (auto& entry : offline_) {
+    const PartitionId id = entry.first;
+    OfflineReplica& replica = entry.second;
     if (replica.is_busy || held_until_.contains(id) || !restores_.is_due(id, now_ms)) continue;
     const PartitionRecord& record = *image.find_partition(replica.topic, replica.index);
+    const bool leads_in_same_epoch = record.main == self && record.main_epoch == replica.closed_in;
+    // Otherwise, it could write other messages at the same offsets in the same epoch.
+    const auto raise_epoch = [&] {
+      loop_.node().controller->propose(ElectMainCommand{.topic_id = replica.topic,
+                                                        .partition = replica.index,
+                                                        .node = self,
+                                                        .main_epoch = record.main_epoch},
+                                       then_reopen(id));
+    };
     if (set_->has_disk_returned(id)) {
       replica.is_busy = true;
-      if (record.main == self && record.main_epoch == replica.closed_in)
-        loop_.node().controller->propose(ElectMainCommand{.topic_id = replica.topic,
-                                                          .partition = replica.index,
-                                                          .node = self,
-                                                          .main_epoch = record.main_epoch},
-                                         then_reopen(id));
+      if (leads_in_same_epoch)
+        raise_epoch();
       else
         then_reopen(id)({});
       continue;
@@ -288,6 +295,9 @@ void LoopDisks::restore_replicas() {
       loop_.node().controller->propose(
           LoseReplicaCommand{replica.topic, replica.index, self, record.main_epoch, accepts_loss},
           then_reopen(id));
+    } else if (leads_in_same_epoch) {
+      replica.is_busy = true;
+      raise_epoch();
     } else {
       candidates.push_back({id, record.in_sync.size(), record.min_in_sync});
     }

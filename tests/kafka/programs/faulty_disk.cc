@@ -69,6 +69,13 @@ int stat(const char* path, struct stat* status) noexcept {
 int statvfs(const char* path, struct statvfs* space) noexcept {
   return fails('s', path) ? -1 : real<int(const char*, struct statvfs*)>("statvfs")(path, space);
 }
+int stat64(const char* path, struct stat64* status) noexcept {
+  return fails('s', path) ? -1 : fstatat64(AT_FDCWD, path, status, 0);
+}
+int statvfs64(const char* path, struct statvfs64* space) noexcept {
+  return fails('s', path) ? -1
+                          : real<int(const char*, struct statvfs64*)>("statvfs64")(path, space);
+}
 int unlink(const char* path) noexcept {
   return fails('d', path) ? -1 : unlinkat(AT_FDCWD, path, 0);
 }
