@@ -351,10 +351,15 @@ class DiskOpener {
         }
       }
     }
+    std::vector<bool> is_examined;
+    is_examined.reserve(disks_.size());
+    for (DiskIndex disk = 0; disk < disks_.size(); ++disk)
+      is_examined.push_back(shard_of(disk) != nullptr &&
+                            shard_of(disk)->status().error != ErrorCode::kStorageFailed);
     // Without a mark, a copy is compared with its replica, so only that of a kept one must last.
     for (const auto& [key, mark] : *marks) {
       const DiskIndex disk = index_of(key.second);
-      const bool is_needed = disk < disks_.size() && shard_of(disk) != nullptr
+      const bool is_needed = disk < disks_.size() && is_examined[disk]
                                  ? copies_.contains({key.first, disk})
                                  : mark == CopyMark::kKept || is_listed(labels_[key.second].path);
       if (is_needed) continue;

@@ -418,22 +418,33 @@ void Server::send_clients_away() {
   }
 }
 
-Status Server::start_loops() {
-  entry_->stop_listening();
-  for (const DiskIndex disk : given_up_disks_) give_up_disk(node_, disk);
-  if (node_.config.accept_data_loss) log_lost_ranges(node_);
+Status Server::find_kept_logs() {
   std::vector<PartitionId> unexamined = node_.disks->partitions_with_copies();
   if (registration_->is_alone()) {  // old metadata free nothing
     const auto logs = node_.shard->logs();
     node_.kept_logs = {logs.begin(), logs.end()};
     for (const PartitionId id : unexamined) node_.kept_logs.insert(data_log(id));
-  } else {
-    std::ranges::copy(node_.disks->offline_partitions(), std::back_inserter(unexamined));
-    auto kept = logs_to_keep(*node_.shard, *controller_->image(), node_.config.node_id,
-                             node_.config.data_dir, unexamined);
-    if (!kept) return std::unexpected(kept.error());
-    node_.kept_logs = std::move(*kept);
-    node_.kept_logs_note = describe_kept_logs(*node_.shard, node_.kept_logs, 10);
+    return {};
+  }
+  std::ranges::copy(node_.disks->offline_partitions(), std::back_inserter(unexamined));
+  auto kept = logs_to_keep(*node_.shard, *controller_->image(), node_.config.node_id,
+                           node_.config.data_dir, unexamined);
+  ANDYX_TRY(kept);
+  node_.kept_logs = std::move(*kept);
+  node_.kept_logs_note = describe_kept_logs(*node_.shard, node_.kept_logs, 10);
+  return {};
+}
+
+Status Server::start_loops() {
+  entry_->stop_listening();
+  node_.disks->refresh();
+  for (const DiskIndex disk : given_up_disks_) give_up_disk(node_, disk);
+  if (node_.config.accept_data_loss) log_lost_ranges(node_);
+  // A disk can fail while its logs are examined, which must not end the start.
+  for (Status found = find_kept_logs(); !found; found = find_kept_logs()) {
+    const std::uint64_t changes = node_.disks->error_changes();
+    node_.disks->refresh();
+    if (node_.disks->error_changes() == changes) return found;
   }
   node_.make_links = [this](net::Loop& loop, NodeLinks::Events& events) {
     return NodeLinks::create(loop, link_options(node_), &events);

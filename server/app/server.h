@@ -69,6 +69,7 @@ class Server {
   void meet_known_peers();
   static Result<std::unique_ptr<Server>> start_once(Config config,
                                                     std::shared_ptr<NodeStorage> storage);
+  Status find_kept_logs();
   Status start_loops();
   void release_hold();
   void end(End how);

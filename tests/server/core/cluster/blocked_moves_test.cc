@@ -50,8 +50,8 @@ TEST_CASE("a reassignment lowers an explicit min-in-sync only when its replicas 
     Cluster cluster(4);
     REQUIRE(
         cluster.apply(RaiseFeatureLevelCommand{level, {{1, 1}, {2, 1}, {3, 1}, {4, 1}}}).status);
-    REQUIRE(cluster.apply(SetSettingsCommand{"default", {{"min-in-sync", "2"}}}).status);
     REQUIRE(cluster.create("t", 1, 3).status);
+    REQUIRE(cluster.apply(SetSettingsCommand{"default", {{"min-in-sync", "2"}}}).status);
     NodeId target = 1;
     while (holds(cluster.at().replicas, target)) ++target;
     REQUIRE(cluster.apply(AssignReplicasCommand{1, 0, {target}}).status);
