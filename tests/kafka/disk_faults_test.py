@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from disks_test import note, replicas, restart, stored, write
+from disks_test import note, replicas, replicas_after_writing, restart, stored, write
 from support.faulty_disk import FaultyDisk
 from support.nodes import Cluster, Node
 from support.waiting import wait_for
@@ -111,7 +111,7 @@ def test_a_disk_that_was_added_by_a_command_survives_a_restart(start_node: Calla
     (added / "file").unlink()
     assert "--disks" in node.cli(*add, added)
     assert node.try_cli(*add, added).returncode != 0
-    wait_for(lambda: write(node, written) or replicas(node) == [4, 4])
+    wait_for(lambda: replicas_after_writing(node, written) == [4, 4])
     wait_for(lambda: "not in --disks" in note(node))
 
     restart(node, "--accept-data-loss")
@@ -136,7 +136,12 @@ def test_hopeless_replicas_do_not_block_a_restore(new_cluster: Callable[..., Clu
     write(cluster[3], written)
     disks[0].fail()
     disks[1].fail()
-    wait_for(lambda: [node.try_cli("--timeout", "1s", "produce", "pairs", "x") and is_offline(node) for node in cluster][:2] == [True] * 2)
+
+    def have_failed() -> bool:
+        cluster[3].try_cli("--timeout", "1s", "produce", "pairs", "x")  # A write reveals the failures.
+        return is_offline(cluster[1]) and is_offline(cluster[2])
+
+    wait_for(have_failed)
     wait_for(lambda: all(replicas(cluster[each])[0] >= 6 for each in (1, 2)))
     wait_for(lambda: all(len(each["in_sync"]) == 3 for each in cluster[3].partitions("t")))
     write(cluster[3], written)

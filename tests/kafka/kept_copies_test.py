@@ -143,5 +143,5 @@ def test_the_other_replicas_follow_a_return_to_a_copy(new_cluster: Callable[...,
     other.cli(*DISK, "add", str(node.id), disk.path)
     other.cli(*DISK, "return-to-copy", str(node.id), "t", "0", "--accept-data-loss")
     cluster.settle()
-    other.cli("cluster", "elect", "t", "0", "--to", str(other.id))
+    assert "has all committed messages" in other.cli("cluster", "elect", "t", "0", "--to", str(other.id), "--accept-data-loss")
     assert [each for each in stored(other) if each != "fails"] == old
