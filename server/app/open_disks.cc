@@ -228,7 +228,8 @@ class DiskOpener {
 
   Result<NodeDisk> open_shard(const std::string& path, bool may_salvage,
                               storage::RecoveryReport& report) {
-    constexpr std::uint64_t kStartLimitMs = 60'000, kLongLimitMs = 24ULL * 3'600'000;
+    // The probe detects a hung disk within seconds. These limits must allow for a slow recovery.
+    constexpr std::uint64_t kStartLimitMs = 900'000, kLongLimitMs = 24ULL * 3'600'000;
     const bool is_start = node_.disks == nullptr;
     DirectoryTerms terms{.options = options_, .must_be_empty = !is_start};
     terms.options.directory = path;

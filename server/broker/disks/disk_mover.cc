@@ -182,10 +182,12 @@ Status DiskMover::carry_out(const Move& move) {
   while (set_.has_old_readers()) {
     if (stopped_.wait_for(kMoverPoll)) return fail(ErrorCode::kShuttingDown, {});
   }
-  // If the replica's disk has just failed, the other one may have all that is left.
+  // If the replica's disk has just failed, a complete copy on the other one may be all that is
+  // left.
   const DiskIndex routed = status ? move.to : move.from, other = status ? move.from : move.to;
-  if (shard(routed).status().error == ErrorCode::kStorageFailed ||
-      !delete_replica_data(shard(other), move.id))
+  const bool has_failed = shard(routed).status().error == ErrorCode::kStorageFailed;
+  if (has_failed) set_.set_mark({move.id, other}, CopyMark::kKept);
+  if (has_failed || !delete_replica_data(shard(other), move.id))
     set_.add_copy({move.id, other});
   else
     set_.set_mark({move.id, other}, CopyMark::kNone);

@@ -78,6 +78,8 @@ Status DiskThreads::check_wait(const Call& call) {
     // One read stays, so that a disk that is only slow still makes progress.
     if (call.terms.kind == Kind::kLogRead && staying_read_ == nullptr) staying_read_ = &call;
     if (call.terms.kind == Kind::kRowRead || staying_read_ == &call) return {};
+    // A loop opens its replicas during the start, before it has called never_stall().
+    if (loops_.empty()) ++rejected_loop_reads_;
   }
   return fail(ErrorCode::kOverloaded, "the disk of this replica is not responding");
 }

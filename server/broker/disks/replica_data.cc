@@ -106,8 +106,8 @@ Containment find_copy_in(storage::StorageShard& replica, storage::StorageShard& 
   if (state_or_empty(replica, log).end_offset < state.end_offset ||
       std::ranges::count(replica.lost(), log, &storage::LostStretch::log) > 0)
     return Containment::kUnknownYet;
-  const auto ours = copy.read(log, state.end_offset - 1, 1);
-  const auto theirs = replica.read(log, state.end_offset - 1, 1);
+  const auto ours = LogSource(copy, log).read(state.end_offset - 1, 1);
+  const auto theirs = LogSource(replica, log).read(state.end_offset - 1, 1);
   for (const auto* read : {&ours, &theirs}) {
     if (!*read && read->error().code == ErrorCode::kOverloaded) return Containment::kUnknownYet;
     if (!*read || (*read)->empty()) return Containment::kNotContained;
