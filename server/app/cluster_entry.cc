@@ -72,6 +72,9 @@ Result<Whereabouts> read_whereabouts(const Node& node, const NodeSpec& spec) {
     card.cluster_id = (*membership)->cluster_id;
     const auto applied = read_applied_image(*node.shard);
     if (applied && *applied && (*applied)->cluster_id == card.cluster_id) kept = *applied;
+    // The store of a metadata node has a check of its own.
+    if ((spec.roles & kMetadataRole) == 0)
+      ANDYX_TRY(check_node_id({node.config.data_dir, spec.node_id}, *kept, spec.disk_id));
   }
   std::vector<std::string> join;
   join.reserve(node.config.join.size());

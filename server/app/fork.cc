@@ -10,6 +10,7 @@
 #include "server/base/log.h"
 #include "server/core/metadata/apply_partitions.h"
 #include "server/core/metadata/lineage.h"
+#include "server/core/metadata/removed_nodes.h"
 #include "server/core/replication/record_rules.h"
 #include "server/metadata/recovered_image.h"
 #include "server/metadata/snapshot.h"
@@ -47,18 +48,16 @@ Image forked_image(const storage::StorageShard& shard, const Image& origin, cons
   return image;
 }
 
-Status check_node_id(const RecoveryTarget& target, const Image& image, const Uuid& disk_id) {
-  for (const NodeRecord& node : image.nodes) {
-    if (node.disk_id != disk_id || node.id == target.node_id) continue;
-    return fail(ErrorCode::kBadArgument,
-                target.data_dir + " belongs to node " + std::to_string(node.id) + ", not to node " +
-                    std::to_string(target.node_id),
-                "Specify --node-id " + std::to_string(node.id) + ".");
-  }
-  return {};
-}
-
 }  // namespace
+
+Status check_node_id(const RecoveryTarget& target, const Image& image, const Uuid& disk_id) {
+  const auto owner = other_owner_of_disk(image, target.node_id, disk_id);
+  if (!owner) return {};
+  return fail(ErrorCode::kBadArgument,
+              target.data_dir + " belongs to node " + std::to_string(*owner) + ", not to node " +
+                  std::to_string(target.node_id),
+              "Specify --node-id " + std::to_string(*owner) + ".");
+}
 
 Result<std::string> fork_directory(const RecoveryTarget& target) {
   if (auto checked = check_is_data_directory(target.data_dir); !checked)

@@ -15,6 +15,9 @@ namespace andyx::server {
 // the node is running; kBadArgument if the directory has no metadata.
 Result<std::string> fork_directory(const RecoveryTarget& target);
 
+// Fails if the image has registered the data directory under another node id.
+Status check_node_id(const RecoveryTarget& target, const Image& image, const Uuid& disk_id);
+
 // Returns the metadata that the directory had when it was marked, or null if no fork is pending.
 Result<std::shared_ptr<const Image>> read_fork(storage::StorageShard& shard);
 

@@ -276,10 +276,19 @@ class RepairingStore final : public MetadataStore {
 
   // All nodes must see the same store, because some could still be using another primary.
   Status compare_with_others(const StoreHead& head, const StoreReports& others) {
+    std::vector<NodeId> silent;
     for (const auto& [node, other] : others) {
-      if (!other)
-        return waiting(fmt::format("node {} does not respond", node),
-                       "Start that node. If that is not possible: " + manual_repair());
+      if (!other) silent.push_back(node);
+    }
+    if (silent.size() == 1)
+      return waiting(fmt::format("node {} does not respond", silent.front()),
+                     "Start that node. If that is not possible: " + manual_repair());
+    // A node that is starting gives no report either.
+    if (!silent.empty())
+      return waiting(
+          fmt::format("nodes {} do not respond or are still starting", fmt::join(silent, ", ")),
+          "Start all of them. If that is not possible: " + manual_repair());
+    for (const auto& [node, other] : others) {
       if (!other->sees_store || other->store_token != head.claim.token ||
           other->store_version != head.end)
         return waiting(fmt::format("node {} does not see the same store", node),

@@ -109,7 +109,7 @@ def test_a_disk_that_was_added_by_a_command_survives_a_restart(start_node: Calla
     for wrong in "relative", tmp_path / "missing", tmp_path / "link", node.data, added:
         assert node.try_cli(*add, wrong).returncode != 0
     (added / "file").unlink()
-    assert "--disks" in node.cli(*add, added)
+    assert "--disks" in node.cli(*add, f"{added}/")
     assert node.try_cli(*add, added).returncode != 0
     wait_for(lambda: replicas_after_writing(node, written) == [4, 4])
     wait_for(lambda: "not in --disks" in note(node))

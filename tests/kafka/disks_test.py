@@ -89,7 +89,10 @@ def test_a_last_replica_waits_for_its_disk(start_node: Callable[..., Node], tmp_
     assert stored(node) == written
     restart(node, "--accept-data-loss")
     wait_for(lambda: replicas(node) == [8, 0])
+    wait_for(lambda: "the next start of the node forgets it" in note(node))
     write(node, written)
+    restart(node)
+    wait_for(lambda: "offline" not in note(node))
 
 
 @pytest.mark.failover

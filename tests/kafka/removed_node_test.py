@@ -75,6 +75,20 @@ def test_a_node_that_has_started_alone_stops_serving_when_it_reaches_a_member_wi
     assert_does_not_start(removed)
 
 
+def test_a_broker_does_not_start_under_another_node_id(new_cluster: Callable[..., Cluster]) -> None:
+    cluster = start_with_fourth_node(new_cluster, "broker")
+    broker = cluster[4]
+    broker.stop()
+    broker.options += ["--node-id", "44"]
+    with pytest.raises(ServerFailed):
+        broker.start()
+    broker.process = None
+    assert "--node-id 4" in broker.log()
+    del broker.options[-2:]
+    broker.start()
+    assert members(cluster[1]) == [1, 2, 3, 4]
+
+
 def test_a_node_that_starts_without_a_controller_lists_nothing_until_it_has_caught_up(
     start_cluster: Callable[..., Cluster],
 ) -> None:

@@ -12,6 +12,21 @@
 #include "server/broker/core_loop.h"
 
 namespace andyx::server {
+namespace {
+
+std::string_view without_final_slashes(std::string_view path) {
+  while (path.size() > 1 && path.ends_with('/')) path.remove_suffix(1);
+  return path;
+}
+
+// Shells add a final slash when they complete the name of a directory.
+std::string spelled_as_configured(const Config& config, std::string_view path) {
+  path = without_final_slashes(path);
+  const auto listed = std::ranges::find(config.disks, path, without_final_slashes);
+  return listed == config.disks.end() ? std::string(path) : *listed;
+}
+
+}  // namespace
 
 void give_up_disk(const Node& node, DiskIndex disk) {
   for (const StoredPartition& replica : replicas_to_give_up(node, disk)) {
@@ -46,6 +61,7 @@ void DiskCommands::stop() {
 
 void DiskCommands::submit(DiskRequest request, Done<DiskOutcome> done) {
   constexpr std::size_t kMaxQueued = 16;
+  request.directory = spelled_as_configured(node_.config, request.directory);
   std::unique_lock lock(mutex_);
   if (!is_stopping_ && queue_.size() < kMaxQueued) {
     queue_.push_back({std::move(request), std::move(done)});
@@ -201,9 +217,11 @@ Result<DiskOutcome> DiskCommands::return_to(EarlierCopy copy, const KeptCopies::
   }
   return DiskOutcome{
       {restored, replaced},
-      record.replicas.size() == 1
-          ? ""
-          : "this node becomes the main, and the other replicas save what differs in cut/"};
+      std::string(
+          record.replicas.size() == 1
+              ? ""
+              : "this node becomes the main, and the other replicas save what differs in cut/. ") +
+          "Kafka groups keep their offsets, so reset them if they must not skip messages of the copy"};
 }
 
 // The forced election comes while the replica is closed. So the copy continues in an epoch in which

@@ -20,6 +20,9 @@ StorageTrouble trouble_of_offline_disk(const Node& node, const NodeDisk& disk,
                                        const std::string& name, const DiskState& state) {
   const std::string problem = fmt::format("the disk {} is offline ({})", name, state.status.state);
   const std::string arguments = fmt::format("{} {}", node.config.node_id, disk.path);
+  if (state.replicas == 0 && (state.is_given_up || !disk.is_unlisted) &&
+      std::ranges::count(node.config.disks, disk.path) == 0)
+    return {problem, "no replica depends on it, and the next start of the node forgets it"};
   if (disk.is_unlisted && !disk.shard)
     return {problem, "add it to --disks, and run andyx-cli cluster disk add " + arguments +
                          " or restart the node"};

@@ -125,6 +125,13 @@ Status check_node(const Image& image, const RegisterNodeCommand& command) {
   }
   if (const auto removed = image.removed_nodes.find(command.disk_id))
     return std::unexpected(removed_node_error(removed->id));
+  if (const auto owner = other_owner_of_disk(image, command.node_id, command.disk_id);
+      owner && image.feature_level >= FeatureLevel::kSecondFailure) {
+    return fail(ErrorCode::kNodeConflict,
+                which + " has the data directory of node " + std::to_string(*owner),
+                "Specify --node-id " + std::to_string(*owner) +
+                    ", or start a new node with an empty data directory.");
+  }
   const std::size_t host_bytes = command.host.size();
   if (host_bytes == 0 || host_bytes > limits::kMaxHostBytes || command.port == 0) {
     return fail(ErrorCode::kBadArgument, which + " advertises an invalid address",

@@ -8,6 +8,10 @@ namespace andyx::server {
 
 void remember_removed_node(Image& image, const NodeRecord& node) {
   if (image.feature_level < FeatureLevel::kSecondFailure) return;
+  // Earlier versions let a directory register under a second id, and the first one must keep it.
+  for (const NodeRecord& other : image.nodes) {
+    if (other.id != node.id && other.disk_id == node.disk_id) return;
+  }
   if (image.removed_nodes.size() >= kMaxRemovedNodes) {
     RemovedNode oldest = *image.removed_nodes.begin();
     for (const RemovedNode& removed : image.removed_nodes) {
@@ -28,6 +32,16 @@ std::optional<RemovedNode> last_removed_node(const Image& image, NodeId node) {
     if (removed.id == node && (!last || removed.position > last->position)) last = removed;
   }
   return last;
+}
+
+std::optional<NodeId> other_owner_of_disk(const Image& image, NodeId node, const Uuid& disk_id) {
+  std::optional<NodeId> owner;
+  for (const NodeRecord& record : image.nodes) {
+    if (record.disk_id != disk_id) continue;
+    if (record.id == node) return std::nullopt;
+    owner = record.id;
+  }
+  return owner;
 }
 
 Error removed_node_error(NodeId node) {

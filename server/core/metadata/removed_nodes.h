@@ -1,4 +1,5 @@
-// Keeps the data directories of removed nodes out of the cluster. Pure; any thread.
+// Keeps a data directory from joining again after its removal, or under another node id. Pure; any
+// thread.
 #pragma once
 
 #include <cstddef>
@@ -16,6 +17,9 @@ void remember_removed_node(Image& image, const NodeRecord& node);
 
 // Returns the last removed node with this id.
 std::optional<RemovedNode> last_removed_node(const Image& image, NodeId node);
+
+// Returns the node that has registered the data directory, unless `node` has registered it.
+std::optional<NodeId> other_owner_of_disk(const Image& image, NodeId node, const Uuid& disk_id);
 
 // Returns the error with which a removed node is rejected. It says how to reuse the machine.
 Error removed_node_error(NodeId node);

@@ -221,10 +221,14 @@ TEST_CASE_FIXTURE(RandomGroups,
     REQUIRE(known == expected);
   }
   CHECK(table.tombstones().bytes() > 0);
-  for (int day = 0; day < 2; ++day) {
-    expire_all(*this);
-    pass(kDayMs);
-  }
+  pass(kDayMs);
+  expire_all(*this);  // deletes the empty groups
+  expire_all(*this);  // starts the day of their tombstones
+  pass(kDayMs - 1);
+  expire_all(*this);
+  CHECK(table.tombstones().bytes() > 0);
+  pass(1);
+  expire_all(*this);
   CHECK(table.tombstones().bytes() == 0);
 }
 

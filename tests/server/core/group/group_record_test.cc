@@ -48,7 +48,7 @@ TEST_CASE("a truncated group record or one of a later version is rejected") {
   for (std::size_t size = 0; size + 4 < bytes.size(); ++size)
     CHECK(decode_group_record(span_of(bytes).first(size)).error().code == ErrorCode::kCorrupt);
   GroupRecord later = example_record();
-  later.changes[0].kind = GroupChange::Kind{8};
+  later.changes[0].kind = GroupChange::Kind{10};
   CHECK(decode_group_record(span_of(encode_group_record(later))).error().code ==
         ErrorCode::kUnsupportedVersion);
 }

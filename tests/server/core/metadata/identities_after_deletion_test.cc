@@ -42,6 +42,24 @@ TEST_CASE("the epochs of a topic name rise, also after its deletion has been for
   CHECK(first_main_epoch(*recovered, *TopicName::parse("lost")) > epoch + kLostEpochs);
 }
 
+TEST_CASE("a directory has one node id, and keeps it if an earlier second one is removed") {
+  AtLevel cluster(FeatureLevel::kLongRunning);
+  RegisterNodeCommand second{.node_id = 3,
+                             .disk_id = cluster.image().find_node(2)->disk_id,
+                             .incarnation = 1,
+                             .host = "host",
+                             .port = 1,
+                             .feature_level = kSupportedFeatureLevel};
+  REQUIRE(cluster.apply(second).status);
+  REQUIRE(
+      cluster
+          .apply(RaiseFeatureLevelCommand{FeatureLevel::kSecondFailure, {{1, 1}, {2, 1}, {3, 1}}})
+          .status);
+  REQUIRE(cluster.apply(RemoveNodeCommand{3}).status);
+  CHECK(cluster.image().removed_nodes.size() == 0);
+  CHECK(code_of(cluster.apply(second)) == ErrorCode::kNodeConflict);
+}
+
 TEST_CASE("the directory of a removed node cannot register, but an empty one can have its id") {
   AtLevel cluster;
   const Uuid disk_id = cluster.image().find_node(2)->disk_id;
