@@ -40,6 +40,7 @@ void BrokerDepartures::follow_brokers(const Image& image) {
     const bool is_shutting_down =
         node && (node->announced_stop || image.feature_level < FeatureLevel::kSecondFailure);
     known.listed_until_ms = now_ms_ + (is_shutting_down ? kBrokerLingerMs : 0);
+    ++count_;
     stale_until_ms_ = now_ms_ + kStaleCoordinatorMs;
   }
   // The addresses of these nodes may belong to another cluster.

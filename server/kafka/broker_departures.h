@@ -6,7 +6,9 @@
 // using a follower for as long as it is listed.
 //
 // librdkafka also keeps a broker that has disappeared as the cached coordinator of a group, and
-// looks for another one only when one of its connections opens, closes or fails.
+// looks for another one only when one of its connections opens, closes or fails. Its admin
+// client fetches the brokers as soon as it loses a connection, when the broker is still listed, and
+// not again for five minutes.
 //
 // Pure; the loop's. Owned by the listener.
 #pragma once
@@ -52,6 +54,8 @@ class BrokerDepartures {
   // Returns whether a client may have cached a coordinator that has disappeared from Metadata
   // responses, and would find the new one if it asked now.
   bool may_have_stale_coordinators() const;
+  // Returns how often a broker has gone offline.
+  std::uint64_t count() const { return count_; }
 
  private:
   struct Known {
@@ -66,6 +70,7 @@ class BrokerDepartures {
   std::optional<Position> position_;  // of the last image
   std::uint64_t now_ms_ = 0;
   std::uint64_t stale_until_ms_ = 0;
+  std::uint64_t count_ = 0;
   bool coordinators_online_ = true;
 };
 

@@ -31,12 +31,13 @@ class Application:
         self._member = consumer.consumer_group_metadata()
         consumer.close()
 
-    def transact(self, before_commit: Callable[[], object] = lambda: None) -> None:
+    def transact(self, before_commit: Callable[[], object] = lambda: None, flushes: bool = True) -> None:
         try:
             self.producer.begin_transaction()
             for partition in range(PARTITIONS):
                 self.producer.produce(self._topic, b"%d" % self.commits, partition=partition)
-            self.producer.flush(PATIENCE_S)
+            if flushes:
+                self.producer.flush(PATIENCE_S)
             offsets = [TopicPartition(self._topic, 0, self.commits + 1)]
             self.producer.send_offsets_to_transaction(offsets, self._member, PATIENCE_S)
             before_commit()
@@ -96,9 +97,11 @@ def test_a_busy_application_survives_a_rolling_restart(
     application.check_results(cluster.running())
 
 
+# Without a flush, AddPartitionsToTxn follows AddOffsetsToTxn.
 @pytest.mark.failover
+@pytest.mark.parametrize("flushes", [True, False])
 def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_returns(
-    start_cluster: Callable[..., Cluster], clients: Clients, topic: str, group: str
+    start_cluster: Callable[..., Cluster], clients: Clients, topic: str, group: str, flushes: bool
 ) -> None:
     list_groups = [*clients.java, "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand", "--list"]
     cluster = start_cluster()
@@ -113,6 +116,8 @@ def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_
     application = Application(cluster.kafka, topic, group, transactional_id)
     application.transact()
     cluster.settle()
+    earlier_admin = AdminClient({"bootstrap.servers": cluster.kafka})
+    assert not earlier_admin.list_consumer_groups(request_timeout=PATIENCE_S).result().errors
     lost.kill()
 
     survivor = cluster.running()
@@ -125,9 +130,10 @@ def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_
     assert lost.id not in admin.list_topics(topic, PATIENCE_S).brokers
     listing = admin.list_consumer_groups(request_timeout=PATIENCE_S).result()
     assert ([each.group_id for each in listing.valid], listing.errors) == ([group], [])
+    wait_for(lambda: not earlier_admin.list_consumer_groups(request_timeout=2).result().errors, "new metadata")
 
     wait_for(lambda: lost.id not in application.producer.list_topics(topic, PATIENCE_S).brokers, pause_s=0.5)
-    application.transact()
+    application.transact(flushes=flushes)
     assert application.commits == 2
     application.check_results(survivor)
 

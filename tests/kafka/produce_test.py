@@ -292,12 +292,14 @@ def test_an_unreplicated_batch_times_out_and_stays_invisible(cluster: Cluster, t
         for offset in 1, 2:
             result = fetch(main, topic, offset)
             assert (values_of(result), result.high_watermark) == ([], 1)
-        assert fetch(main, topic, 3).error_code == errors.OffsetOutOfRangeError.errno
+        # The other nodes may have elected a main that has this offset.
+        assert fetch(main, topic, 3).error_code == errors.NotLeaderForPartitionError.errno
     finally:
         for process in followers:
             process.send_signal(signal.SIGCONT)
     assert on_main(cluster, topic, lambda node: produce(node, topic, second)).base_offset == 1
     assert values_of(on_main(cluster, topic, lambda node: fetch(node, topic))) == [b"0", b"1"]
+    wait_for(lambda: fetch(cluster.main_of(topic), topic, 3).error_code == errors.OffsetOutOfRangeError.errno)
 
 
 @pytest.mark.failover

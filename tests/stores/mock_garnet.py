@@ -129,4 +129,6 @@ class Handler(socketserver.StreamRequestHandler):
         return read_value(self.replies)
 
 
+# The port can still have connections of an earlier test in TIME_WAIT.
+socketserver.ThreadingTCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer(("127.0.0.1", PORT), Handler).serve_forever()

@@ -1,6 +1,7 @@
 #include "server/kafka/listener/kafka_connection.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include <fmt/format.h>
@@ -21,6 +22,16 @@ namespace {
 
 constexpr std::uint32_t kKafkaLingerMs = 1'000;
 constexpr std::uint64_t kStalledOffsetsMs = 2'000;
+constexpr std::uint64_t kIdleAdminMs = 500;
+// Producers and consumers fetch metadata again by themselves if a broker that they need is gone.
+constexpr std::array kStreamingApis{wire::ProduceRequest::kApi.key,
+                                    wire::FetchRequest::kApi.key,
+                                    wire::ShareFetchRequest::kApi.key,
+                                    wire::InitProducerIdRequest::kApi.key,
+                                    wire::JoinGroupRequest::kApi.key,
+                                    wire::HeartbeatRequest::kApi.key,
+                                    wire::ConsumerGroupHeartbeatRequest::kApi.key,
+                                    wire::ShareGroupHeartbeatRequest::kApi.key};
 
 // franz-go and Sarama fill a request with the batches of many partitions, up to Kafka's default for
 // socket.request.max.bytes. A node with little memory accepts less.
@@ -181,8 +192,7 @@ void KafkaConnection::start_next() {
          .specific_remedy = "Send only the requests that ApiVersions lists."});
   }
   ++loop_.counters().kafka_requests[api->api.name];
-  if (header.key != wire::MetadataRequest::kApi.key)
-    adds_offsets_ = header.key == wire::AddOffsetsToTxnRequest::kApi.key;
+  note_request(*pending, header.key);
   Status started = check_allowed(*api);
   if (started) started = start_request(*api, pending, reader);
   if (!started) pending->close(std::move(started.error()));
@@ -411,21 +421,36 @@ void KafkaConnection::check_idle(std::uint64_t now_ms, std::uint32_t) {
   // A client that does not read its responses is idle even if its next request is waiting.
   if (!in_flight_.empty() || (paused_ && connection_.queued_bytes() == 0)) busy_ms_ = now_ms;
   const std::uint64_t idle_ms = now_ms - std::max(connection_.last_received_ms(), busy_ms_);
-  wake_stalled_producer(idle_ms);
+  wake_stalled_client(idle_ms);
   if (idle_ms > config.kafka.idle_timeout_ms)
     close({ErrorCode::kIdleTimeout,
            "the connection was idle for longer than --kafka-idle-timeout-ms"});
 }
 
+void KafkaConnection::note_request(PendingRequest& request, std::int16_t key) {
+  if (key == wire::MetadataRequest::kApi.key) {
+    if (request.state<ClientSoftware>().is_librdkafka)
+      known_departures_ = door_.update_departures().count();
+    return;
+  }
+  only_administers_ = only_administers_ && std::ranges::count(kStreamingApis, key) == 0;
+  // librdkafka adds the partitions of the preceding records a moment after it adds the offsets.
+  if (key != wire::AddPartitionsToTxnRequest::kApi.key)
+    adds_offsets_ = key == wire::AddOffsetsToTxnRequest::kApi.key;
+}
+
 // After AddOffsetsToTxn, librdkafka waits for its cached group coordinator, even if that broker is
 // gone. Any closed connection makes it look for the new one. A producer that was merely slow
-// reconnects and continues its transaction.
-void KafkaConnection::wake_stalled_producer(std::uint64_t idle_ms) {
-  if (!adds_offsets_ || idle_ms < kStalledOffsetsMs ||
-      !door_.update_departures().may_have_stale_coordinators())
-    return;
-  close_with_error({ErrorCode::kConnectionLost,
-                    "the transactional producer may be waiting for a former group coordinator"});
+// reconnects and continues its transaction. Likewise, an admin client fetches the brokers again.
+void KafkaConnection::wake_stalled_client(std::uint64_t idle_ms) {
+  if (adds_offsets_ && idle_ms >= kStalledOffsetsMs &&
+      door_.update_departures().may_have_stale_coordinators()) {
+    close_with_error({ErrorCode::kConnectionLost,
+                      "the transactional producer may be waiting for a former group coordinator"});
+  } else if (only_administers_ && known_departures_ && idle_ms >= kIdleAdminMs &&
+             *known_departures_ != door_.update_departures().count()) {
+    close({ErrorCode::kConnectionLost, "the client has metadata that lists an offline broker"});
+  }
 }
 
 // A producer with acks=0 may close its side as soon as it has sent its last request.

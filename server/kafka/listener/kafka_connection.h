@@ -81,7 +81,8 @@ class KafkaConnection final : private link::FrameHandler, private ConnectionMemo
   void report_input();
   void send(const ServedApi* api, wire::Encoded response);
   void close_if_finished();
-  void wake_stalled_producer(std::uint64_t idle_ms);
+  void note_request(PendingRequest& request, std::int16_t key);
+  void wake_stalled_client(std::uint64_t idle_ms);
 
   KafkaDoor& door_;
   CoreLoop& loop_;
@@ -94,6 +95,9 @@ class KafkaConnection final : private link::FrameHandler, private ConnectionMemo
   std::uint64_t peer_ended_ms_ = 0;  // 0 unless the client has closed its side
   std::string client_id_;            // of its first request, for the log
 
+  // The number of departures of brokers when librdkafka last asked for metadata.
+  std::optional<std::uint64_t> known_departures_;
+
   SharedBytes next_;  // a complete request that has not started; nothing is read meanwhile
   std::deque<InFlight> in_flight_;
   std::uint64_t first_number_ = 0;  // of the oldest request in flight
@@ -102,7 +106,8 @@ class KafkaConnection final : private link::FrameHandler, private ConnectionMemo
   bool greeted_ = false;          // a request has arrived
   bool known_ = false;            // the client has authenticated, or does not have to
   bool receiving_large_ = false;  // memory has been requested for the next request
-  bool adds_offsets_ = false;     // the last request other than Metadata was AddOffsetsToTxn
+  bool adds_offsets_ = false;     // AddOffsetsToTxn was not followed by a later step
+  bool only_administers_ = true;  // no request has shown that the client produces or consumes
   bool send_queue_full_ = false;
   bool paused_ = false;
   bool rejected_ = false;  // a request in flight will close the connection
