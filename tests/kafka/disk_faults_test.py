@@ -152,6 +152,5 @@ def test_hopeless_replicas_do_not_block_a_restore(new_cluster: Callable[..., Clu
         disks[each - 1].repair()
         cluster[3].cli("cluster", "disk", "add", str(each), disks[each - 1].path)
     cluster.settle()
-    for each in "12":
-        wait_for(lambda each=each: not cluster[3].cli_json("cluster", "disk", "copies", each)["partitions"])
+    wait_for(lambda: not any(cluster[3].cli_json("cluster", "disk", "copies", each)["partitions"] for each in "12"))
     assert stored(cluster[3]) == written
