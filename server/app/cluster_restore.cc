@@ -47,6 +47,17 @@ Result<BackupName> choose_backup(ObjectStore& store, BackupId wanted) {
           : "Select it with --backup, because there is no consistent one.");
 }
 
+// The cluster may have been recovered after `restored` was taken, and the restore must continue
+// above that recovery too. A newer backup that cannot be read must not prevent the restore.
+Position positions_after_recoveries(ObjectStore& store, const BackupName& name,
+                                    const Image& restored) {
+  const auto backups = list_backups(store);
+  if (!backups || backups->empty() || backups->back().id.backup == name.id.backup) return 0;
+  const auto newest = load_backup(store, backups->back());
+  if (!newest || newest->image->group == restored.group) return 0;
+  return std::max(newest->image->position, restored.position) - restored.position;
+}
+
 // The chunks of a log are listed in the order of their offsets.
 Status check_chunks_exist(RemoteStorage& remote, const LogBackup& log) {
   std::vector<ListedObject> page;
@@ -96,6 +107,7 @@ class ClusterRestore {
     storage::StorageShard& shard = *directory->shard;
     ANDYX_TRY(download(shard));
     const Uuid cluster = Uuid::random();
+    const Position skipped = positions_after_recoveries(*remote_.store, name_, image_);
     const auto recorded = arguments_.take_over
                               ? continue_backups(cluster)
                               : ObjectId{name_.id.backup, 0};  // see RecordedBackup::is_drill()
@@ -103,7 +115,8 @@ class ClusterRestore {
     ANDYX_TRY(RecordBackupCommand{recorded->backup, recorded->nonce}.apply(image_, 0).status);
     const auto recovered = recover_on(shard, image_,
                                       {.group = next_group(image_.group),
-                                       .alone = {{cluster, target.node_id, directory->disk_id}}});
+                                       .alone = {{cluster, target.node_id, directory->disk_id}},
+                                       .skipped_positions = skipped});
     for (const RestoredLog& log : logs_) report_log(shard, log);
     ANDYX_TRY(begin_group(directory->own(target), std::nullopt, *recovered, 0));
     ANDYX_TRY(shard.close());

@@ -31,14 +31,13 @@ std::string kinds_for(const char* path, int fd) {
   const std::string text = content.data();
   const std::size_t space = text.find(' ');
   const bool applies = space != std::string::npos &&
-                       (std::string(path) + '/').find(text.substr(space + 1) + '/') ==
-                           0;  // NOLINT(modernize-use-starts-ends-with): it is compiled as C++17
+                       (std::string(path) + '/').starts_with(text.substr(space + 1) + '/');
   return applies ? text.substr(0, space) : "";
 }
 
 bool fails(char kind, const char* path, int fd = -1) {
   std::string kinds = kinds_for(path, fd);
-  for (; kinds.find(kind) != std::string::npos; kinds = kinds_for(path, fd)) usleep(50'000);
+  for (; kinds.contains(kind); kinds = kinds_for(path, fd)) usleep(50'000);
   errno = EIO;
   return kind == 'w' && kinds == "e";
 }

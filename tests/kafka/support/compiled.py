@@ -56,7 +56,8 @@ def clock_library() -> Path:
 
 def _shared_library(source: Path) -> Path:
     name = source.with_suffix(".so").name
-    return _cached([source], lambda to: [packages.program("c++"), "-shared", "-fPIC", "-o", to / name, source]) / name
+    flags = "-std=c++2b", "-shared", "-fPIC"
+    return _cached([source], lambda to: [packages.program("c++"), *flags, "-o", to / name, source]) / name
 
 
 def java_clients() -> str:
