@@ -107,7 +107,10 @@ class ClusterRestore {
     storage::StorageShard& shard = *directory->shard;
     ANDYX_TRY(download(shard));
     const Uuid cluster = Uuid::random();
-    const Position skipped = positions_after_recoveries(*remote_.store, name_, image_);
+    // No backup shows the recoveries that followed the newest one.
+    constexpr Position kUnseenRecoveries = 3;
+    const Position skipped = positions_after_recoveries(*remote_.store, name_, image_) +
+                             (kUnseenRecoveries * kLostPositions);
     const auto recorded = arguments_.take_over
                               ? continue_backups(cluster)
                               : ObjectId{name_.id.backup, 0};  // see RecordedBackup::is_drill()
