@@ -1,6 +1,7 @@
 #include "server/core/group/offsets_logs.h"
 
 #include <algorithm>
+#include <span>
 
 namespace andyx::server {
 namespace {
@@ -95,11 +96,26 @@ Result<OffsetsPage> OffsetsLogs::read(const GroupTable& table, const std::string
   Log& log = logs_[name_space];
   if (!log.is_too_large && now.steady_ms >= log.next_follow_ms) {
     const std::size_t before = log.bytes;
+    const bool is_new = !log.has_missed_deletions;
+    const TopicPaths& listed_paths = is_new && former_paths ? former_paths : paths;
     const GroupPage changes = table.list(
-        {.name_space = name_space, .since = log.cursor, .offset_metadata = true}, {}, paths);
+        {.name_space = name_space, .since = log.cursor, .offset_metadata = true}, {}, listed_paths);
     log.follow(changes, now, paths);
-    if (!changes.more && !std::exchange(log.has_missed_deletions, true))
-      log.add_missed_deletions(table, name_space, now, former_paths ? former_paths : paths);
+    // The table keeps the offsets of a deleted topic until its next expiry, and only then has their
+    // tombstones.
+    for (const GroupView& view :
+         is_new ? std::span(changes.groups) : std::span<const GroupView>()) {
+      for (OffsetsRecord& record : offsets_records_of(view, listed_paths, now.wall_us)) {
+        if (record.topic == 0 || log.groups.at(view.key.id).contains(record.key)) continue;
+        record.value.clear();
+        record.time_us = now.wall_us;
+        log.tombstones.emplace_back(now.steady_ms, log.append(std::move(record), now));
+      }
+    }
+    if (is_new && !changes.more) {
+      log.has_missed_deletions = true;
+      log.add_missed_deletions(table, name_space, now, listed_paths);
+    }
     if (log.bytes > before + ledger_.room(tenant_in(name_space))) {
       log = {};
       log.is_too_large = true;

@@ -232,6 +232,22 @@ TEST_CASE_FIXTURE(RandomGroups,
   CHECK(table.tombstones().bytes() == 0);
 }
 
+TEST_CASE_FIXTURE(
+    TestGroup,
+    "a new offsets log has the tombstones of a topic whose offsets have not expired yet") {
+  commit("", -1);
+  const auto count_tombstones = [&](const TopicPaths& paths) {
+    const auto page =
+        OffsetsLogs(limits::kMiB)
+            .read(table, key.name_space, {.from = 0, .max_bytes = SIZE_MAX}, now, paths, any_path);
+    REQUIRE(page);
+    return std::ranges::count_if(page->records,
+                                 [](const auto& each) { return each.second.value.empty(); });
+  };
+  CHECK(count_tombstones(any_path) == 0);
+  CHECK(count_tombstones([](TopicId) { return std::nullopt; }) == 1);
+}
+
 TEST_CASE("the tombstones of one tenant are bounded, and displace none of another") {
   GroupTombstones tombstones;
   tombstones.add({.key = {.name_space = "quiet/p/c", .id = "group"}, .partitions = {}});
