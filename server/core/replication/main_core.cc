@@ -146,6 +146,11 @@ void MainCore::start_advanced(Offset start, std::uint64_t now_ms) {
 void MainCore::image_moved(const ReplicationRecord& record, std::uint64_t now_ms) {
   if (resigned_ || record.main_epoch < epoch_ || record.version < record_.version) return;
   if (record.main_epoch > epoch_) return resign();
+  // In a version that this node has skipped, a replica may have been removed, which deletes its
+  // data, before it was added again. Without an incarnation, adopt_peers() forgets its progress.
+  for (Peer& peer : peers_) {
+    if (record.version > record_.version + 1 && !record.is_in_sync(peer.node)) peer.incarnation = 0;
+  }
   record_ = record;
   // Whatever was proposed for an earlier version has come to pass by now, or never will.
   if (pending_ && pending_->version < record_.version) {
