@@ -60,11 +60,16 @@ class Postgres final : public Database {
   std::string programs_;  // of the newest version
 };
 
+// When MariaDB or MySQL starts, it deletes all temporary tables in its temporary directory,
+// including those that another server is using.
+std::string tmpdir_option(const std::string& directory) { return "--tmpdir=" + directory; }
+
 class MariaDb final : public Database {
  public:
   explicit MariaDb(const std::string& directory) : Database(directory) {
     run_well({"mariadb-install-db", "--no-defaults", "--datadir=" + file("data"), user(),
-              "--auth-root-authentication-method=normal", "--skip-test-db"});
+              tmpdir_option(this->directory()), "--auth-root-authentication-method=normal",
+              "--skip-test-db"});
     start();
     REQUIRE(ask("CREATE DATABASE metadata"));
   }
@@ -82,6 +87,7 @@ class MariaDb final : public Database {
             "--no-defaults",
             "--datadir=" + file("data"),
             user(),
+            tmpdir_option(this->directory()),
             "--socket=" + file("socket"),
             "--port=" + port_text(),
             "--bind-address=127.0.0.1"};
@@ -113,7 +119,8 @@ class MySql final : public Database {
  private:
   std::vector<std::string> server(const std::vector<std::string>& more) const {
     std::vector<std::string> argv{home_ + "/bin/mysqld", "--no-defaults",
-                                  "--datadir=" + file("data"), "--performance-schema=OFF"};
+                                  "--datadir=" + file("data"), tmpdir_option(this->directory()),
+                                  "--performance-schema=OFF"};
     if (geteuid() == 0) argv.emplace_back("--user=root");
     argv.insert(argv.end(), more.begin(), more.end());
     return argv;
