@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
+from kafka.protocol.admin import ListGroupsRequest
 from kafka.protocol.metadata import ApiVersionsRequest, FindCoordinatorRequest, MetadataRequest
 
 from support.clients import Clients, Process
@@ -136,6 +137,19 @@ def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_
     application.transact(flushes=flushes)
     assert application.commits == 2
     application.check_results(survivor)
+
+
+@pytest.mark.failover
+def test_an_admin_client_reconnects_if_its_metadata_came_from_the_failed_broker(
+    start_cluster: Callable[..., Cluster],
+) -> None:
+    cluster = start_cluster()
+    cluster.settle()
+    with cluster[1].connect() as connection:
+        connection.request(ApiVersionsRequest(client_software_name="librdkafka", client_software_version="1.0"), 3)
+        assert connection.request(ListGroupsRequest(), 2).error_code == 0
+        cluster[3].kill()
+        assert connection.is_closed_by_server()
 
 
 @pytest.mark.failover

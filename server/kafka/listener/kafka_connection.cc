@@ -428,11 +428,13 @@ void KafkaConnection::check_idle(std::uint64_t now_ms, std::uint32_t) {
 }
 
 void KafkaConnection::note_request(PendingRequest& request, std::int16_t key) {
-  if (key == wire::MetadataRequest::kApi.key) {
-    if (request.state<ClientSoftware>().is_librdkafka)
-      known_departures_ = door_.update_departures().count();
-    return;
-  }
+  // The client may have fetched its metadata over another connection, which can fail with its
+  // broker.
+  const bool is_metadata = key == wire::MetadataRequest::kApi.key;
+  if ((is_metadata || (!known_departures_ && only_administers_)) &&
+      request.state<ClientSoftware>().is_librdkafka)
+    known_departures_ = door_.update_departures().count();
+  if (is_metadata) return;
   only_administers_ = only_administers_ && std::ranges::count(kStreamingApis, key) == 0;
   // librdkafka adds the partitions of the preceding records a moment after it adds the offsets.
   if (key != wire::AddPartitionsToTxnRequest::kApi.key)
