@@ -25,7 +25,11 @@ void handle(FromNode admitted, const protocol::ReplicaFetch& body, Reply reply) 
   reply.none();
   std::vector<ReplicaPull> pulls;
   pulls.reserve(body.entries()->size());
+  const auto* const versions = body.versions();
   for (const auto* entry : *body.entries()) {
+    const auto index = static_cast<flatbuffers::uoffset_t>(pulls.size());
+    const std::uint32_t version =
+        versions != nullptr && index < versions->size() ? versions->Get(index) : 0;
     pulls.push_back({.partition = entry->partition_id(),
                      .internal = entry->internal(),
                      .entry = {.replica = body.node_id(),
@@ -35,7 +39,8 @@ void handle(FromNode admitted, const protocol::ReplicaFetch& body, Reply reply) 
                                .fetch_offset = entry->fetch_offset(),
                                .last_epoch = entry->last_epoch(),
                                .durable = entry->durable(),
-                               .progress_only = entry->progress_only()}});
+                               .progress_only = entry->progress_only(),
+                               .version = version}});
   }
   pull_replicas(std::move(admitted), pulls, link, body.max_bytes(),
                 std::min(body.max_wait_ms(), kMaxFetchWaitMs));

@@ -112,17 +112,21 @@ bool PullSessions::tell_fetches(NodeId main, std::span<const Outgoing> fetches) 
   if (links_ == nullptr) return true;
   return links_->tell(main, [&](flatbuffers::FlatBufferBuilder& builder) {
     std::vector<protocol::ReplicaFetchEntry> entries;
+    std::vector<std::uint32_t> versions;
     entries.reserve(fetches.size());
+    versions.reserve(fetches.size());
     for (const Outgoing& out : fetches) {
       const FetchEntry& e = out.entry;
       entries.emplace_back(out.partition, out.internal, e.progress_only, e.main_epoch, e.last_epoch,
                            e.request, e.fetch_offset, e.durable);
+      versions.push_back(e.version);
     }
     const auto vector = builder.CreateVectorOfStructs(entries);
-    const auto body =
-        protocol::CreateReplicaFetch(builder, loop_.node().config.node_id, loop_.node().incarnation,
-                                     fetches.front().at_once ? 0 : kMaxWaitMs,
-                                     static_cast<std::uint32_t>(fetches.front().max_bytes), vector);
+    const auto version_vector = builder.CreateVector(versions);
+    const auto body = protocol::CreateReplicaFetch(
+        builder, loop_.node().config.node_id, loop_.node().incarnation,
+        fetches.front().at_once ? 0 : kMaxWaitMs,
+        static_cast<std::uint32_t>(fetches.front().max_bytes), vector, version_vector);
     return frame::Body{static_cast<std::uint8_t>(protocol::Body::ReplicaFetch), body.Union()};
   });
 }

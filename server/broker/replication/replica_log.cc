@@ -77,6 +77,7 @@ void ReplicaLog::follow(const ReplicationRecord& record) {
   const bool in_sync = record.is_in_sync(node.config.node_id);
   const bool too_few = record.in_sync.size() < record.min_in_sync;
   awaited_ = in_sync || too_few ? Awaited::kYes : Awaited::kNo;
+  version_ = record.version;
   core_->follow(record.main_epoch, record.main, replication_now_ms());
   loop_.pulls().watch(log_.partition_);
 }
@@ -105,7 +106,7 @@ std::uint64_t ReplicaLog::throttled_rate() const {
 }
 
 // A replica that has caught up is not delayed, because commits wait for it just before it joins.
-void ReplicaLog::send_fetch(const SendFetch& send) {
+void ReplicaLog::send_fetch(SendFetch send) {
   if (!send.entry.progress_only) {
     throttled_fetch_.reset();
     if (behind_ && !send.at_once && throttled_rate() != 0 &&
@@ -115,6 +116,7 @@ void ReplicaLog::send_fetch(const SendFetch& send) {
                                    throttled_fetch_, [this, send] { send_fetch(send); });
     }
   }
+  send.entry.version = version_;
   loop_.pulls().send_fetch(log_.partition_, log_.internal_, send,
                            behind_ ? awaited_ : Awaited::kYes);
 }

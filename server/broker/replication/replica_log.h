@@ -46,7 +46,7 @@ class ReplicaLog {
   };
 
   std::uint64_t throttled_rate() const;
-  void send_fetch(const SendFetch& send);
+  void send_fetch(SendFetch send);
   void act_on(const ReplicaAction& action);
   Status give_to_core(const protocol::ReplicaAnswer& body, std::span<const BatchSpan> batches);
   Status take_batches(const protocol::ReplicaAnswer& body, const SharedBytes& frame);
@@ -67,6 +67,7 @@ class ReplicaLog {
   // Awaited: it is in sync, or too few copies are. Behind: the last answer was not all that its
   // main has, whose log ended at seen_end_ then.
   Awaited awaited_ = Awaited::kYes;
+  std::uint32_t version_ = 0;  // of the last record that it has followed
   bool behind_ = false;
   Offset seen_end_ = 0;
   std::uint64_t lively_until_ms_ = 0;

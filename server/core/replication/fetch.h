@@ -21,6 +21,7 @@ struct FetchEntry {
   // Nothing is asked for, only `durable` told, while the poll stays where it is. Sent only after
   // the main has answered in this epoch that the logs match.
   bool progress_only = false;
+  std::uint32_t version = 0;  // of the partition in the replica's metadata; 0 if it is unknown
 
   bool operator==(const FetchEntry&) const = default;
 };

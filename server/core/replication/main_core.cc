@@ -41,6 +41,7 @@ void MainCore::adopt_peers(std::uint64_t now_ms) {
     // Somebody new has as long to catch up as somebody who falls behind.
     peers_.push_back({.node = member.node,
                       .incarnation = member.incarnation,
+                      .first_version = record_.is_in_sync(member.node) ? 0 : record_.version,
                       .caught_up_ms = now_ms,
                       .probe_ms = now_ms,
                       .probe_end = copy_.end});
@@ -390,7 +391,8 @@ std::optional<Offset> MainCore::durable_of(NodeId replica) const {
 std::optional<FetchRefusal> MainCore::refusal_of(const FetchEntry& entry) const {
   if (resigned_ || entry.main_epoch != epoch_) return FetchRefusal::kWrongEpoch;
   const Peer* peer = find_peer(entry.replica);
-  if (peer == nullptr) return FetchRefusal::kUnknownReplica;
+  if (peer == nullptr || (entry.version != 0 && entry.version < peer->first_version))
+    return FetchRefusal::kUnknownReplica;
   if (peer->incarnation != entry.incarnation && !injected(InjectedFault::kStaleIncarnationCounts))
     return FetchRefusal::kStaleIncarnation;
   if (entry.durable > entry.fetch_offset || entry.last_epoch > epoch_ ||

@@ -126,6 +126,9 @@ class MainCore {
   struct Peer {
     NodeId node = 0;
     Incarnation incarnation = 0;
+    // Before this version of the partition, it may have been removed. A follower that has not seen
+    // that yet still has its log, but is going to delete it.
+    std::uint32_t first_version = 0;
     bool matched = false;  // in this epoch and incarnation; `durable` counts only then (1)
     Offset durable = 0;
     Offset told_committed = 0;  // by the newest answer

@@ -58,6 +58,28 @@ TEST_CASE("a diverging replica is told how far the main has its epoch, and count
   CHECK(f.core().durable_of(2) == 6);
 }
 
+TEST_CASE("a replica that was added again counts only after it has seen its removal") {
+  Fixture f(3, {1, 2});
+  FetchEntry outdated = f.entry(3, 10, 4, 10);
+  outdated.version = f.record.version;
+  f.core();
+  const ReplicaMember removed = f.record.replicas.back();
+  f.record.replicas.pop_back();
+  f.image({1, 2});
+  f.record.replicas.push_back(removed);
+  f.image({1, 2});
+  f.fetch(outdated);
+  CHECK(f.answer().kind == Kind::kRefused);
+  CHECK_FALSE(f.core().durable_of(3));
+
+  FetchEntry current = f.entry(3, 0, 0, 0);
+  current.version = f.record.version;
+  f.image({1, 2});
+  f.fetch(current);
+  CHECK(f.answer().kind == Kind::kMatched);
+  CHECK(f.core().durable_of(3) == 0);
+}
+
 TEST_CASE("a new replica can copy records whose epochs the table has forgotten") {
   Fixture f;
   f.copy.epochs = {};
