@@ -69,25 +69,40 @@ const char* driver_limit(const Error& error, const std::string& password) {
   return nullptr;
 }
 
-}  // namespace
-
-Result<std::unique_ptr<OdbcConnection>> open_sql_database(const SqlTarget& target) {
-  const Result<std::string> password =
-      connection_attribute(target.connection, "PWD") ? std::string() : target.password();
-  ANDYX_TRY(password);
+Result<std::unique_ptr<OdbcConnection>> log_in_with(const SqlTarget& target,
+                                                    const std::string& password) {
   Error error;
-  for (const OdbcLogin& login : logins_for(target, *password)) {
+  for (const OdbcLogin& login : logins_for(target, password)) {
     auto opened = OdbcConnection::open(login);
     if (opened) return opened;
     const bool tries_next = may_be_misspelled(opened.error());
     if (!tries_next || error.code != ErrorCode::kUnauthorized) error = std::move(opened.error());
     if (!tries_next) break;
   }
-  if (const char* limit = driver_limit(error, *password)) {
+  if (const char* limit = driver_limit(error, password)) {
     error.specific_remedy =
         std::string(limit) + " Change it in the database and in --metadata-store-password-file.";
   }
   return std::unexpected(std::move(error));
+}
+
+}  // namespace
+
+Result<std::unique_ptr<OdbcConnection>> open_sql_database(const SqlTarget& target) {
+  const bool has_password = connection_attribute(target.connection, "PWD").has_value();
+  Result<std::unique_ptr<OdbcConnection>> opened;
+  if (has_password) {
+    opened = log_in_with(target, {});
+    // Up to 0.4.0, the file's password was appended to any other spelling, and some drivers used
+    // it.
+    if (opened || opened.error().code != ErrorCode::kUnauthorized ||
+        target.connection.contains("PWD="))
+      return opened;
+  }
+  const Result<std::string> password = target.password();
+  if (has_password && (!password || password->empty())) return opened;
+  ANDYX_TRY(password);
+  return log_in_with(target, *password);
 }
 
 }  // namespace andyx::server
