@@ -181,7 +181,8 @@ std::string ClusterParts::why_stalled() const {
     return {};
   const auto image = node_.controller->image();
   const NodeId self = node_.config.node_id;
-  if (image->loads.of(self).mains > 0 && !node_.hold.suspended()) return {};
+  // Outdated metadata does not show that other nodes have taken over.
+  if (image->loads.of(self).mains > 0 && !progress_.lags() && !node_.hold.suspended()) return {};
   for (const NodeRecord& other : image->nodes) {
     if (other.id != self && other.alive && (other.roles & kMetadataRole) != 0)
       return "its disk does not complete writes";

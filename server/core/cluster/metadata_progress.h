@@ -31,6 +31,8 @@ class MetadataProgress {
   }
 
   bool stalled() const { return stalled_; }
+  // Returns whether it has applied nothing for a fifth of the limit, although there is more.
+  bool lags() const { return behind_since_ms_ && heard_ms_ - *behind_since_ms_ >= limit_ms_ / 5; }
 
  private:
   const std::uint64_t limit_ms_;

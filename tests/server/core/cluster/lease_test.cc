@@ -38,6 +38,14 @@ TEST_CASE("a node is stalled only while it applies none of the controller's newe
     progress.applied(11);
     CHECK_FALSE(progress.stalled());
   }
+  SUBCASE("the metadata lags long before it is stalled") {
+    CHECK_FALSE(stalls_within(900, 12));
+    CHECK_FALSE(progress.lags());
+    CHECK_FALSE(stalls_within(900, 12));
+    CHECK(progress.lags());
+    progress.applied(11);
+    CHECK_FALSE(progress.lags());
+  }
   SUBCASE("a slow disk that never catches up") {
     for (Position position = 11; position < 20; ++position) {
       CHECK_FALSE(stalls_within(4'000, position + 5));
