@@ -41,20 +41,26 @@ std::size_t not_in_sync(const Image& image, NodeId node) {
   return count;
 }
 
-// Lists the partitions for which this node is not in sync, with what it stores of them in
-// --data-dir.
+// Returns the partition's name, and what this node stores of it in --data-dir.
+std::string describe_replica(const Topic& topic, const PartitionRecord& partition, NodeId self,
+                             const storage::StorageShard& shard) {
+  StoredPartition stored{topic.name.path(), partition.index};
+  if (const auto state = shard.log_state(data_log(partition.partition_id))) {
+    stored.start = state->start_offset;
+    stored.end = state->end_offset;
+  }
+  return stored.name() + " (" +
+         (holds(partition.replicas, self) ? stored.offsets() : "no replica") + ")";
+}
+
+// Lists the partitions for which this node is not in sync.
 std::string list_not_in_sync(const Image& image, NodeId self, const storage::StorageShard& shard) {
   std::string text;
   for (const Topic& topic : image.topics) {
     for (const PartitionRecord& partition : topic.partitions()) {
       if (holds(partition.in_sync, self)) continue;
-      StoredPartition stored{topic.name.path(), partition.index};
-      if (const auto state = shard.log_state(data_log(partition.partition_id))) {
-        stored.start = state->start_offset;
-        stored.end = state->end_offset;
-      }
-      text += (text.empty() ? ". Not in sync on this node: " : ", ") + stored.name() + " (" +
-              (holds(partition.replicas, self) ? stored.offsets() : "no replica") + ")";
+      text += (text.empty() ? ". Not in sync on this node: " : ", ") +
+              describe_replica(topic, partition, self, shard);
     }
   }
   return text;
@@ -79,12 +85,30 @@ Result<Replaced> read_replaced(const RecoveryTarget& target, const StoppedNode& 
   return Replaced{std::move(*image), (*held)->epoch};
 }
 
-Status check_newer(const Image& backup, const Replaced& there, bool force) {
+// Lists the partitions that exist now and are not in the backup.
+std::string list_not_in_backup(const Image& backup, const Replaced& there, NodeId self,
+                               const storage::StorageShard& shard) {
+  std::string text;
+  if (there.image == nullptr || there.image->position <= backup.position) return text;
+  for (const Topic& topic : there.image->topics) {
+    for (const PartitionRecord& partition : topic.partitions()) {
+      const PartitionRecord* const earlier = backup.find_partition(topic.id, partition.index);
+      if (earlier != nullptr && earlier->partition_id == partition.partition_id) continue;
+      text += (text.empty() ? ". The backup lacks these partitions, whose logs the nodes keep: "
+                            : ", ") +
+              describe_replica(topic, partition, self, shard);
+    }
+  }
+  return text;
+}
+
+Status check_newer(const Image& backup, const Replaced& there, bool force,
+                   const std::string& lacking) {
   if (there.image == nullptr || there.image->position <= backup.position || force) return {};
   return fail(ErrorCode::kNotEmpty,
               "the existing metadata (version " + std::to_string(there.image->position) +
                   ") is newer than the backup (version " + std::to_string(backup.position) +
-                  "), so restoring would discard the changes in between",
+                  "), so restoring would discard the changes in between" + lacking,
               "Use a newer backup, or specify --force to discard those changes.");
 }
 
@@ -154,11 +178,13 @@ Result<std::string> restore_metadata(const RecoveryTarget& target, ByteSpan byte
     return "restored " + where + " at version " + std::to_string(image.position) + ": " +
            counts_of(image);
   }
+  std::string lacking;
   if (directory->membership) {
     if (auto member = check_member(target, *directory, image); !member)
       return std::unexpected(member.error());
     if (!there) return std::unexpected(there.error());
-    if (auto newer = check_newer(image, *there, force); !newer)
+    lacking = list_not_in_backup(image, *there, target.node_id, *directory->shard);
+    if (auto newer = check_newer(image, *there, force, lacking); !newer)
       return std::unexpected(newer.error());
     as.group = next_group(std::max(image.group, directory->membership->group));
   } else {
@@ -169,7 +195,7 @@ Result<std::string> restore_metadata(const RecoveryTarget& target, ByteSpan byte
   if (auto begun = begin(target, *directory, *recovered, there ? there->epoch : 0); !begun)
     return std::unexpected(begun.error());
   return "restored " + where + " at version " + std::to_string(image.position) + ": " +
-         counts_of(image) + (as.alone ? "; its partitions are empty" : "");
+         counts_of(image) + (as.alone ? "; its partitions are empty" : "") + lacking;
 }
 
 Result<std::string> force_recover_metadata(const RecoveryTarget& target, bool accept_data_loss,

@@ -11,6 +11,7 @@ broker_sources = files(
   'disks/disk_mover.cc',
   'disks/disk_reports.cc',
   'disks/disk_set.cc',
+  'disks/disk_set_copies.cc',
   'disks/disk_threads.cc',
   'disks/isolated_shard.cc',
   'disks/kept_copies.cc',

@@ -11,7 +11,7 @@ import pytest
 
 from support.nodes import Cluster, Node
 from support.servers import Servers
-from support.waiting import PATIENCE_S
+from support.waiting import PATIENCE_S, wait_for
 
 PAYMENTS = "bank/core/eu/payments"
 CLICKS = "shop/web/eu/clicks"
@@ -56,6 +56,26 @@ def test_a_repeated_restore_reuses_no_topic_or_subscription(servers: Servers, tm
 
     restore(node, tmp_path / "late")
     assert read(node, PAYMENTS) == ["payment"]
+
+
+def test_a_restore_lists_what_it_discards_and_what_it_keeps(servers: Servers, tmp_path: Path) -> None:
+    node = servers.start_node()
+    node.cli("produce", CLICKS, "click")
+    node.cli("metadata", "backup", tmp_path / "backup")
+    node.create_topic(PAYMENTS, 1)
+    node.cli("produce", PAYMENTS, stdin="first\nsecond\n")
+    node.stop()
+    command = [node.program, "metadata", "restore", tmp_path / "backup", "--data-dir", node.data]
+    rejected = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    assert rejected.returncode != 0
+    assert f"{PAYMENTS} partition 0 (offsets 0 to 1)" in rejected.stderr
+    assert CLICKS not in rejected.stderr
+
+    restore(node, tmp_path / "backup")
+    replaced = node.data / "raft.replaced"
+    wait_for(lambda: str(replaced) in node.cli("cluster", "status"), "the status to list the old metadata")
+    shutil.rmtree(replaced)
+    wait_for(lambda: str(replaced) not in node.cli("cluster", "status"), "the note to disappear")
 
 
 @pytest.mark.failover

@@ -77,6 +77,11 @@ DiskCommands::Copies DiskCommands::kept_copies() const {
   return published_;
 }
 
+std::vector<std::string> DiskCommands::replaced_stores() const {
+  const std::lock_guard lock(mutex_);
+  return replaced_stores_;
+}
+
 void DiskCommands::run() {
   for (review(); !is_stopping_;) {
     std::unique_lock lock(mutex_);
@@ -102,7 +107,11 @@ void DiskCommands::run() {
 void DiskCommands::review() {
   std::vector<StoredPartition> all;
   for (const auto& [copy, kept] : copies_.review()) all.push_back(kept.stored);
+  std::vector<std::string> stores;
+  if (has_replaced_stores_) stores = find_replaced_stores(node_.config.data_dir);
+  has_replaced_stores_ = !stores.empty();
   const std::lock_guard lock(mutex_);
+  replaced_stores_ = std::move(stores);
   published_ = std::make_shared<const std::vector<StoredPartition>>(std::move(all));
 }
 

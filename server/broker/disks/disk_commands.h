@@ -50,7 +50,8 @@ class DiskCommands {
   void stop();
 
   void submit(DiskRequest request, Done<DiskOutcome> done);
-  Copies kept_copies() const;  // as of the last review
+  Copies kept_copies() const;                        // as of the last review
+  std::vector<std::string> replaced_stores() const;  // as of the last review
 
  private:
   struct Queued {
@@ -75,6 +76,8 @@ class DiskCommands {
   net::Condition changed_;
   std::deque<Queued> queue_;  // bounded in submit()
   Copies published_ = std::make_shared<const std::vector<StoredPartition>>();
+  std::vector<std::string> replaced_stores_;
+  bool has_replaced_stores_ = true;  // They appear only while the node starts.
   std::atomic<bool> is_stopping_{false}, is_adding_{false};
   net::Thread thread_, adder_;
 };

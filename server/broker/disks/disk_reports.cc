@@ -44,6 +44,10 @@ void note_kept_copies(const Node& node, std::vector<std::string>& notes) {
     notes.push_back("keeps logs that the restored metadata does not assign to it: " +
                     node.kept_logs_note);
   if (!node.disk_commands) return;
+  if (const auto stores = node.disk_commands->replaced_stores(); !stores.empty())
+    notes.push_back(
+        fmt::format("keeps the metadata from before a recovery in {}, which you can delete",
+                    fmt::join(stores | std::views::take(kMaxListedCopies), ", ")));
   const auto kept = node.disk_commands->kept_copies();
   if (kept->empty()) return;
   std::vector<std::string> listed;

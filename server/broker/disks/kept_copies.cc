@@ -1,6 +1,8 @@
 #include "server/broker/disks/kept_copies.h"
 
+#include <algorithm>
 #include <cassert>
+#include <filesystem>
 #include <utility>
 
 #include "protocol/base/try.h"
@@ -35,7 +37,7 @@ Result<bool> KeptCopies::is_needed(EarlierCopy copy, Kept& kept, const Image& im
   const PartitionRecord* const record = image.find_partition(kept.owner.topic, kept.owner.index);
   if (record == nullptr || record->partition_id != copy.id ||
       LogOwner::of(*image.find_topic(kept.owner.topic), *record) != kept.owner) {
-    // Restored metadata can lack a topic that nobody has deleted, and can reuse its ids.
+    // Restored metadata can lack a topic that was never deleted, and can reuse its ids.
     return is_assigned || copy.id >= image.next_partition_id ||
            node_.kept_logs.contains(data_log(copy.id));
   }
@@ -83,6 +85,18 @@ Status KeptCopies::remove(EarlierCopy copy) {
   ANDYX_TRY(delete_replica_data(*node_.disks->disks()[copy.disk].shard, copy.id));
   node_.disks->forget_copy(copy);
   return {};
+}
+
+std::vector<std::string> find_replaced_stores(const std::string& data_dir) {
+  std::vector<std::string> paths;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(data_dir, error), end; !error && entry != end;
+       entry.increment(error)) {
+    if (entry->path().filename().string().starts_with("raft.replaced"))
+      paths.push_back(entry->path());
+  }
+  std::ranges::sort(paths);
+  return paths;
 }
 
 }  // namespace andyx::server

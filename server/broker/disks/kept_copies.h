@@ -7,6 +7,7 @@
 #pragma once
 
 #include <map>
+#include <string>
 #include <vector>
 
 #include "server/broker/disks/disk_reports.h"
@@ -34,5 +35,8 @@ class KeptCopies {
   const Node& node_;
   std::map<EarlierCopy, Kept> kept_;  // a subset of DiskSet::copies()
 };
+
+// Returns the Raft stores that recoveries have replaced. They stay until an operator deletes them.
+std::vector<std::string> find_replaced_stores(const std::string& data_dir);
 
 }  // namespace andyx::server
