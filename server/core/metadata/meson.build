@@ -44,6 +44,7 @@ metadata_core_sources = files(
   'replacement.cc',
   'schema_registry.cc',
   'setting_keys.cc',
+  'shared_index.cc',
   'subscription_rules.cc',
   'unknown_node.cc',
   'uuid.cc',

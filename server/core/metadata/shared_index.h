@@ -16,79 +16,114 @@
 #include <utility>
 #include <vector>
 
-#include "server/core/metadata/unshared.h"
-
 namespace andyx::server {
+
+// The part of a SharedIndex that does not depend on its items, so that it is compiled once.
+class UntypedIndex {
+ public:
+  UntypedIndex();
+  UntypedIndex(const UntypedIndex&);
+  UntypedIndex(UntypedIndex&&) noexcept;
+  UntypedIndex& operator=(const UntypedIndex&);
+  UntypedIndex& operator=(UntypedIndex&&) noexcept;
+  ~UntypedIndex();
+
+  std::size_t size() const { return size_; }
+  bool empty() const { return size_ == 0; }
+  std::uint64_t content_hash() const { return content_hash_; }
+
+ protected:
+  struct Slot {
+    std::shared_ptr<const void> item;
+    std::uint64_t hash = 0;
+    // An integer key is repeated here, because every item that a search reads is a cache miss.
+    std::uint64_t number = 0;
+  };
+  using Chunk = std::vector<Slot>;  // never empty
+  using Spine = std::vector<std::shared_ptr<Chunk>>;
+
+  struct Cursor {
+    const Spine* spine;
+    std::size_t chunk;
+    std::size_t slot;
+
+    const Slot& get() const { return (*(*spine)[chunk])[slot]; }
+    void advance() {
+      if (++slot == (*spine)[chunk]->size()) {
+        ++chunk;
+        slot = 0;
+      }
+    }
+    bool operator==(const Cursor& other) const {
+      return chunk == other.chunk && slot == other.slot;
+    }
+  };
+
+  const Spine& spine() const { return *spine_; }
+  bool shares_spine(const UntypedIndex& other) const { return spine_ == other.spine_; }
+  // Adds an item after all others, and leaves room in the chunks for later insertions.
+  void append(Slot added);
+  void insert_at(Cursor at, Slot added);
+  void replace_at(Cursor at, Slot added);
+  void erase_at(Cursor at);
+
+ private:
+  std::shared_ptr<Spine> spine_;
+  std::size_t size_ = 0;
+  std::uint64_t content_hash_ = 0;
+};
 
 // `KeyOf::key(const T&)` gives the key; keys are unique. `hash_content(const T&)` stands
 // in the namespace of T.
 template <typename T, typename KeyOf>
-class SharedIndex {
-  struct Slot;
-  using Chunk = std::vector<Slot>;  // never empty
-  using Spine = std::vector<std::shared_ptr<Chunk>>;
-
+class SharedIndex : public UntypedIndex {
  public:
   using Item = std::shared_ptr<const T>;
 
   class Iterator {
    public:
-    const T& operator*() const { return *item(); }
-    const T* operator->() const { return &**this; }
-    const Item& item() const { return (*(*spine_)[chunk_])[slot_].item; }
+    const T& operator*() const { return *operator->(); }
+    const T* operator->() const { return static_cast<const T*>(at_.get().item.get()); }
+    Item item() const { return Item(at_.get().item, operator->()); }
     Iterator& operator++() {
-      if (++slot_ == (*spine_)[chunk_]->size()) {
-        ++chunk_;
-        slot_ = 0;
-      }
+      at_.advance();
       return *this;
     }
-    bool operator==(const Iterator& other) const {
-      return chunk_ == other.chunk_ && slot_ == other.slot_;
-    }
+    bool operator==(const Iterator& other) const { return at_ == other.at_; }
 
    private:
     friend class SharedIndex;
-    Iterator(const Spine* spine, std::size_t chunk, std::size_t slot)
-        : spine_(spine), chunk_(chunk), slot_(slot) {}
-    const Spine* spine_;
-    std::size_t chunk_;
-    std::size_t slot_;
+    explicit Iterator(Cursor at) : at_(at) {}
+    Cursor at_;
   };
 
   // Of items in the order of their keys, which differ. O(n).
-  static SharedIndex from_sorted(std::vector<Item> items) {
+  static SharedIndex from_sorted(const std::vector<Item>& items) {
     SharedIndex index;
-    for (std::size_t at = 0; at < items.size(); at += kBulkChunkItems) {
-      const std::size_t end = std::min(at + kBulkChunkItems, items.size());
-      Chunk chunk;
-      chunk.reserve(end - at);
-      for (std::size_t i = at; i < end; ++i) {
-        assert(i == 0 || KeyOf::key(*items[i - 1]) < KeyOf::key(*items[i]));
-        index.content_hash_ += chunk.emplace_back(items[i]).hash;
-      }
-      index.spine_->push_back(std::make_shared<Chunk>(std::move(chunk)));
+    for (std::size_t i = 0; i < items.size(); ++i) {
+      assert(i == 0 || KeyOf::key(*items[i - 1]) < KeyOf::key(*items[i]));
+      index.append(slot_for(items[i]));
     }
-    index.size_ = items.size();
     return index;
   }
 
-  std::size_t size() const { return size_; }
-  bool empty() const { return size_ == 0; }
-  std::uint64_t content_hash() const { return content_hash_; }
   // True: nothing was put or erased between the two. False says nothing.
-  bool is_same_as(const SharedIndex& other) const { return spine_ == other.spine_; }
+  bool is_same_as(const SharedIndex& other) const { return shares_spine(other); }
 
   // In the order of keys. Valid as long as this index, or a copy of it, lives unchanged.
-  Iterator begin() const { return Iterator(&*spine_, 0, 0); }
-  Iterator end() const { return Iterator(&*spine_, spine_->size(), 0); }
+  Iterator begin() const { return Iterator({&spine(), 0, 0}); }
+  Iterator end() const { return Iterator({&spine(), spine().size(), 0}); }
 
   // The first item whose key is not below `key`.
   template <typename Key>
   Iterator lower_bound(const Key& key) const {
-    const std::size_t chunk = chunk_of(key);
-    if (chunk == spine_->size()) return end();
-    return Iterator(&*spine_, chunk, slot_of(*(*spine_)[chunk], key));
+    const Spine& chunks = spine();
+    const std::size_t at =
+        first_not(chunks.size(), [&](std::size_t i) { return key_in(chunks[i]->back()) < key; });
+    if (at == chunks.size()) return end();
+    const Chunk& chunk = *chunks[at];
+    const auto is_below = [&](std::size_t i) { return key_in(chunk[i]) < key; };
+    return Iterator({&chunks, at, first_not(chunk.size(), is_below)});
   }
 
   // Null when there is none.
@@ -108,10 +143,10 @@ class SharedIndex {
     const Item none;
     Iterator was = before.begin(), is = after.begin();
     while (was != before.end() && is != after.end()) {
-      if (was.slot_ == 0 && is.slot_ == 0 && (*was.spine_)[was.chunk_] == (*is.spine_)[is.chunk_]) {
-        ++was.chunk_;
-        ++is.chunk_;
-      } else if (was.item() == is.item()) {
+      if (was.at_.slot == 0 && is.at_.slot == 0 && &was.at_.get() == &is.at_.get()) {
+        ++was.at_.chunk;
+        ++is.at_.chunk;
+      } else if (&*was == &*is) {
         ++was;
         ++is;
       } else {
@@ -129,25 +164,11 @@ class SharedIndex {
   // Inserts, or replaces the item with the same key.
   void put(Item item) {
     assert(item);
-    const auto& key = KeyOf::key(*item);
-    Slot added(std::move(item));
-    content_hash_ += added.hash;
-    Spine& spine = unshared(spine_);
-    if (spine.empty()) {
-      spine.push_back(std::make_shared<Chunk>(1, added));
-      size_ = 1;
-      return;
-    }
-    const std::size_t at = std::min(chunk_of(key), spine.size() - 1);
-    Chunk& chunk = unshared(spine[at]);
-    const auto slot = chunk.begin() + static_cast<std::ptrdiff_t>(slot_of(chunk, key));
-    if (slot != chunk.end() && !(key < slot->key())) {
-      content_hash_ -= std::exchange(*slot, std::move(added)).hash;
-      return;
-    }
-    chunk.insert(slot, std::move(added));
-    ++size_;
-    if (chunk.size() > kMaxChunkItems) split(spine, at);
+    const Iterator found = lower_bound(KeyOf::key(*item));
+    if (found == end() || KeyOf::key(*item) < KeyOf::key(*found))
+      insert_at(found.at_, slot_for(std::move(item)));
+    else
+      replace_at(found.at_, slot_for(std::move(item)));
   }
 
   // False when there is no such item.
@@ -155,64 +176,39 @@ class SharedIndex {
   bool erase(const Key& key) {
     const Iterator found = lower_bound(key);
     if (found == end() || key < KeyOf::key(*found)) return false;
-    --size_;
-    Spine& spine = unshared(spine_);
-    Chunk& chunk = unshared(spine[found.chunk_]);
-    content_hash_ -= chunk[found.slot_].hash;
-    chunk.erase(chunk.begin() + static_cast<std::ptrdiff_t>(found.slot_));
-    if (chunk.empty()) spine.erase(spine.begin() + static_cast<std::ptrdiff_t>(found.chunk_));
+    erase_at(found.at_);
     return true;
   }
 
  private:
-  static constexpr std::size_t kMaxChunkItems = 128;
-  static constexpr std::size_t kBulkChunkItems = 96;  // leaves room for puts
+  static Slot slot_for(Item item) {
+    const T& value = *item;
+    Slot slot{std::move(item), hash_content(value)};
+    if constexpr (std::is_unsigned_v<decltype(KeyOf::key(value))>) slot.number = KeyOf::key(value);
+    return slot;
+  }
 
-  // An integer key is repeated here, because every item that a search reads is a cache miss.
-  struct Slot {
+  static decltype(auto) key_in(const Slot& slot) {
     using Key = decltype(KeyOf::key(std::declval<const T&>()));
+    if constexpr (std::is_unsigned_v<Key>)
+      return static_cast<Key>(slot.number);
+    else
+      return KeyOf::key(*static_cast<const T*>(slot.item.get()));
+  }
 
-    explicit Slot(Item from) : item(std::move(from)), hash(hash_content(*item)) {
-      if constexpr (std::is_unsigned_v<Key>) number = KeyOf::key(*item);
-    }
-    Key key() const {
-      if constexpr (std::is_unsigned_v<Key>)
-        return static_cast<Key>(number);
+  // Returns the first position below `count` for which `is_below` is false, or else `count`.
+  template <typename IsBelow>
+  static std::size_t first_not(std::size_t count, IsBelow is_below) {
+    std::size_t first = 0;
+    while (first < count) {
+      const std::size_t middle = first + (count - first) / 2;
+      if (is_below(middle))
+        first = middle + 1;
       else
-        return KeyOf::key(*item);
+        count = middle;
     }
-
-    Item item;
-    std::uint64_t hash;
-    std::uint64_t number = 0;
-  };
-
-  // The first chunk whose last key is not below `key`.
-  template <typename Key>
-  std::size_t chunk_of(const Key& key) const {
-    const auto below = [](const auto& chunk, const Key& k) { return chunk->back().key() < k; };
-    return static_cast<std::size_t>(std::lower_bound(spine_->begin(), spine_->end(), key, below) -
-                                    spine_->begin());
+    return first;
   }
-
-  template <typename Key>
-  static std::size_t slot_of(const Chunk& chunk, const Key& key) {
-    const auto below = [](const Slot& slot, const Key& k) { return slot.key() < k; };
-    return static_cast<std::size_t>(std::lower_bound(chunk.begin(), chunk.end(), key, below) -
-                                    chunk.begin());
-  }
-
-  static void split(Spine& spine, std::size_t at) {
-    const std::shared_ptr<Chunk> full = std::move(spine[at]);
-    const auto middle = full->begin() + std::ssize(*full) / 2;
-    spine[at] = std::make_shared<Chunk>(full->begin(), middle);
-    spine.insert(spine.begin() + static_cast<std::ptrdiff_t>(at) + 1,
-                 std::make_shared<Chunk>(middle, full->end()));
-  }
-
-  std::shared_ptr<Spine> spine_ = std::make_shared<Spine>();
-  std::size_t size_ = 0;
-  std::uint64_t content_hash_ = 0;
 };
 
 // The first entry of `index` behind `after`, which may be gone.
