@@ -58,7 +58,7 @@ Result<RestoreTopicCommand> restore_command(const Image& image, const TopicName&
   const MainEpoch last_epoch =
       std::ranges::max(source.partitions(), {}, &PartitionRecord::main_epoch).main_epoch;
   return RestoreTopicCommand{backup, source.id, last_epoch + 1,
-                             std::get<CreateTopicCommand>(resolved->command)};
+                             resolved->command.get<CreateTopicCommand>()};
 }
 
 }  // namespace

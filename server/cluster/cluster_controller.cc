@@ -255,7 +255,7 @@ void ClusterController::act() {
     log::info("controller actions", {{"count", actions.size()}, {"first", actions.front().tag}});
   for (ClusterAction& action : actions) {
     if (stopping_) continue;
-    if (actions.size() <= kMaxLogged || std::holds_alternative<NodeLostCommand>(action.wish))
+    if (actions.size() <= kMaxLogged || action.wish.holds<NodeLostCommand>())
       log::info("controller action", {{"what", action.tag}});
     controller_.decide(std::move(action.wish), [this, tag = action.tag](Status status) {
       if (!status) {

@@ -7,7 +7,6 @@
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/subscription_rules.h"
 #include "server/metadata/controller_shell.h"
-#include "server/metadata/wish.h"
 
 namespace andyx::server {
 

@@ -34,7 +34,7 @@ Error no_longer_decides() {
 // before 0.3.0, which send neither `starts` nor `new_peer`. This covers the removals before feature
 // level 3, which are not in Image::removed_nodes.
 Status check_not_removed(const Image& image, const Wish& wish, NodeId controller) {
-  const auto* node = std::get_if<RegisterNodeCommand>(&wish);
+  const auto* node = wish.get_if<RegisterNodeCommand>();
   if (node == nullptr || node->node_id == controller || image.find_node(node->node_id)) return {};
   if (node->peer_port == 0 || node->new_peer || node->starts.empty()) return {};
   return std::unexpected(removed_node_error(node->node_id));
@@ -181,7 +181,7 @@ ControllerCompletion ControllerCore::evaluate(const Proposal& proposal,
     return completion;
   }
   EntryHead head{proposal.command_id, draft_->cluster_id, proposal.time_us, draft_->chain_hash};
-  if (const auto* bootstrap = std::get_if<BootstrapCommand>(&resolved->command)) {
+  if (const auto* bootstrap = resolved->command.get_if<BootstrapCommand>()) {
     head.cluster_id = bootstrap->cluster_id;
   }
   EntryBytes entry = encode_entry(head, resolved->command);

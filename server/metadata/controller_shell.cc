@@ -4,7 +4,6 @@
 
 #include "protocol/base/limits.h"
 #include "server/metadata/snapshot.h"
-#include "server/metadata/wish.h"
 
 namespace andyx::server {
 
@@ -107,11 +106,11 @@ void Controller::Shell::propose_on_loop(Uuid command_id, Wish wish, Open open, b
 
 // Passes the proposal to the core, unless it is a removal that the guard delays or rejects.
 void Controller::Shell::submit(Proposal proposal) {
-  if (std::holds_alternative<CatchUpProposal>(proposal.wish) && core_.leader().here && !stopping_) {
+  if (proposal.wish.holds<CatchUpProposal>() && core_.leader().here && !stopping_) {
     next_catch_ups_.push_back(std::move(proposal));
     return read_committed_tail();
   }
-  const auto* removal = std::get_if<RemoveNodeCommand>(&proposal.wish);
+  const auto* removal = proposal.wish.get_if<RemoveNodeCommand>();
   const bool guarded = removal != nullptr && removal_guard_ && core_.leader().here && !stopping_;
   Status allowed = guarded ? removal_guard_(removal->node_id) : Status{};
   if (allowed) return core_.propose(std::move(proposal));

@@ -10,5 +10,4 @@ metadata_sources = files(
   'raft_metadata_log_content.cc',
   'raft_metadata_log_encoding.cc',
   'snapshot.cc',
-  'wish.cc',
 )

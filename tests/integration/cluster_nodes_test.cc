@@ -8,7 +8,6 @@
 #include "server/cluster/node_links.h"
 #include "server/cluster/remote_metadata_log.h"
 #include "server/core/metadata/apply.h"
-#include "server/metadata/wish.h"
 #include "tests/integration/support/local_server.h"
 #include "tests/integration/support/temp_dir.h"
 

@@ -37,8 +37,8 @@ Command command(std::initializer_list<const char*> words) {
   auto parsed = parse_cli(words);
   REQUIRE(std::holds_alternative<cli::Arguments>(parsed));
   auto& arguments = std::get<cli::Arguments>(parsed);
-  REQUIRE(std::holds_alternative<Command>(arguments.command));
-  return std::get<Command>(arguments.command);
+  REQUIRE(arguments.command.holds<Command>());
+  return arguments.command.get<Command>();
 }
 
 bool wrong_usage(std::initializer_list<const char*> words) {

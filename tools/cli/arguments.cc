@@ -555,7 +555,7 @@ std::variant<Arguments, tools::ExitStatus> parse_arguments(int argc, const char*
     return tools::kWrongUsage;
   }
   if (const auto ended = profiles.run(app, arguments.global.output)) return *ended;
-  arguments.command = std::move(*values.chosen);
+  arguments.command = *values.chosen;
   return arguments;
 }
 

@@ -14,6 +14,7 @@
 #include "andyx/consumer.h"
 #include "andyx/types.h"
 #include "clients/text/scope_arguments.h"
+#include "protocol/base/one_of.h"
 #include "tools/cli/cluster_arguments.h"
 #include "tools/cli/message_arguments.h"
 #include "tools/cli/metadata_arguments.h"
@@ -147,15 +148,14 @@ struct Session;
 using Call = std::function<Result<tools::ExitStatus>(Session&)>;
 
 using Command =
-    std::variant<Call, TopicCreate, TopicList, TopicDescribe, TopicDelete, TopicPurge, TopicCompact,
-                 Produce, Read, Consume, SubscriptionCreate, SubscriptionAlter, SubscriptionList,
-                 SubscriptionDescribe, SubscriptionReset, SubscriptionDelete, DeadList, DeadRedrive,
-                 DeadDiscard, ProducerCreate, ProducerList, ProducerDelete, NodeStatus, ScopeCreate,
-                 ScopeList, ScopeDescribe, ScopeDelete, SettingsCommand, TopicAlter, RetentionSet,
-                 RetentionShow, RetentionDelete, ClusterStatusCommand, ClusterNodes, ClusterRemove,
-                 ClusterAdd, ClusterDrain, ClusterReplace, ClusterBalance, ClusterSafeToStop,
-                 ClusterMove, ClusterElect, ClusterErase, MetadataBackup, MetadataRestore,
-                 MetadataForceRecover>;
+    OneOf<Call, TopicCreate, TopicList, TopicDescribe, TopicDelete, TopicPurge, TopicCompact,
+          Produce, Read, Consume, SubscriptionCreate, SubscriptionAlter, SubscriptionList,
+          SubscriptionDescribe, SubscriptionReset, SubscriptionDelete, DeadList, DeadRedrive,
+          DeadDiscard, ProducerCreate, ProducerList, ProducerDelete, NodeStatus, ScopeCreate,
+          ScopeList, ScopeDescribe, ScopeDelete, SettingsCommand, TopicAlter, RetentionSet,
+          RetentionShow, RetentionDelete, ClusterStatusCommand, ClusterNodes, ClusterRemove,
+          ClusterAdd, ClusterDrain, ClusterReplace, ClusterBalance, ClusterSafeToStop, ClusterMove,
+          ClusterElect, ClusterErase, MetadataBackup, MetadataRestore, MetadataForceRecover>;
 
 struct Arguments {
   GlobalOptions global;

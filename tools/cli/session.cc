@@ -81,21 +81,19 @@ tools::ExitStatus run_connected(const Arguments& arguments, client::Client clien
   if (const Status applied = apply_namespace(session.client.admin(), *name_space, in_namespace);
       !applied)
     return ended(std::unexpected(applied.error()), wrong_usage);
-  const Outcome outcome = std::visit(
-      [&session](const auto& command) -> Outcome {
-        using C = std::decay_t<decltype(command)>;
-        if constexpr (kOffline<C>) {
-          return run_offline(command);
-        } else if constexpr (std::is_same_v<C, Call>) {
-          return command(session);
-        } else if constexpr (kReadOnly<C>) {
-          const Outcome read = run_command(session, command);
-          return read ? read : std::unexpected(with_read_only_remedy(read.error()));
-        } else {
-          return run_command(session, command);
-        }
-      },
-      in_namespace);
+  const Outcome outcome = in_namespace.visit([&session](const auto& command) -> Outcome {
+    using C = std::decay_t<decltype(command)>;
+    if constexpr (kOffline<C>) {
+      return run_offline(command);
+    } else if constexpr (std::is_same_v<C, Call>) {
+      return command(session);
+    } else if constexpr (kReadOnly<C>) {
+      const Outcome read = run_command(session, command);
+      return read ? read : std::unexpected(with_read_only_remedy(read.error()));
+    } else {
+      return run_command(session, command);
+    }
+  });
   if (outcome) return *outcome;
   return ended(std::unexpected(with_login_remedy(outcome.error(), anonymous)),
                tools::exit_status_of);
@@ -105,11 +103,11 @@ tools::ExitStatus run_connected(const Arguments& arguments, client::Client clien
 
 tools::ExitStatus run(const Arguments& arguments) {
   std::signal(SIGPIPE, SIG_IGN);
-  if (const auto* restore = std::get_if<MetadataRestore>(&arguments.command))
+  if (const auto* restore = arguments.command.get_if<MetadataRestore>())
     return ended(run_offline(*restore), wrong_usage);
-  if (const auto* recover = std::get_if<MetadataForceRecover>(&arguments.command))
+  if (const auto* recover = arguments.command.get_if<MetadataForceRecover>())
     return ended(run_offline(*recover), wrong_usage);
-  if (const auto* produce = std::get_if<Produce>(&arguments.command);
+  if (const auto* produce = arguments.command.get_if<Produce>();
       produce != nullptr && produce->dry_run && !produce->encode)
     return ended(run_dry(*produce), wrong_usage);
   const GlobalOptions& options = arguments.global;

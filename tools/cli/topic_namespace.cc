@@ -57,27 +57,28 @@ Status apply_namespace(const client::Admin& admin, const std::string& name_space
                        Command& command) {
   if (name_space.empty()) return {};
   const auto complete = [&name_space](std::string& name) { name = full_name_in(name_space, name); };
-  return std::visit(
-      [&]<typename Given>(Given& given) -> Status {
-        if constexpr (std::is_same_v<Given, TopicList>) {
-          if (given.pattern.empty()) given.pattern = "*";
-          complete(given.pattern);
-        } else if constexpr (std::is_same_v<Given, SettingsCommand>) {
-          if (given.of_topic) complete(given.path);
-        } else if constexpr (std::is_same_v<Given, Read>) {
-          for (std::string& topic : given.topics) complete(topic);
-        } else if constexpr (requires { given.topic; }) {
-          complete(given.topic);
-        } else if constexpr (std::is_same_v<Given, RetentionSet> ||
-                             std::is_same_v<Given, RetentionShow> ||
-                             std::is_same_v<Given, RetentionDelete>) {
-          const auto path = tenant_or_topic_in(admin, name_space, given.path);
-          if (!path) return std::unexpected(path.error());
-          given.path = *path;
-        }
-        return {};
-      },
-      command);
+  // A command is immutable, so this completes a copy. It is given by value, so that it outlives the
+  // command that it replaces.
+  return command.visit([&]<typename Given>(Given given) -> Status {
+    if constexpr (std::is_same_v<Given, TopicList>) {
+      if (given.pattern.empty()) given.pattern = "*";
+      complete(given.pattern);
+    } else if constexpr (std::is_same_v<Given, SettingsCommand>) {
+      if (given.of_topic) complete(given.path);
+    } else if constexpr (std::is_same_v<Given, Read>) {
+      for (std::string& topic : given.topics) complete(topic);
+    } else if constexpr (requires { given.topic; }) {
+      complete(given.topic);
+    } else if constexpr (std::is_same_v<Given, RetentionSet> ||
+                         std::is_same_v<Given, RetentionShow> ||
+                         std::is_same_v<Given, RetentionDelete>) {
+      const auto path = tenant_or_topic_in(admin, name_space, given.path);
+      if (!path) return std::unexpected(path.error());
+      given.path = *path;
+    }
+    command = std::move(given);
+    return {};
+  });
 }
 
 }  // namespace andyx::cli

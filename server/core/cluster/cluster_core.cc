@@ -18,28 +18,22 @@ constexpr std::int64_t kUnrestMs = 5'000;        // no spreading so soon after a
 constexpr std::int64_t kReplaceAgainMs = 5'000;  // between replacements of a partition's main
 
 std::string tag_of(const Wish& wish) {
-  return std::visit(
-      [](const auto& w) -> std::string {
-        using W = std::decay_t<decltype(w)>;
-        const auto text = [](auto number) { return std::to_string(number); };
-        if constexpr (std::is_same_v<W, NodeLostCommand>) {
-          return "lost " + text(w.node_id) + "/" + text(w.incarnation);
-        } else if constexpr (std::is_same_v<W, NodeFoundCommand>) {
-          return "found " + text(w.node_id) + "/" + text(w.incarnation);
-        } else if constexpr (std::is_same_v<W, ElectMainsCommand>) {
-          return "mains away from " + text(w.away_from);
-        } else if constexpr (std::is_same_v<W, ElectMainCommand>) {
-          return "main of " + text(w.topic_id) + "/" + text(w.partition);
-        } else if constexpr (std::is_same_v<W, ChangeReplicasCommand> ||
-                             std::is_same_v<W, AssignReplicasCommand>) {
-          return "copies of " + text(w.topic_id) + "/" + text(w.partition);
-        } else if constexpr (std::is_same_v<W, RaiseFeatureLevelCommand>) {
-          return "feature level " + text(std::to_underlying(w.level));
-        } else {
-          return "other";  // the core wishes for nothing else
-        }
-      },
-      wish);
+  const auto text = [](auto number) { return std::to_string(number); };
+  if (const auto* w = wish.get_if<NodeLostCommand>())
+    return "lost " + text(w->node_id) + "/" + text(w->incarnation);
+  if (const auto* w = wish.get_if<NodeFoundCommand>())
+    return "found " + text(w->node_id) + "/" + text(w->incarnation);
+  if (const auto* w = wish.get_if<ElectMainsCommand>())
+    return "mains away from " + text(w->away_from);
+  if (const auto* w = wish.get_if<ElectMainCommand>())
+    return "main of " + text(w->topic_id) + "/" + text(w->partition);
+  if (const auto* w = wish.get_if<ChangeReplicasCommand>())
+    return "copies of " + text(w->topic_id) + "/" + text(w->partition);
+  if (const auto* w = wish.get_if<AssignReplicasCommand>())
+    return "copies of " + text(w->topic_id) + "/" + text(w->partition);
+  if (const auto* w = wish.get_if<RaiseFeatureLevelCommand>())
+    return "feature level " + text(std::to_underlying(w->level));
+  return "other";  // the core wishes for nothing else
 }
 
 void forget_damage(ClusterView& view, NodeId node) {
@@ -380,9 +374,8 @@ void ClusterCore::arrange(std::int64_t now_ms) {
 
 void ClusterCore::propose(Wish wish, std::int64_t now_ms) {
   std::string tag = tag_of(wish);
-  const bool failover = std::holds_alternative<NodeLostCommand>(wish) ||
-                        std::holds_alternative<NodeFoundCommand>(wish) ||
-                        std::holds_alternative<ElectMainsCommand>(wish);
+  const bool failover = wish.holds<NodeLostCommand>() || wish.holds<NodeFoundCommand>() ||
+                        wish.holds<ElectMainsCommand>();
   if (!failover && tried_.size() >= limits::kMaxClusterActions) return;
   const auto [tried, is_new] = tried_.try_emplace(tag);
   if (!is_new && (tried->second.open || now_ms < tried->second.again_ms)) return;

@@ -42,7 +42,7 @@ Status check_entry(const Image& image, const ReadEntry& entry) {
   }
   Uuid expected = image.cluster_id;
   if (expected.is_zero()) {
-    const auto* bootstrap = std::get_if<BootstrapCommand>(&*entry.command);
+    const auto* bootstrap = entry.command->get_if<BootstrapCommand>();
     if (bootstrap == nullptr) {
       return fail(ErrorCode::kCorrupt,
                   at(image) + "has no bootstrap entry before its first command");
@@ -69,7 +69,7 @@ Result<Applied> apply_entry(const Image& image, ByteSpan bytes) {
     outcome.result = repeated->result;
   } else {
     const auto apply = [&](const auto& one) { return one.apply(*next, entry->head.time_us); };
-    outcome = std::visit(apply, *entry->command);
+    outcome = entry->command->visit(apply);
     if (outcome.status) remember(*next, entry->head.command_id, image.position, outcome.result);
   }
   next->position = image.position + 1;

@@ -15,9 +15,9 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
+#include "protocol/base/one_of.h"
 #include "protocol/base/shared_bytes.h"
 #include "server/core/metadata/image.h"
 #include "server/core/metadata/schema_records.h"
@@ -28,6 +28,7 @@ namespace andyx::server {
 using EntryBytes = std::vector<std::uint8_t>;  // one wire::Entry; aligned as by malloc
 
 inline constexpr std::uint32_t kEntryVersion = 1;
+inline constexpr std::uint32_t kWishVersion = 1;
 
 struct Outcome;
 
@@ -537,57 +538,49 @@ struct CatchUpProposal {
 
 // What stands in the log.
 struct Command
-    : std::variant<BootstrapCommand, RegisterNodeCommand, CreateTopicCommand, DeleteTopicCommand,
-                   CreateSubscriptionCommand, DeleteSubscriptionCommand, ReserveProducerIdsCommand,
-                   AlterTopicCommand, CreateScopeCommand, DeleteScopeCommand, ActivateTenantCommand,
-                   SetSettingsCommand, SetRetentionCommand, CreateProducerCommand,
-                   OpenProducerCommand, DeleteProducerCommand, NodeLostCommand, NodeFoundCommand,
-                   RemoveNodeCommand, DrainNodeCommand, PauseBalancingCommand, ChangeInSyncCommand,
-                   ElectMainCommand, ElectMainsCommand, ChangeReplicasCommand,
-                   CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand,
-                   RaiseFeatureLevelCommand, ReportDiscardedCommand, SetNodeZoneCommand,
-                   AllowReplacementCommand, RelocateCommand, AlterSubscriptionCommand,
-                   SetKafkaListenersCommand, ConfigureTopicCommand, CreateAclsCommand,
-                   DeleteAclsCommand, ConfigureGroupCommand, AssignReplicasCommand,
-                   ConfigureClusterCommand, SetClientQuotasCommand, LoseReplicaCommand,
-                   ChangePartitionsCommand, RecordBackupCommand, RestoreTopicCommand,
-                   RegisterSchemaCommand, DeleteVersionsCommand, ConfigureSubjectCommand> {
-  using variant::variant;
-  static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
-  Command();
-  Command(const Command&);
-  Command(Command&&) noexcept;
-  Command& operator=(const Command&);
-  Command& operator=(Command&&) noexcept;
-  ~Command();
+    : OneOf<BootstrapCommand, RegisterNodeCommand, CreateTopicCommand, DeleteTopicCommand,
+            CreateSubscriptionCommand, DeleteSubscriptionCommand, ReserveProducerIdsCommand,
+            AlterTopicCommand, CreateScopeCommand, DeleteScopeCommand, ActivateTenantCommand,
+            SetSettingsCommand, SetRetentionCommand, CreateProducerCommand, OpenProducerCommand,
+            DeleteProducerCommand, NodeLostCommand, NodeFoundCommand, RemoveNodeCommand,
+            DrainNodeCommand, PauseBalancingCommand, ChangeInSyncCommand, ElectMainCommand,
+            ElectMainsCommand, ChangeReplicasCommand, CreateIdentityCommand, AlterIdentityCommand,
+            DeleteIdentityCommand, RaiseFeatureLevelCommand, ReportDiscardedCommand,
+            SetNodeZoneCommand, AllowReplacementCommand, RelocateCommand, AlterSubscriptionCommand,
+            SetKafkaListenersCommand, ConfigureTopicCommand, CreateAclsCommand, DeleteAclsCommand,
+            ConfigureGroupCommand, AssignReplicasCommand, ConfigureClusterCommand,
+            SetClientQuotasCommand, LoseReplicaCommand, ChangePartitionsCommand,
+            RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
+            ConfigureSubjectCommand> {
+  using OneOf::OneOf;
 };
 
 // What is asked of the controller: commands as they will stand in the log, and proposals that it
 // resolves into one (proposal.h).
 struct Wish
-    : std::variant<
-          BootstrapCommand, RegisterNodeCommand, TopicProposal, TopicDeletion, SubscriptionProposal,
-          SubscriptionDeletion, ReserveProducerIdsCommand, TopicAlteration, CreateScopeCommand,
-          DeleteScopeCommand, ActivateTenantCommand, SetSettingsCommand, SetRetentionCommand,
-          ProducerProposal, ProducerOpening, ProducerDeletion, NodeLostCommand, NodeFoundCommand,
-          RemoveNodeCommand, DrainNodeCommand, PauseBalancingCommand, ChangeInSyncCommand,
-          ElectMainCommand, ElectMainsCommand, ChangeReplicasCommand, PartitionMove, PartitionElect,
-          CreateIdentityCommand, AlterIdentityCommand, DeleteIdentityCommand,
-          RaiseFeatureLevelCommand, ReportDiscardedCommand, SetNodeZoneCommand,
-          AllowReplacementCommand, RelocateCommand, SubscriptionAlteration,
-          SetKafkaListenersCommand, ConfigureTopicCommand, CreateAclsCommand, DeleteAclsCommand,
-          ConfigureGroupCommand, AssignReplicasCommand, ConfigureClusterCommand,
-          SetClientQuotasCommand, LoseReplicaCommand, RecordBackupCommand, RestoreTopicCommand,
-          RegisterSchemaCommand, DeleteVersionsCommand, ConfigureSubjectCommand, CatchUpProposal> {
-  using variant::variant;
-  static constexpr std::size_t kAlternatives = std::variant_size_v<variant>;
-  Wish();
-  Wish(const Wish&);
-  Wish(Wish&&) noexcept;
-  Wish& operator=(const Wish&);
-  Wish& operator=(Wish&&) noexcept;
-  ~Wish();
+    : OneOf<BootstrapCommand, RegisterNodeCommand, TopicProposal, TopicDeletion,
+            SubscriptionProposal, SubscriptionDeletion, ReserveProducerIdsCommand, TopicAlteration,
+            CreateScopeCommand, DeleteScopeCommand, ActivateTenantCommand, SetSettingsCommand,
+            SetRetentionCommand, ProducerProposal, ProducerOpening, ProducerDeletion,
+            NodeLostCommand, NodeFoundCommand, RemoveNodeCommand, DrainNodeCommand,
+            PauseBalancingCommand, ChangeInSyncCommand, ElectMainCommand, ElectMainsCommand,
+            ChangeReplicasCommand, PartitionMove, PartitionElect, CreateIdentityCommand,
+            AlterIdentityCommand, DeleteIdentityCommand, RaiseFeatureLevelCommand,
+            ReportDiscardedCommand, SetNodeZoneCommand, AllowReplacementCommand, RelocateCommand,
+            SubscriptionAlteration, SetKafkaListenersCommand, ConfigureTopicCommand,
+            CreateAclsCommand, DeleteAclsCommand, ConfigureGroupCommand, AssignReplicasCommand,
+            ConfigureClusterCommand, SetClientQuotasCommand, LoseReplicaCommand,
+            RecordBackupCommand, RestoreTopicCommand, RegisterSchemaCommand, DeleteVersionsCommand,
+            ConfigureSubjectCommand, CatchUpProposal> {
+  using OneOf::OneOf;
 };
+
+// Encodes a proposal that a node forwards to the controller.
+std::vector<std::uint8_t> encode_wish(const Wish& wish);
+
+// Returns kBadArgument if the bytes are malformed, and kUnsupportedVersion if they come from a
+// newer version. resolve() and apply_entry() validate the contents. `bytes` need not be aligned.
+Result<Wish> decode_wish(ByteSpan bytes);
 
 struct EntryHead {
   Uuid command_id;

@@ -45,6 +45,7 @@ metadata_core_sources = files(
   'schema_registry.cc',
   'setting_keys.cc',
   'shared_index.cc',
+  'struct_table.cc',
   'subscription_rules.cc',
   'unknown_node.cc',
   'uuid.cc',

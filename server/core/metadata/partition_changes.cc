@@ -7,13 +7,11 @@ namespace andyx::server {
 // A repeated proposal is rejected as outdated, so the requests of administrators are not combined.
 bool PartitionChanges::can_combine(const Proposal& proposal) {
   const Wish& wish = proposal.wish;
-  if (std::holds_alternative<ChangeInSyncCommand>(wish) ||
-      std::holds_alternative<LoseReplicaCommand>(wish))
-    return true;
+  if (wish.holds<ChangeInSyncCommand>() || wish.holds<LoseReplicaCommand>()) return true;
   if (proposal.decided_in == 0) return false;
-  if (const auto* election = std::get_if<ElectMainCommand>(&wish))
+  if (const auto* election = wish.get_if<ElectMainCommand>())
     return election->node != 0 && election->main_epoch != 0;
-  return std::holds_alternative<ChangeReplicasCommand>(wish);
+  return wish.holds<ChangeReplicasCommand>();
 }
 
 template <typename Change>
@@ -31,13 +29,13 @@ std::optional<Status> PartitionChanges::add_to(std::vector<Change>& changes, con
 
 std::optional<Status> PartitionChanges::add(const Proposal& proposal) {
   const Wish& wish = proposal.wish;
-  if (const auto* change = std::get_if<ChangeInSyncCommand>(&wish))
+  if (const auto* change = wish.get_if<ChangeInSyncCommand>())
     return add_to(command_.in_sync, *change);
-  if (const auto* change = std::get_if<ElectMainCommand>(&wish))
+  if (const auto* change = wish.get_if<ElectMainCommand>())
     return add_to(command_.elections, *change);
-  if (const auto* change = std::get_if<LoseReplicaCommand>(&wish))
+  if (const auto* change = wish.get_if<LoseReplicaCommand>())
     return add_to(command_.losses, *change);
-  return add_to(command_.replicas, std::get<ChangeReplicasCommand>(wish));
+  return add_to(command_.replicas, wish.get<ChangeReplicasCommand>());
 }
 
 }  // namespace andyx::server

@@ -295,13 +295,13 @@ class Resolver {
                 "Specify a partition from 0 to the number of partitions minus 1.");
   }
   // Answered without an entry where it is so already.
-  static Result<Resolved> unless(bool so_already, Command command) {
-    return so_already ? answer(0) : write(std::move(command));
+  static Result<Resolved> unless(bool so_already, const Command& command) {
+    return so_already ? answer(0) : write(command);
   }
-  static Result<Resolved> write(Command command) {
+  static Result<Resolved> write(const Command& command) {
     Resolved resolved;
     resolved.write = true;
-    resolved.command = std::move(command);
+    resolved.command = command;
     return resolved;
   }
   static Result<Resolved> answer(std::uint64_t result) {
@@ -317,7 +317,7 @@ class Resolver {
 }  // namespace
 
 Result<Resolved> resolve(const Image& image, const Wish& wish, const NodeRooms& rooms) {
-  return std::visit(Resolver(image, rooms), wish);
+  return wish.visit(Resolver(image, rooms));
 }
 
 Result<Image> try_out(const Image& image, const Wish& wish) {
@@ -326,7 +326,7 @@ Result<Image> try_out(const Image& image, const Wish& wish) {
   Image changed = image;
   if (!resolved->write) return changed;
   const Outcome outcome =
-      std::visit([&](const auto& command) { return command.apply(changed, 0); }, resolved->command);
+      resolved->command.visit([&](const auto& command) { return command.apply(changed, 0); });
   if (!outcome.status) return std::unexpected(outcome.status.error());
   return changed;
 }

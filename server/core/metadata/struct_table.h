@@ -4,23 +4,21 @@
 //
 //   member                     field
 //   number, bool, enum         the same; not written where it has its default
-//   text, vector               the same
 //   what to_wire() takes       a FlatBuffers struct (wire.h)
 //   std::optional of those     the same, or none
+//   text, vector               the same
 //   another struct             its members, in its place: it gets no more where others follow it
 //
-// For the files that encode and decode, and for tests.
+// The templates here only describe a struct as data. One encoder and one decoder in struct_table.cc
+// interpret these descriptions, so a struct adds little to the build. Any thread.
 #pragma once
 
-#include <array>
-#include <cstring>
+#include <initializer_list>
 #include <limits>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <type_traits>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "protocol/base/names.h"
@@ -146,242 +144,146 @@ auto with_members(T& value, Use use) {
   }
 }
 
-template <typename T>
-concept Number = std::is_arithmetic_v<T> || std::is_enum_v<T>;
-template <typename T>
-concept Inline = Number<T> || requires(const T& value) { to_wire(value); };
-template <typename T>
-inline constexpr bool kIsOptional = false;
-template <Inline T>
-inline constexpr bool kIsOptional<std::optional<T>> = true;
-template <typename T>
-inline constexpr bool kIsVector = false;
-template <typename T>
-inline constexpr bool kIsVector<std::vector<T>> = true;
+enum class Kind : std::uint8_t {
+  kInteger,  // or an enum
+  kBool,
+  kFloat,
+  kUuid,
+  kRetentionPolicy,
+  kProposedMember,
+  // The kinds above are stored inside their table or vector.
+  kOptional,
+  kText,
+  kVector,
+  kStruct,
+};
 
-// As it stands in a table or vector, and back.
-template <Inline T>
-auto stored(const T& value) {
-  if constexpr (std::is_same_v<T, bool>) {
-    return static_cast<std::uint8_t>(value);
-  } else if constexpr (std::is_enum_v<T>) {
-    return static_cast<std::underlying_type_t<T>>(value);
-  } else if constexpr (Number<T>) {
-    return value;
-  } else {
-    return to_wire(value);
-  }
-}
-template <Inline T>
-using Stored = decltype(stored(std::declval<T>()));
-template <Inline T>
-T restored(const Stored<T>& value) {
-  if constexpr (Number<T>) {
-    return static_cast<T>(value);
-  } else {
-    return from_wire(value);
-  }
+struct Layout;  // the fields of a struct
+
+struct Items {
+  const void* first;
+  std::size_t count;
+};
+
+// Describes a C++ type.
+struct Type {
+  Kind kind;
+  std::size_t size;
+  const Layout& (*layout)() = nullptr;  // of a struct
+  // The remaining members describe a vector, or an optional as a vector of at most one item.
+  const Type* item = nullptr;
+  Items (*items)(const void* container) = nullptr;
+  void* (*append)(void* container, std::size_t count) = nullptr;  // returns the first new item
+};
+
+struct Member {
+  const Type* type;
+  const void* address;
+};
+
+// Returns the layout of a struct. It and `by_default` must live until the process ends.
+const Layout& make_layout(const void* by_default, std::size_t first_omittable,
+                          std::initializer_list<Member> members);
+
+template <typename T>
+const Layout& layout_of();
+
+template <typename T>
+consteval Kind kind_of() {
+  if (std::is_same_v<T, bool>) return Kind::kBool;
+  if (std::is_integral_v<T> || std::is_enum_v<T>) return Kind::kInteger;
+  if (std::is_same_v<T, float> || std::is_same_v<T, double>) return Kind::kFloat;
+  if (std::is_same_v<T, Uuid>) return Kind::kUuid;
+  if (std::is_same_v<T, RetentionPolicy>) return Kind::kRetentionPolicy;
+  if (std::is_same_v<T, SetProposal::Member>) return Kind::kProposedMember;
+  return std::is_same_v<T, std::string> ? Kind::kText : Kind::kStruct;
 }
 
-// References to the members that are a field each.
-template <Format kFormat, typename T>
-auto fields_of(T& value) {
-  return with_members(value, [](auto&... members) {
-    const auto fields = []<typename M>(M& member) {
-      using Member = std::remove_const_t<M>;
-      constexpr bool kTable = kFormat == Format::kProposal && std::is_same_v<Member, TopicName>;
-      if constexpr (Inline<Member> || kIsOptional<Member> || kIsVector<Member> ||
-                    std::is_same_v<Member, std::string> || kTable) {
-        return std::tie(member);
-      } else {
-        return fields_of<kFormat>(member);
-      }
-    };
-    return std::tuple_cat(fields(members)...);
-  });
+template <typename T>
+struct Described {
+  static constexpr Type kType = []() -> Type {
+    if constexpr (kind_of<T>() == Kind::kStruct)
+      return {Kind::kStruct, sizeof(T), layout_of<T>};
+    else
+      return {kind_of<T>(), sizeof(T)};
+  }();
+};
+template <typename T>
+struct Described<std::vector<T>> {
+  static_assert(Described<T>::kType.kind != Kind::kVector &&
+                Described<T>::kType.kind != Kind::kOptional);
+  static Items items(const void* container) {
+    const auto& values = *static_cast<const std::vector<T>*>(container);
+    return {values.data(), values.size()};
+  }
+  static void* append(void* container, std::size_t count) {
+    auto& values = *static_cast<std::vector<T>*>(container);
+    values.resize(values.size() + count);
+    return values.data() + (values.size() - count);
+  }
+  static constexpr Type kType{
+      Kind::kVector, sizeof(std::vector<T>), nullptr, &Described<T>::kType, items, append};
+};
+template <typename T>
+struct Described<std::optional<T>> {
+  static_assert(Described<T>::kType.kind < Kind::kOptional, "this type cannot be optional");
+  static Items items(const void* container) {
+    const auto& value = *static_cast<const std::optional<T>*>(container);
+    return value ? Items{&*value, 1} : Items{nullptr, 0};
+  }
+  static void* append(void* container, std::size_t /*count*/) {
+    return &static_cast<std::optional<T>*>(container)->emplace();
+  }
+  static constexpr Type kType{
+      Kind::kOptional, sizeof(std::optional<T>), nullptr, &Described<T>::kType, items, append};
+};
+
+template <typename T>
+const Layout& layout_of() {
+  static_assert(
+      std::is_aggregate_v<T> || requires { typename T::first_type; },
+      "only a plain struct or a pair can be a table");
+  static const Layout& layout = []() -> const Layout& {
+    const T* const by_default = new T{};
+    return *with_members(*by_default, [by_default]<typename... M>(const M&... members) {
+      return &make_layout(by_default, kFirstOmittable<T>, {{&Described<M>::kType, &members}...});
+    });
+  }();
+  return layout;
 }
+
+flatbuffers::uoffset_t write_table(flatbuffers::FlatBufferBuilder& out, Format format,
+                                   const Layout& layout, const void* value);
+// Returns false if the bytes are no such table. A member without a field stays as it is.
+bool read_table(flatbuffers::Verifier& verifier, Format format, const Layout& layout,
+                const flatbuffers::Table& table, void* value);
 
 template <Format kFormat>
 class Writer {
  public:
-  using Table = flatbuffers::Offset<flatbuffers::Table>;
-
   explicit Writer(flatbuffers::FlatBufferBuilder& out) : out_(out) {}
 
   template <typename T>
-  Table write(const T& value) {
-    static const T by_default{};
-    const auto fields = fields_of<kFormat>(value);
-    const auto defaults = fields_of<kFormat>(by_default);
-    return [&]<std::size_t... I>(std::index_sequence<I...>) {
-      constexpr std::size_t kLast = sizeof...(I) - 1;
-      std::array<flatbuffers::uoffset_t, sizeof...(I)> places{};
-      if constexpr (kFormat == Format::kLog) {
-        ((places[I] = put_apart(std::get<I>(fields), I >= kFirstOmittable<T>)), ...);
-      } else {
-        ((places[kLast - I] =
-              put_apart(std::get<kLast - I>(fields), kLast - I >= kFirstOmittable<T>)),
-         ...);
-      }
-      const auto start = out_.StartTable();
-      // As flatc orders them: the widest first, and of those the last.
-      for (const std::size_t width : {8u, 4u, 2u, 1u}) {
-        (add(kLast - I, width, std::get<kLast - I>(fields), std::get<kLast - I>(defaults),
-             places[kLast - I]),
-         ...);
-      }
-      return Table(out_.EndTable(start));
-    }(std::make_index_sequence<std::tuple_size_v<decltype(fields)>>{});
+  flatbuffers::Offset<flatbuffers::Table> write(const T& value) {
+    return write_table(out_, kFormat, layout_of<T>(), &value);
   }
 
  private:
-  // What lies outside of its table, and where; 0: it doesn't.
-  template <typename T>
-  flatbuffers::uoffset_t put_apart(const T& value, [[maybe_unused]] bool omittable) {
-    if constexpr (std::is_same_v<T, std::string>) {
-      return omittable && value.empty() ? 0 : out_.CreateString(value).o;
-    } else if constexpr (kIsVector<T>) {
-      return omittable && value.empty() ? 0 : put_items(value);
-    } else if constexpr (Inline<T> || kIsOptional<T>) {
-      return 0;
-    } else {
-      return write(value).o;
-    }
-  }
-  template <typename T>
-  flatbuffers::uoffset_t put_items(const std::vector<T>& values) {
-    if constexpr (Number<T>) {
-      return out_.CreateVector(values).o;
-    } else if constexpr (Inline<T>) {
-      std::vector<Stored<T>> items;
-      for (const T& value : values) items.push_back(stored(value));
-      return out_.CreateVectorOfStructs(items).o;
-    } else {
-      std::vector<Table> items;
-      for (const T& value : values) items.push_back(write(value));
-      return out_.CreateVector(items).o;
-    }
-  }
-
-  template <typename T>
-  void add(std::size_t index, std::size_t width, const T& value, const T& by_default,
-           flatbuffers::uoffset_t place) {
-    const auto field = flatbuffers::FieldIndexToOffset(static_cast<flatbuffers::voffset_t>(index));
-    if constexpr (Number<T>) {
-      if (width == sizeof(T)) out_.AddElement(field, stored(value), stored(by_default));
-    } else if (width != sizeof(place)) {
-      return;  // everything else counts as wide as a reference
-    } else if constexpr (kIsOptional<T>) {
-      if (value) add(index, width, *value, *value, place);
-    } else if constexpr (Inline<T>) {
-      const auto item = stored(value);
-      out_.AddStruct(field, &item);
-    } else {
-      out_.AddOffset(field, flatbuffers::Offset<void>(place));
-    }
-  }
-
   flatbuffers::FlatBufferBuilder& out_;
 };
 
-// Checks what it reads: false for bytes that are no such table.
 template <Format kFormat>
 class Reader {
  public:
   explicit Reader(flatbuffers::Verifier& verifier) : verifier_(verifier) {}
 
-  // What the table does not say stays as it is in `value`.
   template <typename T>
   bool read(const flatbuffers::Table& table, T& value) {
-    if (!table.VerifyTableStart(verifier_)) return false;
-    const bool whole = std::apply(
-        [&](auto&... members) {
-          flatbuffers::voffset_t index = 0;
-          return (take(table, flatbuffers::FieldIndexToOffset(index++), members) && ...);
-        },
-        fields_of<kFormat>(value));
-    return verifier_.EndTable() && whole;
+    return read_table(verifier_, kFormat, layout_of<T>(), table, &value);
   }
 
  private:
-  using Place = flatbuffers::voffset_t;
-
-  template <Inline T>
-  bool take(const flatbuffers::Table& table, Place at, T& value) {
-    if (!table.VerifyField<Stored<T>>(verifier_, at, alignof(Stored<T>))) return false;
-    if (const auto* there = table.GetAddressOf(at)) value = restored<T>(copy<Stored<T>>(there));
-    return true;
-  }
-  template <typename T>
-  bool take(const flatbuffers::Table& table, Place at, std::optional<T>& value) {
-    return !table.CheckField(at) || take(table, at, value.emplace());
-  }
-  bool take(const flatbuffers::Table& table, Place at, std::string& value) {
-    if (!table.VerifyOffset(verifier_, at)) return false;
-    const auto* text = table.GetPointer<const flatbuffers::String*>(at);
-    if (!verifier_.VerifyString(text)) return false;
-    if (text != nullptr) value = text->str();
-    return true;
-  }
-  template <typename T>
-  bool take(const flatbuffers::Table& table, Place at, std::vector<T>& values) {
-    if (!table.VerifyOffset(verifier_, at)) return false;
-    if constexpr (Inline<T>) {
-      const auto* items = table.GetPointer<const flatbuffers::Vector<Stored<T>>*>(at);
-      if (!verifier_.VerifyVector(items)) return false;
-      for (std::size_t i = 0; items != nullptr && i < items->size(); ++i) {
-        values.push_back(restored<T>(copy<Stored<T>>(items->Data() + i * sizeof(Stored<T>))));
-      }
-      return true;
-    } else {
-      using Tables = flatbuffers::Vector<flatbuffers::Offset<flatbuffers::Table>>;
-      const auto* items = table.GetPointer<const Tables*>(at);
-      if (!verifier_.VerifyVector(items)) return false;
-      for (flatbuffers::uoffset_t i = 0; items != nullptr && i < items->size(); ++i) {
-        if (!read(*items->Get(i), values.emplace_back())) return false;
-      }
-      return true;
-    }
-  }
-  bool take(const flatbuffers::Table& table, Place at, TopicName& name) {
-    if (!table.VerifyOffset(verifier_, at)) return false;
-    const auto* members = table.GetPointer<const flatbuffers::Table*>(at);
-    return members == nullptr || read(*members, name);
-  }
-
-  // The verifier leaves open where the items of a vector lie: damaged ones may be anywhere.
-  template <typename T>
-  static T copy(const std::uint8_t* from) {
-    T value;
-    std::memcpy(&value, from, sizeof(value));
-    return value;
-  }
-
   flatbuffers::Verifier& verifier_;
 };
-
-// Of a variant: the number of an alternative is its place, from 1.
-
-template <Format kFormat, typename Variant>
-std::pair<std::uint8_t, flatbuffers::Offset<wire::Members>> write_alternative(
-    flatbuffers::FlatBufferBuilder& out, const Variant& value) {
-  const auto write = [&](const auto& one) { return Writer<kFormat>(out).write(one).o; };
-  return {static_cast<std::uint8_t>(value.index() + 1), std::visit(write, value)};
-}
-
-// `number` is one of the variant's. Empty: damaged.
-template <Format kFormat, typename Variant>
-std::optional<Variant> read_alternative(flatbuffers::Verifier& verifier, std::size_t number,
-                                        const wire::Members& members) {
-  const auto& table = reinterpret_cast<const flatbuffers::Table&>(members);
-  std::optional<Variant> value(std::in_place);
-  const auto read = [&]<std::size_t... I>(std::index_sequence<I...>) {
-    return (
-        (number == I + 1 && Reader<kFormat>(verifier).read(table, value->template emplace<I>())) ||
-        ...);
-  };
-  if (!read(std::make_index_sequence<Variant::kAlternatives>{})) value.reset();
-  return value;
-}
 
 }  // namespace andyx::server::table

@@ -6,7 +6,7 @@
 #include <fstream>
 #include <random>
 
-#include "server/metadata/wish.h"
+#include "server/core/metadata/table_bytes.h"
 #include "tests/seed.h"
 #include "tests/server/metadata/every_command.h"
 
@@ -82,6 +82,29 @@ TEST_CASE("damaged proposals are refused, or read as others, but never past thei
     }
   }
   CHECK(refused > 1'000);
+}
+
+struct OptionalsAndTexts {
+  std::optional<std::uint64_t> zero, absent;
+  std::optional<bool> flag;
+  std::vector<std::string> texts;
+  double fraction = 1.5;
+  bool operator==(const OptionalsAndTexts&) const = default;
+};
+
+TEST_CASE("a table keeps optional numbers, even if they are zero, and vectors of texts") {
+  const OptionalsAndTexts written{.zero = 0, .flag = true, .texts = {"one", ""}, .fraction = 0};
+  const std::string bytes = table::to_bytes(written);
+  CHECK(table::from_bytes<OptionalsAndTexts>(Bytes(bytes.begin(), bytes.end())) == written);
+}
+
+TEST_CASE("a proposal keeps its value when a copy is replaced or it is moved from") {
+  Wish wish = DeleteScopeCommand{"shop"};
+  Wish copy = std::move(wish);  // NOLINT(performance-move-const-arg): the move is under test.
+  copy = RemoveNodeCommand{7};
+  CHECK(copy.get<RemoveNodeCommand>().node_id == 7);
+  CHECK(copy.get_if<DeleteScopeCommand>() == nullptr);
+  CHECK(wish.get<DeleteScopeCommand>().path == "shop");  // NOLINT(bugprone-use-after-move)
 }
 
 }  // namespace

@@ -5,7 +5,6 @@
 #include <thread>
 
 #include "server/metadata/controller.h"
-#include "server/metadata/wish.h"
 #include "tests/server/core/metadata/metadata_commands.h"
 #include "tests/server/metadata/raft_logs.h"
 

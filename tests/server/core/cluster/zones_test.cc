@@ -259,7 +259,7 @@ TEST_CASE("missing replicas are created before replicas move between zones") {
   MoveSlots slots(unsettled, view);
   const std::vector<Wish> steps = converge(unsettled, slots, view, zoned.now, 100, true);
   REQUIRE(steps.size() == 8);
-  for (const Wish& step : steps) CHECK(std::get<ChangeReplicasCommand>(step).topic_id == 2);
+  for (const Wish& step : steps) CHECK(step.get<ChangeReplicasCommand>().topic_id == 2);
 }
 
 TEST_CASE("an invalid zone name is rejected and changes nothing") {

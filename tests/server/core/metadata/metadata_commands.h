@@ -42,7 +42,7 @@ class History {
   // Appends and applies; command ids count up unless told.
   Outcome apply(const Command& command) { return apply(command, {99, ++next_id_}); }
   Outcome apply(const Command& command, Uuid id) {
-    const auto* bootstrap = std::get_if<BootstrapCommand>(&command);
+    const auto* bootstrap = command.get_if<BootstrapCommand>();
     const bool first = bootstrap != nullptr && image_->cluster_id.is_zero();
     const Uuid cluster = first ? bootstrap->cluster_id : image_->cluster_id;
     const TimeUs time_us = 1'000 * static_cast<TimeUs>(image_->position);
