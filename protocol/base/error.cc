@@ -356,6 +356,15 @@ std::string_view Error::remedy() const {
   return interned != nullptr ? std::string_view(*interned) : error_info(code).remedy;
 }
 
+std::unexpected<Error> fail(ErrorCode code, std::string message) {
+  return std::unexpected(Error{code, std::move(message)});
+}
+
+std::unexpected<Error> fail(ErrorCode code, std::string message, std::string remedy) {
+  return std::unexpected(
+      Error{.code = code, .message = std::move(message), .specific_remedy = std::move(remedy)});
+}
+
 const ErrorInfo& error_info(ErrorCode code) {
   const auto number = static_cast<std::size_t>(code);
   return kTable[number < kCodes ? kRows[number] : kInternalRow];

@@ -142,14 +142,11 @@ template <typename T>
 using Result = std::expected<T, Error>;
 using Status = std::expected<void, Error>;
 
-inline std::unexpected<Error> fail(ErrorCode code, std::string message) {
-  return std::unexpected(Error{code, std::move(message)});
-}
+// These are cold, so that the compiler spends neither time nor space on the code that leads to
+// them.
+[[gnu::cold]] std::unexpected<Error> fail(ErrorCode code, std::string message);
 
 // Returns an error whose remedy fits its cause better than the remedy of its code does.
-inline std::unexpected<Error> fail(ErrorCode code, std::string message, std::string remedy) {
-  return std::unexpected(
-      Error{.code = code, .message = std::move(message), .specific_remedy = std::move(remedy)});
-}
+[[gnu::cold]] std::unexpected<Error> fail(ErrorCode code, std::string message, std::string remedy);
 
 }  // namespace andyx

@@ -10,25 +10,46 @@
 #include "clients/cpp/src/admin_values.h"
 #include "clients/cpp/src/client_impl.h"
 #include "clients/cpp/src/request.h"
+#include "protocol/base/try.h"
 
 namespace andyx::client {
 
 using Repeat = Cluster::Repeat;
 
+// Sends a request and waits. Calls `take(context, reply)` on the client's thread, unless the
+// request fails. It is not a template, so that the many kinds of request share its code.
+inline Status ask_for_frame(ClientImpl& client, NodeId node, Fill fill, Repeat repeat,
+                            std::uint32_t extra_ms, void (*take)(void*, const ReplyFrame&),
+                            void* context) {
+  const Result<bool> taken = client.wait<bool>(
+      [&client, node, fill = std::move(fill), repeat, extra_ms, take, context](auto done) {
+        client.cluster().call(
+            node, fill, repeat,
+            [take, context, done](Reply reply) mutable {
+              if (!reply) return done(std::unexpected(Error(reply.error())));
+              take(context, *reply);
+              done(true);
+            },
+            extra_ms);
+      });
+  if (!taken) return std::unexpected(taken.error());
+  return {};
+}
+
 // Asks and waits; `convert` makes the value of the reply's frame.
 template <typename T, typename Convert>
 Result<T> ask(ClientImpl& client, NodeId node, Fill fill, Repeat repeat, Convert convert,
               std::uint32_t extra_ms = 0) {
-  return client.wait<T>(
-      [&client, node, fill = std::move(fill), repeat, convert, extra_ms](auto done) {
-        client.cluster().call(
-            node, fill, repeat,
-            [convert, done](Reply reply) mutable {
-              if (!reply) return done(std::unexpected(Error(reply.error())));
-              done(convert(*reply));
-            },
-            extra_ms);
-      });
+  struct Context {
+    Convert& convert;
+    Result<T> result;
+  } context{convert, std::unexpected(Error{})};
+  const auto take = [](void* address, const ReplyFrame& reply) {
+    Context& to = *static_cast<Context*>(address);
+    to.result = to.convert(reply);
+  };
+  ANDYX_TRY(ask_for_frame(client, node, std::move(fill), repeat, extra_ms, take, &context));
+  return std::move(context.result);
 }
 
 // A list that comes in several answers. `fill_after(after)` makes the request for what comes behind
