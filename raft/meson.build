@@ -3,7 +3,6 @@ raft_core_sources = files(
   'core/config.cc',
   'core/describe.cc',
   'core/membership.cc',
-  'core/memory_log_storage.cc',
   'core/progress.cc',
   'core/quorum.cc',
   'core/raft.cc',

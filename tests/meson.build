@@ -6,11 +6,25 @@ test_options = ['optimization=0']
 sim_options = ['optimization=1']
 with_injected_faults = get_option('injected_faults')
 
+# Storage and a Raft log in memory. A program that uses one of them also links the library that it imitates.
+test_doubles = declare_dependency(link_with: [
+  static_library('andyx_memory_storage',
+    files('storage/support/memory_logs.cc', 'storage/support/memory_shard.cc'),
+    cpp_args: rocksdb_args,  # it derives from a class of storage
+    override_options: sim_options,
+    dependencies: protocol_dep),
+  static_library('andyx_memory_raft_log', files('raft/core/memory_log_storage.cc'),
+    override_options: sim_options,
+    dependencies: protocol_dep),
+])
+
 # Compiled once, for all of them.
-doctest = declare_dependency(link_with: static_library('doctest',
-  files('doctest_implementation.cc', 'doctest_main.cc'),
-  include_directories: root_inc,
-  override_options: test_options + ['unity=off']))  # a suite may have its own main
+doctest = declare_dependency(
+  link_with: static_library('doctest',
+    files('doctest_implementation.cc', 'doctest_main.cc'),
+    include_directories: root_inc,
+    override_options: test_options + ['unity=off']),  # a suite may have its own main
+  dependencies: test_doubles)
 
 subdir('protocol')
 subdir('formats')
@@ -23,7 +37,7 @@ subdir('raft')
 # Where people look for it: build/tests/raft-transcripts.
 raft_transcripts = executable('raft-transcripts', raft_transcripts_sources,
   override_options: test_options,
-  dependencies: [raft_core_dep, cli11])
+  dependencies: [raft_core_dep, test_doubles, cli11])
 test('raft-own-transcripts', raft_transcripts, args: raft_own_transcripts, suite: 'raft')
 subdir('sim')
 # Likewise: build/tests/raft-sim.

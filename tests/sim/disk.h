@@ -10,7 +10,7 @@
 #include <variant>
 #include <vector>
 
-#include "raft/core/memory_log_storage.h"
+#include "tests/raft/core/memory_log_storage.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/options.h"
 

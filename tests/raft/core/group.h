@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "raft/core/memory_log_storage.h"
 #include "raft/core/raw_node.h"
+#include "tests/raft/core/memory_log_storage.h"
 
 namespace andyx::raft::tests {
 

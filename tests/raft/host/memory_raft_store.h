@@ -9,8 +9,8 @@
 #include <mutex>
 #include <thread>
 
-#include "raft/core/memory_log_storage.h"
 #include "raft/store/raft_store.h"
+#include "tests/raft/core/memory_log_storage.h"
 
 namespace andyx::raft {
 

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "raft/core/memory_log_storage.h"
 #include "raft/core/raw_node.h"
+#include "tests/raft/core/memory_log_storage.h"
 
 namespace andyx::raft::transcripts {
 

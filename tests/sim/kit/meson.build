@@ -9,4 +9,5 @@ sim_kit_lib = static_library('andyx_sim_kit',
   override_options: sim_options,
   include_directories: root_inc,
   dependencies: [cli11, threads])
-sim_kit_dep = declare_dependency(link_with: sim_kit_lib, include_directories: root_inc, dependencies: threads)
+sim_kit_dep = declare_dependency(link_with: sim_kit_lib, include_directories: root_inc,
+  dependencies: [test_doubles, threads])

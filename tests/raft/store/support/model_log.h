@@ -1,7 +1,7 @@
 // The store and its twin behind one face, so that one test runs on both.
 #pragma once
 
-#include "raft/core/memory_log_storage.h"
+#include "tests/raft/core/memory_log_storage.h"
 #include "tests/raft/store/support/store_fixture.h"
 
 namespace andyx::raft::test {

@@ -1,8 +1,8 @@
 // A RaftStore on a simulated disk. It belongs to the process that opens it.
 #pragma once
 
-#include "raft/core/memory_log_storage.h"
 #include "raft/store/raft_store.h"
+#include "tests/raft/core/memory_log_storage.h"
 #include "tests/sim/cluster/disk/device.h"
 
 namespace andyx::simulation {

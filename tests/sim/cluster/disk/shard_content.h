@@ -2,8 +2,8 @@
 // No call waits.
 #pragma once
 
-#include "storage/memory_logs.h"
 #include "tests/sim/cluster/runtime/scheduler.h"
+#include "tests/storage/support/memory_logs.h"
 
 namespace andyx::simulation {
 

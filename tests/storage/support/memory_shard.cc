@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "protocol/base/limits.h"
-#include "storage/memory_logs.h"
+#include "tests/storage/support/memory_logs.h"
 
 namespace andyx::storage {
 namespace {

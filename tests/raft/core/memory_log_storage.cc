@@ -1,4 +1,4 @@
-#include "raft/core/memory_log_storage.h"
+#include "tests/raft/core/memory_log_storage.h"
 
 #include <cstdlib>
 

@@ -1,4 +1,4 @@
-#include "storage/memory_logs.h"
+#include "tests/storage/support/memory_logs.h"
 
 #include "protocol/batch/batch_reader.h"
 
