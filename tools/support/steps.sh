@@ -116,14 +116,32 @@ skip() {
   count 0 0 1
 }
 
+# show_progress NAME LOG: prints the last line of the log every 30 seconds, until its input is closed.
+show_progress() {
+  local started=$SECONDS
+  while read -rt 30 || [ $? -gt 128 ]; do
+    echo "  ...    $1 ($((SECONDS - started)) s): $(tail -n 1 "$2" | tr -cd '[:print:]' | cut -c 1-100)"
+  done
+}
+
+# logged NAME COMMAND...: writes the command's output to a log, and shows its progress.
+logged() {
+  local name=$1 process progress status=0
+  shift
+  # A signal interrupts `wait`, whereas it would have to wait for a command in the foreground.
+  in_background "$@" >"$logs/$name.log" 2>&1 9>&-
+  process=$!
+  exec {progress}> >(show_progress "$name" "$logs/$name.log" 9>&-)
+  wait "$process" || status=$?
+  exec {progress}>&-
+  return $status
+}
+
 # run NAME COMMAND...: writes the command's output to a log. Counts a failure and shows the end of the
 # log if the command fails. Returns the command's status.
 run() {
   local name=$1 log=$logs/$1.log started=$SECONDS status=0
-  shift
-  # A signal interrupts `wait`, whereas it would have to wait for a command in the foreground.
-  in_background "$@" >"$log" 2>&1 9>&-
-  wait $! || status=$?
+  logged "$@" || status=$?
   case $status in
     0) echo "  ok     $name ($((SECONDS - started)) s)" ;;
     "$skip_status") skip "$name" "$(tail -n 1 "$log")" ;;
@@ -199,8 +217,8 @@ suites() {
   shift 2
   local results=$directory/meson-logs/$name-env.json # meson appends the name of the wrapper.
   rm -f "$results"
-  meson test -C "$directory" --logbase "$name" --print-errorlogs --no-rebuild --num-processes $((jobs * 2)) \
-    --wrapper "env ${ANDYX_SERVER_BIN:+ANDYX_SERVER_BIN=${ANDYX_SERVER_BIN@Q}}" "$@" >"$logs/$name.log" 2>&1 || status=$?
+  logged "$name" meson test -C "$directory" --logbase "$name" --print-errorlogs --no-rebuild --num-processes $((jobs * 2)) \
+    --wrapper "env ${ANDYX_SERVER_BIN:+ANDYX_SERVER_BIN=${ANDYX_SERVER_BIN@Q}}" "$@" || status=$?
   if [ ! -s "$results" ]; then
     echo "  FAILED $name: no test ran; the end of $logs/$name.log:" | tee -a "$failures"
     tail -n 60 "$logs/$name.log" | sed 's/^/    /'
