@@ -28,8 +28,12 @@ add_project_arguments(cpp.get_supported_arguments(
   '-Wno-restrict',  # g++ 12 sees overlaps in std::string's operator+ that are not there (GCC bug 105651)
 ), language: 'cpp')
 if cpp.get_id() == 'gcc'
-  # Collecting garbage later (the value is in KiB) saves compile time, and does not change the code.
-  add_project_arguments('--param=ggc-min-heapsize=700000', language: 'cpp')
+  # g++ first collects garbage when its heap exceeds this size (in KiB) by this percentage. Each
+  # collection takes seconds, and does not change the code.
+  add_project_arguments(
+    '--param=ggc-min-heapsize=' + (get_option('low_memory') ? '950000' : '1500000'),
+    '--param=ggc-min-expand=' + (get_option('low_memory') ? '15' : '45'),
+    language: 'cpp')
 elif cpp.get_id() == 'clang'
   # std::stable_sort of libstdc++ 12 calls a deprecated function, and clang reports that at each use.
   add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')
@@ -102,6 +106,11 @@ yaml = dependency('yaml-cpp', include_type: 'system')
 
 # Where no speed is at stake, that of the compiler counts.
 quickly_built = get_option('optimization') in ['2', '3'] ? ['optimization=1'] : []
+# The largest libraries are divided only to save memory, because each unit repeats many instantiations.
+large_library = get_option('low_memory') ? ['unity_size=44'] : one_unity_file
+# For libraries that neither throw nor catch, and that no caught exception passes through. It saves the
+# code that would unwind each of their functions. An exception ends the process there in any case.
+without_exceptions = ['-fno-exceptions']
 # No file includes one of a higher floor: a build that does fails here.
 custom_target('floors',
   command: [find_program('tools/support/floors.py'), meson.project_source_root(), '@DEPFILE@', '@OUTPUT@'],

@@ -45,22 +45,31 @@ control_dep = declare_dependency(
   dependencies: [base_dep, raft_host_dep])
 broker_dep = declare_dependency(
   link_with: static_library('andyx_broker', runtime_sources, broker_sources,
-    override_options: one_unity_file,
+    cpp_args: without_exceptions,
+    override_options: large_library,
     dependencies: [control_dep, registry_dep]),
   dependencies: [control_dep, registry_dep])
-backup_dep = declare_dependency(
-  link_with: static_library('andyx_backup', backup_sources,
-    override_options: quickly_built + one_unity_file,
-    dependencies: [broker_dep]),
-  dependencies: [broker_dep, objects_dep])
-requests_dep = declare_dependency(
-  link_with: static_library('andyx_requests', api_sources, encoding_sources, native_sources, kafka_sources,
-    override_options: one_unity_file,
-    dependencies: [backup_dep, kafka_wire_dep, re2]),
-  dependencies: [backup_dep, kafka_wire_dep])
+# These libraries call each other, so they are always linked together. The operations have their own, so
+# that a change to one of them is rebuilt quickly. The library `admin` is on no path of messages.
+requests_libs = []
+foreach name, library : {
+  'api': {'sources': api_sources, 'options': one_unity_file},
+  'frontends': {'sources': native_sources + kafka_sources, 'options': large_library},
+  'admin': {
+    'sources': backup_sources + encoding_sources + kafka_admin_sources,
+    'options': quickly_built + one_unity_file,
+  },
+}
+  requests_libs += static_library('andyx_' + name, library['sources'],
+    cpp_args: without_exceptions,
+    override_options: library['options'],
+    dependencies: [broker_dep, objects_dep, kafka_wire_dep, re2])
+endforeach
+requests_dep = declare_dependency(link_with: requests_libs,
+  dependencies: [broker_dep, objects_dep, kafka_wire_dep])
 server_lib = static_library('andyx_server', http_sources, app_sources,
   link_with: console_lib,
-  override_options: quickly_built + one_unity_file,
+  override_options: quickly_built + large_library,
   dependencies: [requests_dep, shown_dep, boost, curl])
 server_dep = declare_dependency(link_with: server_lib, dependencies: [requests_dep, shown_dep])
 

@@ -1,5 +1,5 @@
 # The Kafka requests about the cluster, topics, configurations and ACLs.
-kafka_sources += files(
+kafka_admin_sources = files(
   'acls.cc',
   'broker_configs.cc',
   'client_quotas.cc',

@@ -10,6 +10,7 @@ kafka_wire_lib = static_library('andyx_kafka_wire',
     'writer.cc',
   ),
   kafka_messages,
+  cpp_args: without_exceptions,
   include_directories: root_inc,
   dependencies: protocol_dep)
 kafka_wire_dep = declare_dependency(
