@@ -315,7 +315,7 @@ TEST_CASE("names that only a server knows are asked for, quickly, where the line
   const auto& topics = std::get<cli::Arguments>(parsed);
   CHECK(topics.global.server == "h:1");
   CHECK(topics.global.timeout_ms == 500);
-  CHECK(std::get<cli::TopicList>(topics.command).names);
+  CHECK(topics.command.get<cli::TopicList>().names);
   const auto subscriptions =
       command<cli::SubscriptionList>({"__complete", "consume", "orders", "--subscription", ""});
   CHECK(subscriptions.topic == "orders");
