@@ -11,7 +11,6 @@ SIMULATED = (
     "server/",
     "raft/core/",
     "raft/host/",
-    "storage/memory_logs.",
     "protocol/base/",
     "protocol/batch/",
     "protocol/frame/",
