@@ -7,14 +7,15 @@
 #include <vector>
 
 #include "andyx/admin.h"
+#include "clients/text/show_text.h"
 
 namespace andyx::cli {
 
-// Each ends with LF. Tables fit 100 letters unless they are `wide`.
+// Each text ends with LF. Tables fit 100 letters unless they are `wide`.
 std::string topic_table(const client::TopicInfo& topic, bool wide);
-std::string topic_json(const client::TopicInfo& topic);
+Json topic_json(const client::TopicInfo& topic);
 std::string topics_table(const std::vector<client::TopicInfo>& topics);
-std::string topics_json(const std::vector<client::TopicInfo>& topics);
+Json topics_json(const std::vector<client::TopicInfo>& topics);
 std::string topic_names(const std::vector<client::TopicInfo>& topics);  // one a line
 
 struct TopicStats {
@@ -22,41 +23,41 @@ struct TopicStats {
   std::optional<double> rate;  // messages per second; nothing: not known
 };
 std::string topic_stats_table(const std::vector<TopicStats>& topics, bool rates);
-std::string topic_stats_json(const std::vector<TopicStats>& topics);
+Json topic_stats_json(const std::vector<TopicStats>& topics);
 
 std::string compaction_table(const client::CompactionStatus& status, bool wide);
-std::string compaction_json(const client::CompactionStatus& status);
+Json compaction_json(const client::CompactionStatus& status);
 
 // Returns the progress of the node's unfinished pass, from 0 to 99.
 std::uint64_t erasure_percent(const client::NodeErasure& node);
 std::string erasure_table(const client::ErasureStatus& status, bool wide);
-std::string erasure_json(const client::ErasureStatus& status);
+Json erasure_json(const client::ErasureStatus& status);
 
 // Returns false if the partition's main could not report its counts, which are then all 0.
 bool is_reported(const client::SubscriptionPartitionInfo& partition);
 std::string subscription_table(const client::SubscriptionInfo& subscription, bool wide);
-std::string subscription_json(const client::SubscriptionInfo& subscription);
+Json subscription_json(const client::SubscriptionInfo& subscription);
 // As described; with a column for the topic where they are not all of one.
 std::string subscriptions_table(const std::vector<client::SubscriptionInfo>& subscriptions,
                                 bool topics, bool wide);
-std::string subscriptions_json(const std::vector<client::SubscriptionInfo>& subscriptions);
+Json subscriptions_json(const std::vector<client::SubscriptionInfo>& subscriptions);
 std::string subscription_names(const std::vector<client::SubscriptionInfo>& subscriptions);
 
 std::string producer_table(const client::ProducerInfo& producer);
-std::string producer_json(const client::ProducerInfo& producer);
+Json producer_json(const client::ProducerInfo& producer);
 std::string producers_table(const std::vector<client::ProducerInfo>& producers);
-std::string producers_json(const std::vector<client::ProducerInfo>& producers);
+Json producers_json(const std::vector<client::ProducerInfo>& producers);
 
 std::string node_table(const client::NodeStatus& node, bool wide);
-std::string node_json(const client::NodeStatus& node);
+Json node_json(const client::NodeStatus& node);
 
 std::string cluster_table(const client::ClusterStatus& cluster);
-std::string cluster_json(const client::ClusterStatus& cluster);
+Json cluster_json(const client::ClusterStatus& cluster);
 std::string cluster_nodes_table(const client::ClusterStatus& cluster, bool wide);
-std::string cluster_nodes_json(const client::ClusterStatus& cluster);
+Json cluster_nodes_json(const client::ClusterStatus& cluster);
 // "balancing is on, 2 copies are moving"; without LF.
 std::string balance_text(const client::ClusterStatus& cluster);
 std::string balance_report(const client::ClusterStatus& cluster);
-std::string balance_json(const client::ClusterStatus& cluster);
+Json balance_json(const client::ClusterStatus& cluster);
 
 }  // namespace andyx::cli

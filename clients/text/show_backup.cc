@@ -12,12 +12,6 @@
 namespace andyx::cli {
 namespace {
 
-Json backup_fields(const client::BackupInfo& backup) {
-  return {{"backup", backup.backup},
-          {"time", tools::format_time(backup.time_us)},
-          {"consistent", backup.consistent}};
-}
-
 std::uint64_t backup_age_ms(const client::BackupStatus& status) {
   return static_cast<std::uint64_t>(std::max<TimeUs>(status.now_us - status.backed_up_us, 0)) /
          1'000;
@@ -27,8 +21,10 @@ std::uint64_t backup_age_ms(const client::BackupStatus& status) {
 
 std::string backup_table(const client::BackupInfo& backup) { return backups_table({backup}); }
 
-std::string backup_json(const client::BackupInfo& backup) {
-  return json_line(backup_fields(backup));
+Json backup_json(const client::BackupInfo& backup) {
+  return {{"backup", backup.backup},
+          {"time", tools::format_time(backup.time_us)},
+          {"consistent", backup.consistent}};
 }
 
 std::string backups_table(const std::vector<client::BackupInfo>& backups) {
@@ -39,10 +35,10 @@ std::string backups_table(const std::vector<client::BackupInfo>& backups) {
   return table.text();
 }
 
-std::string backups_json(const std::vector<client::BackupInfo>& backups) {
+Json backups_json(const std::vector<client::BackupInfo>& backups) {
   Json list = Json::array();
-  for (const client::BackupInfo& one : backups) list.push_back(backup_fields(one));
-  return json_line(Json{{"backups", std::move(list)}});
+  for (const client::BackupInfo& one : backups) list.push_back(backup_json(one));
+  return {{"backups", std::move(list)}};
 }
 
 std::string backup_status_table(const client::BackupStatus& status) {
@@ -57,7 +53,7 @@ std::string backup_status_table(const client::BackupStatus& status) {
          "\nremedy: " + std::string(problem.borrowed_remedy()) + '\n';
 }
 
-std::string backup_status_json(const client::BackupStatus& status) {
+Json backup_status_json(const client::BackupStatus& status) {
   const bool has_backup = status.last_backup != 0;
   Json problem;
   if (status.problem) {
@@ -65,16 +61,16 @@ std::string backup_status_json(const client::BackupStatus& status) {
                {"message", status.problem->message},
                {"remedy", std::string(status.problem->borrowed_remedy())}};
   }
-  return json_line(Json{{"last_backup", has_backup ? Json(status.last_backup) : Json()},
-                        {"age_ms", has_backup ? Json(backup_age_ms(status)) : Json()},
-                        {"pending_bytes", status.pending_bytes},
-                        {"problem", std::move(problem)}});
+  return {{"last_backup", has_backup ? Json(status.last_backup) : Json()},
+          {"age_ms", has_backup ? Json(backup_age_ms(status)) : Json()},
+          {"pending_bytes", status.pending_bytes},
+          {"problem", std::move(problem)}};
 }
 
-std::string restored_topic_json(const std::string& topic, const client::BackupInfo& source) {
+Json restored_topic_json(const std::string& topic, const client::BackupInfo& source) {
   Json json{{"topic", topic_url(topic)}};
-  json.update(backup_fields(source));
-  return json_line(json);
+  json.update(backup_json(source));
+  return json;
 }
 
 }  // namespace andyx::cli

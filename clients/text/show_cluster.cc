@@ -181,14 +181,14 @@ std::string balance_report(const client::ClusterStatus& cluster) {
   return out;
 }
 
-std::string balance_json(const client::ClusterStatus& cluster) {
-  return json_line(Json{{"balancing_paused", cluster.balancing_paused},
-                        {"moves", cluster.moves},
-                        {"move_rate", cluster.move_rate},
-                        {"remaining", remaining_moves_json(cluster)},
-                        {"mains_by", measures_json(cluster, false)},
-                        {"copies_by", measures_json(cluster, true)},
-                        {"uneven", uneven_json(cluster)}});
+Json balance_json(const client::ClusterStatus& cluster) {
+  return {{"balancing_paused", cluster.balancing_paused},
+          {"moves", cluster.moves},
+          {"move_rate", cluster.move_rate},
+          {"remaining", remaining_moves_json(cluster)},
+          {"mains_by", measures_json(cluster, false)},
+          {"copies_by", measures_json(cluster, true)},
+          {"uneven", uneven_json(cluster)}};
 }
 
 std::string cluster_table(const client::ClusterStatus& cluster) {
@@ -217,29 +217,29 @@ std::string cluster_table(const client::ClusterStatus& cluster) {
   return out + '\n' + table.text();
 }
 
-std::string cluster_json(const client::ClusterStatus& cluster) {
-  return json_line(Json{{"cluster_id", cluster.cluster_id},
-                        {"status", cluster.status},
-                        {"controller", cluster.controller},
-                        {"controller_epoch", cluster.controller_epoch},
-                        {"version", cluster.version},
-                        {"voters", cluster.voters},
-                        {"partitions", cluster.partitions},
-                        {"under_replicated", cluster.under_replicated},
-                        {"without_main", cluster.without_main},
-                        {"balancing_paused", cluster.balancing_paused},
-                        {"moves", cluster.moves},
-                        {"move_rate", cluster.move_rate},
-                        {"remaining", remaining_moves_json(cluster)},
-                        {"note", cluster.note},
-                        {"metadata_store", cluster.metadata_store},
-                        {"feature_level", cluster.feature_level},
-                        {"discarded", cluster.discarded},
-                        {"healthy", cluster.healthy},
-                        {"notes", cluster.notes},
-                        {"zone_violations", cluster.zone_violations},
-                        {"voters_violate_zones", cluster.voters_violate_zones},
-                        {"nodes", nodes_json(cluster)}});
+Json cluster_json(const client::ClusterStatus& cluster) {
+  return {{"cluster_id", cluster.cluster_id},
+          {"status", cluster.status},
+          {"controller", cluster.controller},
+          {"controller_epoch", cluster.controller_epoch},
+          {"version", cluster.version},
+          {"voters", cluster.voters},
+          {"partitions", cluster.partitions},
+          {"under_replicated", cluster.under_replicated},
+          {"without_main", cluster.without_main},
+          {"balancing_paused", cluster.balancing_paused},
+          {"moves", cluster.moves},
+          {"move_rate", cluster.move_rate},
+          {"remaining", remaining_moves_json(cluster)},
+          {"note", cluster.note},
+          {"metadata_store", cluster.metadata_store},
+          {"feature_level", cluster.feature_level},
+          {"discarded", cluster.discarded},
+          {"healthy", cluster.healthy},
+          {"notes", cluster.notes},
+          {"zone_violations", cluster.zone_violations},
+          {"voters_violate_zones", cluster.voters_violate_zones},
+          {"nodes", nodes_json(cluster)}};
 }
 
 std::string cluster_nodes_table(const client::ClusterStatus& cluster, bool wide) {
@@ -259,9 +259,8 @@ std::string cluster_nodes_table(const client::ClusterStatus& cluster, bool wide)
   return note_lines(cluster) + table.text();
 }
 
-std::string cluster_nodes_json(const client::ClusterStatus& cluster) {
-  return json_line(
-      Json{{"note", cluster.note}, {"notes", cluster.notes}, {"nodes", nodes_json(cluster)}});
+Json cluster_nodes_json(const client::ClusterStatus& cluster) {
+  return {{"note", cluster.note}, {"notes", cluster.notes}, {"nodes", nodes_json(cluster)}};
 }
 
 }  // namespace andyx::cli

@@ -55,7 +55,7 @@ std::string compaction_table(const client::CompactionStatus& status, bool wide) 
   return table.text() + compaction_problem_lines(status);
 }
 
-std::string compaction_json(const client::CompactionStatus& status) {
+Json compaction_json(const client::CompactionStatus& status) {
   Json replicas = Json::array();
   for (const client::ReplicaCompaction& one : status.replicas) {
     replicas.push_back(Json{{"partition", one.partition},
@@ -72,9 +72,9 @@ std::string compaction_json(const client::CompactionStatus& status) {
                             {"lag_ms", one.lag_ms},
                             {"error", one.error}});
   }
-  return json_line(Json{{"topic", topic_url(status.topic)},
-                        {"compacted", status.compacted},
-                        {"replicas", std::move(replicas)}});
+  return {{"topic", topic_url(status.topic)},
+          {"compacted", status.compacted},
+          {"replicas", std::move(replicas)}};
 }
 
 }  // namespace andyx::cli

@@ -46,7 +46,7 @@ std::string erasure_table(const client::ErasureStatus& status, bool wide) {
   return table.text() + notes;
 }
 
-std::string erasure_json(const client::ErasureStatus& status) {
+Json erasure_json(const client::ErasureStatus& status) {
   Json nodes = Json::array();
   for (const client::NodeErasure& one : status.nodes) {
     const Json until =
@@ -64,7 +64,7 @@ std::string erasure_json(const client::ErasureStatus& status) {
                          {"erased_until", until},
                          {"error", one.error}});
   }
-  return json_line(Json{{"nodes", std::move(nodes)}});
+  return {{"nodes", std::move(nodes)}};
 }
 
 }  // namespace andyx::cli

@@ -46,7 +46,7 @@ std::string node_table(const client::NodeStatus& node, bool wide) {
   return out + '\n' + loops.text() + '\n' + storage.text() + notes;
 }
 
-std::string node_json(const client::NodeStatus& node) {
+Json node_json(const client::NodeStatus& node) {
   Json json{{"node_id", node.node_id},         {"cluster_id", node.cluster_id},
             {"incarnation", node.incarnation}, {"server_version", node.server_version},
             {"listen", node.listen},           {"advertise", node.advertise},
@@ -83,7 +83,7 @@ std::string node_json(const client::NodeStatus& node) {
                                    {"directory", shard.directory},
                                    {"replicas", shard.replicas}});
   }
-  return json_line(json);
+  return json;
 }
 
 }  // namespace andyx::cli

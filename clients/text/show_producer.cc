@@ -5,9 +5,8 @@
 #include "clients/text/time_text.h"
 
 namespace andyx::cli {
-namespace {
 
-Json json_of(const client::ProducerInfo& producer) {
+Json producer_json(const client::ProducerInfo& producer) {
   Json json{{"producer", producer.name},
             {"instance", tools::instance_choices().word_of(producer.instance)},
             {"created", tools::format_time(producer.created_us)},
@@ -19,8 +18,6 @@ Json json_of(const client::ProducerInfo& producer) {
   }
   return json;
 }
-
-}  // namespace
 
 std::string producers_table(const std::vector<client::ProducerInfo>& producers) {
   tools::Table table({"PRODUCER", "INSTANCE", ">ID", ">EPOCH", ">CONNECTED", "CREATED"});
@@ -35,19 +32,15 @@ std::string producers_table(const std::vector<client::ProducerInfo>& producers) 
          table.text();
 }
 
-std::string producers_json(const std::vector<client::ProducerInfo>& producers) {
+Json producers_json(const std::vector<client::ProducerInfo>& producers) {
   Json json{{"producers", Json::array()}};
   for (const client::ProducerInfo& producer : producers)
-    json["producers"].push_back(json_of(producer));
-  return json_line(json);
+    json["producers"].push_back(producer_json(producer));
+  return json;
 }
 
 std::string producer_table(const client::ProducerInfo& producer) {
   return producers_table({producer});
-}
-
-std::string producer_json(const client::ProducerInfo& producer) {
-  return json_line(json_of(producer));
 }
 
 }  // namespace andyx::cli

@@ -113,13 +113,13 @@ std::string scope_table(const client::ScopeInfo& scope) {
   return out + retention_line(scope) + settings_rows(scope);
 }
 
-std::string scope_json(const client::ScopeInfo& scope) {
+Json scope_json(const client::ScopeInfo& scope) {
   Json json = summary(scope);
   json["settings"] = settings_of(scope);
   json["retention"] = retention_of(scope);
   json["retention_origin"] = scope.retention_origin;
   json["retention_suspended"] = scope.retention_suspended;
-  return json_line(json);
+  return json;
 }
 
 std::string scopes_table(ScopeLevel level, const std::vector<client::ScopeInfo>& scopes,
@@ -135,26 +135,26 @@ std::string scopes_table(ScopeLevel level, const std::vector<client::ScopeInfo>&
   return table.text();
 }
 
-std::string scopes_json(ScopeLevel level, const std::vector<client::ScopeInfo>& scopes) {
+Json scopes_json(ScopeLevel level, const std::vector<client::ScopeInfo>& scopes) {
   const std::string name = std::string(level_word(level)) + "s";
   Json json{{name, Json::array()}};
   for (const client::ScopeInfo& scope : scopes) json[name].push_back(summary(scope));
-  return json_line(json);
+  return json;
 }
 
 std::string settings_table(const client::ScopeInfo& scope) { return settings_rows(scope); }
 
-std::string settings_json(const client::ScopeInfo& scope) {
-  return json_line(Json{{"path", scope.path}, {"settings", settings_of(scope)}});
+Json settings_json(const client::ScopeInfo& scope) {
+  return Json{{"path", scope.path}, {"settings", settings_of(scope)}};
 }
 
 std::string retention_table(const client::ScopeInfo& scope) { return retention_line(scope); }
 
-std::string retention_json(const client::ScopeInfo& scope) {
-  return json_line(Json{{"path", scope.path},
-                        {"retention", retention_of(scope)},
-                        {"retention_origin", scope.retention_origin},
-                        {"retention_suspended", scope.retention_suspended}});
+Json retention_json(const client::ScopeInfo& scope) {
+  return Json{{"path", scope.path},
+              {"retention", retention_of(scope)},
+              {"retention_origin", scope.retention_origin},
+              {"retention_suspended", scope.retention_suspended}};
 }
 
 }  // namespace andyx::cli

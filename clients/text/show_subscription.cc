@@ -228,7 +228,7 @@ std::string subscription_table(const client::SubscriptionInfo& subscription, boo
   return out;
 }
 
-std::string subscription_json(const client::SubscriptionInfo& subscription) {
+Json subscription_json(const client::SubscriptionInfo& subscription) {
   Json json = summary(subscription);
   json["lag_messages"] = total_lag(subscription);
   json["consumers"] = consumers_json(subscription);
@@ -257,7 +257,7 @@ std::string subscription_json(const client::SubscriptionInfo& subscription) {
                                       {"expired", p.expired},
                                       {"filtered", p.filtered}});
   }
-  return json_line(json);
+  return json;
 }
 
 std::string subscriptions_table(const std::vector<client::SubscriptionInfo>& subscriptions,
@@ -283,7 +283,7 @@ std::string subscriptions_table(const std::vector<client::SubscriptionInfo>& sub
   return table.text();
 }
 
-std::string subscriptions_json(const std::vector<client::SubscriptionInfo>& subscriptions) {
+Json subscriptions_json(const std::vector<client::SubscriptionInfo>& subscriptions) {
   Json json{{"subscriptions", Json::array()}};
   for (const client::SubscriptionInfo& subscription : subscriptions) {
     Json one = summary(subscription);
@@ -295,7 +295,7 @@ std::string subscriptions_json(const std::vector<client::SubscriptionInfo>& subs
     one["note"] = subscription.note;
     json["subscriptions"].push_back(std::move(one));
   }
-  return json_line(json);
+  return json;
 }
 
 std::string subscription_names(const std::vector<client::SubscriptionInfo>& subscriptions) {

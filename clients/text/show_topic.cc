@@ -189,7 +189,7 @@ std::string topic_table(const client::TopicInfo& topic, bool wide) {
          chunk_lines(topic);
 }
 
-std::string topic_json(const client::TopicInfo& topic) {
+Json topic_json(const client::TopicInfo& topic) {
   Json json = summary(topic);
   json["partitions"] = Json::array();
   for (const client::PartitionInfo& p : topic.partitions) {
@@ -219,7 +219,7 @@ std::string topic_json(const client::TopicInfo& topic) {
                                       {"uploaded_offset", p.uploaded_offset},
                                       {"remote_bytes", p.remote_bytes}});
   }
-  return json_line(json);
+  return json;
 }
 
 std::string topics_table(const std::vector<client::TopicInfo>& topics) {
@@ -231,10 +231,10 @@ std::string topics_table(const std::vector<client::TopicInfo>& topics) {
   return table.text();
 }
 
-std::string topics_json(const std::vector<client::TopicInfo>& topics) {
+Json topics_json(const std::vector<client::TopicInfo>& topics) {
   Json json{{"topics", Json::array()}};
   for (const client::TopicInfo& topic : topics) json["topics"].push_back(summary(topic));
-  return json_line(json);
+  return json;
 }
 
 std::string topic_names(const std::vector<client::TopicInfo>& topics) {
@@ -261,7 +261,7 @@ std::string topic_stats_table(const std::vector<TopicStats>& topics, bool rates)
   return table.text();
 }
 
-std::string topic_stats_json(const std::vector<TopicStats>& topics) {
+Json topic_stats_json(const std::vector<TopicStats>& topics) {
   Json json{{"topics", Json::array()}};
   for (const TopicStats& stats : topics) {
     const auto stored = stored_in(stats.topic);
@@ -271,7 +271,7 @@ std::string topic_stats_json(const std::vector<TopicStats>& topics) {
     one["messages_per_s"] = stats.rate ? Json(*stats.rate) : Json(nullptr);
     json["topics"].push_back(std::move(one));
   }
-  return json_line(json);
+  return json;
 }
 
 }  // namespace andyx::cli

@@ -27,14 +27,14 @@ Json transaction_json(const client::TransactionInfo& info) {
 
 }  // namespace
 
-std::string transactions_json(const client::TransactionListing& listing) {
+Json transactions_json(const client::TransactionListing& listing) {
   Json json{{"transactions", Json::array()}, {"omitted", listing.omitted}};
   for (const client::TransactionInfo& info : listing.transactions)
     json["transactions"].push_back(transaction_json(info));
-  return json_line(json);
+  return json;
 }
 
-std::string described_transaction_json(const client::TransactionInfo& info) {
+Json described_transaction_json(const client::TransactionInfo& info) {
   std::map<std::string, std::vector<std::uint32_t>> topics;
   for (const auto& [topic, partition] : info.partitions) topics[topic].push_back(partition);
   Json json = transaction_json(info);
@@ -42,7 +42,7 @@ std::string described_transaction_json(const client::TransactionInfo& info) {
   json["topics"] = Json::array();
   for (const auto& [topic, partitions] : topics)
     json["topics"].push_back({{"topic", topic_url(topic)}, {"partitions", partitions}});
-  return json_line(json);
+  return json;
 }
 
 }  // namespace andyx::cli

@@ -1,13 +1,12 @@
-// Kafka transactions as lines of JSON. Any thread.
+// Kafka transactions as JSON. Any thread.
 #pragma once
 
-#include <string>
-
 #include "andyx/transactions.h"
+#include "clients/text/show_text.h"
 
 namespace andyx::cli {
 
-std::string transactions_json(const client::TransactionListing& listing);
-std::string described_transaction_json(const client::TransactionInfo& info);
+Json transactions_json(const client::TransactionListing& listing);
+Json described_transaction_json(const client::TransactionInfo& info);
 
 }  // namespace andyx::cli

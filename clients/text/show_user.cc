@@ -19,7 +19,9 @@ std::string roles_of(const client::Grant& grant) {
   return roles.empty() ? "nothing" : roles;
 }
 
-Json json_of(const client::UserInfo& user) {
+}  // namespace
+
+Json user_json(const client::UserInfo& user) {
   Json grants = Json::array();
   for (const client::Grant& grant : user.grants)
     grants.push_back(Json{{"place", grant.place}, {"roles", roles_of(grant)}});
@@ -35,8 +37,6 @@ Json json_of(const client::UserInfo& user) {
   if (!user.kafka_namespace.empty()) json["kafka_namespace"] = user.kafka_namespace;
   return json;
 }
-
-}  // namespace
 
 std::string users_table(const std::vector<client::UserInfo>& users, bool tokens) {
   tools::Table table({tokens ? "TOKEN" : "USER", "PERMISSIONS", "EXPIRES", "?RESTRICTED-TO",
@@ -59,19 +59,17 @@ std::string users_table(const std::vector<client::UserInfo>& users, bool tokens)
   return table.text();
 }
 
-std::string user_json(const client::UserInfo& user) { return json_line(json_of(user)); }
-
-std::string users_json(const std::vector<client::UserInfo>& users, bool tokens) {
+Json users_json(const std::vector<client::UserInfo>& users, bool tokens) {
   const char* const name = tokens ? "tokens" : "users";
   Json json{{name, Json::array()}};
-  for (const client::UserInfo& user : users) json[name].push_back(json_of(user));
-  return json_line(json);
+  for (const client::UserInfo& user : users) json[name].push_back(user_json(user));
+  return json;
 }
 
-std::string token_json(const client::MadeToken& made) {
-  Json json = json_of(made.change.user);
+Json token_json(const client::MadeToken& made) {
+  Json json = user_json(made.change.user);
   json["secret"] = made.token;
-  return json_line(json);
+  return json;
 }
 
 }  // namespace andyx::cli

@@ -6,13 +6,14 @@
 #include <vector>
 
 #include "andyx/users.h"
+#include "clients/text/show_text.h"
 
 namespace andyx::cli {
 
-// Each ends with LF.
+// Each text ends with LF.
 std::string users_table(const std::vector<client::UserInfo>& users, bool tokens);
-std::string user_json(const client::UserInfo& user);
-std::string users_json(const std::vector<client::UserInfo>& users, bool tokens);
-std::string token_json(const client::MadeToken& made);  // with its secret
+Json user_json(const client::UserInfo& user);
+Json users_json(const std::vector<client::UserInfo>& users, bool tokens);
+Json token_json(const client::MadeToken& made);  // with its secret
 
 }  // namespace andyx::cli

@@ -128,6 +128,10 @@ std::string current_date() {
   return text.data();
 }
 
+std::string problem_body(const nlohmann::ordered_json& fields) {
+  return fields.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+}
+
 }  // namespace
 
 std::string_view Request::field(std::string_view name) const {
@@ -152,19 +156,20 @@ std::string decoded(std::string_view text) {
 
 Response problem(int status, std::string_view title, std::string_view detail,
                  std::string_view remedy) {
-  nlohmann::ordered_json body{{"title", title}, {"status", status}, {"detail", detail}};
-  if (!remedy.empty()) body["remedy"] = remedy;
-  using nlohmann::ordered_json;
+  const auto fields = std::make_shared<nlohmann::ordered_json>();
+  *fields = {{"title", title}, {"status", status}, {"detail", detail}};
+  if (!remedy.empty()) (*fields)["remedy"] = remedy;
   return {.status = status,
           .type = "application/problem+json",
-          .body = body.dump(2, ' ', false, ordered_json::error_handler_t::replace) + "\n"};
+          .body = problem_body(*fields),
+          .problem_fields = fields};
 }
 
 Response forbidden(Response refused) {
   refused.status = 403;
-  auto body = nlohmann::ordered_json::parse(refused.body);
-  body["status"] = refused.status;
-  refused.body = body.dump(2) + "\n";
+  if (!refused.problem_fields) return refused;
+  (*refused.problem_fields)["status"] = refused.status;
+  refused.body = problem_body(*refused.problem_fields);
   return refused;
 }
 

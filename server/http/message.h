@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <memory>
+#include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -53,6 +54,8 @@ struct Response {
   Fields fields{};                    // more of them
   std::shared_ptr<LiveBody> live{};   // in place of `body`
   std::function<void()> not_taken{};  // called where the client has left before the answer
+  // If it is from problem(), the value that `body` was written from.
+  std::shared_ptr<nlohmann::ordered_json> problem_fields{};
 };
 using Respond = std::move_only_function<void(Response)>;  // once, from any thread
 

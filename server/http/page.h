@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "clients/text/json_text.h"
+#include "clients/text/show_text.h"
 #include "server/http/input.h"
 
 namespace andyx::server::http {
@@ -34,12 +34,10 @@ struct Page {
   }
 };
 
-// `list`: a JSON object and LF.
-inline std::string with_next(std::string list, const std::string& next) {
-  if (next.empty()) return list;
-  std::string name = ",\"next\":";
-  tools::append_json_string(name, next);
-  return list.insert(list.size() - 2, name);
+// Adds the name after which the next page starts, unless this is the last page.
+inline cli::Json with_next(cli::Json list, const std::string& next) {
+  if (!next.empty()) list["next"] = next;
+  return list;
 }
 
 }  // namespace andyx::server::http

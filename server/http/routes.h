@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "clients/text/show_text.h"
 #include "server/http/gateway.h"
 #include "server/http/message.h"
 
@@ -94,6 +95,9 @@ void by_client(const Asker& asker, Request request, Respond respond) {
 
 inline Response json(std::string text, int status = 200) {
   return {.status = status, .type = "application/json", .body = std::move(text)};
+}
+inline Response json(const cli::Json& value, int status = 200) {
+  return json(cli::json_line(value), status);
 }
 
 // ---- Handlers of this node

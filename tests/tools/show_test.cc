@@ -28,7 +28,7 @@ TEST_CASE("topic describe lists partitions with the names that scripts rely on")
   topic.partitions[1].lost = 7;
   topic.partitions[1].lost_ranges = {{5, 5}, {7, 9}};
   topic.partitions[1].damaged = {2, 3};
-  const std::string text = cli::topic_json(topic);
+  const std::string text = cli::json_line(cli::topic_json(topic));
   CHECK(text.find('\n') == text.size() - 1);
   const auto json = nlohmann::json::parse(text);
   CHECK(json["topic"] == "andyx://default/default/default/t");
@@ -54,7 +54,7 @@ TEST_CASE("topic describe lists partitions with the names that scripts rely on")
   CHECK(table.find("note: partition 1: 7 messages are lost to disk corruption, at offsets 5, 7..9, "
                    "…\n") != std::string::npos);
   CHECK(table.find("note: partition 1: the replicas on nodes 2,3 ") != std::string::npos);
-  CHECK(nlohmann::json::parse(cli::topics_json({topic}))["topics"][0]["partition_count"] == 2);
+  CHECK(cli::topics_json({topic})["topics"][0]["partition_count"] == 2);
 }
 
 TEST_CASE("subscription describe shows who is attached, where it is active, and what waits") {
@@ -75,7 +75,7 @@ TEST_CASE("subscription describe shows who is attached, where it is active, and 
   subscription.partitions[0].dead_lettered = 12;
   subscription.partitions[0].lag_bytes = 13;
   subscription.partitions[0].lag_ms = 1'450;
-  const auto json = nlohmann::json::parse(cli::subscription_json(subscription));
+  const auto json = cli::subscription_json(subscription);
   CHECK(json["key_ordered"] == true);
   REQUIRE(json["consumers"].size() == 2);
   CHECK(json["consumers"][0]["consumer"] == "one");
@@ -103,13 +103,13 @@ TEST_CASE("what an answer lacks is shown with its reason, not as nothing") {
   subscription.note = "node 3 is away";
   CHECK(cli::subscription_table(subscription, false).find(": node 3 is away\n") !=
         std::string::npos);
-  CHECK(nlohmann::json::parse(cli::subscription_json(subscription))["note"] == "node 3 is away");
+  CHECK(cli::subscription_json(subscription)["note"] == "node 3 is away");
   client::ProducerInfo producer;
   producer.name = "p";
-  CHECK(nlohmann::json::parse(cli::producer_json(producer))["connected"] == 0);
+  CHECK(cli::producer_json(producer)["connected"] == 0);
   CHECK(cli::producer_table(producer).find("note") == std::string::npos);
   producer.note = "node 3 is away";
-  const auto json = nlohmann::json::parse(cli::producer_json(producer));
+  const auto json = cli::producer_json(producer);
   CHECK(json["connected"].is_null());
   CHECK(json["note"] == "node 3 is away");
   CHECK(cli::producers_table({producer}).find(": node 3 is away\n") != std::string::npos);
@@ -123,7 +123,7 @@ TEST_CASE("a subscription's lag is the sum of its partitions") {
   subscription.partitions.resize(2);
   subscription.partitions[0].lag_messages = 3;
   subscription.partitions[1].lag_messages = 4;
-  const auto json = nlohmann::json::parse(cli::subscription_json(subscription));
+  const auto json = cli::subscription_json(subscription);
   CHECK(json["lag_messages"] == 7);
   CHECK(json["type"] == "unique");
   CHECK(json["mode"] == "nonresilient");
@@ -159,7 +159,7 @@ TEST_CASE("subscriptions at a glance: how far behind, for how long, who is there
   CHECK(cli::subscriptions_table({behind}, true, true)
             .contains("no consumer is connected (partitions 1-2)"));
   CHECK(cli::subscriptions_table({behind}, false, false).starts_with("SUBSCRIPTION  TYPE"));
-  const auto json = nlohmann::json::parse(cli::subscriptions_json({behind, away}));
+  const auto json = cli::subscriptions_json({behind, away});
   const auto& first = json["subscriptions"][0];
   CHECK(first["subscription"] == "billing");
   CHECK(first["lag_messages"] == 1'234);
@@ -203,13 +203,13 @@ TEST_CASE("topics at a glance: a sum that lacks a partition is not shown as one"
   CHECK(table.contains("        11  3.00 KB          13\n"));
   CHECK(table.starts_with("TOPIC   PARTITIONS  CREATED"));
   CHECK_FALSE(cli::topic_stats_table({{topic, {}}}, false).contains("MESSAGES/S"));
-  auto json = nlohmann::json::parse(cli::topic_stats_json({{topic, {}}}))["topics"][0];
+  auto json = cli::topic_stats_json({{topic, {}}})["topics"][0];
   CHECK(json["messages"] == 11);
   CHECK(json["bytes"] == 3'000);
   CHECK(json["messages_per_s"].is_null());
   CHECK(json["partition_count"] == 2);
   topic.partitions[1].note = "node 2 does not answer";
-  json = nlohmann::json::parse(cli::topic_stats_json({{topic, {}}}))["topics"][0];
+  json = cli::topic_stats_json({{topic, {}}})["topics"][0];
   CHECK(json["messages"].is_null());
   CHECK(json["bytes"].is_null());
   CHECK(cli::topic_stats_table({{topic, {}}}, false).ends_with(" ?      ?\n"));
@@ -286,7 +286,7 @@ TEST_CASE("a healthy subscription is not shown as blocked, and its JSON keeps th
   client::SubscriptionInfo subscription;
   subscription.partitions = {{.lag_messages = 1, .blocked = "nothing to deliver"}};
   CHECK_FALSE(cli::subscription_table(subscription, true).contains("blocked"));
-  const auto json = nlohmann::json::parse(cli::subscription_json(subscription));
+  const auto json = cli::subscription_json(subscription);
   CHECK(json["partitions"][0]["blocked"] == "nothing to deliver");
   CHECK(json["partitions"][0]["blocked_code"] == "caught_up");
   subscription.partitions.push_back(
@@ -302,7 +302,7 @@ TEST_CASE("discarded, expired and delayed messages are shown without --wide") {
   topic.partitions[0].expired_dead_letters = 42;
   CHECK(cli::topic_table(topic, false).contains("41 acknowledged messages"));
   CHECK(cli::topic_table(topic, false).contains("42 unhandled dead letters"));
-  const auto described = nlohmann::json::parse(cli::topic_json(topic));
+  const auto described = cli::topic_json(topic);
   CHECK(described["partitions"][0]["discarded"] == 41);
   CHECK(described["partitions"][0]["expired_dead_letters"] == 42);
 
@@ -311,7 +311,7 @@ TEST_CASE("discarded, expired and delayed messages are shown without --wide") {
   cluster.discarded = 43;
   CHECK(cli::cluster_table(cluster).contains("feature level 1"));
   CHECK(cli::cluster_table(cluster).contains("43 acknowledged messages"));
-  const auto status = nlohmann::json::parse(cli::cluster_json(cluster));
+  const auto status = cli::cluster_json(cluster);
   CHECK(status["feature_level"] == 1);
   CHECK(status["discarded"] == 43);
 
@@ -339,7 +339,7 @@ TEST_CASE("one of a thing is not several") {
 TEST_CASE("node status shows the CPU time that the server used") {
   client::NodeStatus node;
   node.cpu_us = 61'500'000;
-  CHECK(nlohmann::json::parse(cli::node_json(node))["cpu_us"] == 61'500'000);
+  CHECK(cli::node_json(node)["cpu_us"] == 61'500'000);
   CHECK(cli::node_table(node, false).find("CPU " + tools::format_duration_ms(61'500)) !=
         std::string::npos);
 }
@@ -373,7 +373,7 @@ TEST_CASE("cluster status: what is not known is not shown as a number") {
                       .disk_bytes = 2'000};
   cluster.nodes[1] = {.node_id = 2, .host = "i", .port = 6541, .status = "offline"};
   cluster.nodes[1].note = "is ill";
-  const auto json = nlohmann::json::parse(cli::cluster_json(cluster));
+  const auto json = cli::cluster_json(cluster);
   CHECK(json["status"] == "partially-online");
   CHECK(json["voters"] == nlohmann::json{1, 2, 3});
   CHECK(json["under_replicated"] == 4);
@@ -391,7 +391,7 @@ TEST_CASE("cluster status: what is not known is not shown as a number") {
     CHECK(json["nodes"][1].at(unknown).is_null());
   CHECK(json["nodes"][0]["note"] == "");
   CHECK(json["nodes"][1]["note"] == "is ill");
-  CHECK(nlohmann::json::parse(cli::cluster_nodes_json(cluster))["nodes"] == json["nodes"]);
+  CHECK(cli::cluster_nodes_json(cluster)["nodes"] == json["nodes"]);
   const std::string table = cli::cluster_table(cluster);
   for (const char* text :
        {"c is partially-online", "voters 1,2,3", "4 under-replicated", "1 replica is moving",
@@ -418,7 +418,7 @@ TEST_CASE("what balancing goes by, and what is off by it") {
     CHECK(report.find(text) != std::string::npos);
   }
   CHECK(report.find("within 20 %") == std::string::npos);
-  const auto json = nlohmann::json::parse(cli::balance_json(cluster));
+  const auto json = cli::balance_json(cluster);
   CHECK(json["mains_by"] == nlohmann::json{"number", "traffic"});
   CHECK(json["copies_by"] == nlohmann::json{"number"});
   CHECK(json["uneven"][0]["of"] == "mains");

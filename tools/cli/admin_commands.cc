@@ -75,7 +75,8 @@ Outcome delete_matching(Session& session, const TopicDelete& command) {
         session, [&] { return consequences_of_deleting(session.client.admin(), *topics); },
         [&] { return delete_topics(session, *topics); });
   }
-  const Outcome listed = print(session.json() ? topics_json(*topics) : topics_table(*topics));
+  const Outcome listed =
+      print(session.json() ? json_line(topics_json(*topics)) : topics_table(*topics));
   if (!listed) return listed;
   std::fprintf(stderr, "andyx-cli: nothing was deleted; add --yes to delete %s with all messages\n",
                counted(topics->size(), "topic").c_str());
@@ -146,7 +147,7 @@ Outcome run_command(Session& session, const SubscriptionDescribe& command) {
     const auto now =
         session.client.admin().describe_subscription(command.topic, command.subscription);
     if (!now) return std::unexpected(now.error());
-    return session.json() ? subscription_json(*now)
+    return session.json() ? json_line(subscription_json(*now))
                           : subscription_table(*now, session.options.wide);
   });
 }

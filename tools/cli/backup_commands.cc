@@ -26,7 +26,7 @@ Outcome show_created_backup(Session& session, std::uint64_t id) {
   if (found == backups->end())
     return fail(ErrorCode::kObjectStoreUnavailable,
                 "backup " + number(id) + " was written, but the object store does not list it");
-  return print(session.json() ? backup_json(*found) : backup_table(*found));
+  return print(session.json() ? json_line(backup_json(*found)) : backup_table(*found));
 }
 
 Outcome run_backup(Session& session, const BackupCreateOptions& options) {
@@ -102,7 +102,7 @@ Outcome restore_topic(Session& session, const TopicRestoreOptions& options) {
     if (progress.empty()) break;
     if (!wait.pause(progress)) return tools::kTimedOut;
   }
-  if (session.json()) return print(restored_topic_json(name, *source));
+  if (session.json()) return print(json_line(restored_topic_json(name, *source)));
   return print("restored " + topic_url(name) + " from backup " + number(source->backup) + " of " +
                tools::format_time_s(source->time_us) + '\n');
 }

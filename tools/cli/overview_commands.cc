@@ -147,13 +147,13 @@ Outcome run_command(Session& session, const TopicList& command) {
     if ((command.stats || command.watch) && !command.names) {
       auto stats = look_at_topics(session, command.pattern, rates);
       if (!stats) return std::unexpected(stats.error());
-      if (session.json()) return topic_stats_json(*stats);
+      if (session.json()) return json_line(topic_stats_json(*stats));
       for (TopicStats& row : *stats) row.topic.topic = session.short_name(row.topic.topic);
       return topic_stats_table(*stats, command.watch);
     }
     auto topics = find_topics(session.client.admin(), command.pattern);
     if (!topics) return std::unexpected(topics.error());
-    if (session.json()) return topics_json(*topics);
+    if (session.json()) return json_line(topics_json(*topics));
     if (!command.names) return topics_table(*topics);
     for (client::TopicInfo& topic : *topics) topic.topic = session.short_name(topic.topic);
     return topic_names(*topics);
@@ -169,7 +169,7 @@ Outcome run_command(Session& session, const SubscriptionList& command) {
     }
     auto found = look_at_subscriptions(session, command.topic);
     if (!found) return std::unexpected(found.error());
-    if (session.json()) return subscriptions_json(*found);
+    if (session.json()) return json_line(subscriptions_json(*found));
     for (client::SubscriptionInfo& row : *found) row.topic = session.short_name(row.topic);
     return subscriptions_table(*found, command.topic.empty(), session.options.wide);
   });

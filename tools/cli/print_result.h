@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "clients/text/show_text.h"
 #include "protocol/base/escaped_text.h"
 #include "tools/cli/session.h"
 #include "tools/common/output.h"
@@ -28,18 +29,18 @@ inline void print_note(const std::string& text) {
 
 // Prints what came, as JSON or as a table; or hands the error on.
 template <typename Value>
-Outcome show(const Session& session, const Result<Value>& value, std::string (*json)(const Value&),
+Outcome show(const Session& session, const Result<Value>& value, Json (*json)(const Value&),
              std::string (*table)(const Value&)) {
   if (!value) return std::unexpected(value.error());
-  return print(session.json() ? json(*value) : table(*value));
+  return print(session.json() ? json_line(json(*value)) : table(*value));
 }
 
 // The same for a table that has more columns when it is wide.
 template <typename Value>
-Outcome show(const Session& session, const Result<Value>& value, std::string (*json)(const Value&),
+Outcome show(const Session& session, const Result<Value>& value, Json (*json)(const Value&),
              std::string (*table)(const Value&, bool wide)) {
   if (!value) return std::unexpected(value.error());
-  return print(session.json() ? json(*value) : table(*value, session.options.wide));
+  return print(session.json() ? json_line(json(*value)) : table(*value, session.options.wide));
 }
 
 }  // namespace andyx::cli

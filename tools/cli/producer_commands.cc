@@ -10,14 +10,12 @@ namespace andyx::cli {
 Outcome run_command(Session& session, const ProducerCreate& command) {
   const auto created =
       session.client.admin().create_producer(command.topic, command.producer, command.instance);
-  if (!created) return std::unexpected(created.error());
-  return print(session.json() ? producer_json(*created) : producer_table(*created));
+  return show(session, created, &producer_json, &producer_table);
 }
 
 Outcome run_command(Session& session, const ProducerList& command) {
   const auto producers = session.client.admin().list_producers(command.topic);
-  if (!producers) return std::unexpected(producers.error());
-  return print(session.json() ? producers_json(*producers) : producers_table(*producers));
+  return show(session, producers, &producers_json, &producers_table);
 }
 
 Outcome run_command(Session& session, const ProducerDelete& command) {

@@ -15,7 +15,7 @@ Outcome run_command(Session& session, const ScopeCreate& command) {
 Outcome run_command(Session& session, const ScopeList& command) {
   const auto scopes = session.client.admin().scopes().list(command.parent);
   if (!scopes) return std::unexpected(scopes.error());
-  return print(session.json() ? scopes_json(command.level, *scopes)
+  return print(session.json() ? json_line(scopes_json(command.level, *scopes))
                               : scopes_table(command.level, *scopes, session.options.wide));
 }
 

@@ -23,7 +23,7 @@ Outcome alter_topic(Session& session, const TopicAlter& command) {
     const auto set = set_or_get(session, topic->path(), command.set);
     if (!set) return std::unexpected(set.error());
     if (!command.partitions && !command.replication_factor) {
-      return print(session.json() ? settings_json(*set) : settings_table(*set));
+      return print(session.json() ? json_line(settings_json(*set)) : settings_table(*set));
     }
   }
   const client::TopicChange change{.partitions = command.partitions.value_or(0),

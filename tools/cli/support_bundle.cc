@@ -34,10 +34,9 @@ class Bundle {
     const auto cluster = admin.cluster_status();
     if (!cluster && cluster.error().code == ErrorCode::kUnauthorized)
       return std::unexpected(cluster.error());
-    if (available("the cluster status", cluster))
-      bundle["cluster"] = Json::parse(cluster_json(*cluster));
+    if (available("the cluster status", cluster)) bundle["cluster"] = cluster_json(*cluster);
     if (const auto topics = admin.list_topics(); available("the topics", topics))
-      bundle["topics"] = Json::parse(topics_json(*topics)).at("topics");
+      bundle["topics"] = topics_json(*topics).at("topics");
     const NodeId connected = add_node(admin, "the connected node");
     if (cluster) {
       for (const client::ClusterNode& node : cluster->nodes) {
@@ -62,7 +61,7 @@ class Bundle {
   NodeId add_node(client::Admin admin, const std::string& name) {
     const auto status = admin.node_status();
     if (!available("the status of " + name, status)) return 0;
-    Json node{{"status", Json::parse(node_json(*status))}};
+    Json node{{"status", node_json(*status)}};
     if (const auto more = admin.node_diagnostics();
         available("the configuration and metrics of " + name, more)) {
       node["configuration"] = lines_of(more->configuration);

@@ -70,13 +70,13 @@ Outcome list_transactions(Session& session, const TransactionListOptions& option
       print_note("the list omits " + counted(listing->omitted, "transactional id"));
     return print(transactions_table(listing->transactions, session.options.wide));
   }
-  return print(transactions_json(*listing));
+  return print(json_line(transactions_json(*listing)));
 }
 
 Outcome describe_transaction(Session& session, const TransactionName& name) {
   const auto info = session.client.transactions().describe(name.name_space, name.id);
   if (!info) return std::unexpected(info.error());
-  if (session.json()) return print(described_transaction_json(*info));
+  if (session.json()) return print(json_line(described_transaction_json(*info)));
   std::map<std::string, std::vector<std::uint32_t>> topics;
   for (const auto& [topic, partition] : info->partitions) topics[topic].push_back(partition);
   const bool has_offsets = topics.erase("") > 0;

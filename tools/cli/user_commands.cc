@@ -88,7 +88,7 @@ void note_if_unenforced(const Session& session) {
 Outcome print_changed(Session& session, const Result<client::UserChange>& change) {
   if (!change) return std::unexpected(change.error());
   warn_of_unconfirmed(*change);
-  return print(session.json() ? user_json(change->user)
+  return print(session.json() ? json_line(user_json(change->user))
                               : users_table({change->user}, change->user.token));
 }
 
@@ -191,7 +191,7 @@ Outcome list_users(Session& session, bool tokens) {
   const auto found = tokens ? users.list_tokens() : users.list();
   if (!found) return std::unexpected(found.error());
   if (!session.json()) return print(users_table(*found, tokens));
-  return print(users_json(*found, tokens));
+  return print(json_line(users_json(*found, tokens)));
 }
 
 Outcome create_token(Session& session, const TokenSpec& token) {
@@ -215,7 +215,7 @@ Outcome create_token(Session& session, const TokenSpec& token) {
     std::fprintf(stderr, "andyx-cli: save this token now; it cannot be shown again\n");
     return print(made->token + '\n');
   }
-  return print(token_json(*made));
+  return print(json_line(token_json(*made)));
 }
 
 }  // namespace andyx::cli

@@ -33,7 +33,7 @@ Outcome show_identity(Session& session) {
   const auto user = session.client.admin().users().current();
   if (!user) return std::unexpected(user.error());
   const GlobalOptions& options = session.options;
-  const Json described = Json::parse(user_json(*user));
+  const Json described = user_json(*user);
   const std::string name_space = session.kafka_namespace();
   const auto acls = session.client.acls().own();
   if (!acls) return std::unexpected(acls.error());

@@ -75,7 +75,7 @@ void get_acls(AdminCall& call) {
         page.cut(named, [](const auto& one) -> const std::string& { return one.first; });
     cli::Json list = cli::Json::array();
     for (const auto& one : named) list.push_back(acl_object(*one.second));
-    return with_next(cli::json_line({{"acls", list}}), next);
+    return with_next({{"acls", list}}, next);
   };
   call.run(namespace_acls, then_show(text));
 }
@@ -105,7 +105,7 @@ void get_acl_namespaces(AdminCall& call) {
     cli::Json list = cli::Json::array();
     for (const AclNamespace& one : found)
       list.push_back({{"namespace", one.path}, {"acl_count", one.acl_count}});
-    same.respond(json(with_next(cli::json_line({{"namespaces", list}}), next)));
+    same.respond(json(with_next({{"namespaces", list}}, next)));
   };
   call.run(list_acl_namespaces, show);
 }

@@ -25,12 +25,11 @@ void describe_any_backups(Admitted<Action::kBackupStatus> admitted, Done<BackupS
 void show_backup_status(AdminCall& call) {
   if (call.failed(Input::query(call.request).finish())) return;
   const auto text = [](const BackupState& state) {
-    auto status =
-        cli::Json::parse(cli::backup_status_json(client_value(client::backup_status_of, state)));
+    auto status = cli::backup_status_json(client_value(client::backup_status_of, state));
     status["configured"] = state.now_us != 0;
     status["attempted"] =
         state.attempted_us == 0 ? cli::Json() : cli::Json(tools::format_time(state.attempted_us));
-    return cli::json_line(status);
+    return status;
   };
   call.run(describe_any_backups, then_show(text));
 }

@@ -17,11 +17,11 @@ struct GroupsResponse {
   bool is_single = false;
   std::string next;
 
-  std::string text() const {
-    if (is_single) return cli::json_line(cli::group_json(groups.front(), true));
+  cli::Json body() const {
+    if (is_single) return cli::group_json(groups.front(), true);
     cli::Json list = cli::Json::array();
     for (const client::GroupInfo& group : groups) list.push_back(cli::group_json(group, false));
-    return with_next(cli::json_line({{"groups", list}}), next);
+    return with_next({{"groups", list}}, next);
   }
 };
 
@@ -30,7 +30,7 @@ void add_group_lag(AdminCall& call, const std::shared_ptr<GroupsResponse>& respo
                    std::size_t group, std::size_t topic) {
   for (; group < response->groups.size() && topic == response->groups[group].topics.size(); ++group)
     topic = 0;
-  if (group == response->groups.size()) return call.respond(json(response->text()));
+  if (group == response->groups.size()) return call.respond(json(response->body()));
   client::SubscriptionInfo* const info = &response->groups[group].topics[topic];
   call.path = info->topic;
   call.name = info->name;

@@ -20,8 +20,8 @@ namespace {
 
 using client::ScopeInfo;
 
-template <std::string (*text)(const ScopeInfo&)>
-std::string level_text(const LevelDescription& level) {
+template <cli::Json (*text)(const ScopeInfo&)>
+cli::Json level_text(const LevelDescription& level) {
   return text(client_value(client::scope_info, level));
 }
 

@@ -129,7 +129,7 @@ void change_balancing(AdminCall& call) {
   call.run(pause_balancing, then_continue(show_cluster), *paused);
 }
 
-std::string erasure_text(const ClusterErasureState& state) {
+cli::Json erasure_text(const ClusterErasureState& state) {
   return cli::erasure_json(client_value(client::erasure_status_of, state));
 }
 

@@ -28,7 +28,7 @@ void get_registry_namespaces(AdminCall& call) {
     cli::Json list = cli::Json::array();
     for (const RegistryNamespace& one : found)
       list.push_back({{"namespace", one.name_space}, {"bytes", one.bytes}});
-    same.respond(json(with_next(cli::json_line({{"namespaces", list}}), next)));
+    same.respond(json(with_next({{"namespaces", list}}, next)));
   });
 }
 
@@ -68,8 +68,8 @@ void handle_registry(const Asker& asker, Request request, Respond respond) {
 
 void convert_to_registry_error(Response& response) {
   constexpr int kForbidden = 403, kAccessDenied = 40301;
-  if (response.type != "application/problem+json") return;
-  const auto body = cli::Json::parse(response.body);
+  if (!response.problem_fields) return;
+  const cli::Json& body = *response.problem_fields;
   response.type = kRegistryType;
   response.body =
       registry::error_json(response.status == kForbidden ? kAccessDenied : response.status,

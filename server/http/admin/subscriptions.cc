@@ -21,7 +21,7 @@ namespace {
 using client::SubscriptionInfo;
 using Described = std::shared_ptr<const SubscriptionDescription>;
 
-std::string subscription_text(const Described& subscription) {
+cli::Json subscription_text(const Described& subscription) {
   return cli::subscription_json(client_value(client::subscription_info, *subscription));
 }
 

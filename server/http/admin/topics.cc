@@ -19,7 +19,7 @@ using client::TopicInfo;
 
 // ---- Topics ----
 
-std::string topic_text(const TopicDescription& topic) {
+cli::Json topic_text(const TopicDescription& topic) {
   return cli::topic_json(client_value(client::topic_info, topic));
 }
 
@@ -95,7 +95,7 @@ void purge_topic(AdminCall& call) {
            partition ? static_cast<std::int32_t>(*partition) : -1);
 }
 
-std::string compaction_text(const TopicCompactionState& state) {
+cli::Json compaction_text(const TopicCompactionState& state) {
   return cli::compaction_json(client_value(client::compaction_status_of, state));
 }
 

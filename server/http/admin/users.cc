@@ -89,7 +89,7 @@ Result<UserFields> finish_user_fields(Input& body) {
 // ---- Output ----
 
 cli::Json user_object(const Identity& user, Session& session) {
-  cli::Json object = cli::Json::parse(cli::user_json(client_value(client::user_info, user)));
+  cli::Json object = cli::user_json(client_value(client::user_info, user));
   object["manageable"] = may_manage_users(session, owning_resources(user.spec));
   constexpr std::size_t kMaxAclsOfUser = 20;
   object["acls"] = cli::Json::array();
@@ -107,7 +107,7 @@ auto then_show_user(int status) {
           problem({ErrorCode::kUnknownIdentity, call.path + " was deleted by another request"}));
     cli::Json object = user_object(*change->identity, *session);
     object["unconfirmed_nodes"] = change->unconfirmed;
-    call.respond(json(cli::json_line(object), status));
+    call.respond(json(object, status));
   };
 }
 
@@ -121,15 +121,14 @@ void get_users(AdminCall& call) {
     const std::string next = page.cut(users, [](const auto* user) { return user->spec.name; });
     cli::Json list = cli::Json::array();
     for (const Identity* user : users) list.push_back(user_object(*user, *same.session()));
-    same.respond(json(with_next(cli::json_line({{"users", list}}), next)));
+    same.respond(json(with_next({{"users", list}}, next)));
   };
   call.run(list_users, show, false, page.after, page.limit + 1);
 }
 
 void get_user(AdminCall& call) {
   const auto show = [](AdminCall& same, const Result<const Identity*>& user) {
-    if (!same.failed(user))
-      same.respond(json(cli::json_line(user_object(**user, *same.session()))));
+    if (!same.failed(user)) same.respond(json(user_object(**user, *same.session())));
   };
   call.run(find_user, show, name_in(call.request, "user"));
 }

@@ -78,7 +78,7 @@ class LiveMessages final : public LiveBody,
 
  private:
   void tell(const Error& error) {
-    const std::string line = cli::json_line(cli::Json::parse(problem(error).body));
+    const std::string line = cli::json_line(*problem(error).problem_fields);
     takes_ = out_->write("event: error\ndata: " + line + "\n");
   }
 

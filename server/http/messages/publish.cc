@@ -172,11 +172,14 @@ class Publishing : public std::enable_shared_from_this<Publishing> {
       if (all && !std::exchange(again_, true)) return begin();
     }
     Response response = problem(refused->error());
-    auto body = cli::Json::parse(response.body);
+    cli::Json& body = *response.problem_fields;
     if (!wanted_.many) body.update(json_of(outcomes_.front()));
     body.erase("error");
     response.body = cli::json_line(body);
     if (wanted_.many) response.body.replace(response.body.size() - 2, 2, ',' + all_outcomes());
+    if (wanted_.many && response.status == 401) {  // forbidden() may write the body again
+      for (const auto& outcome : outcomes_) body["messages"].push_back(json_of(outcome));
+    }
     respond_(std::move(response));
   }
 
