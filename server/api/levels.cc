@@ -1,7 +1,6 @@
 #include "server/api/levels.h"
 
 #include <algorithm>
-#include <cassert>
 
 #include "server/broker/follow.h"
 #include "server/broker/routing.h"
@@ -16,7 +15,7 @@ namespace {
 // Where no level says anything, this node does.
 std::string value_here(const CoreLoop& here, const LevelPath& path, const ShownSetting& shown) {
   const Node& node = here.node();
-  if (!shown.value.empty() || shown.key == setting::kUserNames) return shown.value;
+  if (!shown.value.empty()) return shown.value;
   if (shown.key == setting::kAuthorization)
     return std::string(word_of(node.config.access.authorization));
   if (shown.key == setting::kDefaultPartitions)
@@ -27,8 +26,8 @@ std::string value_here(const CoreLoop& here, const LevelPath& path, const ShownS
     return std::to_string(topic ? topic->wanted_min_in_sync()
                                 : default_min_in_sync(kDefaultReplicationFactor));
   }
-  assert(shown.key == setting::kMaxMessageBytes);
-  return std::to_string(node.config.max_message_bytes);
+  if (shown.key == setting::kMaxMessageBytes) return std::to_string(node.config.max_message_bytes);
+  return {};
 }
 
 bool is_quota(std::string_view key) {

@@ -86,46 +86,27 @@ Json operation_of(const Route& route) {
   return operation;
 }
 
+Json setting_schema(const SettingKey& key) {
+  using Type = SettingKey::Type;
+  if (key.type == Type::kPatterns) return {{"type", {"string", "null"}}};
+  if (key.type == Type::kRatio)
+    return {{"type", {"number", "null"}}, {"minimum", 0}, {"maximum", 1}};
+  if (key.type != Type::kChoice) {
+    const Json minimum = key.type == Type::kLimit ? Json(-1) : Json(key.least);
+    return {{"type", {"integer", "null"}}, {"minimum", minimum}, {"maximum", key.most}};
+  }
+  Json values = Json::array({nullptr});
+  for (const std::string_view choice : key.choices)
+    values.push_back(choice == "true" || choice == "false" ? Json(is_on(choice)) : Json(choice));
+  if (!key.true_means.empty()) values.push_back(true);
+  return {{"enum", std::move(values)}};
+}
+
 // What can be set at a level.
 Json settings_schema(Level level) {
   Json properties = Json::object();
-  for (const SettingKey& setting : setting_keys()) {
-    if (setting.settable < level) continue;
-    Json values = Json::array({nullptr});
-    switch (setting.type) {
-      case SettingKey::Type::kNumber:
-        properties[std::string(setting.key)] = {
-            {"type", {"integer", "null"}}, {"minimum", setting.least}, {"maximum", setting.most}};
-        continue;
-      case SettingKey::Type::kLimit:
-        properties[std::string(setting.key)] = {
-            {"type", {"integer", "null"}}, {"minimum", -1}, {"maximum", setting.most}};
-        continue;
-      case SettingKey::Type::kSwitch:
-        values.insert(values.end(), {true, false});
-        break;
-      case SettingKey::Type::kChecks:
-        values.insert(values.end(), {true, "report", false});
-        break;
-      case SettingKey::Type::kAcks:
-        values.insert(values.end(), {"none", "main", "quorum"});
-        break;
-      case SettingKey::Type::kChoice:
-        for (const std::string_view choice : setting.choices)
-          values.emplace_back(std::string(choice));
-        break;
-      case SettingKey::Type::kRatio:
-        properties[std::string(setting.key)] = {
-            {"type", {"number", "null"}}, {"minimum", 0}, {"maximum", 1}};
-        continue;
-      case SettingKey::Type::kPatterns:
-        properties[std::string(setting.key)] = {{"type", {"string", "null"}}};
-        continue;
-      case SettingKey::Type::kValidation:
-        values.insert(values.end(), {false, "id", "payload", true});
-        break;
-    }
-    properties[std::string(setting.key)] = {{"enum", std::move(values)}};
+  for (const SettingKey& key : setting_keys()) {
+    if (key.settable >= level) properties[std::string(key.key)] = setting_schema(key);
   }
   return {{"type", "object"}, {"properties", properties}, {"additionalProperties", false}};
 }

@@ -107,9 +107,19 @@ TEST_CASE("wrong settings are refused with what is possible, and nothing of them
   const Cli cli(shared_server());
   cli.ok({"tenant", "create", "wrong"});
   const std::vector<std::pair<std::string, std::string>> wrong = {
-      {"nonsense=1", "product-auto-create"},  {"default-partitions=0", "10000"},
-      {"topic-auto-create=perhaps", "false"}, {"schema-validation=maybe", "schema-validation"},
-      {"authorization=perhaps", "report"},    {"max-message-bytes=99999999", "8388608"}};
+      {"nonsense=1", "product-auto-create"},
+      {"default-partitions=0", "10000"},
+      {"topic-auto-create=perhaps", "false"},
+      {"schema-validation=maybe", "schema-validation"},
+      {"authorization=perhaps", "report"},
+      {"max-message-bytes=99999999", "8388608"},
+      // A Kafka name points to its setting or command.
+      {"min.insync.replicas=1", "Use min-in-sync instead"},
+      {"max.message.bytes=1", "Use max-message-bytes instead"},
+      {"message.timestamp.type=CreateTime", "Use timestamp-type instead"},
+      {"log.cleanup.policy=compact", "Use cleanup-policy instead"},
+      {"retention.ms=1", "retention set PATH --hard"},
+      {"retention.bytes=1", "retention set PATH --size"}};
   for (const auto& [bad, says] : wrong) {
     const CommandResult result =
         cli.run({"tenant", "settings", "wrong", "--set", "dedup-window-ms=7", "--set", bad});

@@ -51,14 +51,6 @@ Json options() {
 
 std::string values_of(const SettingKey& key) {
   switch (key.type) {
-    case SettingKey::Type::kSwitch:
-      return "`true`, `false`";
-    case SettingKey::Type::kChecks:
-      return "`true`, `report`, `false`";
-    case SettingKey::Type::kValidation:
-      return "`false`, `id`, `payload`";
-    case SettingKey::Type::kAcks:
-      return "`none`, `main`, `quorum`";
     case SettingKey::Type::kChoice: {
       std::string text;
       for (const std::string_view choice : key.choices)
@@ -82,10 +74,11 @@ Json settings() {
   for (const SettingKey& key : setting_keys()) {
     rows.push_back({{"name", key.key},
                     {"alias", key.original},
+                    {"kafka_name", key.kafka.name},
                     {"values", values_of(key)},
                     {"lowest_scope", level_name(key.settable)},
                     {"default", key.default_value},
-                    {"feature_level", key.feature_level},
+                    {"feature_level", key.needs},
                     {"help", key.help}});
   }
   return rows;

@@ -1,5 +1,6 @@
 // What a level sets of its own: settings, and its retention policy.
 #include <algorithm>
+#include <charconv>
 #include <ranges>
 #include <utility>
 
@@ -16,6 +17,15 @@ namespace {
 
 using SettingChanges = std::vector<std::pair<std::string, std::string>>;
 
+// The Kafka configurations that correspond to a command instead of a setting.
+constexpr std::pair<std::string_view, std::string_view> kCommandsForKafkaNames[] = {
+    {"retention.ms", "andyx-cli retention set PATH --hard DURATION"},
+    {"retention.bytes", "andyx-cli retention set PATH --size BYTES"},
+    {"log.retention.ms", "andyx-cli retention set --cluster --hard DURATION"},
+    {"log.retention.bytes", "andyx-cli retention set --cluster --size BYTES"},
+    {"replication.factor", "andyx-cli topic alter TOPIC --replication-factor R"},
+};
+
 // All of them, or none.
 Result<OwnSettings> with_settings(const Image& image, OwnSettings own,
                                   const SettingChanges& changes, const LevelPath& path) {
@@ -23,9 +33,7 @@ Result<OwnSettings> with_settings(const Image& image, OwnSettings own,
     const auto key = find_setting(asked, path.level);
     if (!key) return std::unexpected(key.error());
     const std::string name((*key)->key);
-    if (auto usable = require_feature_level(image, (*key)->feature_level, "the setting " + name);
-        !usable)
-      return std::unexpected(usable.error());
+    ANDYX_TRY(require_feature_level(image, (*key)->needs, "the setting " + name));
     // Earlier versions accept only false, and not on a topic.
     if (name == setting::kSchemaValidation &&
         (path.level == Level::kTopic || check_value(**key, wanted).value_or("false") != "false"))
@@ -38,8 +46,7 @@ Result<OwnSettings> with_settings(const Image& image, OwnSettings own,
     if (!value) return std::unexpected(value.error());
     own.values.insert_or_assign(name, std::move(*value));
   }
-  if (auto valid = check_compaction_settings(own, path); !valid)
-    return std::unexpected(valid.error());
+  ANDYX_TRY(check_compaction_settings(own, path));
   return own;
 }
 
@@ -195,6 +202,70 @@ Status configure_cluster_scope(Image& image, const TopicConfigChange& change) {
 }
 
 }  // namespace
+
+Result<const SettingKey*> find_setting(std::string_view key, Level level) {
+  std::string settable, replacement;
+  for (const auto& [kafka_name, command] : kCommandsForKafkaNames) {
+    if (key == kafka_name) replacement = command;
+  }
+  for (const SettingKey& known : setting_keys()) {
+    if (level <= known.settable) settable.append(settable.empty() ? "" : ", ").append(known.key);
+    if (!key.empty() && (key == known.kafka.name || key == known.kafka.broker_name))
+      replacement = known.key;
+  }
+  const std::string possible =
+      "The settings of a " + std::string(level_name(level)) + " are: " + settable + ".";
+  for (const SettingKey& known : setting_keys()) {
+    if (key.empty() || (key != known.key && key != known.original)) continue;
+    if (level <= known.settable) return &known;
+    return fail(ErrorCode::kBadArgument,
+                std::string(known.key) + " cannot be set on a " + std::string(level_name(level)) +
+                    ", only on a " + std::string(level_name(known.settable)) +
+                    (known.settable == Level::kTenant ? "" : " or above"),
+                possible);
+  }
+  return fail(ErrorCode::kBadArgument, "there is no setting " + quoted(key),
+              replacement.empty() ? possible : "Use " + replacement + " instead. " + possible);
+}
+
+Result<std::string> check_value(const SettingKey& key, std::string_view value) {
+  using enum SettingKey::Type;
+  const auto bad = [&](const std::string& possible) {
+    return fail(ErrorCode::kBadArgument,
+                std::string(key.key) + " must be " + possible + ", but is " + quoted(value),
+                "Specify a valid value, or an empty value to remove the setting.");
+  };
+  if (key.type == kPatterns) return check_name_patterns(value);
+  if (key.type == kLimit && value == "-1") return std::string(value);
+  if (key.type == kNumber || key.type == kLimit) {
+    std::uint64_t number = 0;
+    const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), number);
+    if (error != std::errc{} || end != value.data() + value.size() || number < key.least ||
+        number > key.most) {
+      return bad("a whole number from " + std::to_string(key.least) + " to " +
+                 std::to_string(key.most));
+    }
+    return std::to_string(number);
+  }
+  if (key.type == kRatio) {
+    const double ratio = value.size() <= kMaxRatioBytes ? ratio_of(value) : -1;
+    if (ratio >= 0 && ratio <= 1) return std::string(value);
+    return bad("a number from 0 to 1");
+  }
+  const auto is_value = [value](std::string_view word) {
+    return std::ranges::equal(value, word, [](char given, char lower) {
+      return (given >= 'A' && given <= 'Z' ? given - 'A' + 'a' : given) == lower;
+    });
+  };
+  if (!key.true_means.empty() && is_value("true")) return std::string(key.true_means);
+  std::string possible;
+  for (const std::string_view choice : key.choices) {
+    if (is_value(choice)) return std::string(choice);
+    if (!possible.empty()) possible += choice == key.choices.back() ? " or " : ", ";
+    possible += choice.contains(',') ? quoted(choice) : std::string(choice);
+  }
+  return bad(possible);
+}
 
 void put_cluster_settings(Image& image, OwnSettings own) {
   Scope scope;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "protocol/auth/dead_letter_topic.h"
-#include "protocol/base/limits.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/cluster_scope.h"
 
@@ -52,40 +51,6 @@ std::optional<FoundSetting> nearest(const std::vector<Said>& levels, std::string
     if (found != level.own->values.end()) return FoundSetting{found->second, level.path};
   }
   return std::nullopt;
-}
-
-TieringSettings tiering_settings(const std::vector<Said>& levels) {
-  const auto limit = [&](std::string_view key, std::int64_t fallback) {
-    const auto found = nearest(levels, key);
-    if (!found) return fallback;
-    return found->value == "-1" ? kNotSet : static_cast<std::int64_t>(number_of(found->value));
-  };
-  const auto tiering = nearest(levels, setting::kTiering);
-  TieringSettings out{.enabled = tiering && is_on(tiering->value)};
-  out.local_ms = std::min(limit(setting::kLocalRetentionMs, out.local_ms), limits::kMaxRetentionMs);
-  out.local_bytes = limit(setting::kLocalRetentionBytes, out.local_bytes);
-  return out;
-}
-
-CompactionSettings compaction_settings(const std::vector<Said>& levels) {
-  const auto duration_ms = [&](std::string_view key, std::int64_t fallback) {
-    const auto found = nearest(levels, key);
-    if (!found) return fallback;
-    return std::min(static_cast<std::int64_t>(number_of(found->value)), limits::kMaxRetentionMs);
-  };
-  CompactionSettings out;
-  if (const auto policy = nearest(levels, setting::kCleanupPolicy))
-    out.policy = cleanup_policy_of(policy->value);
-  out.tombstone_retention_ms =
-      duration_ms(setting::kTombstoneRetentionMs, out.tombstone_retention_ms);
-  out.min_lag_ms = duration_ms(setting::kMinCompactionLagMs, out.min_lag_ms);
-  // The two lags can come from different levels. The minimum wins, because it protects messages.
-  const std::int64_t max_lag_ms = duration_ms(setting::kMaxCompactionLagMs, 0);
-  if (max_lag_ms > 0 && max_lag_ms < limits::kMaxRetentionMs)
-    out.max_lag_ms = std::max(max_lag_ms, out.min_lag_ms);
-  if (const auto ratio = nearest(levels, setting::kMinDirtyRatio))
-    out.min_dirty_ratio = ratio_of(ratio->value);
-  return out;
 }
 
 KafkaBatchSettings kafka_batch_settings(const std::vector<Said>& levels) {
@@ -143,42 +108,20 @@ EffectiveSettings effective_settings(const Image& image, const Topic& topic) {
   std::vector<Said> levels = scopes_from(image, LevelPath::of(topic.name));
   levels.insert(levels.begin(),
                 {topic.name.path(), &topic.own, is_dead_letter_topic(topic.name.topic)});
-  const auto is_off = [&](std::string_view key) {
-    const auto found = nearest(levels, key);
-    return found && !is_on(found->value);
-  };
-  const auto number = [&](std::string_view key) {
-    const auto found = nearest(levels, key);
-    return found ? static_cast<std::uint32_t>(number_of(found->value)) : 0;
-  };
   EffectiveSettings out;
   const auto tenant = image.scopes.find(LevelPath{Level::kTenant, topic.name.tenant});
   out.tenant_active = !tenant || tenant->active;
-  out.subscription_auto_create = !is_off(setting::kSubscriptionAutoCreate);
-  out.producer_auto_create = !is_off(setting::kProducerAutoCreate);
-  out.dedup_window_ms = number(setting::kDedupWindowMs);
-  out.max_message_bytes = number(setting::kMaxMessageBytes);
-  out.min_in_sync = number(setting::kMinInSync);
-  if (const auto min_acks = nearest(levels, setting::kMinAcks))
-    out.min_acks = acks_of(min_acks->value);
-  if (const auto partitioner = nearest(levels, setting::kPartitioner))
-    out.partitioner = partitioner_of(partitioner->value);
-  const auto timestamp_type = nearest(levels, setting::kTimestampType);
-  out.log_append_time = timestamp_type && timestamp_type->value == "append";
-  const auto authorization = nearest(levels, setting::kAuthorization);
-  if (authorization) out.authorization = authorization_of(authorization->value);
-  const auto encryption = nearest(levels, setting::kEncryption);
-  out.encryption = encryption && is_on(encryption->value);
-  const auto unclean = nearest(levels, setting::kUncleanElection);
-  out.unclean_election = unclean && is_on(unclean->value);
+  for (const SettingKey& key : setting_keys()) {
+    if (key.store == nullptr) continue;
+    const auto found = nearest(levels, key.key);
+    const std::string_view value = found ? std::string_view(found->value) : key.default_value;
+    if (!value.empty()) key.store(out, {value, key.choices});
+  }
   out.kafka = kafka_batch_settings(levels);
-  out.compaction = compaction_settings(levels);
-  out.backup = !is_off(setting::kBackup);
-  if (const auto validation = nearest(levels, setting::kSchemaValidation);
-      validation && validation->value != "false")
-    out.schema_validation =
-        validation->value == "id" ? SchemaValidation::kId : SchemaValidation::kPayload;
-  if (!out.compaction.enabled()) out.tiering = tiering_settings(levels);
+  // The two lags can come from different levels. The minimum wins, because it protects messages.
+  if (out.compaction.max_lag_ms != kNotSet)
+    out.compaction.max_lag_ms = std::max(out.compaction.max_lag_ms, out.compaction.min_lag_ms);
+  if (out.compaction.enabled()) out.tiering = {};
   if (out.compaction.policy == CleanupPolicy::kCompact) return out;
   if (const auto found = nearest_retention(image, levels, LevelPath::of(topic.name)))
     out.retention = found->policy;
@@ -196,7 +139,7 @@ std::vector<ShownSetting> shown_settings(const Image& image, const LevelPath& pa
   const std::vector<Said> levels = levels_from(image, path);
   std::vector<ShownSetting> out;
   for (const SettingKey& key : setting_keys()) {
-    if (path.level > key.shown) continue;
+    if (path.level > key.shown()) continue;
     if (auto found = nearest(levels, key.key)) {
       out.push_back({key.key, std::move(found->value), std::move(found->origin)});
     } else {

@@ -1,168 +1,163 @@
 #include "server/core/metadata/setting_keys.h"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
-#include <limits>
-#include <utility>
 
 #include "protocol/base/limits.h"
 #include "protocol/batch/partitioner.h"
-#include "server/core/metadata/name_owners.h"
 
 namespace andyx::server {
-namespace {
+namespace setting_table {  // keeps these short names from the other files of a unity build
 
-using Type = SettingKey::Type;
+using enum FeatureLevel;
+using enum Level;
+using enum SettingKey::Type;
+using To = EffectiveSettings&;
+using Value = SettingValue;
 
 constexpr std::uint64_t kMaxQuota = 1'000'000'000'000;
 
-// In the order of protocol::Acks.
-constexpr std::array<std::string_view, 3> kAcksWords = {"none", "main", "quorum"};
-
-constexpr auto kPartitioners = batch::kPartitionerNames;
-constexpr std::array<std::string_view, 2> kTimestampTypes = {"create", "append"};
+constexpr std::string_view kSwitch[] = {"true", "false"};
+constexpr std::string_view kChecks[] = {"true", "report", "false"};
+constexpr std::string_view kAcksWords[] = {"none", "main", "quorum"};    // as protocol::Acks
+constexpr std::string_view kValidations[] = {"false", "id", "payload"};  // as SchemaValidation
+constexpr std::string_view kTimestampTypes[] = {"create", "append"};
+constexpr std::string_view kKafkaTimestampTypes[] = {"CreateTime", "LogAppendTime"};
 // Both orders are kept, so that a Kafka client reads back what it has set.
-constexpr std::array<std::string_view, 4> kCleanupPolicies = {"delete", "compact", "compact,delete",
-                                                              "delete,compact"};
+constexpr std::string_view kCleanupPolicies[] = {"delete", "compact", "compact,delete",
+                                                 "delete,compact"};
 
-// Kafka clients write the largest value to mean "forever".
-constexpr std::uint64_t kMaxCompactionMs = std::numeric_limits<std::int64_t>::max();
-
-// Kafka's names, for the remedy if a user tries one as a native setting.
-constexpr std::pair<std::string_view, std::string_view> kKafkaSettingNames[] = {
-    {"min.insync.replicas", setting::kMinInSync},
-    {"unclean.leader.election.enable", setting::kUncleanElection},
-    {"cleanup.policy", setting::kCleanupPolicy},
-    {"delete.retention.ms", setting::kTombstoneRetentionMs},
-    {"min.compaction.lag.ms", setting::kMinCompactionLagMs},
-    {"max.compaction.lag.ms", setting::kMaxCompactionLagMs},
-    {"min.cleanable.dirty.ratio", setting::kMinDirtyRatio},
-    {"remote.storage.enable", setting::kTiering},
-    {"local.retention.ms", setting::kLocalRetentionMs},
-    {"local.retention.bytes", setting::kLocalRetentionBytes},
-};
-
+// clang-format off
 constexpr SettingKey kKeys[] = {
-    {setting::kProductAutoCreate, "IsProductAutomaticCreationAllowed", Type::kSwitch,
-     Level::kTenant, Level::kTenant, 0, 0, "true",
-     "Whether producing to a topic creates its product if that does not exist."},
-    {setting::kComponentAutoCreate, "IsComponentAutomaticCreationAllowed", Type::kSwitch,
-     Level::kProduct, Level::kProduct, 0, 0, "true",
-     "Whether producing to a topic creates its component if that does not exist."},
-    {setting::kTopicAutoCreate, "IsTopicAutomaticCreationAllowed", Type::kSwitch, Level::kComponent,
-     Level::kComponent, 0, 0, "true",
-     "Whether producing to a topic that does not exist creates it."},
-    {setting::kSubscriptionAutoCreate, "IsSubscriptionAutomaticCreationAllowed", Type::kSwitch,
-     Level::kComponent, Level::kTopic, 0, 0, "true",
-     "Whether a consumer may create its subscription by subscribing."},
-    {setting::kProducerAutoCreate, "IsProducerAutomaticCreationAllowed", Type::kSwitch,
-     Level::kComponent, Level::kTopic, 0, 0, "true",
-     "Whether opening a named producer that does not exist creates it."},
-    {setting::kDefaultPartitions, "", Type::kNumber, Level::kTopic, Level::kTopic, 1,
-     limits::kMaxPartitionsPerTopic, "",
-     "The number of partitions of a topic that is created automatically. If it is not set, the server option of the same name applies."},
-    {setting::kMaxMessageBytes, "", Type::kNumber, Level::kTopic, Level::kTopic, 1,
-     limits::kMaxMessageBytes, "",
-     "The largest message that is accepted, counting key, headers and payload. The server option of the same name also applies."},
-    {setting::kDedupWindowMs, "", Type::kNumber, Level::kTopic, Level::kTopic, 0,
-     limits::kMaxDedupWindowMs, "0",
-     "How long a partition remembers message ids, so that it stores each id only once. 0 disables deduplication."},
-    {setting::kMinAcks, "", Type::kAcks, Level::kTopic, Level::kTopic, 0, 0, "none",
-     "The weakest acknowledgement level of a topic. If a producer requests a weaker level, the server waits for this one instead.",
-     FeatureLevel::kSafeDefaults},
-    {setting::kMinInSync, "", Type::kNumber, Level::kTopic, Level::kTopic, 1,
-     limits::kMaxReplicationFactor, "",
-     "The number of replicas that must be in sync for a partition to accept writes with acks quorum and to deliver new messages. "
-     "The default is a majority of the replication factor, or 1 if the factor is 2. "
-     "The value is capped at the replication factor, and is always 1 in an async topic.",
-     FeatureLevel::kSafeDefaults},
-    {setting::kUncleanElection, "", Type::kSwitch, Level::kTopic, Level::kTopic, 0, 0, "false",
-     "Whether an outdated replica becomes the main if all others have been offline for 5 seconds. This loses acknowledged messages.",
-     FeatureLevel::kLongRunning},
-    {setting::kPartitioner, "", Type::kChoice, Level::kTopic, Level::kTopic, 0, 0, "xxh3",
-     "The hash function with which native producers choose the partition of a key. "
-     "Use murmur2 to agree with Kafka's Java client, and crc32 to agree with librdkafka's default. "
-     "A topic that is created through the Kafka protocol gets murmur2, unless it inherits this setting.",
-     FeatureLevel::kSafeDefaults, kPartitioners},
-    {setting::kTimestampType, "", Type::kChoice, Level::kTopic, Level::kTopic, 0, 0, "create",
-     "The timestamp of messages from Kafka producers: the producer's (create), or the time at which the server stored them (append).",
-     FeatureLevel::kSafeDefaults, kTimestampTypes},
-    {setting::kCleanupPolicy, "", Type::kChoice, Level::kTopic, Level::kTopic, 0, 0, "delete",
-     "What removes old messages: retention (delete), compaction (compact), or both. "
-     "Compaction keeps the last message of each key. With compact alone, no retention policy applies. "
-     "Dead-letter topics are never compacted.",
-     FeatureLevel::kSafeDefaults, kCleanupPolicies},
-    {setting::kTombstoneRetentionMs, "", Type::kNumber, Level::kTopic, Level::kTopic, 0,
-     kMaxCompactionMs, "86400000",
-     "How long a compacted topic keeps a tombstone after every replica has removed the earlier messages of its key. "
-     "A consumer that falls further behind can miss the deletion.",
-     FeatureLevel::kSafeDefaults},
-    {setting::kMinCompactionLagMs, "", Type::kNumber, Level::kTopic, Level::kTopic, 0,
-     kMaxCompactionMs, "0", "How long a message is kept before compaction may remove it.",
-     FeatureLevel::kSafeDefaults},
-    {setting::kMaxCompactionLagMs, "", Type::kNumber, Level::kTopic, Level::kTopic, 0,
-     kMaxCompactionMs, "0",
-     "How long a message may wait for compaction before a pass starts regardless of min-dirty-ratio. 0 means no limit.",
-     FeatureLevel::kSafeDefaults},
-    {setting::kMinDirtyRatio, "", Type::kRatio, Level::kTopic, Level::kTopic, 0, 0, "0.5",
-     "The share of a partition's bytes that must be waiting for compaction before a pass starts. "
-     "A lower value saves disk space, but rewrites the partition more often.",
-     FeatureLevel::kSafeDefaults},
-    {setting::kBackup, "", Type::kSwitch, Level::kTopic, Level::kTopic, 0, 0, "true",
-     "Whether backups include the topic's messages. They always do if the topic has been tiered or restored.",
-     FeatureLevel::kLongRunning},
-    {setting::kTiering, "", Type::kSwitch, Level::kTopic, Level::kTopic, 0, 0, "false",
-     "Whether old messages are kept only in the object store. Compacted topics stay on the disks.",
-     FeatureLevel::kLongRunning},
-    {setting::kLocalRetentionMs, "", Type::kLimit, Level::kTopic, Level::kTopic, 0, INT64_MAX,
-     "86400000", "How long the messages of a tiered topic stay on the disks, or -1 for no limit.",
-     FeatureLevel::kLongRunning},
-    {setting::kLocalRetentionBytes, "", Type::kLimit, Level::kTopic, Level::kTopic, 0, INT64_MAX,
-     "-1",
-     "How many bytes of each partition of a tiered topic stay on the disks, or -1 for no limit.",
-     FeatureLevel::kLongRunning},
-    {setting::kEncryption, "IsEncryptionEnabled", Type::kSwitch, Level::kTenant, Level::kTopic, 0,
-     0, "false", "Whether clients must use TLS to access the tenant's topics."},
-    {setting::kAuthorization, "IsAuthorizationEnabled", Type::kChecks, Level::kComponent,
-     Level::kTopic, 0, 0, "",
-     "Whether permissions are checked. With report, requests that lack a permission are logged but allowed. If it is not set, the server option of the same name applies. The option require-auth overrides both."},
-    {setting::kUserNames, "", Type::kPatterns, Level::kTenant, Level::kTenant, 0, 0, "",
-     "The names of users that only this tenant may claim, such as those in its certificates or from an identity provider. "
-     "If patterns of several tenants match a name, the longest one applies. Only a cluster administrator can set this.",
-     FeatureLevel::kSecondFailure},
-    {"quota-bytes-in", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
-     "The bytes per second that the tenant's clients may send to each node. 0 means no limit."},
-    {"quota-bytes-out", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
-     "The bytes per second that each node sends to the tenant's clients. 0 means no limit."},
-    {"quota-requests", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
-     "The requests per second that the tenant's clients may send to each node. 0 means no limit."},
-    {"quota-connections", "", Type::kNumber, Level::kTenant, Level::kTenant, 0, kMaxQuota, "0",
-     "The number of connections that the tenant's clients may have to each node. 0 means no limit."},
-    {setting::kSchemaValidation, "EnforceSchemaValidation", Type::kValidation, Level::kTopic,
-     Level::kTopic, 0, 0, "false",
-     "Whether a payload must name a schema of the subject TOPIC-value (id), and also match it (payload, or true). This needs feature level 2."},
+    {.key = setting::kProductAutoCreate, .original = "IsProductAutomaticCreationAllowed", .choices = kSwitch,
+     .default_value = "true", .settable = kTenant,
+     .help = "Whether producing to a topic creates its product if that does not exist."},
+    {.key = setting::kComponentAutoCreate, .original = "IsComponentAutomaticCreationAllowed", .choices = kSwitch,
+     .default_value = "true", .settable = kProduct,
+     .help = "Whether producing to a topic creates its component if that does not exist."},
+    {.key = setting::kTopicAutoCreate, .original = "IsTopicAutomaticCreationAllowed", .choices = kSwitch,
+     .default_value = "true", .settable = kComponent,
+     .help = "Whether producing to a topic that does not exist creates it."},
+    {.key = "subscription-auto-create", .original = "IsSubscriptionAutomaticCreationAllowed", .choices = kSwitch,
+     .default_value = "true", .settable = kComponent,
+     .store = [](To to, Value value) { to.subscription_auto_create = is_on(value.text); },
+     .help = "Whether a consumer may create its subscription by subscribing."},
+    {.key = "producer-auto-create", .original = "IsProducerAutomaticCreationAllowed", .choices = kSwitch,
+     .default_value = "true", .settable = kComponent,
+     .store = [](To to, Value value) { to.producer_auto_create = is_on(value.text); },
+     .help = "Whether opening a named producer that does not exist creates it."},
+    {.key = setting::kDefaultPartitions, .type = kNumber, .least = 1, .most = limits::kMaxPartitionsPerTopic,
+     .help = "The number of partitions of a topic that is created automatically. If it is not set, the server option of the same name applies."},
+    {.key = setting::kMaxMessageBytes, .type = kNumber, .least = 1, .most = limits::kMaxMessageBytes,
+     .store = [](To to, Value value) { to.max_message_bytes = value.number32(); },
+     .help = "The largest message that is accepted, counting key, headers and payload. The server option of the same name also applies.",
+     .kafka = {.name = "max.message.bytes", .broker_name = "message.max.bytes", .help = "The largest message that is accepted."}},
+    {.key = "dedup-window-ms", .type = kNumber, .most = limits::kMaxDedupWindowMs, .default_value = "0",
+     .store = [](To to, Value value) { to.dedup_window_ms = value.number32(); },
+     .help = "How long a partition remembers message ids, so that it stores each id only once. 0 disables deduplication."},
+    {.key = "min-acks", .choices = kAcksWords, .default_value = "none", .needs = kSafeDefaults,
+     .store = [](To to, Value value) { to.min_acks = value.index(); },
+     .help = "The weakest acknowledgement level of a topic. If a producer requests a weaker level, the server waits for this one instead."},
+    {.key = setting::kMinInSync, .type = kNumber, .least = 1, .most = limits::kMaxReplicationFactor,
+     .needs = kSafeDefaults,
+     .store = [](To to, Value value) { to.min_in_sync = value.number32(); },
+     .help = "The number of replicas that must be in sync for a partition to accept writes with acks quorum and to deliver new messages. "
+             "The default is a majority of the replication factor, or 1 if the factor is 2. "
+             "The value is capped at the replication factor, and is always 1 in an async topic.",
+     .kafka = {.name = "min.insync.replicas", .broker_name = "min.insync.replicas",
+               .help = "The number of in-sync replicas that acks=all requires, capped at the replication factor."}},
+    {.key = "unclean-election", .choices = kSwitch, .default_value = "false", .needs = kLongRunning,
+     .store = [](To to, Value value) { to.unclean_election = is_on(value.text); },
+     .help = "Whether an outdated replica becomes the main if all others have been offline for 5 seconds. This loses acknowledged messages.",
+     .kafka = {.name = "unclean.leader.election.enable", .broker_name = "unclean.leader.election.enable",
+               .help = "Whether an outdated replica may become the leader."}},
+    {.key = setting::kPartitioner, .choices = batch::kPartitionerNames, .default_value = "xxh3", .needs = kSafeDefaults,
+     .store = [](To to, Value value) { to.partitioner = value.index(); },
+     .help = "The hash function with which native producers choose the partition of a key. "
+             "Use murmur2 to agree with Kafka's Java client, and crc32 to agree with librdkafka's default. "
+             "A topic that is created through the Kafka protocol gets murmur2, unless it inherits this setting."},
+    {.key = "timestamp-type", .choices = kTimestampTypes, .default_value = "create", .needs = kSafeDefaults,
+     .store = [](To to, Value value) { to.log_append_time = value.text == "append"; },
+     .help = "The timestamp of messages from Kafka producers: the producer's (create), or the time at which the server stored them (append).",
+     .kafka = {.name = "message.timestamp.type", .broker_name = "log.message.timestamp.type",
+               .default_value = "CreateTime", .choices = kKafkaTimestampTypes,
+               .help = "Whether messages keep the producer's timestamp."}},
+    {.key = setting::kCleanupPolicy, .choices = kCleanupPolicies, .default_value = "delete", .needs = kSafeDefaults,
+     .store = [](To to, Value value) { to.compaction.policy = cleanup_policy_of(value.text); },
+     .help = "What removes old messages: retention (delete), compaction (compact), or both. "
+             "Compaction keeps the last message of each key. With compact alone, no retention policy applies. "
+             "Dead-letter topics are never compacted.",
+     .kafka = {.name = "cleanup.policy", .broker_name = "log.cleanup.policy", .help = "Whether retention, compaction or both remove old messages."}},
+    {.key = "tombstone-retention-ms", .type = kNumber, .default_value = "86400000", .needs = kSafeDefaults,
+     .store = [](To to, Value value) { to.compaction.tombstone_retention_ms = value.duration_ms(); },
+     .help = "How long a compacted topic keeps a tombstone after every replica has removed the earlier messages of its key. "
+             "A consumer that falls further behind can miss the deletion.",
+     .kafka = {.name = "delete.retention.ms", .broker_name = "log.cleaner.delete.retention.ms",
+               .help = "How long a compacted topic keeps a tombstone."}},
+    {.key = setting::kMinCompactionLagMs, .type = kNumber, .default_value = "0", .needs = kSafeDefaults,
+     .store = [](To to, Value value) { to.compaction.min_lag_ms = value.duration_ms(); },
+     .help = "How long a message is kept before compaction may remove it.",
+     .kafka = {.name = "min.compaction.lag.ms", .broker_name = "log.cleaner.min.compaction.lag.ms"}},
+    {.key = setting::kMaxCompactionLagMs, .type = kNumber, .default_value = "0", .needs = kSafeDefaults,
+     .store = [](To to, Value value) {
+       const bool is_limit = value.number() > 0 && value.number() < limits::kMaxRetentionMs;
+       to.compaction.max_lag_ms = is_limit ? value.number() : kNotSet;
+     },
+     .help = "How long a message may wait for compaction before a pass starts regardless of min-dirty-ratio. 0 means no limit.",
+     .kafka = {.name = "max.compaction.lag.ms", .broker_name = "log.cleaner.max.compaction.lag.ms",
+               .default_value = "9223372036854775807", .default_is_zero = true,
+               .help = "How long a message may wait for compaction."}},
+    {.key = "min-dirty-ratio", .type = kRatio, .default_value = "0.5", .needs = kSafeDefaults,
+     .store = [](To to, Value value) { to.compaction.min_dirty_ratio = ratio_of(value.text); },
+     .help = "The share of a partition's bytes that must be waiting for compaction before a pass starts. "
+             "A lower value saves disk space, but rewrites the partition more often.",
+     .kafka = {.name = "min.cleanable.dirty.ratio", .broker_name = "log.cleaner.min.cleanable.ratio",
+               .help = "The share of a partition that must be waiting for compaction before a pass starts."}},
+    {.key = "backup", .choices = kSwitch, .default_value = "true", .needs = kLongRunning,
+     .store = [](To to, Value value) { to.backup = is_on(value.text); },
+     .help = "Whether backups include the topic's messages. They always do if the topic has been tiered or restored."},
+    {.key = setting::kTiering, .choices = kSwitch, .default_value = "false", .needs = kLongRunning,
+     .store = [](To to, Value value) { to.tiering.enabled = is_on(value.text); },
+     .help = "Whether old messages are kept only in the object store. Compacted topics stay on the disks.",
+     .kafka = {.name = "remote.storage.enable", .help = "Whether old messages are kept only in the object store."}},
+    {.key = "local-retention-ms", .type = kLimit, .default_value = "86400000", .needs = kLongRunning,
+     .store = [](To to, Value value) { to.tiering.local_ms = value.duration_ms(); },
+     .help = "How long the messages of a tiered topic stay on the disks, or -1 for no limit.",
+     .kafka = {.name = "local.retention.ms", .broker_name = "log.local.retention.ms",
+               .default_value = "-2", .default_removes = true,
+               .help = "How long tiered messages stay on the disks.", .remark = " (one day), which -2 removes"}},
+    {.key = "local-retention-bytes", .type = kLimit, .default_value = "-1", .needs = kLongRunning,
+     .store = [](To to, Value value) { to.tiering.local_bytes = value.number(); },
+     .help = "How many bytes of each partition of a tiered topic stay on the disks, or -1 for no limit.",
+     .kafka = {.name = "local.retention.bytes", .broker_name = "log.local.retention.bytes",
+               .default_value = "-2", .default_removes = true,
+               .help = "How many bytes of a tiered partition stay on the disks.", .remark = ", which -2 removes"}},
+    {.key = setting::kEncryption, .original = "IsEncryptionEnabled", .choices = kSwitch, .default_value = "false",
+     .settable = kTenant,
+     .store = [](To to, Value value) { to.encryption = is_on(value.text); },
+     .help = "Whether clients must use TLS to access the tenant's topics."},
+    {.key = setting::kAuthorization, .original = "IsAuthorizationEnabled", .choices = kChecks, .settable = kComponent,
+     .store = [](To to, Value value) { to.authorization = authorization_of(value.text); },
+     .help = "Whether permissions are checked. With report, requests that lack a permission are logged but allowed. If it is not set, the server option of the same name applies. The option require-auth overrides both."},
+    {.key = setting::kUserNames, .type = kPatterns, .settable = kTenant, .needs = kSecondFailure,
+     .help = "The names of users that only this tenant may claim, such as those in its certificates or from an identity provider. "
+             "If patterns of several tenants match a name, the longest one applies. Only a cluster administrator can set this."},
+    {.key = "quota-bytes-in", .type = kNumber, .most = kMaxQuota, .default_value = "0", .settable = kTenant,
+     .help = "The bytes per second that the tenant's clients may send to each node. 0 means no limit."},
+    {.key = "quota-bytes-out", .type = kNumber, .most = kMaxQuota, .default_value = "0", .settable = kTenant,
+     .help = "The bytes per second that each node sends to the tenant's clients. 0 means no limit."},
+    {.key = "quota-requests", .type = kNumber, .most = kMaxQuota, .default_value = "0", .settable = kTenant,
+     .help = "The requests per second that the tenant's clients may send to each node. 0 means no limit."},
+    {.key = "quota-connections", .type = kNumber, .most = kMaxQuota, .default_value = "0", .settable = kTenant,
+     .help = "The number of connections that the tenant's clients may have to each node. 0 means no limit."},
+    {.key = setting::kSchemaValidation, .original = "EnforceSchemaValidation", .choices = kValidations,
+     .true_means = "payload", .default_value = "false",
+     .store = [](To to, Value value) { to.schema_validation = SchemaValidation{value.index()}; },
+     .help = "Whether a payload must name a schema of the subject TOPIC-value (id), and also match it (payload, or true). This needs feature level 2."},
 };
+// clang-format on
 
-std::string keys_settable_on(Level level) {
-  std::string text;
-  for (const SettingKey& key : kKeys) {
-    if (level > key.settable) continue;
-    if (!text.empty()) text += ", ";
-    text += key.key;
-  }
-  return text;
-}
-
-std::string lower(std::string_view text) {
-  std::string out(text.substr(0, 16));  // longer than any word that is looked for
-  std::ranges::transform(out, out.begin(), [](char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  });
-  return out;
-}
-
-}  // namespace
+}  // namespace setting_table
 
 std::string quoted(std::string_view text) {
   constexpr std::size_t kShown = 80;
@@ -172,7 +167,7 @@ std::string quoted(std::string_view text) {
   return out + "'";
 }
 
-std::span<const SettingKey> setting_keys() { return kKeys; }
+std::span<const SettingKey> setting_keys() { return setting_table::kKeys; }
 
 std::size_t max_kafka_config_bytes(std::string_view key, FeatureLevel level) {
   const bool lists_replicas =
@@ -180,72 +175,18 @@ std::size_t max_kafka_config_bytes(std::string_view key, FeatureLevel level) {
   return lists_replicas ? key.size() + INT16_MAX : limits::kMaxKafkaConfigBytes;
 }
 
-Result<const SettingKey*> find_setting(std::string_view key, Level level) {
-  const std::string possible = "The settings of a " + std::string(level_name(level)) +
-                               " are: " + keys_settable_on(level) + ".";
-  for (const SettingKey& known : kKeys) {
-    if (key.empty() || (key != known.key && key != known.original)) continue;
-    if (level <= known.settable) return &known;
-    return fail(ErrorCode::kBadArgument,
-                std::string(known.key) + " cannot be set on a " + std::string(level_name(level)) +
-                    ", only on a " + std::string(level_name(known.settable)) +
-                    (known.settable == Level::kTenant ? "" : " or above"),
-                possible);
-  }
-  std::string kafka_hint;
-  for (const auto& [kafka_name, name] : kKafkaSettingNames) {
-    if (key == kafka_name) kafka_hint = "Use " + std::string(name) + " instead. ";
-  }
-  return fail(ErrorCode::kBadArgument, "there is no setting " + quoted(key), kafka_hint + possible);
+bool SettingKey::is_switch() const { return std::ranges::equal(choices, setting_table::kSwitch); }
+
+std::int64_t SettingValue::number() const {
+  return text == "-1" ? kNotSet : static_cast<std::int64_t>(number_of(text));
 }
 
-Result<std::string> check_value(const SettingKey& key, std::string_view value) {
-  const auto bad = [&](const std::string& possible) {
-    return fail(ErrorCode::kBadArgument,
-                std::string(key.key) + " must be " + possible + ", but is " + quoted(value),
-                "Specify a valid value, or an empty value to remove the setting.");
-  };
-  if (key.type == Type::kPatterns) return check_name_patterns(value);
-  if (key.type == Type::kLimit && value == "-1") return std::string(value);
-  if (key.type == Type::kNumber || key.type == Type::kLimit) {
-    std::uint64_t number = 0;
-    const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), number);
-    if (error != std::errc{} || end != value.data() + value.size() || number < key.least ||
-        number > key.most) {
-      return bad("a whole number from " + std::to_string(key.least) + " to " +
-                 std::to_string(key.most));
-    }
-    return std::to_string(number);
-  }
-  if (key.type == Type::kRatio) {
-    const double ratio = value.size() <= kMaxRatioBytes ? ratio_of(value) : -1;
-    if (ratio >= 0 && ratio <= 1) return std::string(value);
-    return bad("a number from 0 to 1");
-  }
-  std::string word = lower(value);
-  if (key.type == Type::kAcks) {
-    if (std::ranges::find(kAcksWords, word) != kAcksWords.end()) return word;
-    return bad("none, main or quorum");
-  }
-  if (key.type == Type::kChoice) {
-    if (std::ranges::find(key.choices, word) != key.choices.end()) return word;
-    std::string possible;
-    for (const std::string_view choice : key.choices) {
-      if (!possible.empty()) possible += choice == key.choices.back() ? " or " : ", ";
-      possible += choice.contains(',') ? quoted(choice) : std::string(choice);
-    }
-    return bad(possible);
-  }
-  if (key.type == Type::kValidation) {
-    if (word == "true") return "payload";
-    if (word == "false" || word == "id" || word == "payload") return word;
-    return bad("false, id or payload");
-  }
-  if (key.type == Type::kChecks && word == "report") return word;
-  if (word != "true" && word != "false") {
-    return bad(key.type == Type::kChecks ? "true, report or false" : "true or false");
-  }
-  return word;
+std::int64_t SettingValue::duration_ms() const {
+  return std::min(number(), limits::kMaxRetentionMs);
+}
+
+std::uint8_t SettingValue::index() const {
+  return static_cast<std::uint8_t>(std::ranges::find(choices, text) - choices.begin());
 }
 
 Authorization authorization_of(std::string_view value) {
@@ -265,10 +206,6 @@ std::uint64_t number_of(std::string_view value) {
   return number;
 }
 
-std::uint8_t partitioner_of(std::string_view value) {
-  return static_cast<std::uint8_t>(std::ranges::find(kPartitioners, value) - kPartitioners.begin());
-}
-
 CleanupPolicy cleanup_policy_of(std::string_view value) {
   if (!value.contains("compact")) return CleanupPolicy::kDelete;
   return value.contains("delete") ? CleanupPolicy::kCompactAndDelete : CleanupPolicy::kCompact;
@@ -278,10 +215,6 @@ double ratio_of(std::string_view value) {
   double ratio = 0;
   const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), ratio);
   return error == std::errc{} && end == value.data() + value.size() ? ratio : -1;
-}
-
-std::uint8_t acks_of(std::string_view value) {
-  return static_cast<std::uint8_t>(std::ranges::find(kAcksWords, value) - kAcksWords.begin());
 }
 
 }  // namespace andyx::server

@@ -2,28 +2,24 @@
 
 #include <algorithm>
 #include <charconv>
+#include <deque>
 #include <limits>
 #include <ranges>
 #include <set>
-
-#include "server/core/metadata/setting_keys.h"
 
 namespace andyx::server::kafka {
 namespace {
 
 constexpr std::string_view kLongMax = "9223372036854775807";
 
+// The keys that are not settings. A row of setting_keys() with the same Kafka name replaces one.
 // clang-format off
 constexpr ConfigKey kConfigKeys[] = {
-    {"cleanup.policy", "log.cleanup.policy", ConfigType::kList, "delete", 0, "delete,compact", ConfigKey::Effect::kCleanupPolicy,
-     "Whether retention, compaction or both remove old messages. This is the setting cleanup-policy."},
     {"compression.gzip.level", "compression.gzip.level", ConfigType::kInt, "-1", -1},
     {"compression.lz4.level", "compression.lz4.level", ConfigType::kInt, "9", 1},
     {"compression.type", "compression.type", ConfigType::kString, "producer", 0, "producer,uncompressed,gzip,snappy,lz4,zstd", ConfigKey::Effect::kEnforced,
      "The codec in which the batches of Kafka producers are stored, unless they are incompressible."},
     {"compression.zstd.level", "compression.zstd.level", ConfigType::kInt, "3", -131072},
-    {"delete.retention.ms", "log.cleaner.delete.retention.ms", ConfigType::kLong, "86400000", 0, "", ConfigKey::Effect::kTombstoneRetention,
-     "How long a compacted topic keeps a tombstone. This is the setting tombstone-retention-ms."},
     {"errors.deadletterqueue.group.enable", "", ConfigType::kBoolean, "false", 0, "", ConfigKey::Effect::kUnavailable,
      "The dead letters of a topic are always in NAME.dead."},
     {"file.delete.delay.ms", "log.segment.delete.delay.ms", ConfigType::kLong, "60000"},
@@ -34,16 +30,8 @@ constexpr ConfigKey kConfigKeys[] = {
     {"index.interval.bytes", "log.index.interval.bytes", ConfigType::kInt, "4096"},
     {"leader.replication.throttled.replicas", "", ConfigType::kList, "", 0, "", ConfigKey::Effect::kApplied,
      "The PARTITION:BROKER pairs, or *, to which leader.replication.throttled.rate applies."},
-    {"local.retention.bytes", "log.local.retention.bytes", ConfigType::kLong, "-2", -2, "", ConfigKey::Effect::kLocalRetentionBytes,
-     "How many bytes of a tiered partition stay on the disks. This is the setting local-retention-bytes, which -2 removes."},
-    {"local.retention.ms", "log.local.retention.ms", ConfigType::kLong, "-2", -2, "", ConfigKey::Effect::kLocalRetentionMs,
-     "How long tiered messages stay on the disks. This is the setting local-retention-ms (one day), which -2 removes."},
-    {"max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms", ConfigType::kLong, kLongMax, 1, "", ConfigKey::Effect::kMaxCompactionLag,
-     "How long a message may wait for compaction. This is the setting max-compaction-lag-ms."},
     {"max.decompressed.message.bytes", "", ConfigType::kInt, "2147483639", 0, "", ConfigKey::Effect::kEnforced,
      "The largest record that is accepted in a compressed batch."},
-    {"max.message.bytes", "message.max.bytes", ConfigType::kInt, "", 1, "", ConfigKey::Effect::kMaxMessageBytes,
-     "The largest message that is accepted. This is the setting max-message-bytes."},
     {"message.downconversion.enable", "", ConfigType::kBoolean, "", 0, "", ConfigKey::Effect::kRemoved},
     {"message.format.version", "", ConfigType::kString, "", 0, "", ConfigKey::Effect::kRemoved},
     {"message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms", ConfigType::kLong, kLongMax, 0, "", ConfigKey::Effect::kEnforced,
@@ -52,21 +40,11 @@ constexpr ConfigKey kConfigKeys[] = {
      "How far a Kafka producer's timestamp may be in the past."},
     {"message.timestamp.difference.max.ms", "", ConfigType::kLong, "", 0, "", ConfigKey::Effect::kEnforced,
      "The default for both timestamp limits. Kafka 4 no longer has this key."},
-    {"message.timestamp.type", "log.message.timestamp.type", ConfigType::kString, "CreateTime", 0, "CreateTime,LogAppendTime", ConfigKey::Effect::kTimestampType,
-     "Whether messages keep the producer's timestamp. This is the setting timestamp-type."},
-    {"min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio", ConfigType::kDouble, "0.5", 0, "", ConfigKey::Effect::kMinDirtyRatio,
-     "The share of a partition that must be waiting for compaction before a pass starts. This is the setting min-dirty-ratio."},
-    {"min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms", ConfigType::kLong, "0", 0, "", ConfigKey::Effect::kMinCompactionLag,
-     "How long a message is kept before compaction may remove it. This is the setting min-compaction-lag-ms."},
-    {"min.insync.replicas", "min.insync.replicas", ConfigType::kInt, "", 1, "", ConfigKey::Effect::kMinInSync,
-     "The number of in-sync replicas that acks=all requires, capped at the replication factor. This is the setting min-in-sync."},
     {"preallocate", "log.preallocate", ConfigType::kBoolean, "false"},
     {"remote.copy.lag.bytes", "log.remote.copy.lag.bytes", ConfigType::kLong, "-1", -1},
     {"remote.copy.lag.ms", "log.remote.copy.lag.ms", ConfigType::kLong, "0", -1},
     {"remote.log.copy.disable", "", ConfigType::kBoolean, "false"},
     {"remote.log.delete.on.disable", "", ConfigType::kBoolean, "false"},
-    {"remote.storage.enable", "", ConfigType::kBoolean, "false", 0, "", ConfigKey::Effect::kTiering,
-     "Whether old messages are kept only in the object store. This is the setting tiering."},
     {"retention.bytes", "log.retention.bytes", ConfigType::kLong, "-1", -1, "", ConfigKey::Effect::kRetentionBytes,
      "How many bytes a partition keeps when its oldest messages are deleted, or -1 for no limit. This is size retention."},
     {"retention.ms", "log.retention.ms", ConfigType::kLong, "-1", -1, "", ConfigKey::Effect::kRetentionMs,
@@ -75,8 +53,6 @@ constexpr ConfigKey kConfigKeys[] = {
     {"segment.index.bytes", "log.index.size.max.bytes", ConfigType::kInt, "10485760", 4},
     {"segment.jitter.ms", "log.roll.jitter.ms", ConfigType::kLong, "0"},
     {"segment.ms", "log.roll.ms", ConfigType::kLong, "604800000", 1},
-    {"unclean.leader.election.enable", "unclean.leader.election.enable", ConfigType::kBoolean, "false", 0, "", ConfigKey::Effect::kUncleanElection,
-     "Whether an outdated replica may become the leader. This is the setting unclean-election."},
 };
 // clang-format on
 
@@ -105,9 +81,61 @@ bool is_choice(const ConfigKey& key, std::string_view value) {
   return choices.empty() || std::ranges::find(choices, value) != choices.end();
 }
 
+ConfigType config_type_of(const SettingKey& native) {
+  if (native.type == SettingKey::Type::kRatio) return ConfigType::kDouble;
+  if (native.type == SettingKey::Type::kNumber || native.type == SettingKey::Type::kLimit)
+    return native.most <= INT32_MAX ? ConfigType::kInt : ConfigType::kLong;
+  if (native.is_switch()) return ConfigType::kBoolean;
+  const auto is_list = [](std::string_view choice) { return choice.contains(','); };
+  return std::ranges::any_of(native.choices, is_list) ? ConfigType::kList : ConfigType::kString;
+}
+
+std::int64_t config_minimum_of(const SettingKey& native) {
+  if (native.kafka.default_removes)
+    return parse_config_number<std::int64_t>(native.kafka.default_value).value_or(0);
+  if (native.kafka.default_is_zero) return 1;
+  return native.type == SettingKey::Type::kLimit ? -1 : static_cast<std::int64_t>(native.least);
+}
+
+// Returns the key of a setting. It points into `texts`.
+ConfigKey config_key_of(const SettingKey& native, std::deque<std::string>& texts) {
+  const KafkaSettingName& in_kafka = native.kafka;
+  std::vector<std::string_view> items;
+  for (const std::string_view choice :
+       in_kafka.choices.empty() ? native.choices : in_kafka.choices) {
+    if (!choice.contains(',')) items.push_back(choice);
+  }
+  std::string& documentation =
+      texts.emplace_back(in_kafka.help.empty() ? native.help : in_kafka.help);
+  documentation.append(" This is the setting ").append(native.key).append(in_kafka.remark) += '.';
+  return {.name = in_kafka.name,
+          .broker_name = in_kafka.broker_name,
+          .type = config_type_of(native),
+          .default_value =
+              in_kafka.default_value.empty() ? native.default_value : in_kafka.default_value,
+          .minimum = config_minimum_of(native),
+          .choices = texts.emplace_back(config_list_text(items)),
+          .effect = ConfigKey::Effect::kSetting,
+          .documentation = documentation,
+          .setting = &native};
+}
+
 }  // namespace
 
-std::span<const ConfigKey> config_keys() { return kConfigKeys; }
+std::span<const ConfigKey> config_keys() {
+  static std::deque<std::string> texts;
+  static const std::vector<ConfigKey> keys = [] {
+    std::vector<ConfigKey> all(std::begin(kConfigKeys), std::end(kConfigKeys));
+    for (const SettingKey& native : setting_keys()) {
+      if (native.kafka.name.empty()) continue;
+      auto at = std::ranges::lower_bound(all, native.kafka.name, {}, &ConfigKey::name);
+      if (at != all.end() && at->name == native.kafka.name) at = all.erase(at);
+      all.insert(at, config_key_of(native, texts));
+    }
+    return all;
+  }();
+  return keys;
+}
 
 std::vector<std::string_view> config_list_items(std::string_view list) {
   std::vector<std::string_view> items;

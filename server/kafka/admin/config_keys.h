@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/core/metadata/setting_keys.h"
 #include "server/kafka/admin/topic_configs.h"
 
 namespace andyx::server::kafka {
@@ -15,22 +16,11 @@ struct ConfigKey {
   enum class Effect : std::uint8_t {
     kNone,
     kRemoved,  // none either, and Kafka 4 no longer has the key, so it is listed only if it is set
-    kCleanupPolicy,
-    kTombstoneRetention,
-    kMinCompactionLag,
-    kMaxCompactionLag,
-    kMinDirtyRatio,
-    kMaxMessageBytes,
-    kMinInSync,
+    kSetting,  // it is another name of `setting`
     kRetentionBytes,
     kRetentionMs,
-    kTimestampType,
-    kApplied,   // the server reads it under its Kafka name
-    kEnforced,  // see setting::kEnforcedPrefix
-    kUncleanElection,
-    kTiering,
-    kLocalRetentionMs,
-    kLocalRetentionBytes,
+    kApplied,      // the server reads it under its Kafka name
+    kEnforced,     // see setting::kEnforcedPrefix
     kUnavailable,  // it cannot be turned on
   };
 
@@ -42,6 +32,7 @@ struct ConfigKey {
   std::string_view choices{};  // of a string or a list, separated by commas; empty: any
   Effect effect = Effect::kNone;
   std::string_view documentation = "This value is stored, but has no effect in Andy X.";
+  const SettingKey* setting = nullptr;
 };
 
 // In the order of their names.

@@ -24,49 +24,30 @@ std::string verbatim_setting(const ConfigKey& key) {
 // Returns the setting that holds the key's value. For the two retention keys, it only records what
 // the client has set, and the retention policy holds the value.
 std::string setting_of(const ConfigKey& key) {
-  switch (key.effect) {
-    case ConfigEffect::kMaxMessageBytes:
-      return std::string(setting::kMaxMessageBytes);
-    case ConfigEffect::kMinInSync:
-      return std::string(setting::kMinInSync);
-    case ConfigEffect::kTimestampType:
-      return std::string(setting::kTimestampType);
-    case ConfigEffect::kCleanupPolicy:
-      return std::string(setting::kCleanupPolicy);
-    case ConfigEffect::kTombstoneRetention:
-      return std::string(setting::kTombstoneRetentionMs);
-    case ConfigEffect::kMinCompactionLag:
-      return std::string(setting::kMinCompactionLagMs);
-    case ConfigEffect::kMaxCompactionLag:
-      return std::string(setting::kMaxCompactionLagMs);
-    case ConfigEffect::kMinDirtyRatio:
-      return std::string(setting::kMinDirtyRatio);
-    case ConfigEffect::kUncleanElection:
-      return std::string(setting::kUncleanElection);
-    case ConfigEffect::kTiering:
-      return std::string(setting::kTiering);
-    case ConfigEffect::kLocalRetentionMs:
-      return std::string(setting::kLocalRetentionMs);
-    case ConfigEffect::kLocalRetentionBytes:
-      return std::string(setting::kLocalRetentionBytes);
-    case ConfigEffect::kEnforced:
-      return std::string(setting::kEnforcedPrefix).append(key.name);
-    default:
-      return verbatim_setting(key);
-  }
+  if (key.setting != nullptr) return std::string(key.setting->key);
+  if (key.effect != ConfigEffect::kEnforced) return verbatim_setting(key);
+  return std::string(setting::kEnforcedPrefix).append(key.name);
 }
 
-bool is_local_retention(const ConfigKey& key) {
-  return key.effect == ConfigEffect::kLocalRetentionMs ||
-         key.effect == ConfigEffect::kLocalRetentionBytes;
+bool is_setting(const ConfigKey& key, std::string_view name) {
+  return key.setting != nullptr && key.setting->key == name;
 }
 
-// Version 0.3.0 stored these keys verbatim and ignored them. They can lose or reject data, so such
-// a value has no effect until it is changed.
-bool was_ignored(const ConfigKey& key) {
-  return key.effect == ConfigEffect::kEnforced || key.effect == ConfigEffect::kUncleanElection ||
-         key.effect == ConfigEffect::kTiering || is_local_retention(key);
+// Returns whether `value` stands for "not set".
+bool removes_setting(const ConfigKey& key, std::string_view value) {
+  return key.setting != nullptr && key.setting->kafka.default_removes && value == key.default_value;
 }
+
+// Returns the feature level from which the key has its effect.
+FeatureLevel applied_from(const ConfigKey& key) {
+  if (key.setting != nullptr) return key.setting->needs;
+  return key.effect == ConfigEffect::kEnforced ? FeatureLevel::kLongRunning
+                                               : FeatureLevel::kInitial;
+}
+
+// Earlier versions stored these keys verbatim and ignored them. They can lose or reject data, so
+// such a value has no effect until it is changed.
+bool was_ignored(const ConfigKey& key) { return applied_from(key) > FeatureLevel::kSafeDefaults; }
 
 bool is_ignored(const OwnSettings& level, const ConfigKey& key) {
   return was_ignored(key) && level.values.contains(verbatim_setting(key)) &&
@@ -92,6 +73,13 @@ std::int64_t limit_for(const ConfigKey& key, std::string_view value) {
   return std::max<std::int64_t>(static_cast<std::int64_t>(number_of(value)), 1);
 }
 
+// Returns the word of `to` at the position that `value` has in `from`, or else `value`.
+std::string translate_choice(std::string_view value, std::span<const std::string_view> from,
+                             std::span<const std::string_view> to) {
+  const std::size_t index = SettingValue{value, from}.index();
+  return std::string(index < from.size() && index < to.size() ? to[index] : value);
+}
+
 // Returns the value that one level has for the key. `above` is the policy that it would inherit.
 std::optional<std::string> value_in(const OwnSettings& level, const ConfigKey& key,
                                     const RetentionPolicy& above) {
@@ -104,16 +92,16 @@ std::optional<std::string> value_in(const OwnSettings& level, const ConfigKey& k
     if (limit == limit_in(above, key)) return std::nullopt;
     return std::to_string(limit);
   }
-  const bool is_capped = key.effect == ConfigEffect::kMaxMessageBytes && is_stored &&
+  const bool is_capped = is_setting(key, setting::kMaxMessageBytes) && is_stored &&
                          number_of(stored->second) == limits::kMaxMessageBytes;
   if (const auto verbatim = level.values.find(verbatim_setting(key));
       verbatim != level.values.end() && (is_capped || is_ignored(level, key)))
     return verbatim->second;
   if (!is_stored) return std::nullopt;
-  if (key.effect == ConfigEffect::kMaxCompactionLag && stored->second == "0")
-    return std::string(key.default_value);  // no limit
-  if (key.effect != ConfigEffect::kTimestampType) return stored->second;
-  return stored->second == "append" ? "LogAppendTime" : "CreateTime";
+  if (key.setting == nullptr) return stored->second;
+  const KafkaSettingName& in_kafka = key.setting->kafka;
+  if (in_kafka.default_is_zero && stored->second == "0") return std::string(key.default_value);
+  return translate_choice(stored->second, key.setting->choices, in_kafka.choices);
 }
 
 RetentionPolicy inherited_policy(const ConfigContext& context) {
@@ -121,9 +109,9 @@ RetentionPolicy inherited_policy(const ConfigContext& context) {
 }
 
 std::string default_of(const ConfigContext& context, const Topic& topic, const ConfigKey& key) {
-  if (key.effect == ConfigEffect::kMaxMessageBytes)
+  if (is_setting(key, setting::kMaxMessageBytes))
     return std::to_string(context.node_max_message_bytes);
-  if (key.effect == ConfigEffect::kMinInSync)
+  if (is_setting(key, setting::kMinInSync))
     return std::to_string(topic.async ? 1 : default_min_in_sync(topic.replication_factor));
   return std::string(key.default_value);
 }
@@ -136,20 +124,22 @@ AdminResult<> check_supported(const ConfigContext& context, const ConfigKey& key
   };
   if (value.size() + setting_of(key).size() >
           max_kafka_config_bytes(setting_of(key), context.feature_level) ||
-      (key.effect == ConfigEffect::kMinDirtyRatio && value.size() > kMaxRatioBytes))
+      (key.type == ConfigType::kDouble && value.size() > kMaxRatioBytes))
     return invalid(" has a value that is too long");
-  if (key.effect == ConfigEffect::kCleanupPolicy && value.empty()) {
+  if (is_setting(key, setting::kCleanupPolicy) && value.empty()) {
     return invalid(
         " must list delete, compact or both. To keep every message, set cleanup.policy=delete and "
         "retention.ms=-1.");
   }
-  if (key.effect == ConfigEffect::kTiering && is_on(value) &&
+  if (is_setting(key, setting::kTiering) && is_on(value) &&
       (!context.has_object_store || context.feature_level < FeatureLevel::kLongRunning))
     return invalid(" cannot be true. It needs --object-store, and version 0.4.0 on all nodes.");
   if (key.effect == ConfigEffect::kUnavailable && is_on(value))
     return invalid(" cannot be true. " + std::string(key.documentation));
-  if (key.effect == ConfigEffect::kMinInSync && number_of(value) > limits::kMaxReplicationFactor)
-    return invalid(" must be at most " + std::to_string(limits::kMaxReplicationFactor));
+  // A larger max.message.bytes is capped instead.
+  if (key.setting != nullptr && !is_setting(key, setting::kMaxMessageBytes) &&
+      number_of(value) > key.setting->most)
+    return invalid(" must be at most " + std::to_string(key.setting->most));
   return {};
 }
 
@@ -191,14 +181,14 @@ void replace_limits(const ConfigKey& key, const RetentionPolicy& with, TopicConf
 void store_value(const ConfigContext& context, const ConfigKey& key, std::string value,
                  TopicConfigChange& change) {
   if (was_ignored(key)) {
-    const bool can_apply = context.feature_level >= FeatureLevel::kLongRunning;
+    const bool can_apply = context.feature_level >= applied_from(key);
     // Tools expect to read back the value that stands for the default.
-    const bool is_verbatim = !can_apply || (is_local_retention(key) && value == "-2");
+    const bool is_verbatim = !can_apply || removes_setting(key, value);
     change.settings.emplace_back(verbatim_setting(key),
                                  is_verbatim ? std::exchange(value, "") : "");
     if (!can_apply) return;
   }
-  if (key.effect == ConfigEffect::kMaxMessageBytes) {
+  if (is_setting(key, setting::kMaxMessageBytes)) {
     const bool is_capped = number_of(value) > limits::kMaxMessageBytes;
     change.settings.emplace_back(
         verbatim_setting(key),
@@ -232,8 +222,8 @@ AdminResult<> add_edit(const ConfigContext& context, const Topic& topic, const C
         context.feature_level >= FeatureLevel::kLongRunning)
       change.settings.emplace_back(setting::kSizeFloor, std::to_string(limit));
   }
-  if (key.effect == ConfigEffect::kTimestampType)
-    *value = *value == "LogAppendTime" ? "append" : "create";
+  if (key.setting != nullptr)
+    *value = translate_choice(*value, key.setting->kafka.choices, key.setting->choices);
   store_value(context, key, std::move(*value), change);
   return {};
 }
@@ -287,8 +277,7 @@ ConfigContext config_context(const CoreLoop& loop, const TopicName& name) {
   std::vector<std::string> keys{std::string(setting::kDefaultPartitions),
                                 std::string(setting::kTopicAutoCreate)};
   for (const ConfigKey& key : config_keys()) {
-    if (!key.broker_name.empty() || key.effect == ConfigEffect::kTiering)
-      keys.push_back(setting_of(key));
+    if (!key.broker_name.empty() || key.setting != nullptr) keys.push_back(setting_of(key));
   }
   for (const std::string& key : keys) {
     if (key == setting::kCleanupPolicy && is_dead_letter_topic(name.topic)) continue;
@@ -317,7 +306,7 @@ std::vector<ConfigEntry> topic_configs(const ConfigContext& context, const Topic
       entry.values.push_back({key.name, std::move(own), ConfigSource::kTopic});
     if (auto inherited = value_in(context.inherited, key, {}))
       entry.values.push_back({key.broker_name, std::move(inherited), ConfigSource::kInherited});
-    if (is_ignored(topic.own, key) && entry.values.front().value != "-2")
+    if (is_ignored(topic.own, key) && !removes_setting(key, *entry.values.front().value))
       entry.documentation =
           "This value is from an earlier version, and has no effect until it is changed.";
     if (key.effect != ConfigEffect::kRemoved && !(was_ignored(key) && key.default_value.empty())) {

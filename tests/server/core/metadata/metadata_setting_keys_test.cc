@@ -13,7 +13,10 @@ TEST_CASE("keys are known by both names, and what is kept is always the same tex
     CHECK(*find_setting(key.key, Level::kTenant) == &key);
     if (!key.original.empty()) CHECK(*find_setting(key.original, Level::kTenant) == &key);
     if (!key.default_value.empty()) CHECK(check_value(key, key.default_value) == key.default_value);
-    CHECK(key.shown >= key.settable);
+    EffectiveSettings stored;  // the defaults of its members must be those of the rows
+    if (key.store && !key.default_value.empty())
+      key.store(stored, {key.default_value, key.choices});
+    CHECK(stored == EffectiveSettings{});
   }
   const SettingKey& partitions = **find_setting("default-partitions", Level::kTopic);
   CHECK(check_value(partitions, "0007") == "7");
