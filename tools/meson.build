@@ -70,6 +70,7 @@ cli_lib = static_library('andyx_cli',
     'cli/user_options.cc',
     'cli/watch_command.cc',
     'cli/whoami_command.cc',
+    '../server/core/metadata/setting_keys.cc',  # the table from which the help lists the settings
   ),
   include_directories: root_inc,
   implicit_include_directories: false,

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <atomic>
+#include <regex>
 #include <set>
 #include <string>
 #include <thread>
@@ -140,6 +141,23 @@ TEST_CASE("wrong settings are refused with what is possible, and nothing of them
                      {"tenant", "settings", "t", "--set", "max-message-bytes=1001"});
   CHECK(setting(Cli(small).json({"tenant", "settings", "t"}), "max-message-bytes") ==
         Value{"1000", ""});
+}
+
+TEST_CASE("the help lists every setting at the lowest scope that accepts it") {
+  const Cli cli(shared_server());
+  const std::string help = cli.ok({"topic", "settings", "--help"});
+  const Json tenant = cli.json({"tenant", "create", "help"});
+  REQUIRE(tenant.at("settings").size() >= 30);
+  for (const Json& one : tenant.at("settings")) {
+    const std::string key = one.at("key");
+    const std::string error = cli.run({"topic", "settings", "help/p/c/t", "--set", key + '='}).err;
+    std::string scope = "topic";
+    for (const std::string higher : {"tenant", "product", "component"})
+      if (error.contains("only on a " + higher)) scope = higher;
+    // The list of a scope continues on the lines that have more indentation.
+    const std::regex listed("\n  " + scope + " (.|\n   )* " + key + "[, \n]");
+    CHECK_MESSAGE(std::regex_search(help, listed), key, " is not listed for a ", scope);
+  }
 }
 
 TEST_CASE("retention: the nearest policy, as a whole") {

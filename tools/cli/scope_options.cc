@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <memory>
+#include <utility>
 
 #include "clients/text/show_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/size_text.h"
+#include "server/core/metadata/setting_keys.h"
 #include "tools/cli/print_result.h"
 #include "tools/common/options.h"
 
@@ -39,20 +41,33 @@ constexpr const char* kAnyPath =
     "TENANT[/PRODUCT[/COMPONENT[/TOPIC]]]. A single name means a tenant or, if there is no such "
     "tenant, a topic";
 
-constexpr const char* kSettingsHelp =
-    "Settings are inherited. Each can be set at the scope shown here or at any scope above it:\n"
-    "  tenant     product-auto-create, encryption, quota-bytes-in, quota-bytes-out, "
-    "quota-requests,\n"
-    "             quota-connections\n"
-    "  product    component-auto-create\n"
-    "  component  topic-auto-create, subscription-auto-create, producer-auto-create,\n"
-    "             authorization (true, report, false), schema-validation\n"
-    "  topic      default-partitions, max-message-bytes, dedup-window-ms, min-acks, min-in-sync,\n"
-    "             partitioner (xxh3, murmur2, crc32), timestamp-type (create, append),\n"
-    "             cleanup-policy (delete, compact or compact,delete), tombstone-retention-ms,\n"
-    "             min-compaction-lag-ms, max-compaction-lag-ms, min-dirty-ratio\n"
-    "Sizes and durations accept units, as in max-message-bytes=2MiB or dedup-window-ms=1m30s.\n"
-    "KEY= removes the value from this scope. If one --set is rejected, none is applied.";
+std::string settings_help() {
+  constexpr std::size_t kIndent = 12, kWidth = 100;
+  std::string text =
+      "Settings are inherited. Each can be set at the scope shown here or at any scope above it:\n";
+  server::Level level{};
+  for (std::string line : {"  tenant", "  product", "  component", "  topic"}) {
+    level = server::below(level);
+    line.resize(kIndent, ' ');
+    for (const server::SettingKey& key : server::setting_keys()) {
+      if (key.settable != level) continue;
+      std::string item(key.key);
+      if (!key.choices.empty() && !key.is_switch()) {
+        for (const std::string_view choice : key.choices)
+          item.append(choice == key.choices.front() ? " (" : " | ").append(choice);
+        item += ')';
+      }
+      if (line.size() + item.size() + 2 > kWidth)
+        text += std::exchange(line, std::string(kIndent, ' ')) + '\n';
+      line += ' ' + item + ',';
+    }
+    line.back() = '\n';
+    text += line;
+  }
+  return text +
+         "Sizes and durations accept units, as in max-message-bytes=2MiB or dedup-window-ms=1m30s.\n"
+         "KEY= removes the value from this scope. If one --set is rejected, none is applied.";
+}
 
 std::string form_of(ScopeLevel level) {
   switch (level) {
@@ -109,7 +124,7 @@ CLI::App& add_policy_command(CLI::App& group, const std::string& name, const std
 
 void add_settings(CLI::App& app, SettingList& set) {
   add_set(app, set);
-  app.footer(kSettingsHelp);
+  app.footer(settings_help());
 }
 
 CLI::App& add_level(CLI::App& app, ScopeLevel level, const std::string& what,
