@@ -57,7 +57,7 @@ class CheckDocsTest(unittest.TestCase):
 
     def test_each_page_counts_toward_exactly_one_budget(self) -> None:
         full = {
-            GUIDE: "x" * 210_000,
+            GUIDE: "x" * 250_000,
             f"{MANUAL}/internals/page.md": "x" * 125_000,
             f"{MANUAL}/reference/page.md": "x" * 100_000,
             f"{MANUAL}/protocol.md": "x" * 40_000,
