@@ -32,3 +32,19 @@ def test_the_first_program_of_each_page_runs(tmp_path, page):
         done.stdout.close()
     finally:
         server.close()
+
+
+def test_the_programs_of_the_guide_print_the_output_that_follows_them(tmp_path):
+    page = (REPOSITORY / "docs/clients/python.md").read_text()
+    examples = re.findall(r"```python\n([^`]*)```\n```text\n([^`]*)```", page)
+    assert len(examples) == page.count("```text")
+    server = Server(tmp_path)
+    try:
+        for program, output in examples:
+            command = [sys.executable, "-c", program.replace("127.0.0.1:6540", server.address)]
+            done = subprocess.run(
+                command, env=ENVIRONMENT, capture_output=True, text=True, timeout=60
+            )
+            assert (done.returncode, done.stdout) == (0, output), done.stderr
+    finally:
+        server.close()
