@@ -1,5 +1,6 @@
 """Frames: what is written by templates is what the generated code writes; bad bytes are refused."""
 
+import re
 import struct
 import subprocess
 
@@ -8,6 +9,7 @@ from conftest import HERE
 
 from andyx import frames
 from andyx.errors import Error
+from andyx.protocol.Body import Body
 
 RANGE = struct.Struct("<QQ")
 
@@ -81,6 +83,18 @@ def test_the_generated_code_is_that_of_the_schemas(tmp_path):
     for name in names:
         made = (tmp_path / "protocol" / name).read_text()
         assert (committed / name).read_text() == made, f"run clients/python/generate: {name}"
+
+
+def test_every_table_that_the_client_names_is_generated():
+    """Modules are imported on first use, so a missing one would otherwise fail only at run time."""
+    package = HERE / "src/andyx"
+    source = "".join(path.read_text() for path in package.rglob("*.py"))
+    bodies = set(re.findall(r'"(\w+)"', source)) & set(vars(Body)) - {"NONE"}
+    fields = re.findall(r'(?:\b(?:Table|Struct)\(\s*"|from andyx\.protocol\.)(\w+)', source)
+    needed = {name for name in (*bodies, *fields) if name[0].isupper()}
+    assert {"TopicCreate", "OffsetRange", "PartitionInfo"} <= needed
+    missing = needed - {path.stem for path in (package / "protocol").glob("*.py")}
+    assert not missing, "add them to clients/python/wire_types.txt"
 
 
 def test_numbers_of_many_tables_are_those_of_the_generated_code():
