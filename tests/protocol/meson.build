@@ -29,9 +29,6 @@ protocol_tests = executable('protocol_tests',
   dependencies: [protocol_dep, doctest])
 test('protocol', protocol_tests, workdir: meson.project_source_root(), timeout: 300)
 
-# Nanoseconds for each record, for docs/benchmarks.md; not a test.
-executable('batch_benchmark', files('batch_benchmark.cc'), dependencies: protocol_dep,
-  build_by_default: false)
 # Rewrites golden/*.bin: the files are committed, so this is run by hand only.
 executable('write_golden', files('write_golden.cc'), dependencies: protocol_dep,
   build_by_default: false)

@@ -65,7 +65,3 @@ foreach name, sources : storage_parts
 endforeach
 test('storage', storage_tests, args: '--source-file-exclude=' + ','.join(storage_part_files),
   timeout: 600)
-
-# Figures, not a test: build-dir/tests/storage/append_bench [DIRECTORY] [BATCH_BYTES] [WINDOW] [TOTAL_MB] [LOGS]
-executable('append_bench', files('bench/append_bench.cc'), dependencies: storage_dep,
-  build_by_default: false)

@@ -41,10 +41,3 @@ foreach suite : store_suites
     suite: 'integration', env: store_programs,
     depends: [andyx_server, andyx_cli], timeout: 300)
 endforeach
-
-benchmark('metadata-stores',
-  executable('metadata_stores_bench', files('metadata_stores_bench.cc'),
-    override_options: test_options,
-    dependencies: [control_dep, clients_dep, integration_dep],
-    build_by_default: false),
-  env: programs, depends: [andyx_server, andyx_cli], timeout: 900)

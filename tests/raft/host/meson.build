@@ -18,6 +18,3 @@ raft_host_durable_tests = executable('raft_host_durable_tests',
   link_with: raft_host_test_support,
   dependencies: [raft_host_dep, doctest])
 test('raft-host-durable', raft_host_durable_tests, timeout: 300, suite: 'raft')
-
-# Figures, not a test: see its head. With the project's own optimization.
-executable('raft_host_bench', files('bench/main.cc'), dependencies: [raft_host_dep])

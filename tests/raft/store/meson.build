@@ -20,7 +20,3 @@ raft_store_tests = executable('raft_store_tests',
   override_options: test_options,
   dependencies: [raft_store_dep, fault_fs_dep, doctest, xxhash])
 test('raft-store', raft_store_tests, timeout: 600)
-
-# Figures, not a test: build-dir/tests/raft/store/raft_store_bench [DIRECTORY] [SECONDS]
-executable('raft_store_bench', files('bench/raft_store_bench.cc'), dependencies: raft_store_dep,
-  build_by_default: false)
