@@ -63,10 +63,8 @@ struct Released {
 };
 
 std::string find_cli_archive() {
-  for (const char* folder : {"ANDYX_RELEASED", "ANDYX_RELEASED_BINARIES"}) {
-    std::string path = from_environment(folder) + "/andyx-cli.xz";
-    if (std::filesystem::exists(path)) return path;
-  }
+  std::string path = from_environment("ANDYX_RELEASED_BINARIES") + "/andyx-cli.xz";
+  if (std::filesystem::exists(path)) return path;
   skip("the released programs are missing; run tools/support/released-programs");
 }
 

@@ -52,13 +52,12 @@ def released_cli(release: str, directory: Path) -> Path:
 def released_program(release: str, name: str, directory: Path) -> Path:
     """Unpacks a program of a release into `directory`, and returns its path."""
     built = subprocess.check_output([REPOSITORY / "tools/support/released-programs", "--path"], text=True).strip()
-    for folder in (REPOSITORY / "tests/released", Path(built)):
-        if (packed := folder / release / f"{name}.xz").exists():
-            unpacked = directory / name
-            unpacked.write_bytes(lzma.decompress(packed.read_bytes()))
-            unpacked.chmod(0o755)
-            return unpacked
-    pytest.skip(f"the programs of {release} are missing; tools/support/released-programs builds them")
+    packed, unpacked = Path(built, release, f"{name}.xz"), directory / name
+    if not packed.exists():
+        pytest.skip(f"the programs of {release} are missing; tools/support/released-programs builds them")
+    unpacked.write_bytes(lzma.decompress(packed.read_bytes()))
+    unpacked.chmod(0o755)
+    return unpacked
 
 
 def engine(name: str) -> Path:
