@@ -82,7 +82,6 @@ cli_dep = declare_dependency(
 
 bench_lib = static_library('andyx_bench',
   files(
-    'bench/consumer_worker.cc',
     'bench/histogram.cc',
     'bench/disk_ways.cc',
     'bench/limit.cc',
@@ -91,7 +90,6 @@ bench_lib = static_library('andyx_bench',
     'bench/options.cc',
     'bench/plot/plot.cc',
     'bench/plot/svg.cc',
-    'bench/producer_worker.cc',
     'bench/report.cc',
     'bench/run_idle.cc',
     'bench/run_limit.cc',

@@ -7,6 +7,7 @@
 
 #include "protocol/base/limits.h"
 #include "protocol/base/size_text.h"
+#include "tools/bench/workload/payloads.h"
 #include "tools/common/options.h"
 
 namespace andyx::bench {
@@ -17,8 +18,7 @@ using tools::add_number;
 
 constexpr std::uint32_t kMaxWorkers = 1'000;
 constexpr std::uint32_t kMaxIdle = 1'000'000;
-constexpr std::uint32_t kMaxPlots = 8;          // that a plot still tells apart
-constexpr std::uint64_t kMinStampedBytes = 16;  // end-to-end: time and run id
+constexpr std::uint32_t kMaxPlots = 8;  // that a plot still tells apart
 
 CLI::App& add_command(CLI::App& app, Options& options, const std::string& name,
                       const std::string& what, BenchCommand command) {
@@ -393,7 +393,7 @@ std::variant<Options, tools::ExitStatus> parse_options(int argc, const char* con
   }
   add_size(produce, options, 0);
   add_payload_file(produce, options);
-  add_size(end_to_end, options, kMinStampedBytes);
+  add_size(end_to_end, options, kShortStampBytes);
   for (CLI::App* command : {&produce, &end_to_end}) add_producing(*command, options);
   produce.add_flag("--one-at-a-time", options.one_at_a_time,
                    "Wait for each acknowledgement before sending the next message, without linger");

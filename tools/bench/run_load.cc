@@ -139,9 +139,9 @@ Result<RunResult> run_end_to_end(const Options& options, client::Client& control
   const auto partitions = ensure_topic(options, control);
   if (!partitions) return std::unexpected(partitions.error());
   return beside_limit(options, *partitions, [&]() -> Result<RunResult> {
-    const std::uint64_t run = random_run_id();
+    const auto run = static_cast<std::uint32_t>(random_run_id());
     const tools::StopSignal stop;
-    const RunSubscription subscription(options, control, run);
+    const RunSubscription subscription(options, control, random_run_id());
     ConsumeGoal goal;
     auto consumers =
         open_consumers(options, subscription.name(), client::Start::latest(), goal, run);
@@ -178,7 +178,7 @@ Result<RunResult> run_end_to_end(const Options& options, client::Client& control
     result.report.latency = {};
     result.report.latency_of =
         options.rate != 0 ? "when a message was due to its receipt" : "send to receipt";
-    for (const auto& consumer : *consumers) result.report.latency.merge(consumer->latency());
+    for (const auto& consumer : *consumers) consumer->latency().take(result.report.latency);
     result.report.fsync = server_fsync(control);
     return result;
   });

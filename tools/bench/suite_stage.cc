@@ -83,18 +83,18 @@ Result<Load> SuiteStage::publish(const OwnTopic& topic, std::uint64_t messages,
   if (!before) return std::unexpected(before.error());
   auto producers = open_producers(options_on(topic, messages), std::nullopt);
   if (!producers) return std::unexpected(producers.error());
-  ProducerWorker& producer = *producers->front();
+  LoadSender& producer = *producers->front();
   const std::uint64_t opened_ns = net::monotonic_ns();
   Threads threads;
   threads.start(*producers);
   threads.wait([&] {
-    show(producer.acked());
+    show(total_acked(*producers));
     const double elapsed_s = seconds_between(opened_ns, net::monotonic_ns());
     if (stopped() || (most_s && elapsed_s > *most_s)) producer.stop();
   });
   if (Status good = outcome(*producers, {}); !good) return std::unexpected(good.error());
-  return with_cpu({.messages = producer.acked(),
-                   .elapsed_s = seconds_between(producer.started_ns(), producer.last_ack_ns())},
+  return with_cpu({.messages = total_acked(*producers),
+                   .elapsed_s = seconds_between(producer.started_ns(), last_ack_ns(*producers))},
                   before->cpu_us);
 }
 
@@ -111,14 +111,15 @@ Result<Load> SuiteStage::publish_consumed(const OwnTopic& topic, std::uint64_t m
   if (!consumers) return std::unexpected(consumers.error());
   auto producers = open_producers(options, std::nullopt);
   if (!producers) return std::unexpected(producers.error());
-  ProducerWorker& producer = *producers->front();
+  LoadSender& producer = *producers->front();
   const auto before = control_.admin().node_status();
   if (!before) return std::unexpected(before.error());
 
   const std::uint64_t most_behind = kMaxBehindBytes / (options.size_bytes + kRecordOverheadBytes);
   const auto turn = [&] {
     show(goal.consumed);
-    producer.hold(producer.acked() > goal.consumed + most_behind);
+    const bool is_ahead = total_acked(*producers) > goal.consumed + most_behind;
+    producer.set_rate(is_ahead ? 0 : LoadSender::kClosedLoop);
     if (stopped()) goal.stop = true;
     if (goal.stop) producer.stop();
   };
@@ -127,7 +128,7 @@ Result<Load> SuiteStage::publish_consumed(const OwnTopic& topic, std::uint64_t m
   Threads producing;
   producing.start(*producers);
   producing.wait(turn);
-  goal.wanted = producer.acked();
+  goal.wanted = total_acked(*producers);
   consuming.wait(turn);
   if (Status good = outcome(*producers, *consumers); !good) return std::unexpected(good.error());
   return with_cpu(
@@ -179,12 +180,7 @@ Options SuiteStage::options_on(const OwnTopic& topic, std::uint64_t messages) co
 
 Status SuiteStage::outcome(const Producers& producers, const Consumers& consumers) const {
   if (stopped()) return interrupted();
-  for (const auto& producer : producers) {
-    if (producer->error()) return std::unexpected(*producer->error());
-  }
-  for (const auto& consumer : consumers) {
-    if (consumer->error()) return std::unexpected(*consumer->error());
-  }
+  if (auto error = first_error(producers, consumers)) return std::unexpected(*error);
   return {};
 }
 

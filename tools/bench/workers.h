@@ -10,15 +10,15 @@
 #include <vector>
 
 #include "clients/text/progress.h"
-#include "tools/bench/consumer_worker.h"
-#include "tools/bench/producer_worker.h"
 #include "tools/bench/report.h"
 #include "tools/bench/run.h"
+#include "tools/bench/workload/load_consumer.h"
+#include "tools/bench/workload/load_sender.h"
 
 namespace andyx::bench {
 
-using Producers = std::vector<std::unique_ptr<ProducerWorker>>;
-using Consumers = std::vector<std::unique_ptr<ConsumerWorker>>;
+using Producers = std::vector<std::unique_ptr<LoadSender>>;
+using Consumers = std::vector<std::unique_ptr<LoadConsumer>>;
 
 // Threads that run something to its end; joined at the latest by the destructor.
 class Threads {
@@ -39,8 +39,9 @@ class Threads {
       std::this_thread::sleep_for(std::chrono::milliseconds(20));
       each_turn();
     }
-    threads_.clear();
+    join();
   }
+  void join() { threads_.clear(); }
 
  private:
   std::atomic<std::size_t> running_ = 0;
@@ -50,11 +51,15 @@ class Threads {
 // Makes sure that the topic is there; gives its number of partitions.
 Result<std::uint32_t> ensure_topic(const Options& options, client::Client& control);
 
-// options.producers of them, which share options.messages or each run for options.seconds.
-Result<Producers> open_producers(const Options& options, std::optional<std::uint64_t> run);
-std::uint64_t total_acked(const Producers& producers);
+// options.producers of them, which share options.messages or each run for options.seconds. Each
+// sender has one producer with a dedicated connection.
+Result<Producers> open_producers(const Options& options, std::optional<std::uint32_t> run);
+std::uint64_t total_acked(const Producers& senders);
+std::uint64_t last_ack_ns(const Producers& senders);  // after they have ended
+// Returns the first error of any of them.
+std::optional<Error> first_error(const Producers& senders, const Consumers& consumers);
 // Adds what ended producers did to the report; the first error goes to `result.error`.
-void add_producers(RunResult& result, const Producers& producers, const Options& options);
+void add_producers(RunResult& result, const Producers& senders, const Options& options);
 
 // A subscription for this run, unless one was named; its destructor deletes the former.
 class RunSubscription {
@@ -75,7 +80,7 @@ class RunSubscription {
 
 Result<Consumers> open_consumers(const Options& options, const std::string& subscription,
                                  client::Start start, ConsumeGoal& goal,
-                                 std::optional<std::uint64_t> run);
+                                 std::optional<std::uint32_t> run);
 void add_consumers(RunResult& result, const Consumers& consumers, const ConsumeGoal& goal);
 
 std::uint64_t random_run_id();

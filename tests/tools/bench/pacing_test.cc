@@ -11,6 +11,14 @@
 
 using namespace andyx;
 
+TEST_CASE("the messages of a burst are due together, and the bursts keep the rate") {
+  const bench::Pacer pacer(1'000, 0, 4);
+  CHECK(pacer.due_ns(3) == 0);
+  CHECK(pacer.due_ns(4) == 4'000'000);
+  CHECK(pacer.due_ns(7) == 4'000'000);
+  CHECK(pacer.due_ns(1'000) == 1'000'000'000);
+}
+
 TEST_CASE("a rate is held against the clock: what a stall delayed stays due at its time") {
   bench::Pacer pacer(1'000, 5'000'000'000);  // one each ms
   CHECK_FALSE(pacer.is_due(4'999'999'999));

@@ -7,7 +7,6 @@
 
 #include "protocol/net/loop.h"
 #include "tools/bench/connect.h"
-#include "tools/bench/workers.h"
 
 namespace andyx::bench {
 namespace {
@@ -20,10 +19,11 @@ std::uint32_t or_default(std::uint32_t asked, std::uint32_t most, std::uint32_t 
   return std::max(1u, std::min(asked != 0 ? asked : most, needed));
 }
 
-Result<std::vector<client::Client>> connect_all(const Options& options, std::uint32_t count) {
-  std::vector<client::Client> clients;
+Result<std::vector<std::shared_ptr<client::Client>>> connect_all(const Options& options,
+                                                                 std::uint32_t count) {
+  std::vector<std::shared_ptr<client::Client>> clients;
   for (std::uint32_t i = 0; i < count; ++i) {
-    auto client = connect(options);
+    auto client = connect_shared(options);
     if (!client) return std::unexpected(client.error());
     clients.push_back(std::move(*client));
   }
@@ -60,8 +60,9 @@ Result<std::unique_ptr<LiveWorkload>> LiveWorkload::create(const Options& option
 }
 
 LiveWorkload::~LiveWorkload() {
+  stop_sending();
+  stop_consuming();
   senders_.clear();
-  producers_.clear();
   consumers_.clear();
   producer_clients_.clear();
   consumer_clients_.clear();
@@ -143,44 +144,40 @@ Status LiveWorkload::open_consumers() {
     for (std::uint32_t s = 0; s < workload_.subscriptions_per_topic; ++s) {
       checks_.push_back(std::make_unique<SubscriptionCheck>(workload_.partitions_per_topic,
                                                             workload_.producers_per_topic));
-      SubscriptionCheck* check = payloads_.stamped() ? checks_.back().get() : nullptr;
+      LoadConsumer::Setup setup{.measures_message_time = true};
+      if (payloads_.stamped()) setup = {.run = run_, .check = checks_.back().get()};
       for (std::uint32_t i = 0; i < workload_.consumers_per_subscription; ++i) {
-        client::Client& client = consumer_clients_[consumers_.size() % consumer_clients_.size()];
-        auto consumer = LoadConsumer::open(client, consumer_options(topic, s), run_, check);
+        const auto& client = consumer_clients_[consumers_.size() % consumer_clients_.size()];
+        auto consumer = LoadConsumer::open(client, consumer_options(topic, s), goal_, setup);
         if (!consumer) return std::unexpected(consumer.error());
         consumers_.push_back(std::move(*consumer));
       }
     }
   }
+  consuming_.start(consumers_);
   return {};
 }
 
 Status LiveWorkload::open_producers() {
-  for (std::uint32_t i = 0; i < workload_.total_producers(); ++i) {
-    LoadProducer::Setup setup;
-    setup.topic_index = i % workload_.topics;
-    setup.topic = topics_[setup.topic_index];
-    setup.producer_index = i / workload_.topics;
-    setup.run = run_;
-    setup.key_distributor = workload_.key_distributor;
-    setup.options.acks = options_.acks;
-    setup.options.compression = options_.compression;
-    setup.options.linger_ms = options_.linger_ms;
-    setup.options.batch_bytes = options_.batch_bytes;
-    setup.options.buffer_bytes = options_.buffer_bytes;
-    setup.options.delivery_timeout_ms = options_.timeout_ms;
-    client::Client& client = producer_clients_[i % producer_clients_.size()];
-    auto producer = LoadProducer::open(client, payloads_, std::move(setup));
-    if (!producer) return std::unexpected(producer.error());
-    producers_.push_back(std::move(*producer));
-  }
   const std::uint32_t cores = std::max(1u, std::thread::hardware_concurrency());
-  std::vector<std::vector<LoadProducer*>> shares(
-      or_default(options_.workload.threads, cores, workload_.total_producers()));
-  for (std::size_t i = 0; i < producers_.size(); ++i) {
-    shares[i % shares.size()].push_back(producers_[i].get());
+  const std::uint32_t threads =
+      or_default(options_.workload.threads, cores, workload_.total_producers());
+  for (std::uint32_t i = 0; i < threads; ++i) {
+    senders_.push_back(std::make_unique<LoadSender>(LoadSender::Work{.measures_delay = true}));
   }
-  for (auto& share : shares) senders_.push_back(std::make_unique<LoadSender>(std::move(share)));
+  for (std::uint32_t i = 0; i < workload_.total_producers(); ++i) {
+    LoadProducer::Setup setup{.topic = topics_[i % workload_.topics],
+                              .is_tracked = true,
+                              .topic_index = i % workload_.topics,
+                              .producer_index = i / workload_.topics,
+                              .key_distributor = workload_.key_distributor};
+    if (payloads_.stamped()) setup.run = run_;
+    const auto& client = producer_clients_[i % producer_clients_.size()];
+    auto producer = LoadProducer::open(client, options_, payloads_, std::move(setup));
+    if (!producer) return std::unexpected(producer.error());
+    senders_[i % threads]->add(std::move(*producer));
+  }
+  sending_.start(senders_);
   return {};
 }
 
@@ -192,76 +189,64 @@ void LiveWorkload::set_rate(double messages_per_s) {
   }
 }
 
-void LiveWorkload::pause_consumers(bool paused) {
-  for (const auto& consumer : consumers_) consumer->pause(paused);
-}
-
 LoadCounts LiveWorkload::counts() const {
-  LoadCounts counts;
   // Received first: what is acknowledged meanwhile must not seem to have been received before.
-  for (const auto& consumer : consumers_) counts.received += consumer->received();
-  for (const auto& producer : producers_) {
-    counts.sent += producer->sent();
-    counts.acked += producer->acked();
-    counts.failed += producer->failed();
+  LoadCounts counts{.received = goal_.consumed + goal_.foreign};
+  for (const auto& sender : senders_) {
+    counts.sent += sender->sent();
+    for (const auto& producer : sender->producers()) {
+      counts.acked += producer->acked();
+      counts.failed += producer->failed();
+    }
   }
   return counts;
 }
 
 void LiveWorkload::take_latencies(Histogram& publish, Histogram& delay, Histogram& end_to_end) {
-  for (const auto& producer : producers_) producer->latency().take(publish);
-  for (const auto& sender : senders_) sender->delay().take(delay);
+  for (const auto& sender : senders_) {
+    for (const auto& producer : sender->producers()) producer->latency().take(publish);
+    sender->delay().take(delay);
+  }
   for (const auto& consumer : consumers_) consumer->latency().take(end_to_end);
 }
 
-std::optional<Error> LiveWorkload::error() const {
-  for (const auto& producer : producers_) {
-    if (auto error = producer->first_error()) return error;
-  }
-  for (const auto& sender : senders_) {
-    if (auto error = sender->error()) return error;
-  }
-  for (const auto& consumer : consumers_) {
-    if (auto error = consumer->error()) return error;
-  }
-  return std::nullopt;
-}
-
-Status LiveWorkload::stop_sending() {
+void LiveWorkload::stop_sending() {
   for (const auto& sender : senders_) sender->stop();
-  for (const auto& producer : producers_) {
-    if (Status flushed = producer->flush(); !flushed) return flushed;
-  }
-  return {};
+  sending_.join();
 }
 
 void LiveWorkload::stop_consuming() {
-  for (const auto& consumer : consumers_) consumer->stop();
+  goal_.stop = true;
+  consuming_.join();
 }
 
 LoadChecks LiveWorkload::checks() {
   LoadChecks checks;
   checks.checked = payloads_.stamped() && !consumers_.empty();
-  for (const auto& consumer : consumers_) checks.foreign += consumer->foreign();
+  checks.foreign = goal_.foreign;
   if (!checks.checked) {
     checks.lost = counts().backlog(workload_.subscriptions_per_topic);
     return checks;
   }
-  for (const auto& producer : producers_) {
-    const auto acked = producer->acked_by_partition();
-    for (std::uint32_t s = 0; s < workload_.subscriptions_per_topic; ++s) {
-      SubscriptionCheck& subscription =
-          *checks_[producer->topic_index() * workload_.subscriptions_per_topic + s];
-      for (std::uint32_t p = 0; p < acked.size() && p < subscription.partitions(); ++p) {
-        auto locked = subscription.partition(p);
-        const SequenceCheck& check = locked.producers[producer->producer_index()];
-        checks.lost += check.missing(acked[p]);
-        checks.duplicates += check.duplicates();
-        checks.reordered += check.reordered();
-      }
-    }
+  for (const auto& sender : senders_) {
+    for (const auto& producer : sender->producers()) add_checks(checks, *producer);
   }
   return checks;
+}
+
+void LiveWorkload::add_checks(LoadChecks& sum, const LoadProducer& producer) {
+  for (std::uint32_t s = 0; s < workload_.subscriptions_per_topic; ++s) {
+    SubscriptionCheck& subscription =
+        *checks_[producer.setup().topic_index * workload_.subscriptions_per_topic + s];
+    for (std::uint32_t p = 0; p < producer.tracked_partitions() && p < subscription.partitions();
+         ++p) {
+      auto locked = subscription.partition(p);
+      const SequenceCheck& check = locked.producers[producer.setup().producer_index];
+      sum.lost += check.missing(producer.acked_in(p));
+      sum.duplicates += check.duplicates();
+      sum.reordered += check.reordered();
+    }
+  }
 }
 
 }  // namespace andyx::bench

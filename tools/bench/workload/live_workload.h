@@ -11,9 +11,7 @@
 
 #include "andyx/client.h"
 #include "tools/bench/options.h"
-#include "tools/bench/workload/load_consumer.h"
-#include "tools/bench/workload/load_producer.h"
-#include "tools/bench/workload/load_sender.h"
+#include "tools/bench/workers.h"
 #include "tools/bench/workload/workload.h"
 
 namespace andyx::bench {
@@ -45,13 +43,13 @@ class LiveWorkload {
   LiveWorkload& operator=(const LiveWorkload&) = delete;
 
   void set_rate(double messages_per_s);  // of all producers; LoadSender::kClosedLoop, or 0
-  void pause_consumers(bool paused);
+  void pause_consumers(bool paused) { goal_.paused = paused; }
   LoadCounts counts() const;
   // Adds what was measured since the last call.
   void take_latencies(Histogram& publish, Histogram& delay, Histogram& end_to_end);
-  std::optional<Error> error() const;  // the first that ended something
+  std::optional<Error> error() const { return first_error(senders_, consumers_); }
 
-  Status stop_sending();  // waits until everything sent is answered
+  void stop_sending();    // waits until everything sent is answered
   void stop_consuming();  // waits until every answer is confirmed
   LoadChecks checks();    // after both
 
@@ -67,6 +65,7 @@ class LiveWorkload {
   Status open_clients();
   Status open_consumers();
   Status open_producers();
+  void add_checks(LoadChecks& sum, const LoadProducer& producer);
   client::ConsumerOptions consumer_options(std::uint32_t topic, std::uint32_t subscription) const;
 
   const Options& options_;
@@ -78,10 +77,11 @@ class LiveWorkload {
   Payloads payloads_;
   // By topic and subscription; outlive the consumers.
   std::vector<std::unique_ptr<SubscriptionCheck>> checks_;
-  std::vector<client::Client> producer_clients_, consumer_clients_;
-  std::vector<std::unique_ptr<LoadConsumer>> consumers_;
-  std::vector<std::unique_ptr<LoadProducer>> producers_;
-  std::vector<std::unique_ptr<LoadSender>> senders_;
+  std::vector<std::shared_ptr<client::Client>> producer_clients_, consumer_clients_;
+  ConsumeGoal goal_;
+  Consumers consumers_;
+  Producers senders_;
+  Threads consuming_, sending_;
 };
 
 }  // namespace andyx::bench

@@ -2,8 +2,11 @@
 
 #include <sys/prctl.h>
 
+#include <array>
 #include <chrono>
+#include <thread>
 
+#include "protocol/base/try.h"
 #include "protocol/net/loop.h"
 #include "tools/bench/rest.h"
 #include "tools/bench/workload/pacer.h"
@@ -12,76 +15,78 @@ namespace andyx::bench {
 namespace {
 
 constexpr unsigned long kTimerSlackNs = 1'000;  // a sleep may be late by so much; 50 µs by default
-constexpr unsigned kSendsPerClock = 8;          // messages sent at once for each look at the clock
-constexpr unsigned kClosedLoopTurn = 64;
+constexpr unsigned kSendsPerClock = 16;         // messages sent at once for each look at the clock
 
 }  // namespace
-
-LoadSender::LoadSender(std::vector<LoadProducer*> producers)
-    : producers_(std::move(producers)), thread_([this] { run(); }) {}
 
 void LoadSender::set_rate(double rate) {
   rate_ = rate;
   ++generation_;
 }
 
-void LoadSender::stop() {
-  stopped_ = true;
-  if (thread_.joinable()) thread_.join();
-}
-
 std::optional<Error> LoadSender::error() const {
-  const std::lock_guard lock(error_mutex_);
-  return error_;
+  for (const auto& producer : producers_) {
+    if (auto failure = producer->error()) return failure;
+  }
+  return error_.get();
 }
 
 void LoadSender::run() {
-  ::prctl(PR_SET_TIMERSLACK, kTimerSlackNs, 0, 0, 0);
-  while (!stopped_) {
-    const double rate = rate_;
-    if (rate <= 0) {
-      std::this_thread::sleep_for(std::chrono::nanoseconds(kMostRestNs));
-      continue;
-    }
-    if (Status sent = send_for_a_while(rate); !sent) {
-      const std::lock_guard lock(error_mutex_);
-      error_ = sent.error();
-      return;
-    }
+  if (work_.measures_delay) ::prctl(PR_SET_TIMERSLACK, kTimerSlackNs, 0, 0, 0);
+  started_ns_ = net::monotonic_ns();
+  if (const Status ended = send_until_the_end(); !ended) error_.keep(ended.error());
+  for (const auto& producer : producers_) {
+    if (const Status flushed = producer->flush(); !flushed) error_.keep(flushed.error());
   }
 }
 
-// Until the rate changes or the thread is to end.
-Status LoadSender::send_for_a_while(double rate) {
+bool LoadSender::has_more() const {
+  return sent() < work_.messages && !stopped_.load(std::memory_order_relaxed) &&
+         producers_[turn_]->failed() == 0;
+}
+
+bool LoadSender::has_time(std::uint64_t now_ns) const {
+  return static_cast<double>(now_ns - started_ns_) < work_.seconds * 1e9;
+}
+
+Status LoadSender::send_until_the_end() {
+  if (work_.one_at_a_time) {
+    std::future<Status> last = last_one_.get_future();
+    ANDYX_TRY(send_one_at_a_time());
+    return last.get();
+  }
+  while (has_more() && has_time(net::monotonic_ns())) ANDYX_TRY(send_until_the_rate_changes());
+  return {};
+}
+
+Status LoadSender::send_until_the_rate_changes() {
   const std::uint32_t generation = generation_;
-  const auto goes_on = [&] { return !stopped_ && generation_ == generation; };
-  if (rate >= kClosedLoop) {
-    while (goes_on()) {
-      for (unsigned i = 0; i < kClosedLoopTurn; i += kSendsPerClock) {
-        const std::uint64_t now_ns = net::monotonic_ns();
-        for (unsigned j = 0; j < kSendsPerClock; ++j) {
-          if (Status sent = send_next(now_ns); !sent) return sent;
-        }
-        delay_.add([](Histogram& histogram) { histogram.add(0, kSendsPerClock); });
-      }
-    }
+  const double rate = rate_;
+  if (rate <= 0) {
+    std::this_thread::sleep_for(std::chrono::nanoseconds(kMostRestNs));
     return {};
   }
-  Pacer pacer(rate, net::monotonic_ns());
-  while (goes_on()) {
-    const std::uint64_t now_ns = net::monotonic_ns();
-    if (!pacer.is_due(now_ns)) {
+  const bool is_paced = rate < kClosedLoop;
+  std::uint64_t now_ns = net::monotonic_ns();
+  Pacer pacer(rate, now_ns, work_.burst);
+  for (; generation_ == generation && has_more() && has_time(now_ns);
+       now_ns = net::monotonic_ns()) {
+    if (is_paced && !pacer.is_due(now_ns)) {
       rest_until_due(pacer.due_ns(), now_ns);
       continue;
     }
-    std::uint64_t delays_ns[kSendsPerClock];
+    std::array<std::uint64_t, kSendsPerClock> delays_ns;
     unsigned count = 0;
-    while (count < kSendsPerClock && pacer.is_due(now_ns)) {
-      const std::uint64_t due_ns = pacer.due_ns();
-      delays_ns[count++] = now_ns - due_ns;
+    for (; count < kSendsPerClock && has_more(); ++count) {
+      const std::uint64_t due_ns = is_paced ? pacer.due_ns() : now_ns;
+      if (due_ns > now_ns) break;
+      delays_ns[count] = now_ns - due_ns;
       pacer.take();
-      if (Status sent = send_next(due_ns); !sent) return sent;
+      ANDYX_TRY(producers_[turn_]->send(due_ns));
+      if (++turn_ == producers_.size()) turn_ = 0;
+      sent_.store(sent() + 1, std::memory_order_relaxed);
     }
+    if (!work_.measures_delay) continue;
     delay_.add([&](Histogram& histogram) {
       for (unsigned i = 0; i < count; ++i) histogram.add(delays_ns[i]);
     });
@@ -89,12 +94,19 @@ Status LoadSender::send_for_a_while(double rate) {
   return {};
 }
 
-Status LoadSender::send_next(std::uint64_t due_ns) {
-  LoadProducer& producer = *producers_[turn_];
-  if (++turn_ == producers_.size()) turn_ = 0;
-  if (Status sent = producer.send(due_ns); !sent) return sent;
-  sent_.store(sent_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-  return {};
+// Sends the first message on the caller's thread, and each later one in the callback of the one
+// before, so that no thread has to be woken up.
+Status LoadSender::send_one_at_a_time() {
+  const std::uint64_t sent_ns = net::monotonic_ns();
+  sent_.store(sent() + 1, std::memory_order_relaxed);
+  return producers_.front()->try_send(sent_ns, [this, sent_ns](const client::SendOutcome& one) {
+    if (!one) return last_one_.set_value(std::unexpected(one.error()));
+    const std::uint64_t now_ns = net::monotonic_ns();
+    producers_.front()->latency().add(
+        [&](Histogram& histogram) { histogram.add(now_ns - sent_ns); });
+    if (!has_more() || !has_time(now_ns)) return last_one_.set_value({});
+    if (Status next = send_one_at_a_time(); !next) last_one_.set_value(std::move(next));
+  });
 }
 
 }  // namespace andyx::bench

@@ -57,10 +57,15 @@ Result<std::string> read_payload(const std::filesystem::path& path, std::uint32_
 }  // namespace
 
 std::optional<MessageStamp> read_stamp(std::string_view payload) {
-  if (payload.size() < sizeof(MessageStamp)) return std::nullopt;
+  if (payload.size() < kShortStampBytes) return std::nullopt;
   MessageStamp stamp;
-  std::memcpy(&stamp, payload.data(), sizeof stamp);
+  std::memcpy(&stamp, payload.data(), std::min(payload.size(), sizeof stamp));
   return stamp;
+}
+
+std::string generate_payload(std::size_t size_bytes) {
+  std::mt19937_64 random(size_bytes);
+  return printable_bytes(random, size_bytes);
 }
 
 Result<Payloads> make_payloads(const Workload& workload, const std::string& directory,

@@ -2,6 +2,7 @@
 // any thread.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -14,14 +15,19 @@ namespace andyx::bench {
 
 // The first bytes of a payload that has room for it.
 struct MessageStamp {
-  std::uint64_t due_ns = 0;    // monotonic
-  std::uint64_t sequence = 0;  // of its producer and partition, from 0
-  std::uint32_t producer = 0;  // index within the topic
+  std::uint64_t due_ns = 0;  // monotonic
   std::uint32_t run = 0;
+  std::uint32_t producer = 0;  // index within the topic
+  std::uint64_t sequence = 0;  // of its producer and partition, from 0; only in a workload
 };
 static_assert(sizeof(MessageStamp) == 24);
+inline constexpr std::size_t kShortStampBytes = offsetof(MessageStamp, sequence);
 
+// Returns nothing if the payload is shorter than kShortStampBytes.
 std::optional<MessageStamp> read_stamp(std::string_view payload);
+
+// Returns printable bytes that do not compress well.
+std::string generate_payload(std::size_t size_bytes);
 
 struct Payloads {
   std::vector<std::string> pool;  // at least one; all of the size of a message

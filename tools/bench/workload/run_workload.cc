@@ -205,7 +205,7 @@ class WorkloadRun {
 
   void finish() {
     load_.set_rate(0);
-    const Status stopped = load_.stop_sending();
+    load_.stop_sending();
     wait_for_answers();
     load_.stop_consuming();
     progress_.clear();
@@ -221,7 +221,6 @@ class WorkloadRun {
     result_.end_to_end = totals_.end_to_end;
     result_.server = sampler_.settle();
     if (!result_.error) result_.error = load_.error();
-    if (!result_.error && !stopped) result_.error = stopped.error();
   }
 
   const Options& options_;
