@@ -44,7 +44,7 @@ class OneServer:
         self._node.kill()
 
     def send_signal(self, node: int, number: signal.Signals) -> None:
-        send_signal(self._node.process.pid, number)
+        send_signal(self._node.pid, number)
 
     def start(self, node: int) -> None:
         self._node.start()
@@ -81,7 +81,7 @@ class Cluster(cluster.Cluster):
         super().__init__(self._directory, failover=failover)
 
     def send_signal(self, node: int, number: signal.Signals) -> None:
-        send_signal(self.nodes[node - 1].process.pid, number)
+        send_signal(self.nodes[node - 1].pid, number)
 
     def administer(self, arguments: list[str]) -> str:
         raise ServerFailed("only single servers are administered")

@@ -30,10 +30,10 @@ class Server(Node):
         super().__init__(directory, *flags)
         self.start()
 
-    def replace(self, directory):
-        """Another node on the same address: of another cluster, if the directory is empty."""
+    def replace(self, data):
+        """Another node on the same address: of another cluster, if `data` is empty."""
         self.kill()
-        self.directory = directory
+        self.data = data
         self.start()
 
 

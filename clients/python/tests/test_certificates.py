@@ -59,7 +59,7 @@ def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Start]:
 async def restart(server: Server, client: andyx.Client, ca: str) -> None:
     """Restarts the server for a CA, and waits until the client has reconnected."""
     server.kill()
-    server.flags = flags(ca)
+    server.options = list(flags(ca))
     await asyncio.to_thread(server.start)
     await client.admin.list_topics()
 

@@ -23,7 +23,7 @@ async def test_a_client_waits_for_its_cluster_where_another_one_has_the_address(
         await producer.send(b"0")
         consumer = await client.subscribe(topic, "s", start="earliest", answer_timeout_ms=200)
         first = await consumer.receive()
-        ours = own_server.directory
+        ours = own_server.data
         await asyncio.to_thread(own_server.replace, tmp_path / "other")
         for _ in range(2):
             with pytest.raises(andyx.NotStored, match=r"timed_out: .*wrong_cluster"):
@@ -59,9 +59,9 @@ async def test_other_addresses_are_tried_where_another_cluster_has_the_first(
     async with andyx.connect(addresses, backoff_max_ms=50) as client:
         async with client.producer(topic) as producer:
             await producer.send(b"0")
-            ours = own_server.directory
+            ours = own_server.data
             await asyncio.to_thread(own_server.replace, tmp_path / "other")
-            moved.directory = ours
+            moved.data = ours
             await asyncio.to_thread(moved.start)
             assert (await producer.send(b"1")).offset == 1
             await condition(lambda: producer.stats.messages_acked == 2)

@@ -1,7 +1,6 @@
-"""Starts real servers on free loopback ports."""
+"""Nodes with a Kafka listener, and clusters of them."""
 
 import json
-import signal
 import subprocess
 import urllib.request
 from collections.abc import Iterator, Sequence
@@ -9,11 +8,12 @@ from pathlib import Path
 from typing import Any
 
 import andyx.blocking
+import harness.node
 from harness.cluster import settle
-from harness.ports import HOST, free_port, release_ports
-from harness.process import ENVIRONMENT, ServerProcess
+from harness.ports import HOST, free_port
+from harness.process import ENVIRONMENT
 
-from support.packages import CLI, SERVER
+from support.packages import CLI
 from support.raw import Connection
 from support.waiting import PATIENCE_S, wait_for
 
@@ -23,77 +23,19 @@ def free_address() -> str:
     return f"{HOST}:{free_port()}"
 
 
-class Node:
-    """One server process. It keeps its addresses and its data when it is restarted.
+class Node(harness.node.Node):
+    """A node with a Kafka listener, and the clients that tests use on it.
 
-    `options` are added to the command line, and may be changed before a restart. If they contain
-    --kafka-listen, the default listener is left out: set `kafka` to the address that the helpers shall use.
+    If `options` contain --kafka-listen, set `kafka` to the address that these clients shall use.
     """
 
     def __init__(self, directory: Path, options: Sequence[str | Path] = (), node_id: int = 1) -> None:
+        super().__init__(directory, *options)
         self.id = node_id
-        self.options = [str(option) for option in options]
-        self.program = SERVER
-        self.environment = dict(ENVIRONMENT)
-        self.protection = ""  # why the test must not end or pause this node
-        self._ports = [free_port() for _ in range(4)]
-        self.kafka, self.native, self.http_address, self._peer_address = (f"{HOST}:{port}" for port in self._ports)
-        self.data = directory / f"node-{node_id}"
-        self.process: ServerProcess | None = None
-        self._log_file = directory / f"node-{node_id}.log"
-        self._log_file.touch()
-
-    def start(self) -> None:
-        """Starts the process and waits until it serves clients."""
-        self.launch()
-        self.wait_until_ready()
-
-    def launch(self) -> None:
-        assert not self.process, f"node {self.id} is running, or has crashed"
-        defaults = {
-            "--node-id": str(self.id),
-            "--data-dir": str(self.data),
-            "--listen": self.native,
-            "--peer-listen": self._peer_address,
-            "--http-listen": self.http_address,
-            "--kafka-listen": self.kafka,
-        }
-        words = [word for option in defaults.items() if option[0] not in self.options for word in option]
-        self.process = ServerProcess([self.program, *words, *self.options], self._log_file, self.environment)
-        self.process.protection = self.protection
-
-    def wait_until_ready(self) -> None:
-        assert self.process
-        self.process.wait_until_ready()
-
-    def is_running(self) -> bool:
-        return self.process is not None and self.process.poll() is None
-
-    def kill(self) -> None:
-        """Ends the process with SIGKILL. Fails if it has crashed."""
-        if self.process:
-            self.process.end(signal.SIGKILL)
-            self.process = None
-
-    def stop(self) -> None:
-        """Ends the process with SIGTERM, and checks its exit status."""
-        assert self.process
-        self.process.end(signal.SIGTERM)
-        self.process = None
-
-    def close(self) -> None:
-        """Ends the node permanently. Fails if it has crashed."""
-        if self.process:
-            self.process.close()
-        release_ports(self._ports)
-
-    def restart(self) -> None:
-        """Ends the process with SIGKILL and starts it again."""
-        self.kill()
-        self.start()
-
-    def log(self) -> str:
-        return self._log_file.read_text(errors="replace")
+        self.defaults["--node-id"] = str(node_id)
+        self.data, self.log_file = directory / f"node-{node_id}", directory / f"node-{node_id}.log"
+        self.kafka = f"{HOST}:{self.add_listener('--kafka-listen')}"
+        self.native, self.http_address = self.address, f"{HOST}:{self.http_port}"
 
     def connect(self, client_id: str | None = "raw") -> Connection:
         """Opens a raw connection to the Kafka listener."""

@@ -14,9 +14,9 @@ from harness.process import CLI, ENVIRONMENT, PATIENCE_S, ServerFailed
 LONG_FAILURE_TIMEOUT = ("--failure-timeout-ms", "10000")
 
 
-def settle(server: str | Path, size: int) -> None:
+def settle(server: str | Path, size: int, cli: Path = CLI) -> None:
     """Waits for `size` nodes with equal metadata versions, all voters, all mains and full in-sync sets."""
-    command = [str(CLI), "--server", str(server), "--timeout", "3000", "--output", "json", "cluster", "status"]
+    command = [str(cli), "--server", str(server), "--timeout", "3000", "--output", "json", "cluster", "status"]
     deadline = time.monotonic() + PATIENCE_S
     while True:
         result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, env=ENVIRONMENT)
@@ -46,11 +46,11 @@ class Cluster:
         self.addresses = [node.address for node in self.nodes]
         with contextlib.ExitStack() as launched:
             for node in self.nodes:
-                node.flags += ("--join", ",".join(self.addresses), *(() if failover else LONG_FAILURE_TIMEOUT))
+                node.options += ("--join", ",".join(self.addresses), *(() if failover else LONG_FAILURE_TIMEOUT))
                 node.launch()
                 launched.callback(node.close)
             for node in self.nodes:
-                node.process.wait_until_ready()
+                node.wait_until_ready()
             self._settle()
             self._launched = launched.pop_all()
 

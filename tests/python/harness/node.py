@@ -1,43 +1,86 @@
-"""A node for the tests of the clients and the console."""
+"""Starts a node. All Python tests and the scripts of tools/measure use this class."""
 
 import signal
 from pathlib import Path
 
 from harness.ports import HOST, free_port, release_ports
-from harness.process import SERVER, ServerProcess
+from harness.process import ENVIRONMENT, PATIENCE_S, SERVER, ServerProcess
 
 
 class Node:
-    """Has its `data` and its `log` in `directory`, and keeps its ports when it is restarted."""
+    """One server process, which keeps its ports and its data when it is restarted.
 
-    process: ServerProcess
+    You may change `options`, `program`, `environment` and `data` before a start. An option in `options` replaces the
+    one in `defaults`.
+    """
 
-    def __init__(self, directory: Path, *flags: str | Path) -> None:
+    def __init__(self, directory: Path, *options: str | Path) -> None:
         self.directory = directory
-        self.flags = flags
-        self._ports = [free_port() for _ in range(3)]
-        self.port, self._peer_port, self.http_port = self._ports
+        self.data, self.log_file = directory / "data", directory / "log"
+        self.options = [str(option) for option in options]
+        self.defaults: dict[str, str] = {}
+        self.program = SERVER
+        self.environment = dict(ENVIRONMENT)
+        self.protection = ""  # why the test must not end or pause this node
+        self.process: ServerProcess | None = None
+        self._ports: list[int] = []
+        self.port, self.http_port, _ = map(self.add_listener, ("--listen", "--http-listen", "--peer-listen"))
         self.address = f"{HOST}:{self.port}"
         self.url = f"http://{HOST}:{self.http_port}"
 
+    def add_listener(self, option: str) -> int:
+        """Reserves a port for an option such as --kafka-listen, and returns it."""
+        self._ports.append(free_port())
+        self.defaults[option] = f"{HOST}:{self._ports[-1]}"
+        return self._ports[-1]
+
     def start(self) -> None:
+        """Starts the process and waits until it serves clients."""
         self.launch()
-        self.process.wait_until_ready()
+        self.wait_until_ready()
 
     def launch(self) -> None:
+        assert not self.process, f"the node in {self.data} is running, or has crashed"
         self.directory.mkdir(parents=True, exist_ok=True)
-        command: list[str | Path] = [
-            SERVER,
-            *("--listen", self.address, "--peer-listen", f"{HOST}:{self._peer_port}"),
-            *("--http-listen", f"{HOST}:{self.http_port}"),
-            *("--data-dir", self.directory / "data", *self.flags),
-        ]
-        self.process = ServerProcess(command, self.directory / "log")
+        defaults = {"--data-dir": str(self.data), **self.defaults}
+        words = [word for option in defaults.items() if option[0] not in self.options for word in option]
+        self.process = ServerProcess([self.program, *words, *self.options], self.log_file, self.environment)
+        self.process.protection = self.protection
+
+    def wait_until_ready(self, seconds: float = PATIENCE_S) -> None:
+        assert self.process
+        self.process.wait_until_ready(seconds)
+
+    @property
+    def pid(self) -> int:
+        assert self.process
+        return self.process.pid
+
+    def is_running(self) -> bool:
+        return self.process is not None and self.process.poll() is None
 
     def kill(self) -> None:
-        self.process.end(signal.SIGKILL)
+        """Ends the process with SIGKILL. Fails if it has crashed."""
+        if self.process:
+            self.process.end(signal.SIGKILL)
+            self.process = None
+
+    def stop(self) -> None:
+        """Ends the process with SIGTERM, and checks its exit status."""
+        assert self.process
+        self.process.end(signal.SIGTERM)
+        self.process = None
+
+    def restart(self) -> None:
+        """Ends the process with SIGKILL and starts it again."""
+        self.kill()
+        self.start()
 
     def close(self) -> None:
         """Ends the node permanently. Fails if it has crashed."""
-        self.process.close()
+        if self.process:
+            self.process.close()
         release_ports(self._ports)
+
+    def log(self) -> str:
+        return self.log_file.read_text(errors="replace") if self.log_file.exists() else ""

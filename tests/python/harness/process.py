@@ -34,8 +34,8 @@ class ServerProcess(subprocess.Popen[bytes]):
             self._log_start = log.tell()
             super().__init__(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
 
-    def wait_until_ready(self) -> None:
-        deadline = time.monotonic() + PATIENCE_S
+    def wait_until_ready(self, seconds: float = PATIENCE_S) -> None:
+        deadline = time.monotonic() + seconds
         while "andyx-server ready on " not in self._output():
             if self.poll() is not None or time.monotonic() > deadline:
                 raise self._abandon("did not start")
