@@ -2,9 +2,7 @@
 
 import argparse
 import contextlib
-import json
 import shutil
-import sys
 import time
 from collections.abc import Iterator
 
@@ -12,7 +10,9 @@ import aging_report as report
 from aging_load import Load
 from aging_node import DEFAULT_GENERATION_BYTES, MIB, Node
 from aging_rows import Figures, Rows, idle_with_tiny_batches
-from servers import Failed, Programs, machine
+from nodes import Programs
+from reporting import Failed, save, say
+from servers import machine
 
 AGED_ROWS = ("start", "idle", "lookups", "replay", "mixed", "churn", "erasure")  # methods of Rows, in running order
 ROWS = (*AGED_ROWS, "tiny")
@@ -26,7 +26,7 @@ def fresh_node(tools: Programs, name: str, generation_bytes: int) -> Iterator[No
     """Yields a running node. Afterwards, only its log remains."""
     node = Node(tools, tools.directory / name, generation_bytes)
     shutil.rmtree(node.data, ignore_errors=True)
-    node.directory.mkdir(exist_ok=True)
+    node.log_file.unlink(missing_ok=True)
     node.launch()
     try:
         node.wait_serving()
@@ -45,7 +45,7 @@ class Aging:
         self.started = time.monotonic()
 
     def grow(self, load: Load, size: float) -> Figures:
-        node, started, cpu_s = load.node, time.monotonic(), load.node.server.use()[0]
+        node, started, cpu_s = load.node, time.monotonic(), load.node.use()[0]
         unit_bytes = node.generation_bytes if self.arguments.generations else 10**9
         while True:
             status = node.status()
@@ -58,7 +58,7 @@ class Aging:
             load.write(min(int((size - reached[self.axis]) * unit_bytes * 0.8), STEP_BYTES))
         yield from reached.items()
         yield "writing: seconds", time.monotonic() - started
-        yield "writing: CPU seconds", node.server.use()[0] - cpu_s
+        yield "writing: CPU seconds", node.use()[0] - cpu_s
 
     def record(self, title: str, row: str, figures: Figures) -> None:
         try:
@@ -70,7 +70,7 @@ class Aging:
             self.say(f"{title}: {row} failed: {error}")
 
     def say(self, line: str) -> None:
-        print(f"growth: [{time.monotonic() - self.started:3.0f} s] {line}", file=sys.stderr, flush=True)
+        say(f"[{time.monotonic() - self.started:3.0f} s] {line}")
 
     def measure(self) -> None:
         arguments = self.arguments
@@ -96,7 +96,6 @@ class Aging:
         except (Failed, OSError, KeyboardInterrupt) as error:
             self.not_done.append(str(error) or "interrupted")
         columns = self.columns | {"10 TB, extrapolated": report.extrapolate(list(self.columns.values()), self.axis)}
-        found = {"machine": about, "columns": columns, "not_done": self.not_done}
-        (self.tools.directory / "aging.json").write_text(json.dumps(found, indent=2) + "\n")
+        save(self.tools.directory / "aging.json", {"machine": about, "columns": columns, "not_done": self.not_done})
         print(report.table(columns) + "".join(f"\nnot done: {why}\n" for why in self.not_done), end="")
         return 1 if self.not_done else 0

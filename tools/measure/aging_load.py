@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import kafka_client as kafka
 from aging_node import MIB, Node
-from servers import Failed
+from reporting import Failed
 
 WEEK = {"retention.ms": str(7 * 24 * 3600 * 1000)}
 

@@ -1,7 +1,6 @@
-"""The node that tools/growth ages: its process, its topics and its counters. Standard library only."""
+"""The node that tools/growth ages: its topics and its counters."""
 
 import contextlib
-import json
 import pathlib
 import re
 import time
@@ -11,73 +10,61 @@ from collections.abc import Callable, Iterable, Iterator
 
 import disk
 import kafka_client as kafka
-from servers import HOST, Failed, Programs, Server, free_port, run
+import nodes
+from reporting import Failed
 
 MIB = 1 << 20
 DEFAULT_GENERATION_BYTES = 128 * MIB
 WAIT_WITHIN_S = 300
 SETTLE_WITHIN_S = 10
 QUIET_S = 1.1  # longer than the period of the server's timers
-READY = b"andyx-server ready on "
 MAX_WINDOW = 32  # Produce requests in flight
 
 Counters = dict[str, float]
 
 
-class Node:
+class Node(nodes.Node):
     """A single node with default settings, except for the size of its generations."""
 
-    server: Server
     client: kafka.Client
 
-    def __init__(self, tools: Programs, directory: pathlib.Path, generation_bytes: int) -> None:
-        self.tools, self.directory, self.generation_bytes = tools, directory, generation_bytes
-        self.data = directory / "data"
-        self.ports = {name: free_port() for name in ("listen", "peer-listen", "http-listen", "kafka-listen")}
+    def __init__(self, tools: nodes.Programs, directory: pathlib.Path, generation_bytes: int) -> None:
+        super().__init__(tools, directory)
+        if generation_bytes != DEFAULT_GENERATION_BYTES:
+            self.options.append(f"--generation-bytes={generation_bytes}")
+        self.generation_bytes = generation_bytes
+        self.kafka_port = self.add_listener("--kafka-listen")
         self.topics: dict[str, range] = {}
-
-    def launch(self) -> None:
-        flags = [f"--{name}={HOST}:{port}" for name, port in self.ports.items()]
-        if self.generation_bytes != DEFAULT_GENERATION_BYTES:
-            flags.append(f"--generation-bytes={self.generation_bytes}")
-        self.server = Server([str(self.tools.server), f"--data-dir={self.data}", *flags], self.ports["listen"],
-                             self.directory)
 
     def wait_serving(self) -> None:
         """Waits until every partition reports its end offset."""
         def serves() -> bool:
             try:
-                self.client = kafka.Client(self.ports["kafka-listen"])
+                self.client = kafka.Client(self.kafka_port)
                 self.end_offsets()
             except (OSError, Failed):
                 return False
             return True
 
-        self.wait_until("the node is ready", lambda: READY in self.server.log_path.read_bytes())
+        self.wait_until_ready(WAIT_WITHIN_S)
         self.wait_until("all partitions are served", serves)
 
     def wait_until(self, what: str, condition: Callable[[], bool], period_s: float = 0.02) -> None:
         deadline = time.monotonic() + WAIT_WITHIN_S
         while not condition():
-            if self.server.process.poll() is not None:
-                raise Failed(f"the server exited: {self.server.last_line()}")
+            if not self.is_running():
+                raise Failed(f"the server exited: {self.last_line()}")
             if time.monotonic() > deadline:
                 raise Failed(f"timed out after {WAIT_WITHIN_S} s of waiting until {what}")
             time.sleep(period_s)
 
-    def kill(self) -> None:
-        self.server.process.kill()
-        self.server.process.wait()
-
-    def restart(self, kill: bool = False) -> float:
+    def restart_cold(self, kill: bool = False) -> float:
         """Restarts with a cold page cache, and returns the seconds from the launch until all partitions serve."""
         ends = self.end_offsets()
         if kill:
             self.kill()
         else:
-            self.server.stop()
-            if self.server.process.returncode != 0:
-                raise Failed(f"the server did not stop cleanly: {self.server.last_line()}")
+            self.stop()
         self.evict()
         started = time.monotonic()
         self.launch()
@@ -113,21 +100,18 @@ class Node:
         # With more in flight, one group commit would exceed a small generation.
         self.client.produce(requests, min(self.generation_bytes // kafka.REQUEST_BYTES, MAX_WINDOW))
 
-    def cli(self, *words: str) -> str:
-        return str(run([str(self.tools.cli), "--server", f"{HOST}:{self.server.port}", *words], WAIT_WITHIN_S))
-
     def status(self) -> dict[str, typing.Any]:
-        return dict(json.loads(self.cli("node", "status", "--output", "json"))["storage"][0])
+        return dict(self.cli_json("node", "status")["storage"][0])
 
     def metrics(self) -> Counters:
         """Returns the storage metrics without their prefix. Older servers lack some of them."""
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://{HOST}:{self.ports['http-listen']}/metrics", timeout=WAIT_WITHIN_S) as response:
+        with opener.open(f"{self.url}/metrics", timeout=WAIT_WITHIN_S) as response:
             page = response.read().decode()
         return {name: float(value) for name, value in re.findall(r"^andyx_storage_(\w+) (\S+)$", page, re.M)}
 
     def process_counters(self) -> Counters:
-        return {**self.server.io(), "cpu_s": self.server.use()[0], "elapsed_s": time.monotonic()}
+        return {**self.io(), "cpu_s": self.use()[0], "elapsed_s": time.monotonic()}
 
     @contextlib.contextmanager
     def measured(self) -> Iterator[Counters]:
@@ -142,5 +126,5 @@ class Node:
         """Waits until the node stops writing to the disk, for at most SETTLE_WITHIN_S."""
         deadline = time.monotonic() + SETTLE_WITHIN_S
         written = None
-        while written != (written := self.server.io()["write_bytes"]) and time.monotonic() < deadline:
+        while written != (written := self.io()["write_bytes"]) and time.monotonic() < deadline:
             time.sleep(QUIET_S)

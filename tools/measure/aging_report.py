@@ -1,5 +1,7 @@
 """The table of an aged node, and its extrapolation to 10 TB. Pure; standard library only."""
 
+from reporting import markdown_of_columns
+
 UNSUPPORTED = "not supported"
 GIGABYTES, GENERATIONS, FILES, MEMORY = "GB on disk", "generations written", "files", "RSS after a start, MB"
 CLEAN_START, KILLED_START = "start after a clean stop", "start after kill -9"
@@ -30,8 +32,5 @@ def extrapolate(columns: list[Column], axis: str) -> Column:
 
 def table(columns: dict[str, Column]) -> str:
     """Returns Markdown, without the empty columns."""
-    columns = {title: column for title, column in columns.items() if column}
-    lines = [["", *columns], ["---", *["--:"] * len(columns)]]
-    for name in dict.fromkeys(name for column in columns.values() for name in column):
-        lines.append([name, *(shown(column.get(name, "-")) for column in columns.values())])
-    return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
+    return markdown_of_columns({title: {name: shown(value) for name, value in column.items()}
+                                for title, column in columns.items() if column})

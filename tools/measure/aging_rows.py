@@ -10,7 +10,7 @@ import kafka_client as kafka
 from aging_load import MEDIUM, PROBED, SMALL, Load
 from aging_node import MIB, Counters, Node
 from aging_report import CLEAN_START, FILES, KILLED_START, MEMORY, UNSUPPORTED, Value
-from servers import Failed
+from reporting import Failed
 
 IDLE_S = 3
 CATCH_UP_S = 15
@@ -38,7 +38,7 @@ class Rows:
         metrics = self.node.metrics()
         yield "sealed generations", share(metrics, "sealed_generations", 1)
         yield FILES, len(disk.files(self.node.data))
-        yield "RSS after writing, MB", self.node.server.rss_bytes() / 1e6
+        yield "RSS after writing, MB", self.node.rss_bytes() / 1e6
         yield "index on disk (1: yes)", share(metrics, "index_on_disk", 1)
         yield "index cache, MB", share(metrics, "index_cache_bytes", 1e6)
 
@@ -48,11 +48,11 @@ class Rows:
             # Recovery reads the open generation, so it must be equally full at every size.
             self.load.roll_over()
             self.load.write(node.generation_bytes // 2)
-            yield f"{name}: seconds", node.restart(kill)
+            yield f"{name}: seconds", node.restart_cold(kill)
             used = node.process_counters()
             yield f"{name}: MB read", used["rchar"] / 1e6
             yield f"{name}: MB from disk", used["read_bytes"] / 1e6
-        yield MEMORY, node.server.rss_bytes() / 1e6
+        yield MEMORY, node.rss_bytes() / 1e6
 
     def idle(self) -> Figures:
         # After a start, retention catches up, and the reclaimer follows only once it has checked every log.
@@ -101,7 +101,7 @@ class Rows:
         for topic, size in sizes.items():
             node.create(topic, REPLAY_PARTITIONS)
             node.produce(node.frames(topic, kafka.batch(os.urandom(size))) * (REPLAY_BYTES // self.divisor // size))
-        node.restart()  # empties the server's own caches
+        node.restart_cold()  # empties the server's own caches
         node.settle()
         replays = [(f"1 of {REPLAY_PARTITIONS} partitions", topic, size) for topic, size in sizes.items()]
         replays += [("an aged partition", each.name, each.value_bytes) for each in (SMALL, MEDIUM)]
@@ -197,7 +197,7 @@ class Rows:
         yield "erasure: files with the marker afterwards", remaining
         if remaining:
             raise Failed("the marker was not erased")
-        node.restart()  # so that the next read uses the files
+        node.restart_cold()  # so that the next read uses the files
         if read_partition(node, "neighbor", 0) != kept_bytes:
             raise Failed("erasure changed live batches")
 

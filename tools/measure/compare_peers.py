@@ -22,16 +22,9 @@ import compare_iggy
 import compare_perf_test
 from compare_report import KAFKA_REFERENCE
 from compare_workloads import BULK, GO_CLIENTS, KAFKA_ONLY, PARTITIONS, Kind, Work
-from servers import (
-    HOST,
-    READY_WITHIN_S,
-    AndyCluster,
-    Failed,
-    Group,
-    Server,
-    free_port,
-    run,
-)
+from nodes import Cluster, Node
+from reporting import Failed
+from servers import HOST, READY_WITHIN_S, Group, Server, free_port, run
 
 TOPIC = "compare"
 NATS_MODULE = "github.com/nats-io/nats-server/v2@v2.11.4"
@@ -48,7 +41,6 @@ RABBITMQ_READY_WITHIN_S = 240  # it is 10 s of CPU time on two cores
 KAFKA_CLUSTER_ID = "Y29tcGFyZS1jbHVzdGVyMQ"
 KAFKA_REQUESTS = 5  # of its own client without a reply; at a fixed rate messages wait for the next one
 BACKLOG_SECONDS = 2  # of publishing, for a backlog that is then consumed repeatedly
-HTTP_PORT_ABOVE = 2000
 START_POLL_S = 0.005
 IDLE_SECONDS = 5  # after the first message, before memory is measured
 PERF_TEST_FIRST_MESSAGES = 2_000_000  # enough for the warm-up to show the rate of a warm JVM
@@ -77,15 +69,25 @@ class Contestant:
         return self.name if self.nodes == 1 else f"{self.name}, {self.nodes} nodes"
 
 
-def await_all(servers: list[Server], said: str | None = None) -> None:
+def await_all(servers: list[Server]) -> None:
     """Waits until the servers are ready, and stops all of them if one is not."""
     try:
         for server in servers:
-            server.wait_ready(said)
+            server.wait_ready()
     except Failed:
         for server in servers:
             server.stop()
         raise
+
+
+def deploy(tools: typing.Any, contestant: Contestant, directory: pathlib.Path) -> Node | Cluster:
+    """Returns Andy X before its start."""
+    options = ["--fsync", "true" if contestant.fsync else "false"]
+    if contestant.variant == "no-poll":
+        options += ["--busy-poll-us", "0"]
+    if contestant.nodes == 1:
+        return Node(tools, directory, *options)
+    return Cluster([Node(tools, directory / "data" / f"node-{each + 1}", *options) for each in range(contestant.nodes)])
 
 
 class System:
@@ -182,8 +184,8 @@ class System:
                  "connections": work.connections, "callers": work.callers, "prefetch": work.prefetch,
                  "messages": work.messages, "duration": f"{work.seconds:.3f}s"}
         if work.kind == Kind.HTTP:
-            flags["http-port"] = server.port + HTTP_PORT_ABOVE
-        return json.loads(run([str(self.tools.go_clients), *(f"-{flag}={value}" for flag, value in flags.items()),
+            flags["http-port"] = server.http_port
+        return json.loads(run([self.tools.go_program("compare_clients"), *(f"-{key}={value}" for key, value in flags.items()),
                                f"{self.key}-http" if work.kind == Kind.HTTP else self.key, action]))
 
     def go_port(self, server: typing.Any) -> int:
@@ -235,35 +237,18 @@ class AndyX(System):
                 raise Failed(f"{program} is not built")
         return run([str(self.tools.server), "--version"]).split()[-1]
 
-    def start(self, contestant, directory, ready=True, flags=()):
-        """With `ready`, when it serves; else at once."""
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("ANDYX_")}
-        environment["ANDYX_BUILD_DIR"] = str(self.tools.build)
-        if contestant.nodes > 1:
-            return AndyCluster(directory / "data", environment)
-        port = free_port()
-        polling = ["--busy-poll-us", "0"] if contestant.variant == "no-poll" else []
-        server = Server([str(self.tools.server), *polling, *flags, "--data-dir", str(directory / "data"),
-                         "--listen", f"{HOST}:{port}", "--peer-listen", f"{HOST}:0",
-                         "--fsync", "true" if contestant.fsync else "false"], port, directory, environment)
-        server.nodes = [f"{HOST}:{port}"]
-        if ready:
-            server.wait_ready()
-        return server
-
-    def bench(self, server, *words):
-        return json.loads(run([str(self.tools.bench), "--server", ",".join(server.nodes), *words, "--json", "-"]))
-
-    def cli(self, node, *words):
-        return json.loads(run([str(self.tools.cli), "--server", node, *words, "--output", "json"]))
+    def start(self, contestant, directory):
+        deployment = deploy(self.tools, contestant, directory)
+        deployment.start()
+        return deployment
 
     def stored(self, server, name):
-        said = self.cli(",".join(server.nodes), "topic", "describe", name)
+        said = server.cli_json("topic", "describe", name)
         return sum(p["committed_offset"] - p["start_offset"] for p in said["partitions"])
 
     def syncs(self, server):
         """(syncs, bytes written to what is synced), over all nodes."""
-        shards = [shard for node in server.nodes for shard in self.cli(node, "node", "status")["storage"]]
+        shards = [shard for node in server.nodes for shard in node.cli_json("node", "status")["storage"]]
         return sum(shard["syncs"] for shard in shards), sum(shard["written_bytes"] for shard in shards)
 
     def publish(self, server, contestant, name, work):
@@ -277,7 +262,7 @@ class AndyX(System):
             each, _ = compare_iggy.batches(work.messages, work.size, Iggy.connections, work.rate)
             words += ["--burst", str(each)]
         before = self.syncs(server)
-        report = self.bench(server, *words, *(["--one-at-a-time"] if work.one_at_a_time else []))
+        report = server.bench(*words, *(["--one-at-a-time"] if work.one_at_a_time else []))
         after = self.syncs(server)
         syncs, written = after[0] - before[0], after[1] - before[1]
         return self.counted({"messages": report["messages_acked"], "elapsed_s": report["elapsed_s"],
@@ -286,7 +271,7 @@ class AndyX(System):
                             work, work.messages, report["messages_acked"])
 
     def consume(self, server, name, work, stored):
-        report = self.bench(server, "consume", name, "--messages", str(stored), "--seconds", str(work.seconds))
+        report = server.bench("consume", name, "--messages", str(stored), "--seconds", str(work.seconds))
         messages = report["messages_consumed"]
         if round(report["bytes_per_s"] * report["elapsed_s"]) != messages * work.size:
             raise Failed("not every byte came")
@@ -297,11 +282,10 @@ class AndyX(System):
         return self.consume_with_go(server, "read", name, work, stored)
 
     def call_lightly(self, server: typing.Any, name: str, work: Work) -> Result:
-        nodes = ",".join(server.nodes)
-        self.cli(nodes, "topic", "create", name, "--replication-factor", str(work.nodes))
-        self.bench(server, "produce", name, "--messages", "1")  # returns when the partition accepts messages
-        topic = self.cli(nodes, "topic", "describe", name)
-        port = server.port + topic["partitions"][0]["main"] - 1
+        server.cli("topic", "create", name, "--replication-factor", str(work.nodes))
+        server.bench("produce", name, "--messages", "1")  # returns when the partition accepts messages
+        topic = server.cli_json("topic", "describe", name)
+        port = server.nodes[topic["partitions"][0]["main"] - 1].port
         result = json.loads(run([str(self.tools.load), "andyx", "publish", "--port", str(port),
                                  "--topic-id", str(topic["topic_id"]), "--connections", str(work.connections),
                                  "--size", str(work.size), "--messages", str(work.messages),
@@ -321,16 +305,9 @@ class Baseline(AndyX):
         folder = self.tools.programs.get(self.key)
         if not folder:
             raise Failed("--program baseline=FOLDER runs the andyx-server, andyx-bench and andyx-cli in that folder")
-        # tools/cluster expects the layout of a build directory.
-        own = copy.copy(self.tools)
-        own.build = self.tools.directory / "baseline"
+        self.tools = copy.copy(self.tools)
         for program in ("server", "bench", "cli"):
-            link = own.build / getattr(self.tools, program).relative_to(self.tools.build)
-            link.parent.mkdir(parents=True, exist_ok=True)
-            link.unlink(missing_ok=True)
-            link.symlink_to(pathlib.Path(folder) / link.name)
-            setattr(own, program, link)
-        self.tools = own
+            setattr(self.tools, program, pathlib.Path(folder) / f"andyx-{program}")
         return super().find()
 
 
@@ -452,7 +429,7 @@ class KafkaProtocol(System):
             raise Failed("Java or the jars of Kafka are not installed; tools/compare --install brings them")
         return ["java", "-cp", f"{self.jars_folder()}/*", *words]
 
-    def launch(self, contestant: Contestant, directory: pathlib.Path) -> Server:
+    def launch(self, contestant: Contestant, directory: pathlib.Path) -> typing.Any:
         """Starts one node and returns immediately. Its port is the Kafka port."""
         raise NotImplementedError
 
@@ -494,8 +471,8 @@ class KafkaProtocol(System):
         flags = {"scenario": work.kind.value, "port": server.port, "name": name, "partitions": PARTITIONS,
                  "replicas": work.nodes, "clients": work.connections, "size": work.size, "rate": work.rate,
                  "messages": work.messages, "duration": f"{work.seconds:.3f}s"}
-        result: Result = json.loads(run([str(self.tools.go_kafka), *(f"-{key}={value}" for key, value in flags.items())]))
-        return result
+        program = self.tools.go_program("compare_kafka")
+        return dict(json.loads(run([program, *(f"-{key}={value}" for key, value in flags.items())])))
 
 
 class AndyXKafka(KafkaProtocol):
@@ -511,25 +488,20 @@ class AndyXKafka(KafkaProtocol):
     def find(self) -> str:
         return str(AndyX(self.tools).find())
 
-    def launch(self, contestant: Contestant, directory: pathlib.Path) -> Server:
-        port = free_port()
-        server: Server = AndyX(self.tools).start(contestant, directory, ready=False,
-                                                 flags=("--kafka-listen", f"{HOST}:{port}"))
-        server.port = port
-        return server
+    def deploy(self, contestant: Contestant, directory: pathlib.Path) -> Node | Cluster:
+        deployment = deploy(self.tools, contestant, directory)
+        deployment.port, *_ = [node.add_listener("--kafka-listen") for node in deployment.nodes]
+        return deployment
+
+    def launch(self, contestant: Contestant, directory: pathlib.Path) -> typing.Any:
+        node = self.deploy(contestant, directory).nodes[0]
+        node.launch()
+        return node
 
     def start(self, contestant: Contestant, directory: pathlib.Path) -> typing.Any:
-        if contestant.nodes == 1:
-            server = self.launch(contestant, directory)
-            await_all([server], said="andyx-server ready on ")
-            return server
-        cluster = AndyX(self.tools).start(contestant, directory)
-        found = re.search(r"serving Kafka clients .*\blisten=\S+:(\d+)", (cluster.directory / "node-1.log").read_text())
-        if not found:
-            cluster.stop()
-            raise Failed("its first node has no Kafka listener")
-        cluster.port = int(found[1])
-        return cluster
+        deployment = self.deploy(contestant, directory)
+        deployment.start()
+        return deployment
 
 
 class BaselineKafka(AndyXKafka):

@@ -5,6 +5,8 @@ import statistics
 import typing
 import xml.sax.saxutils
 
+from reporting import markdown, short, svg
+
 COLORS = {"andyx": "#0072b2", "andyx-kafka": "#0072b2", "nats": "#d55e00", "redis": "#009e73", "kafka": "#cc79a7",
           "rabbitmq": "#e69f00", "iggy": "#56b4e9"}
 REFERENCE = "Andy X"
@@ -78,53 +80,37 @@ def shares(summary, limits):
     return found
 
 
-def short(number):
-    if number is None:
-        return "-"
-    for size, unit in ((1e6, "M"), (1e3, "k")):
-        if number >= size:
-            return f"{number / size:.3g} {unit}"
-    return f"{number:.3g}"
+def shown(number: float | None, style: str, unit: str = "") -> str:
+    return "-" if number is None else f"{number:{style}}{unit}"
 
 
 def table(summary, share_rows, not_run):
     """Markdown."""
-    lines = ["| workload | | messages/s | least … most | Andy X is | p50, p99 ms | server CPU, µs each | "
-             "written / payload | KB for each sync |",
-             "|---|---|---|---|---|---|---|---|---|"]
-    for row in sorted(summary, key=lambda row: row["workload"]):
-        latency = "-" if row["p50_ms"] is None else f"{row['p50_ms']:.3g}, {row['p99_ms']:.3g}"
-        ratio = "-" if row["andyx_ratio"] is None else f"{row['andyx_ratio']:.2f} ×"
-        cpu, factor, synced = row["cpu_us"], row["write_factor"], row["bytes_per_sync"]
-        lines.append(f"| {row['workload']} | {row['contestant']} | {short(row['messages_per_s'])} | "
-                     f"{short(row['least'])} … {short(row['most'])} | {ratio} | {latency} | "
-                     f"{'-' if cpu is None else f'{cpu:.3g}'} | {'-' if factor is None else f'{factor:.2f}'} | "
-                     f"{'-' if synced is None else f'{synced / 1000:.0f}'} |")
+    rows = [[row["workload"], row["contestant"], short(row["messages_per_s"]),
+             f"{short(row['least'])} … {short(row['most'])}", shown(row["andyx_ratio"], ".2f", " ×"),
+             "-" if row["p50_ms"] is None else f"{row['p50_ms']:.3g}, {row['p99_ms']:.3g}", shown(row["cpu_us"], ".3g"),
+             shown(row["write_factor"], ".2f"), shown(row["bytes_per_sync"] and row["bytes_per_sync"] / 1000, ".0f")]
+            for row in sorted(summary, key=lambda row: row["workload"])]
+    parts = [markdown(["workload", "", "messages/s", "least … most", "Andy X is", "p50, p99 ms", "server CPU, µs each",
+                       "written / payload", "KB for each sync"], rows)]
     if any(row["rate"] and row["system"] == "iggy" for row in summary):
-        lines += ["", "Iggy's latencies leave out the up to 4 ms in which a batch fills. In fixed-bursts those of "
-                      "Andy X count from the same moment."]
+        parts.append("Iggy's latencies leave out the up to 4 ms in which a batch fills. In fixed-bursts those of "
+                     "Andy X count from the same moment.\n")
     if share_rows:
-        lines += ["", "| workload | Andy X of `limit` | of `limit` that writes as much | written / payload | "
-                  "of the disk alone, in its two fastest ways |", "|---|---|---|---|---|"]
-        for row in share_rows:
-            writing = row["limit_of_writes_share"]
-            ways = ", ".join(f"{share:.2f} {way}" for way, share in list(row["disk_shares"].items())[:2])
-            lines.append(f"| {row['workload']} | {row['limit_share']:.2f} | "
-                         f"{'-' if writing is None else f'{writing:.2f}'} | {row['write_factor'] or 0:.2f} | "
-                         f"{ways or '-'} |")
-    for name, why in not_run.items():
-        lines.append(f"\nnot run: {name}: {why}")
-    return "\n".join(lines) + "\n"
+        rows = [[row["workload"], f"{row['limit_share']:.2f}", shown(row["limit_of_writes_share"], ".2f"),
+                 f"{row['write_factor'] or 0:.2f}",
+                 ", ".join(f"{share:.2f} {way}" for way, share in list(row["disk_shares"].items())[:2]) or "-"]
+                for row in share_rows]
+        parts.append(markdown(["workload", "Andy X of `limit`", "of `limit` that writes as much", "written / payload",
+                               "of the disk alone, in its two fastest ways"], rows))
+    return "\n".join([*parts, *(f"not run: {name}: {why}\n" for name, why in not_run.items())])
 
 
 def cold_table(summary: list[dict[str, typing.Any]]) -> str:
     """Returns the additional figures of the workloads that read from the disk, as Markdown."""
     rows = [[row["workload"], row["contestant"], *(short(row[field]) for field in COLD_COLUMNS)]
             for row in sorted(summary, key=lambda row: row["workload"]) if row["read_factor"] is not None]
-    if not rows:
-        return ""
-    head = ["workload", "", *COLD_COLUMNS.values()]
-    return "\n" + "".join(f"| {' | '.join(cells)} |\n" for cells in (head, ["---"] * len(head), *rows))
+    return "\n" + markdown(["workload", "", *COLD_COLUMNS.values()], rows) if rows else ""
 
 
 def start_table(starts: list[dict[str, typing.Any]]) -> str:
@@ -135,12 +121,11 @@ def start_table(starts: list[dict[str, typing.Any]]) -> str:
                       for field in ("start_s", "idle_bytes")]
                for name in dict.fromkeys(each["contestant"] for each in starts)}
     ours = medians.get(KAFKA_REFERENCE)
-    lines = ["", "| start | seconds to the first acknowledgement | times Andy X | idle memory, MB | times Andy X |",
-             "|---|---|---|---|---|"]
-    for name, (start_s, idle_bytes) in medians.items():
-        slower, larger = (f"{start_s / ours[0]:.1f}", f"{idle_bytes / ours[1]:.1f}") if ours else ("-", "-")
-        lines.append(f"| {name} | {start_s:.3f} | {slower} | {idle_bytes / 1e6:.0f} | {larger} |")
-    return "\n".join(lines) + "\n"
+    rows = [[name, f"{start_s:.3f}", shown(start_s / ours[0] if ours else None, ".1f"), f"{idle_bytes / 1e6:.0f}",
+             shown(idle_bytes / ours[1] if ours else None, ".1f")]
+            for name, (start_s, idle_bytes) in medians.items()]
+    return "\n" + markdown(["start", "seconds to the first acknowledgement", "times Andy X", "idle memory, MB",
+                            "times Andy X"], rows)
 
 
 def plot(summary):
@@ -167,5 +152,4 @@ def plot(summary):
             out.append(f'<text x="{left + row["most"] * scale + 6:.1f}" y="{y + 14}">{short(row["messages_per_s"])}</text>')
             y += bar
         y += block - bar
-    return (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {y}" font-family="sans-serif" '
-            f'font-size="12">\n<rect width="{width}" height="{y}" fill="white"/>\n' + "\n".join(out) + "\n</svg>\n")
+    return svg(width, y, out)

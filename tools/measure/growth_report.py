@@ -3,19 +3,14 @@
 import math
 import xml.sax.saxutils
 
+from reporting import markdown, short, svg
+
 COLORS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7")
 WIDTH, HEIGHT, LEFT, RIGHT, TOP, BOTTOM = 620, 260, 80, 150, 40, 40
 # {part: (title, what x is, what y is)}
 PARTS = {"partitions": ("publishing to more and more partitions", "partitions", "messages/s"),
          "connections": ("publishing over more and more connections", "connections", "messages/s"),
          "stored": ("with more and more stored", "GB of payloads", "bytes/s")}
-
-
-def short(number):
-    for size, unit in ((1e9, "G"), (1e6, "M"), (1e3, "k")):
-        if number >= size:
-            return f"{number / size:.3g} {unit}"
-    return f"{number:.3g}"
 
 
 def lines_of(points, part):
@@ -34,15 +29,13 @@ def table(points, idle, not_done):
         lines = lines_of(points, part)
         if not lines:
             continue
-        out += [f"**{title}**", "", f"| {x_name} | " + " | ".join(f"{name}, {y_name}" for name in lines) + " |",
-                "|---" * (len(lines) + 1) + "|"]
-        for x in sorted({x for line in lines.values() for x, _ in line}):
-            cells = [dict(line).get(x) for line in lines.values()]
-            out.append(f"| {x:,} | " + " | ".join("-" if y is None else short(y) for y in cells) + " |")
+        xs = sorted({x for line in lines.values() for x, _ in line})
+        rows = [[f"{x:,}", *(short(dict(line).get(x)) for line in lines.values())] for x in xs]
         first = next(iter(lines.values()))
-        out += ["", f"least of most: {min(y for _, y in first) / max(y for _, y in first):.2f}", ""]
+        out += [f"**{title}**\n", markdown([x_name, *(f"{name}, {y_name}" for name in lines)], rows),
+                f"least of most: {min(y for _, y in first) / max(y for _, y in first):.2f}\n"]
     if idle:
-        out += ["| idle | |", "|---|---|"] + [f"| {what} | {value:.3g} {unit} |" for what, value, unit in idle] + [""]
+        out.append(markdown(["idle", ""], ([what, f"{value:.3g} {unit}"] for what, value, unit in idle)))
     out += [f"not done: {what}" for what in not_done]
     return "\n".join(out).rstrip() + "\n"
 
@@ -85,5 +78,4 @@ def plot(points):
         if lines:
             out += chart(part, lines, top)
             top += HEIGHT
-    return (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {top}" font-family="sans-serif" '
-            f'font-size="12">\n<rect width="{WIDTH}" height="{top}" fill="white"/>\n' + "\n".join(out) + "\n</svg>\n")
+    return svg(WIDTH, top, out)

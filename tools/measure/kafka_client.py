@@ -8,7 +8,8 @@ import typing
 from collections.abc import Iterable, Iterator, Sequence
 from struct import pack
 
-from servers import HOST, Failed
+from reporting import Failed
+from servers import HOST
 
 PRODUCE, FETCH, LIST_OFFSETS = (0, 7), (1, 4), (2, 1)  # API key and version
 CREATE_TOPICS, DELETE_TOPICS, INIT_PRODUCER_ID, ALTER_CONFIGS = (19, 2), (20, 1), (22, 0), (44, 0)

@@ -1,5 +1,4 @@
-"""Server processes that are measured, by tools/compare and tools/growth: started with a fresh directory on
-127.0.0.1, watched in /proc, stopped by their process id. Standard library only."""
+"""Watches servers in /proc, and runs those of other systems on 127.0.0.1. nodes.py runs those of Andy X."""
 
 import collections
 import os
@@ -10,6 +9,8 @@ import socket
 import subprocess
 import time
 
+from reporting import Failed
+
 HOST = "127.0.0.1"
 READY_WITHIN_S = 90
 STOP_WITHIN_S = 60
@@ -17,23 +18,10 @@ SETTLE_WITHIN_S = 10
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
 
-class Failed(Exception):
-    """Why something could not be run, in one line."""
-
-
 def free_port():
     with socket.socket() as listener:
         listener.bind((HOST, 0))
         return listener.getsockname()[1]
-
-
-def is_free(port):
-    with socket.socket() as listener:
-        try:
-            listener.bind((HOST, port))
-        except OSError:
-            return False
-        return True
 
 
 def run(command, within_s=1800, **more):
@@ -56,22 +44,6 @@ def machine():
     return {"cpu": cpu, "cores": os.cpu_count(), "kernel": platform.release(),
             "memory_bytes": os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"),
             "load_average_at_start": os.getloadavg()[0], "clients": "on the same machine"}
-
-
-class Programs:
-    """Andy X's own, in ANDYX_BUILD_DIR (build), and the directory for data and results."""
-
-    def __init__(self, directory, name):
-        self.build = pathlib.Path(os.environ.get("ANDYX_BUILD_DIR", "build")).resolve()
-        self.server = self.build / "server" / "andyx-server"
-        self.bench = self.build / "tools" / "andyx-bench"
-        self.cli = self.build / "tools" / "andyx-cli"
-        self.directory = pathlib.Path(directory or self.build / name).resolve()
-        self.directory.mkdir(parents=True, exist_ok=True)
-
-    def make(self, *more):
-        run(["ninja", "-C", str(self.build), "server/andyx-server", "tools/andyx-bench", "tools/andyx-cli", *more],
-            within_s=7200)
 
 
 class Measured:
@@ -169,35 +141,3 @@ class Group(Measured):
     def stop(self):
         for server in self.servers:
             server.stop()
-
-
-class AndyCluster(Measured):
-    """Three nodes by tools/cluster, which also stops them."""
-
-    NODES = 3
-    PEER_PORTS_ABOVE = 1000
-    TRIES = 100
-
-    def __init__(self, directory, environment):
-        self.directory = directory
-        self.port = self.free_base()
-        self.tool = str(pathlib.Path(__file__).resolve().parents[1] / "cluster")
-        self.environment = environment
-        run([self.tool, str(self.NODES), "--dir", str(directory), "--port", str(self.port), "--detach"],
-            within_s=4 * READY_WITHIN_S, env=environment)
-        self.nodes = [f"{HOST}:{self.port + node}" for node in range(self.NODES)]
-
-    def free_base(self):
-        """The first of as many ports in a row, which are free a thousand higher, too."""
-        for _ in range(self.TRIES):
-            base = free_port()
-            wanted = [base + node + above for node in range(self.NODES) for above in (0, self.PEER_PORTS_ABOVE)]
-            if max(wanted) < 65000 and all(is_free(port) for port in wanted):
-                return base
-        raise Failed("there are no six free ports for a cluster")
-
-    def pids(self):
-        return [int((self.directory / f"node-{node + 1}.pid").read_text()) for node in range(self.NODES)]
-
-    def stop(self):
-        run([self.tool, "--stop", str(self.directory)], within_s=2 * STOP_WITHIN_S, env=self.environment)
