@@ -20,6 +20,7 @@
 #include "server/broker/group/group_coordinators.h"
 #include "server/broker/group/group_lag.h"
 #include "server/broker/image_waiters.h"
+#include "server/broker/loop_context.h"
 #include "server/broker/loop_counters.h"
 #include "server/broker/loop_load.h"
 #include "server/broker/metadata_catch_up.h"
@@ -46,7 +47,7 @@ struct LoopSchemas;
 class NodeLinks;
 class Partition;
 
-class CoreLoop {
+class CoreLoop final : public LoopContext {
  public:
   CoreLoop(Node& node, std::uint32_t index, std::unique_ptr<net::Loop> loop);
   ~CoreLoop();
@@ -77,15 +78,17 @@ class CoreLoop {
     });
   }
 
-  Node& node() const { return node_; }
+  Node& node() const override { return node_; }
+  NodeId node_id() const override { return node_.config.node_id; }
+  CoreLoop& core_loop() override { return *this; }
   std::uint32_t index() const { return index_; }
-  net::Loop& net_loop() { return *loop_; }
+  net::Loop& net_loop() override { return *loop_; }
   LoopDisks& disks() { return disks_; }
   WriteQueue& writes(PartitionId id) { return disks_.of(id).messages; }
   // For changes of subscriptions: answers go on while a full disk refuses messages.
   WriteQueue& cursor_writes(PartitionId id) { return disks_.of(id).cursors; }
   TailCacheBudget& cache_budget() { return cache_budget_; }
-  Deadlines& deadlines() { return deadlines_; }
+  Deadlines& deadlines() override { return deadlines_; }
   PullSessions& pulls() { return pulls_; }
   Healing& healing() { return healing_; }
   FormerMains& former_mains() { return former_mains_; }
@@ -100,7 +103,7 @@ class CoreLoop {
   AppendTimes& append_times() { return append_times_; }
   const Access& access() const { return access_; }
   FailedAttempts& failed_attempts() { return failed_attempts_; }
-  const Image& image() const { return *image_; }
+  const Image& image() const override { return *image_; }
   std::shared_ptr<const Image> image_pointer() const { return image_; }
   bool draining() const { return draining_; }
   // BOOTTIME milliseconds of its last short tick; 0: none yet. Any thread.
@@ -110,7 +113,7 @@ class CoreLoop {
   TopicCounters& topic_counters() { return topic_counters_; }
   int& hidden_scans() { return hidden_scans_; }  // reads in progress for visible_lag.h
   // To the other nodes; null until they are set, and on a node that has none.
-  NodeLinks* links() { return pulls_.links(); }
+  NodeLinks* links() override { return pulls_.links(); }
   void set_links(std::unique_ptr<NodeLinks> links);
 
   // The loop's part of a new image: opens, changes and closes partitions.
@@ -149,14 +152,6 @@ class CoreLoop {
   std::size_t session_count() const { return sessions_.size(); }
   void add_session(Session& session);
   void remove_session(const Session& session);
-  // Here, or by the mailbox where another thread calls.
-  template <typename Work>
-  void run_or_post(Work work) {
-    if (loop_->on_loop_thread())
-      work();
-    else
-      loop_->post(std::move(work));
-  }
 
   // Looked at again at the next short tick.
   void add_parked(PartitionId partition) { parked_.insert(partition); }
