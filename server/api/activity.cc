@@ -1,17 +1,15 @@
 #include "server/api/activity.h"
 
 #include <algorithm>
-#include <optional>
 
-#include "frame_generated.h"
 #include "protocol/base/kafka_group_name.h"
+#include "server/api/released_calls.h"
 #include "server/broker/activity/activity_history.h"
-#include "server/broker/activity/activity_survey.h"
+#include "server/broker/calls/ask.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/over_mains.h"
+#include "server/broker/mains.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
-#include "server/core/metadata/table_bytes.h"
 
 namespace andyx::server {
 namespace {
@@ -20,59 +18,27 @@ namespace {
 // They count as silent, because their disk is stuck or their clock is wrong.
 constexpr std::int64_t kMaxSampleDelayMs = 20'000;
 
-struct ActivityReports {
-  std::map<NodeId, ActivityReport> reports;
-  std::vector<NodeId> silent;
-};
+using ActivityReports = Responses<ActivityReport>;
 
-std::optional<ActivityReport> activity_report_in(const Result<NodeFrame>& response) {
-  const auto* reply = response ? response->frame->body_as_ActivityReply() : nullptr;
-  if (reply == nullptr || reply->report() == nullptr) return std::nullopt;
-  return table::from_bytes<ActivityReport>({reply->report()->data(), reply->report()->size()});
-}
-
-void survey_cluster(CoreLoop& here, const ActivityQuery& query,
-                    std::move_only_function<void(ActivityReports)> done) {
-  const auto found = std::make_shared<ActivityReports>();
-  const auto keep =
-      std::make_shared<OnLastRelease>(here, [found, done = std::move(done)]() mutable {
-        std::ranges::sort(found->silent);
-        done(std::move(*found));
-      });
-  survey_node(here, query, [found, keep, id = here.node().config.node_id](ActivityReport report) {
-    found->reports[id] = std::move(report);
-  });
-  const auto request = [bytes = table::to_bytes(query)](flatbuffers::FlatBufferBuilder& builder) {
-    const auto vector =
-        builder.CreateVector(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
-    return node_body(protocol::Body::ActivityRequest,
-                     protocol::CreateActivityRequest(builder, vector));
-  };
-  for (const NodeRecord& node : here.image().nodes) {
-    if ((node.roles & kBrokerRole) == 0 || node.id == here.node().config.node_id) continue;
-    if (!node.alive || here.links() == nullptr) {
-      found->silent.push_back(node.id);
-      continue;
-    }
-    here.links()->call_able(node.id, kReportsActivity, request, limits::kNodeGatherMs,
-                            [found, keep, id = node.id](const Result<NodeFrame>& response) {
-                              if (auto report = activity_report_in(response))
-                                found->reports[id] = std::move(*report);
-                              else
-                                found->silent.push_back(id);
-                            });
-  }
+void collect_activity(LoopContext& here, const ActivityQuery& query,
+                      EachDone<ActivityReport> done) {
+  ask_each(here, kActivityCall, self_and_brokers(here.image(), here.node_id()), query,
+           std::move(done));
 }
 
 ClusterHistory add_histories(const ActivityQuery& query, std::int64_t now_ms,
-                             ActivityReports found) {
+                             const ActivityReports& found) {
   const std::int64_t step_ms = query.step_ms;
   ClusterHistory sum{.start_ms = query.end_ms - step_ms * query.points,
                      .step_ms = query.step_ms,
-                     .points = std::vector<HistoryPoint>(query.points),
-                     .silent = std::move(found.silent)};
+                     .points = std::vector<HistoryPoint>(query.points)};
   std::int64_t complete_ms = query.end_ms;
-  for (const auto& [node, report] : found.reports) {
+  for (const auto& [node, response] : found) {
+    if (!response) {
+      sum.silent.push_back(node);
+      continue;
+    }
+    const ActivityReport& report = *response;
     sum.merged_ms = std::max(sum.merged_ms, report.merged_ms);
     if (report.recorded_until_ms > now_ms - kMaxSampleDelayMs)
       complete_ms = std::min(complete_ms, report.recorded_until_ms);
@@ -98,10 +64,10 @@ void read_history(CoreLoop& here, ActivityQuery query, HistoryRange range,
   query.points = steps_in(std::min(range.range_ms, kHistoryPoints * interval_ms), query.step_ms);
   const std::int64_t now_ms = net::wall_time_us() / 1'000;
   query.end_ms = now_ms / query.step_ms * query.step_ms;
-  survey_cluster(here, query,
-                 [query, now_ms, done = std::move(done)](ActivityReports found) mutable {
-                   done(add_histories(query, now_ms, std::move(found)));
-                 });
+  collect_activity(here, query,
+                   [query, now_ms, done = std::move(done)](const ActivityReports& found) mutable {
+                     done(add_histories(query, now_ms, found));
+                   });
 }
 
 }  // namespace
@@ -175,25 +141,19 @@ void survey_topics(Admitted<Action::kOverview> admitted, std::vector<TopicId> to
   });
   std::ranges::sort(topics);
   topics.erase(std::ranges::unique(topics).begin(), topics.end());
-  survey_cluster(admitted.loop(), {.topics = std::move(topics), .with_readers = with_readers},
-                 [done = std::move(done)](ActivityReports found) mutable {
-                   auto survey = std::make_shared<TopicSurvey>();
-                   survey->silent = std::move(found.silent);
-                   for (const auto& [node, report] : found.reports) {
-                     for (const ActivityState& state : report.states)
-                       survey->states[{state.topic, state.reader}].add(state);
-                   }
-                   done(SharedSurvey(std::move(survey)));
-                 });
-}
-
-void report_activity_here(FromNode admitted, ByteSpan query, Done<std::string> done) {
-  const auto decoded = table::from_bytes<ActivityQuery>(query);
-  if (!decoded) return done(fail(ErrorCode::kBadArgument, "the activity query is malformed"));
-  survey_node(admitted.loop(), *decoded,
-              [done = std::move(done)](const ActivityReport& report) mutable {
-                done(table::to_bytes(report));
-              });
+  collect_activity(admitted.loop(), {.topics = std::move(topics), .with_readers = with_readers},
+                   [done = std::move(done)](const ActivityReports& found) mutable {
+                     auto survey = std::make_shared<TopicSurvey>();
+                     for (const auto& [node, report] : found) {
+                       if (!report) {
+                         survey->silent.push_back(node);
+                         continue;
+                       }
+                       for (const ActivityState& state : report->states)
+                         survey->states[{state.topic, state.reader}].add(state);
+                     }
+                     done(SharedSurvey(std::move(survey)));
+                   });
 }
 
 }  // namespace andyx::server

@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/base/shared_bytes.h"
 #include "server/api/admission.h"
 #include "server/broker/activity/activity_report.h"
 #include "server/runtime/done.h"
@@ -51,8 +50,5 @@ using SharedSurvey = std::shared_ptr<const TopicSurvey>;
 // Omits the topics that the session may not see.
 void survey_topics(Admitted<Action::kOverview> admitted, std::vector<TopicId> topics,
                    bool with_readers, Done<SharedSurvey> done);
-
-// Responds to the encoded ActivityQuery of another node with an encoded ActivityReport.
-void report_activity_here(FromNode admitted, ByteSpan query, Done<std::string> done);
 
 }  // namespace andyx::server

@@ -1,7 +1,9 @@
 #include "server/api/at_position.h"
 
 #include <algorithm>
+#include <cassert>
 
+#include "server/broker/calls/ask_mains.h"
 #include "server/broker/first_error.h"
 
 namespace andyx::server {
@@ -53,28 +55,16 @@ void at_position_here(CoreLoop& here, const AtPosition& what, StatusDone done) {
   for_each_partition(here, what.topic, visit, [all_done] {});
 }
 
-void at_position_on_mains(
-    CoreLoop& here, const AtPosition& what,
-    std::function<frame::Body(flatbuffers::FlatBufferBuilder&, const MainShare&, Position)> remote,
-    StatusDone done) {
+void at_position_on_mains(CoreLoop& here, const CallType<AtPosition, void>& call,
+                          const AtPosition& what, StatusDone done) {
   // Clients retry kNotInSync, so it must mean that no partition has changed.
   for (const std::uint32_t index : what.partitions) {
     if (Status enough = check_min_in_sync(*what.topic, index); !enough)
       return done(std::move(enough));
   }
-  MainsQuestion question;
-  question.topic = what.topic->id;
-  question.from = what.partitions.front();
-  question.to = what.partitions.back() + 1;
-  question.once = true;
-  question.is_idempotent = false;  // a late copy would undo what followed the confirmation
-  question.local = [what](CoreLoop& home, const MainShare& share, Position, StatusDone answered) {
-    AtPosition mine = what;
-    mine.partitions = share.partitions;
-    at_position_here(home, mine, std::move(answered));
-  };
-  question.remote = std::move(remote);
-  ask_mains(here, std::move(question), [done = std::move(done)](Status status) mutable {
+  assert(!what.partitions.empty());
+  const MainsTarget target{what.topic->id, what.partitions.front(), what.partitions.back() + 1};
+  ask_mains(here, call, target, what, [done = std::move(done)](Status status) mutable {
     if (status || status.error().code != ErrorCode::kNotInSync) return done(std::move(status));
     done(fail(ErrorCode::kTimedOut,
               "the change may or may not have taken effect: " + status.error().message,

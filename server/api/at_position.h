@@ -6,9 +6,11 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "common_generated.h"
+#include "server/broker/calls/call_type.h"
 #include "server/broker/over_mains.h"
 
 namespace andyx::server {
@@ -19,6 +21,8 @@ struct AtPosition {
   std::vector<std::uint32_t> partitions;  // indexes, ascending; not empty
   // On the partition's loop; `done` there, or not at all when the partition has gone.
   std::function<void(Partition&, Offset, std::function<void(const Status&)> done)> work;
+  std::string subscription{};  // its name, if the work is for one
+  Position version = 0;        // set by ask_mains()
 };
 
 Status check_position(const protocol::Start& position);
@@ -30,11 +34,8 @@ Result<std::vector<std::uint32_t>> named_partitions(const Topic& topic, std::int
 // Where this node is main of all: kNotMain otherwise.
 void at_position_here(CoreLoop& here, const AtPosition& what, StatusDone done);
 
-// At every main; `remote` is the request for another node. A main that may have done it and whose
-// answer was lost is asked again.
-void at_position_on_mains(
-    CoreLoop& here, const AtPosition& what,
-    std::function<frame::Body(flatbuffers::FlatBufferBuilder&, const MainShare&, Position)> remote,
-    StatusDone done);
+// Does the work on every main. `call` is kPurgeCall or kResetCall.
+void at_position_on_mains(CoreLoop& here, const CallType<AtPosition, void>& call,
+                          const AtPosition& what, StatusDone done);
 
 }  // namespace andyx::server

@@ -1,13 +1,15 @@
 #include "server/api/backups.h"
 
+#include <fmt/format.h>
+
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <utility>
+#include "protocol/base/try_done.h"
 #include "server/backup/backup_calls.h"
+#include "server/broker/calls/ask.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/over_mains.h"
-#include "server/broker/routing.h"
 #include "server/core/metadata/apply_commands.h"
 
 namespace andyx::server {
@@ -15,19 +17,34 @@ namespace {
 
 void ask_backup_controller(CoreLoop& here, BackupRequest request, Done<BackupState> done) {
   constexpr std::uint32_t kBackupCallMs = 120'000;  // finding a topic can take many downloads
-  if (const Status possible =
-          require_feature_level(here.image(), FeatureLevel::kLongRunning, "a backup");
-      !possible)
-    return done(std::unexpected(possible.error()));
-  const NodeId controller = here.node().controller->leader();
-  if (controller == 0) return done(fail(ErrorCode::kNoController, "backups need a controller"));
-  call_for_backup(here, controller, std::move(request), kBackupCallMs,
-                  [&here, done = std::move(done)](Result<BackupResponse> response) mutable {
-                    if (!response) return done(std::unexpected(response.error()));
-                    after_image(here, response->version,
-                                [state = std::move(response->state), done = std::move(done)](
-                                    const Status&) mutable { done(std::move(state)); });
-                  });
+  ANDYX_TRY_DONE(done, require_feature_level(here.image(), FeatureLevel::kLongRunning, "a backup"));
+  ask_controller(here, backup_call(kBackupCallMs), std::move(request),
+                 [&here, done = std::move(done)](Result<BackupResponse> response) mutable {
+                   ANDYX_TRY_DONE(done, response);
+                   after_image(here, response->version,
+                               [state = std::move(response->state), done = std::move(done)](
+                                   const Status&) mutable { done(std::move(state)); });
+                 });
+}
+
+// The problem has the code kOverloaded, because with any other, a client that waits for a backup
+// would conclude that the backup has failed. The backup's own problem reports offline partitions.
+BackupState with_pending_bytes(BackupState state, const Responses<BackupResponse>& brokers) {
+  std::string missing;
+  for (const auto& [node, response] : brokers) {
+    if (response)
+      state.pending_bytes += response->state.pending_bytes;
+    else
+      missing +=
+          fmt::format("; the pending bytes omit node {}: {}", node, response.error().message);
+  }
+  if (!missing.empty() && state.problem_code == ErrorCode::kOk) {
+    state.set_problem({.code = ErrorCode::kOverloaded,
+                       .message = "the status is incomplete",
+                       .specific_remedy = "Run andyx-cli cluster status, then try again."});
+  }
+  state.problem += missing;
+  return state;
 }
 
 }  // namespace
@@ -47,18 +64,13 @@ void describe_backups(Admitted<Action::kBackupStatus> admitted, Done<BackupState
   CoreLoop& here = admitted.loop();
   ask_backup_controller(here, {.step = BackupStep::kStatus},
                         [&here, done = std::move(done)](Result<BackupState> known) mutable {
-                          if (!known) return done(std::move(known));
-                          const auto state = std::make_shared<BackupState>(std::move(*known));
-                          const auto all = std::make_shared<OnLastRelease>(
-                              here, [state, done = std::move(done)]() mutable { done(*state); });
-                          for (const NodeId node : online_brokers(here.image())) {
-                            call_for_backup(here, node, {.step = BackupStep::kPendingBytes},
-                                            limits::kNodeGatherMs,
-                                            [state, all](const Result<BackupResponse>& part) {
-                                              if (part)
-                                                state->pending_bytes += part->state.pending_bytes;
-                                            });
-                          }
+                          ANDYX_TRY_DONE(done, known);
+                          ask_each(here, backup_call(), online_brokers(here.image()),
+                                   {.step = BackupStep::kPendingBytes},
+                                   [state = std::move(*known), done = std::move(done)](
+                                       const Responses<BackupResponse>& brokers) mutable {
+                                     done(with_pending_bytes(std::move(state), brokers));
+                                   });
                         });
 }
 

@@ -9,9 +9,6 @@
 
 namespace andyx::server {
 
-// In HelloReply::abilities.
-inline constexpr std::uint64_t kKnowsBackups = 1'024;
-
 // Requests a backup, and returns the state from before it.
 void request_backup(Admitted<Action::kBackupCreate> admitted, bool take_over,
                     Done<BackupState> done);

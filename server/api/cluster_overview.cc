@@ -100,7 +100,7 @@ ClusterOverview overview_of(CoreLoop& here, Members members, std::string silence
 // `locally` where this node is the one to answer: `silence` says why the controller does not, and
 // is empty where this is the controller.
 using Locally = std::move_only_function<void(std::string silence)>;
-void ask_controller(Session& session, ToController elsewhere, Locally locally) {
+void pass_to_controller(Session& session, ToController elsewhere, Locally locally) {
   CoreLoop& here = session.loop();
   const Node& node = here.node();
   if (node.controller->leading()) return locally({});
@@ -125,20 +125,20 @@ void ask_controller(Session& session, ToController elsewhere, Locally locally) {
 void look_at_cluster(Admitted<Action::kClusterStatus> admitted, ToController elsewhere,
                      std::move_only_function<void(const ClusterOverview&)> here) {
   CoreLoop& loop = admitted.loop();
-  ask_controller(admitted.session(), std::move(elsewhere),
-                 [&loop, here = std::move(here)](std::string silence) mutable {
-                   with_members(loop, [&loop, silence = std::move(silence),
-                                       here = std::move(here)](Members members) mutable {
-                     here(overview_of(loop, std::move(members), std::move(silence)));
-                   });
-                 });
+  pass_to_controller(admitted.session(), std::move(elsewhere),
+                     [&loop, here = std::move(here)](std::string silence) mutable {
+                       with_members(loop, [&loop, silence = std::move(silence),
+                                           here = std::move(here)](Members members) mutable {
+                         here(overview_of(loop, std::move(members), std::move(silence)));
+                       });
+                     });
 }
 
 // Without the controller nobody knows who is alive: nothing is safe then.
 void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, ToController elsewhere,
                  std::move_only_function<void(const SafeToStop&)> here) {
   CoreLoop& loop = admitted.loop();
-  ask_controller(
+  pass_to_controller(
       admitted.session(), std::move(elsewhere),
       [&loop, node, here = std::move(here)](const std::string& silence) mutable {
         if (!silence.empty())

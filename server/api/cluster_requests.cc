@@ -12,10 +12,6 @@
 
 namespace andyx::server {
 
-void await_metadata(FromNode admitted, Position version, StatusDone done) {
-  after_image(admitted.loop(), version, std::move(done));
-}
-
 void propose_for_node(FromNode admitted, const Uuid& command_id, ByteSpan wish,
                       Done<ProposalAnswer> done) {
   admitted.loop().node().controller->propose_for(command_id, wish, std::move(done));
@@ -104,17 +100,6 @@ void revoke_partitions(FromNode admitted, TopicId topic, SubscriptionId subscrip
     revoke_here(here, topic, partition, subscription, epoch,
                 [outcome, all](Status drained) { outcome->note(drained); });
   }
-}
-
-void await_start(FromNode admitted, TopicId topic, SubscriptionId subscription,
-                 std::vector<std::uint32_t> partitions, Position version, StatusDone done) {
-  CoreLoop& here = admitted.loop();
-  after_image(here, version,
-              [&here, topic, subscription, partitions = std::move(partitions),
-               done = std::move(done)](Status known) mutable {
-                if (!known) return done(std::move(known));
-                ready_here(here, topic, subscription, partitions, std::move(done));
-              });
 }
 
 // ---- Replicas ----

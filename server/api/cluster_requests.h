@@ -20,9 +20,6 @@
 
 namespace andyx::server {
 
-// When every loop here has applied the metadata up to `version`.
-void await_metadata(FromNode admitted, Position version, StatusDone done);
-
 // A change that was proposed on a node which does not lead: as Controller::propose_for().
 void propose_for_node(FromNode admitted, const Uuid& command_id, ByteSpan wish,
                       Done<ProposalAnswer> done);
@@ -41,9 +38,6 @@ struct RevokedPartition {
 };
 void revoke_partitions(FromNode admitted, TopicId topic, SubscriptionId subscription,
                        const std::vector<RevokedPartition>& partitions, StatusDone done);
-// When the start of the subscription is fixed on these partitions; `version` has it.
-void await_start(FromNode admitted, TopicId topic, SubscriptionId subscription,
-                 std::vector<std::uint32_t> partitions, Position version, StatusDone done);
 
 // A pull of another node's replica, which is answered over `link` when there is something to tell.
 struct ReplicaPull {

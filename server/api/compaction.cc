@@ -6,8 +6,9 @@
 #include <set>
 #include <utility>
 
-#include "frame_generated.h"
 #include "protocol/auth/dead_letter_topic.h"
+#include "server/api/released_calls.h"
+#include "server/broker/calls/ask.h"
 #include "server/broker/compaction/compaction.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/over_mains.h"
@@ -16,8 +17,8 @@
 namespace andyx::server {
 namespace {
 
-// Every entry exists from the start, so each loop and each response fills in the states of its own
-// replicas without a lock.
+// Every entry exists from the start, so each loop fills in the states of its replicas without a
+// lock.
 using ReplicaSurvey = std::shared_ptr<TopicCompactionState>;
 using SurveyedReplica = TopicCompactionState::Replica;
 
@@ -35,14 +36,6 @@ ReplicaSurvey make_survey(std::shared_ptr<const Topic> topic, std::int32_t parti
   return survey;
 }
 
-// Calls `done` on `here` when the last holder has released the result.
-std::shared_ptr<OnLastRelease> finish_survey(CoreLoop& here, ReplicaSurvey survey,
-                                             Done<TopicCompactionState> done) {
-  return std::make_shared<OnLastRelease>(
-      here,
-      [survey = std::move(survey), done = std::move(done)]() mutable { done(std::move(*survey)); });
-}
-
 // Only on `loop`.
 void survey_loop(CoreLoop& loop, TopicCompactionState& survey, bool start) {
   for (SurveyedReplica& replica : survey.replicas) {
@@ -55,48 +48,16 @@ void survey_loop(CoreLoop& loop, TopicCompactionState& survey, bool start) {
   }
 }
 
-void survey_node(CoreLoop& here, const ReplicaSurvey& survey, bool start,
-                 const std::shared_ptr<OnLastRelease>& finish) {
-  for (const auto& loop : here.node().loops) {
-    loop->net_loop().post(
-        [owner = loop.get(), survey, start, finish] { survey_loop(*owner, *survey, start); });
+// Copies the state of a replica from the response of its node, which is ordered by partition.
+void take_state(const Result<TopicCompactionState>& response, SurveyedReplica& replica) {
+  if (!response) {
+    replica.state.note = "the node is unavailable: " + response.error().message;
+    return;
   }
-}
-
-void mark_unavailable(TopicCompactionState& survey, NodeId node, const std::string& why) {
-  for (SurveyedReplica& replica : survey.replicas) {
-    if (replica.node == node) replica.state.note = why;
-  }
-}
-
-ReplicaCompactionState read_compaction_info(const protocol::CompactionInfo& info) {
-  return {.note = flatbuffers::GetString(info.note()),
-          .pending = info.pending(),
-          .running = info.running(),
-          .clean_offset = info.clean_offset(),
-          .target_offset = info.target_offset(),
-          .done_bytes = info.done_bytes(),
-          .total_bytes = info.total_bytes(),
-          .dirty_bytes = info.dirty_bytes(),
-          .stored_bytes = info.stored_bytes(),
-          .lag_ms = info.lag_ms(),
-          .error = flatbuffers::GetString(info.error())};
-}
-
-void add_survey_response(TopicCompactionState& survey, NodeId node,
-                         const Result<NodeFrame>& response) {
-  if (!response)
-    return mark_unavailable(survey, node, "the node is unavailable: " + response.error().message);
-  const auto* reply = response->frame->body_as_CompactionReply();
-  if (reply == nullptr || reply->replicas() == nullptr)
-    return mark_unavailable(survey, node, not_understood(node).message);
-  const auto key = [](const SurveyedReplica& one) { return std::pair(one.partition, one.node); };
-  for (const protocol::CompactionInfo* info : *reply->replicas()) {
-    const std::pair wanted(info->partition(), node);
-    const auto found = std::ranges::lower_bound(survey.replicas, wanted, {}, key);
-    if (found != survey.replicas.end() && key(*found) == wanted)
-      found->state = read_compaction_info(*info);
-  }
+  const auto found = std::ranges::lower_bound(response->replicas, replica.partition, {},
+                                              &SurveyedReplica::partition);
+  if (found != response->replicas.end() && found->partition == replica.partition)
+    replica.state = found->state;
 }
 
 Status check_compaction_request(const Topic& topic, std::int32_t partition, bool start) {
@@ -123,25 +84,15 @@ void survey_cluster(const Admission& admitted, std::int32_t partition, bool star
   if (!(*topic)->effective.compaction.enabled()) return done(TopicCompactionState{*topic, {}});
 
   const ReplicaSurvey survey = make_survey(*topic, partition, 0);
-  const auto finish = finish_survey(here, survey, std::move(done));
-  std::set<NodeId> others;
-  for (const SurveyedReplica& replica : survey->replicas) others.insert(replica.node);
-  if (others.erase(here.node().config.node_id) > 0) survey_node(here, survey, start, finish);
-  const auto request = [id = (*topic)->id, partition, start,
-                        version = here.image().position](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(protocol::Body::ReplicaCompaction,
-                     protocol::CreateReplicaCompaction(builder, id, partition, start, version));
-  };
-  for (const NodeId node : others) {
-    if (const auto record = here.image().find_node(node); !record || !record->alive) {
-      mark_unavailable(*survey, node, "the node is offline");
-      continue;
-    }
-    call_node(here, node, request, limits::kNodeGatherMs,
-              [survey, finish, node](const Result<NodeFrame>& response) {
-                add_survey_response(*survey, node, response);
-              });
-  }
+  std::set<NodeId> nodes;
+  for (const SurveyedReplica& replica : survey->replicas) nodes.insert(replica.node);
+  ask_each(here, kCompactionCall, {nodes.begin(), nodes.end()},
+           {(*topic)->id, partition, start, here.image().position},
+           [survey, done = std::move(done)](const Responses<TopicCompactionState>& all) mutable {
+             for (SurveyedReplica& replica : survey->replicas)
+               take_state(all.at(replica.node), replica);
+             done(std::move(*survey));
+           });
 }
 
 }  // namespace
@@ -201,18 +152,22 @@ void compact_topic(Admitted<Action::kTopicCompact> admitted, std::int32_t partit
   survey_cluster(admitted, partition, true, std::move(done));
 }
 
-void compaction_here(FromNode admitted, const CompactionRequest& request,
+void compaction_here(CoreLoop& here, const CompactionRequest& request,
                      Done<TopicCompactionState> done) {
-  CoreLoop& here = admitted.loop();
-  after_image(
-      here, request.version, [&here, request, done = std::move(done)](const Status& known) mutable {
-        if (!known) return done(std::unexpected(known.error()));
-        auto topic = here.image().find_topic(request.topic);
-        if (!topic) return done(fail(ErrorCode::kUnknownTopic, "the topic was deleted"));
-        const ReplicaSurvey survey =
-            make_survey(std::move(topic), request.partition, here.node().config.node_id);
-        survey_node(here, survey, request.start, finish_survey(here, survey, std::move(done)));
-      });
+  after_image(here, request.version,
+              [&here, request, done = std::move(done)](const Status& known) mutable {
+                if (!known) return done(std::unexpected(known.error()));
+                auto topic = here.image().find_topic(request.topic);
+                if (!topic) return done(fail(ErrorCode::kUnknownTopic, "the topic was deleted"));
+                const ReplicaSurvey survey =
+                    make_survey(std::move(topic), request.partition, here.node().config.node_id);
+                const auto finish = std::make_shared<OnLastRelease>(
+                    here, [survey, done = std::move(done)]() mutable { done(std::move(*survey)); });
+                for (const auto& loop : here.node().loops) {
+                  loop->net_loop().post([owner = loop.get(), survey, start = request.start,
+                                         finish] { survey_loop(*owner, *survey, start); });
+                }
+              });
 }
 
 }  // namespace andyx::server

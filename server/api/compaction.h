@@ -57,14 +57,4 @@ void describe_compaction(Admitted<Action::kCompactionStatus> admitted, std::int3
 void compact_topic(Admitted<Action::kTopicCompact> admitted, std::int32_t partition,
                    Done<TopicCompactionState> done);
 
-struct CompactionRequest {
-  TopicId topic = 0;
-  std::int32_t partition = -1;
-  bool start = false;
-  Position version = 0;  // of the metadata that the receiving node waits for first
-};
-// Serves either request for another node, on the replicas of this node only.
-void compaction_here(FromNode admitted, const CompactionRequest& request,
-                     Done<TopicCompactionState> done);
-
 }  // namespace andyx::server

@@ -5,13 +5,6 @@
 #include "server/broker/subscription/coordinator.h"
 
 namespace andyx::server {
-namespace {
-
-std::string text(const flatbuffers::String* string) {
-  return string == nullptr ? std::string() : string->str();
-}
-
-}  // namespace
 
 ConsumersView view_of(const Coordinator* coordinator) {
   ConsumersView view;
@@ -25,21 +18,6 @@ ConsumersView view_of(const Coordinator* coordinator) {
     view.consumers.push_back({consumer.name, place.address, consumer.priority,
                               static_cast<std::int64_t>(place.attached_us),
                               std::move(active[consumer.attach_epoch])});
-  }
-  return view;
-}
-
-ConsumersView view_of(const protocol::SubscriptionInfo& info, bool shared) {
-  ConsumersView view;
-  if (info.consumers() == nullptr) return view;
-  for (const auto* one : *info.consumers()) {
-    auto& consumer = view.consumers.emplace_back();
-    consumer.name = text(one->name());
-    consumer.address = text(one->address());
-    consumer.priority = one->priority();
-    consumer.attached_us = one->attached_us();
-    if (!shared && one->active() != nullptr)
-      consumer.active.assign(one->active()->begin(), one->active()->end());
   }
   return view;
 }

@@ -1,12 +1,9 @@
-// The consumers of a subscription as its coordinator knows them: read there, or from what another
-// node says of them. A value.
+// The consumers of a subscription as its coordinator knows them. A value.
 #pragma once
 
 #include <cstdint>
 #include <string>
 #include <vector>
-
-#include "subscription_generated.h"
 
 namespace andyx::server {
 
@@ -24,6 +21,5 @@ struct ConsumersView {
 };
 
 ConsumersView view_of(const Coordinator* coordinator);  // null: nobody is attached
-ConsumersView view_of(const protocol::SubscriptionInfo& info, bool shared);
 
 }  // namespace andyx::server

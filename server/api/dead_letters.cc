@@ -2,11 +2,12 @@
 
 #include <utility>
 
-#include "frame_generated.h"
 #include "protocol/auth/dead_letter_topic.h"
+#include "protocol/base/try_done.h"
 #include "server/api/redrive.h"
+#include "server/api/released_calls.h"
+#include "server/broker/calls/ask.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/over_mains.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/metadata/apply_commands.h"
@@ -52,31 +53,6 @@ Status check_permissions(Session& session, TopicId source, const std::string& de
   return {};
 }
 
-void forward(CoreLoop& here, NodeId main, std::string source, DeadLetterRequest request,
-             Done<DeadLettersResolved> done) {
-  auto fill = [source = std::move(source),
-               request = std::move(request)](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(protocol::Body::DeadLetterResolve,
-                     protocol::CreateDeadLetterResolveDirect(
-                         builder, source.c_str(), request.partition, request.offsets.first,
-                         request.offsets.last, request.action, request.subscription.c_str(),
-                         request.only_failed_subscription, request.limit, true));
-  };
-  pass_on(here, main, std::move(fill),
-          [main, done = std::move(done)](const Result<NodeFrame>& response) mutable {
-            if (!response) return done(std::unexpected(said_by(main, response.error())));
-            const auto* reply = response->frame->body_as_DeadLetterReply();
-            if (reply == nullptr) return done(std::unexpected(not_understood(main)));
-            DeadLettersResolved resolved;
-            if (reply->more()) resolved.next = reply->next();
-            if (reply->offsets() != nullptr) {
-              for (const auto* range : *reply->offsets())
-                resolved.offsets.push_back({range->first(), range->last()});
-            }
-            done(std::move(resolved));
-          });
-}
-
 // Calls `ready` on `here` when the subscription that tracks handled dead letters exists. It is
 // created with the properties that the CLI of earlier versions expects.
 void ensure_redrive_subscription(CoreLoop& here, const Topic& dead, StatusDone ready) {
@@ -114,26 +90,29 @@ void resolve_dead_letters(Admitted<Action::kDeadLetterResolve> admitted, DeadLet
 
   const auto dead = here.image().find_topic(dead_name);
   if (!dead) return done(DeadLettersResolved{});
-  // An unknown partition, or one without a main, gets its error from with_partition().
-  const PartitionRecord* record = here.image().find_partition(dead->id, request.partition);
-  const NodeId main = record == nullptr ? 0 : record->main;
-  if (main != 0 && main != here.node().config.node_id && !request.forwarded)
-    return forward(here, main, source.name.path(), std::move(request), std::move(done));
+  const ResolveRequest resolve{*found, dead, std::move(request)};
+  if (resolve.letters.forwarded) return resolve_here(here, resolve, std::move(done));
+  auto call = kResolveCall;
+  call.rules.is_repeatable = resolve.letters.action == DeadLetterAction::list;
+  ask_main(here, call, dead->id, resolve.letters.partition, resolve, std::move(done));
+}
 
-  const bool only_reads = request.action == DeadLetterAction::list;
-  StatusDone resolve = [&here, dead = dead->id, source = source.id, request = std::move(request),
-                        done = std::move(done)](const Status& ready) mutable {
-    if (!ready) return done(std::unexpected(ready.error()));
-    const std::uint32_t index = request.partition;
-    with_partition(here, dead, index,
-                   [source, request = std::move(request),
-                    done = std::move(done)](Result<Partition*> partition) mutable {
-                     if (!partition) return done(std::unexpected(partition.error()));
-                     resolve_on_main(**partition, source, std::move(request), std::move(done));
+void resolve_here(CoreLoop& here, const ResolveRequest& request, Done<DeadLettersResolved> done) {
+  StatusDone resolve = [&here, request, done = std::move(done)](const Status& ready) mutable {
+    ANDYX_TRY_DONE(done, ready);
+    with_partition(here, request.dead->id, request.letters.partition,
+                   [request, done = std::move(done)](Result<Partition*> partition) mutable {
+                     ANDYX_TRY_DONE(done, partition);
+                     resolve_on_main(**partition, request.source->id, request.letters,
+                                     std::move(done));
                    });
   };
-  if (only_reads || main == 0) return resolve({});
-  ensure_redrive_subscription(here, *dead, std::move(resolve));
+  // An unknown partition, or one without a main, gets its error from with_partition().
+  const PartitionRecord* record =
+      here.image().find_partition(request.dead->id, request.letters.partition);
+  if (request.letters.action == DeadLetterAction::list || record == nullptr || record->main == 0)
+    return resolve({});
+  ensure_redrive_subscription(here, *request.dead, std::move(resolve));
 }
 
 }  // namespace andyx::server

@@ -3,19 +3,15 @@
 // The operations are called on the session's loop, where `done` is called too.
 #pragma once
 
-#include <cstdint>
-
 #include "server/api/admission.h"
+#include "server/broker/calls/call_type.h"
 #include "server/broker/disks/disk_commands.h"
 
 namespace andyx::server {
 
-// In HelloReply::abilities: the node responds to DiskCommand and NodeDiskCommand.
-inline constexpr std::uint64_t kAnswersDiskCommands = 2'048;
+extern const CallType<DiskRequest, DiskOutcome> kDiskCall;
 
 void run_disk_command(Admitted<Action::kDiskCommand> admitted, NodeId node, DiskRequest request,
                       Done<DiskOutcome> done);
-// Runs a command that another node has passed on.
-void run_disk_command_here(FromNode admitted, DiskRequest request, Done<DiskOutcome> done);
 
 }  // namespace andyx::server

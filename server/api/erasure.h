@@ -13,9 +13,6 @@
 
 namespace andyx::server {
 
-// In HelloReply::abilities: the node responds to the requests for erasure.
-inline constexpr std::uint64_t kSupportsErasure = 256;
-
 // The fields are those of ErasureInfo in protocol/schema/cluster.fbs.
 struct NodeErasureState {
   std::string note{};
@@ -35,8 +32,5 @@ void describe_erasure(Admitted<Action::kErasureStatus> admitted, NodeId node,
 // that has not done so after a few seconds starts anyway, and has a note.
 void erase_deleted(Admitted<Action::kClusterErase> admitted, NodeId node,
                    Done<ClusterErasureState> done);
-
-// Returns the state of this node to another one, after starting a pass if `start` is set.
-ClusterErasureState erasure_here(FromNode admitted, bool start);
 
 }  // namespace andyx::server

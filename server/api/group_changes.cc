@@ -6,12 +6,13 @@
 
 #include "server/api/at_position.h"
 #include "server/api/read.h"
+#include "server/api/released_calls.h"
 #include "server/api/share_groups.h"
+#include "server/broker/calls/ask.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/first_error.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/group_listing.h"
-#include "server/broker/over_mains.h"
 #include "server/core/group/group_settings.h"
 #include "server/core/metadata/apply_commands.h"
 
@@ -60,20 +61,6 @@ GroupError apply_edit(GroupCoordinator& coordinator, const GroupEdit& edit) {
   return outcome.items.empty() ? outcome.error : std::ranges::max(outcome.items);
 }
 
-void edit_group_here(CoreLoop& here, GroupEdit edit, StatusDone done) {
-  const std::uint32_t partition = group_partition(edit.group, kGroupPartitions);
-  with_group_coordinator(
-      here, partition, GroupUse::kWrite,
-      [edit = std::move(edit), done = std::move(done)](Result<GroupCoordinator*> found) mutable {
-        if (!found) return done(std::unexpected(found.error()));
-        (*found)->respond<GroupError>(
-            GroupUse::kWrite, apply_edit(**found, edit),
-            [done = std::move(done)](const Result<GroupError>& applied) mutable {
-              done(applied ? status_of_edit(*applied) : std::unexpected(applied.error()));
-            });
-      });
-}
-
 void edit_group(CoreLoop& here, GroupEdit edit, StatusDone done) {
   if (edit.kind != GroupEditKind::commit && !here.image().group_topic())
     return done(status_of_edit(GroupError::kUnknownGroup));
@@ -86,22 +73,7 @@ void edit_group(CoreLoop& here, GroupEdit edit, StatusDone done) {
       here, partition,
       [&here, edit = std::move(edit), done = std::move(done)](const Result<NodeId>& node) mutable {
         if (!node) return done(std::unexpected(node.error()));
-        if (*node == here.node().config.node_id)
-          return edit_group_here(here, std::move(edit), std::move(done));
-        const auto fill = [edit](flatbuffers::FlatBufferBuilder& builder) {
-          const auto name_space = builder.CreateString(edit.group.name_space);
-          const auto id = builder.CreateString(edit.group.id);
-          const auto partitions = builder.CreateVector(edit.offsets.partitions);
-          const auto offsets = builder.CreateVector(edit.offsets.offsets);
-          return node_body(
-              protocol::Body::GroupEditRequest,
-              protocol::CreateGroupEditRequest(builder, name_space, id, edit.kind,
-                                               edit.offsets.topic, partitions, offsets));
-        };
-        pass_on(here, *node, fill,
-                [node = *node, done = std::move(done)](const Result<NodeFrame>& response) mutable {
-                  done(response ? Status{} : std::unexpected(said_by(node, response.error())));
-                });
+        ask_node(here, kGroupEditCall, *node, std::move(edit), std::move(done));
       });
 }
 
@@ -239,10 +211,20 @@ void remove_group_offsets(Admitted<Action::kGroupDelete> admitted, const Topic& 
              std::move(done));
 }
 
-void edit_group_for_node(FromNode admitted, GroupEdit edit, StatusDone done) {
+void edit_group_here(CoreLoop& here, const GroupEdit& edit, StatusDone done) {
   if (edit.kind > GroupEditKind::MAX)
     return done(fail(ErrorCode::kUnsupportedVersion, "the change of the group is unknown"));
-  edit_group_here(admitted.loop(), std::move(edit), std::move(done));
+  const std::uint32_t partition = group_partition(edit.group, kGroupPartitions);
+  with_group_coordinator(
+      here, partition, GroupUse::kWrite,
+      [edit, done = std::move(done)](Result<GroupCoordinator*> found) mutable {
+        if (!found) return done(std::unexpected(found.error()));
+        (*found)->respond<GroupError>(
+            GroupUse::kWrite, apply_edit(**found, edit),
+            [done = std::move(done)](const Result<GroupError>& applied) mutable {
+              done(applied ? status_of_edit(*applied) : std::unexpected(applied.error()));
+            });
+      });
 }
 
 }  // namespace andyx::server

@@ -42,7 +42,5 @@ struct GroupEdit {
   protocol::GroupEditKind kind{};
   GroupOffsets offsets{};
 };
-// Applies one of these changes for another node. This node must be the coordinator.
-void edit_group_for_node(FromNode admitted, GroupEdit edit, StatusDone done);
 
 }  // namespace andyx::server

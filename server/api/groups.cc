@@ -191,9 +191,4 @@ void read_offsets_log(const Admitted<Action::kOffsetList>& admitted, const std::
       });
 }
 
-void list_groups_here(FromNode admitted, std::uint32_t partition, GroupQuery query, GroupKey after,
-                      Done<GroupPage> done) {
-  read_group_page(admitted.loop(), partition, std::move(query), std::move(after), std::move(done));
-}
-
 }  // namespace andyx::server

@@ -51,9 +51,4 @@ struct VisibleOffsets {
 void read_offsets_log(const Admitted<Action::kOffsetList>& admitted, const std::string& name_space,
                       std::uint32_t partition, OffsetsRead wanted, Done<VisibleOffsets> done);
 
-// Returns the groups after `after` in one partition of the group topic whose main is this node.
-// Unlike above, `done` may be called on any loop.
-void list_groups_here(FromNode admitted, std::uint32_t partition, GroupQuery query, GroupKey after,
-                      Done<GroupPage> done);
-
 }  // namespace andyx::server

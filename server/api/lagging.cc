@@ -9,14 +9,16 @@
 #include <utility>
 #include <vector>
 
-#include "frame_generated.h"
 #include "protocol/base/blocked_reason.h"
 #include "server/api/read_budget.h"
+#include "server/api/released_calls.h"
+#include "server/broker/calls/ask.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/group/group_lag.h"
-#include "server/broker/over_mains.h"
+#include "server/broker/mains.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/partition/visible_lag.h"
+#include "server/broker/routing.h"
 #include "server/broker/session.h"
 
 namespace andyx::server {
@@ -37,8 +39,6 @@ void merge_blocked(std::string& kept, std::string_view other) {
 
 class Gathering {
  public:
-  explicit Gathering(std::shared_ptr<const Image> image) : image_(std::move(image)) {}
-
   void add(LaggingSubscription&& one) {
     LaggingSubscription& sum = found_[{one.topic->id, one.name}];
     sum.topic = std::move(one.topic);
@@ -48,29 +48,11 @@ class Gathering {
     sum.in_flight += one.in_flight;
     merge_blocked(sum.blocked, one.blocked);
   }
-  void add(NodeId node, const Result<NodeFrame>& answer) {
-    const auto* reply = answer ? answer->frame->body_as_LaggingReply() : nullptr;
-    if (reply == nullptr) return silent_.push_back(node);
-    if (const auto* warnings = reply->warnings()) {
-      using flatbuffers::GetString;
-      for (const auto* one : *warnings)
-        add_warning({GetString(one->code()), GetString(one->subject()), GetString(one->tenant()),
-                     GetString(one->summary()), GetString(one->remedy())});
-    }
-    if (reply->subscriptions() == nullptr) return;
-    for (const auto* one : *reply->subscriptions()) {
-      const auto topic = image_->find_topic(one->topic_id());
-      if (!topic) continue;
-      add({.topic = topic,
-           .name = one->subscription()->str(),
-           .lag_messages = one->lag_messages(),
-           .lag_ms = one->lag_ms(),
-           .in_flight = one->in_flight(),
-           .blocked = one->blocked() == nullptr ? "" : one->blocked()->str()});
-    }
-  }
-  void add_warning(const NodeWarning& warning) {
-    warnings_.try_emplace({warning.code, warning.subject}, warning);
+  void add(NodeId node, Result<Lagging> response) {
+    if (!response) return silent_.push_back(node);
+    for (LaggingSubscription& one : response->subscriptions) add(std::move(one));
+    for (const NodeWarning& one : response->warnings)
+      warnings_.try_emplace({one.code, one.subject}, one);
   }
 
   Lagging release() {
@@ -82,7 +64,6 @@ class Gathering {
   }
 
  private:
-  const std::shared_ptr<const Image> image_;
   std::map<std::pair<TopicId, std::string>, LaggingSubscription> found_;
   std::vector<NodeId> silent_;
   std::map<std::pair<std::string, std::string>, NodeWarning> warnings_;
@@ -190,12 +171,14 @@ void keep_worst_of_each_topic(std::vector<LaggingSubscription>& all) {
   all.resize(kMostLagging);
 }
 
-void lagging_on_node(CoreLoop& here, LaggingDone done) {
+}  // namespace
+
+void lagging_here(CoreLoop& here, const std::shared_ptr<const Image>& /*image*/,
+                  Done<Lagging> done) {
   const auto parts = std::make_shared<std::vector<Part>>(here.node().loops.size());
   const Keep all = std::make_shared<OnLastRelease>(
-      here,
-      [parts, &node = here.node(), image = here.image_pointer(), done = std::move(done)]() mutable {
-        Gathering sum(std::move(image));
+      here, [parts, &node = here.node(), done = std::move(done)]() mutable {
+        Gathering sum;
         for (Part& part : *parts) {
           for (LaggingSubscription& one : part) {
             if (one.lag_messages > 0) sum.add(std::move(one));
@@ -217,8 +200,6 @@ void lagging_on_node(CoreLoop& here, LaggingDone done) {
   });
 }
 
-}  // namespace
-
 void alternate_topics(std::vector<LaggingSubscription>& all) {
   std::map<TopicId, std::size_t> counts;
   std::multimap<std::size_t, LaggingSubscription> ranked;
@@ -230,31 +211,18 @@ void alternate_topics(std::vector<LaggingSubscription>& all) {
   for (auto& [rank, one] : ranked) all.push_back(std::move(one));
 }
 
-void lagging_here(FromNode admitted, LaggingDone done) {
-  lagging_on_node(admitted.loop(), std::move(done));
-}
-
 void lagging_everywhere(Admitted<Action::kOverview> admitted, LaggingDone done) {
   CoreLoop& here = admitted.loop();
-  const auto found = std::make_shared<Gathering>(here.image_pointer());
-  const std::shared_ptr<void> all = std::make_shared<OnLastRelease>(
-      here, [found, done = std::move(done)]() mutable { done(found->release()); });
-  lagging_on_node(here, [found, all](Lagging lagging) {
-    for (LaggingSubscription& one : lagging.subscriptions) found->add(std::move(one));
-    for (const NodeWarning& warning : lagging.warnings) found->add_warning(warning);
-  });
-  if (here.links() == nullptr) return;
-  const auto question = [](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(protocol::Body::LaggingList, protocol::CreateLaggingList(builder));
-  };
-  for (const NodeRecord& node : here.image().nodes) {
-    const bool serves = node.alive && ((node.roles & kBrokerRole) != 0 ||
-                                       node.id == here.node().controller->leader());
-    if (!serves || node.id == here.node().config.node_id) continue;
-    here.links()->call_able(
-        node.id, kTellsLagging, question, limits::kNodeGatherMs,
-        [found, all, id = node.id](const Result<NodeFrame>& answer) { found->add(id, answer); });
-  }
+  std::vector<NodeId> nodes = self_and_brokers(here.image(), here.node_id());
+  // The controller has warnings too.
+  const NodeId controller = here.node().controller->leader();
+  if (controller != 0 && std::ranges::count(nodes, controller) == 0) nodes.push_back(controller);
+  ask_each(here, kLaggingCall, nodes, here.image_pointer(),
+           [done = std::move(done)](Responses<Lagging> all) mutable {
+             Gathering sum;
+             for (auto& [node, response] : all) sum.add(node, std::move(response));
+             done(sum.release());
+           });
 }
 
 }  // namespace andyx::server

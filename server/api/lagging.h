@@ -28,7 +28,7 @@ struct LaggingSubscription {
 
 struct Lagging {
   std::vector<LaggingSubscription> subscriptions;
-  std::vector<NodeId> silent;  // brokers that did not answer
+  std::vector<NodeId> silent;  // nodes that are offline, too old, or did not respond
   std::vector<NodeWarning> warnings{};
 };
 
@@ -38,8 +38,6 @@ inline constexpr std::size_t kMostLagging = 500;  // that a node tells
 void alternate_topics(std::vector<LaggingSubscription>& all);
 
 using LaggingDone = std::move_only_function<void(Lagging)>;
-void lagging_here(FromNode admitted, LaggingDone done);  // on the mains of this node
-void lagging_everywhere(Admitted<Action::kOverview> admitted,
-                        LaggingDone done);  // of all brokers that are alive
+void lagging_everywhere(Admitted<Action::kOverview> admitted, LaggingDone done);
 
 }  // namespace andyx::server

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "frame_generated.h"
+#include "protocol/base/try.h"
+#include "protocol/base/try_done.h"
+#include "server/api/released_calls.h"
+#include "server/broker/calls/ask.h"
 #include "server/broker/over_mains.h"
 #include "server/broker/session.h"
 
@@ -274,62 +277,41 @@ Records records_behind(const Topic& topic, std::string_view after) {
   return records;
 }
 
-// The home of the topic's producers where that is another node that is to be asked. What a node has
-// passed on goes no further: kNotMain.
-struct Home {
-  std::shared_ptr<const Topic> topic;
-  NodeId elsewhere = 0;
-};
-Result<Home> home_of(Session& session, const std::string& topic) {
-  auto found = session.image().topic_named(topic);
-  if (!found) return std::unexpected(found.error());
-  const auto here = check_producer_home(session.loop().node(), **found);
-  if (here) return Home{std::move(*found), 0};
-  if (here.error().node == 0 || session.node_id() != 0) return std::unexpected(here.error());
-  return Home{std::move(*found), here.error().node};
+// Returns the topic if its producers have their home on this node.
+Result<std::shared_ptr<const Topic>> topic_at_home(CoreLoop& here, const std::string& path) {
+  auto topic = here.image().topic_named(path);
+  ANDYX_TRY(topic);
+  ANDYX_TRY(check_producer_home(here.node(), **topic));
+  return topic;
 }
 
-NamedProducers read_reply(const protocol::ProducerReply& reply) {
-  NamedProducers out;
-  out.more = reply.more();
-  if (reply.note() != nullptr) out.note = reply.note()->str();
-  if (reply.producers() == nullptr) return out;
-  for (const auto* info : *reply.producers()) {
-    out.entries.push_back({info->name() ? info->name()->str() : std::string(), info->instance(),
-                           info->producer_id(), info->producer_epoch(), info->created_us(),
-                           info->connected()});
-  }
-  return out;
-}
-
-NodeLinks::Done then_read(NodeId node, Done<NamedProducers> done) {
-  return [node, done = std::move(done)](Result<NodeFrame> answer) mutable {
-    if (!answer) return done(std::unexpected(said_by(node, answer.error())));
-    const auto* reply = answer->frame->body_as_ProducerReply();
-    if (reply == nullptr) return done(std::unexpected(not_understood(node)));
-    done(read_reply(*reply));
-  };
+// A request that a node has passed on is not passed on again.
+template <typename Response>
+void ask_producer_home(const Admission& admitted, const CallType<ProducerRequest, Response>& call,
+                       std::string_view name, ProducerInstance instance, Done<Response> done) {
+  CoreLoop& here = admitted.loop();
+  ProducerRequest request{std::string(admitted.resource().path), std::string(name), instance};
+  const auto topic = here.image().topic_named(request.topic);
+  if (!topic || admitted.session().node_id() != 0)
+    return call.serve(here, request, std::move(done));
+  ask_main(here, call, (*topic)->id, 0, std::move(request), std::move(done));
 }
 
 }  // namespace
 
 void create_named_producer(Admitted<Action::kProducerCreate> admitted, ProducerInstance instance,
                            Done<NamedProducers> done) {
-  const std::string topic(admitted.resource().path), name(admitted.resource().name);
-  CoreLoop& here = admitted.loop();
-  const auto home = home_of(admitted.session(), topic);
-  if (!home) return done(std::unexpected(home.error()));
-  if (home->elsewhere != 0) {
-    const auto fill = [topic, name, instance](flatbuffers::FlatBufferBuilder& builder) {
-      return node_body(
-          protocol::Body::ProducerCreate,
-          protocol::CreateProducerCreateDirect(builder, topic.c_str(), name.c_str(), instance));
-    };
-    return pass_on(here, home->elsewhere, fill, then_read(home->elsewhere, std::move(done)));
-  }
+  ask_producer_home(admitted, kProducerCreateCall, admitted.resource().name, instance,
+                    std::move(done));
+}
+
+void create_producer_here(CoreLoop& here, const ProducerRequest& request,
+                          Done<NamedProducers> done) {
+  const auto topic = topic_at_home(here, request.topic);
+  ANDYX_TRY_DONE(done, topic);
   here.node().controller->propose(
-      ProducerProposal{home->topic->name, name, instance},
-      when_known(here, [&here, id = home->topic->id, name,
+      ProducerProposal{(*topic)->name, request.name, request.instance},
+      when_known(here, [&here, id = (*topic)->id, name = request.name,
                         done = std::move(done)](const Status& created) mutable {
         if (!created) return done(std::unexpected(created.error()));
         auto now = here.image().find_topic(id);
@@ -342,21 +324,14 @@ void create_named_producer(Admitted<Action::kProducerCreate> admitted, ProducerI
 }
 
 void delete_named_producer(Admitted<Action::kProducerDelete> admitted, StatusDone done) {
-  const std::string topic(admitted.resource().path), name(admitted.resource().name);
-  const auto at = home_of(admitted.session(), topic);
-  if (!at) return done(std::unexpected(at.error()));
-  if (const NodeId node = at->elsewhere; node != 0) {
-    const auto fill = [topic, name](flatbuffers::FlatBufferBuilder& builder) {
-      return node_body(protocol::Body::ProducerDelete,
-                       protocol::CreateProducerDeleteDirect(builder, topic.c_str(), name.c_str()));
-    };
-    return pass_on(admitted.loop(), node, fill,
-                   [node, done = std::move(done)](const Result<NodeFrame>& answer) mutable {
-                     done(answer ? Status{} : std::unexpected(said_by(node, answer.error())));
-                   });
-  }
-  CoreLoop& home = producer_home(admitted.loop().node(), *at->topic);
-  home.net_loop().post([&home, path = at->topic->name, key = ProducerKey{at->topic->id, name},
+  ask_producer_home(admitted, kProducerDeleteCall, admitted.resource().name, {}, std::move(done));
+}
+
+void delete_producer_here(CoreLoop& here, const ProducerRequest& request, StatusDone done) {
+  const auto topic = topic_at_home(here, request.topic);
+  ANDYX_TRY_DONE(done, topic);
+  CoreLoop& home = producer_home(here.node(), **topic);
+  home.net_loop().post([&home, path = (*topic)->name, key = ProducerKey{(*topic)->id, request.name},
                         done = std::move(done)]() mutable {
     auto ids = home.producer_places().open_ids(key);
     home.node().controller->propose(
@@ -373,33 +348,28 @@ void delete_named_producer(Admitted<Action::kProducerDelete> admitted, StatusDon
 // The records are known everywhere; who has one open, at home only.
 void list_named_producers(Admitted<Action::kProducerList> admitted, const std::string& after,
                           Done<NamedProducers> done) {
-  const std::string topic(admitted.resource().path);
-  CoreLoop& here = admitted.loop();
-  const auto found = here.image().topic_named(topic);
-  if (!found) return done(std::unexpected(found.error()));
-  const auto home = check_producer_home(here.node(), **found);
-  if (home) return describe(here, **found, records_behind(**found, after), std::move(done));
-  if (admitted.session().node_id() != 0) return done(std::unexpected(home.error()));
-  const NodeId node = home.error().node;
-  auto without = [topic = *found, after, node](const Error& error) {
-    NamedProducers out;
-    for (const auto& record : records_behind(*topic, after))
-      out.entries.push_back(entry_of(*record, 0));
-    out.note =
-        "cannot determine which clients have these producers open: " + main_is_silent(node, error);
-    return out;
-  };
-  if (node == 0) return done(without(home.error()));
-  const auto fill = [topic, after](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(protocol::Body::ProducerList,
-                     protocol::CreateProducerListDirect(builder, topic.c_str(), after.c_str()));
-  };
-  pass_on(here, node, fill,
-          [node, without = std::move(without),
-           done = std::move(done)](Result<NodeFrame> answer) mutable {
-            if (!answer && ask_again(answer.error().code)) return done(without(answer.error()));
-            then_read(node, std::move(done))(std::move(answer));
-          });
+  const auto found = admitted.image().topic_named(admitted.resource().path);
+  ANDYX_TRY_DONE(done, found);
+  ask_producer_home<NamedProducers>(
+      admitted, kProducerListCall, after, {},
+      [topic = *found, after, is_forwarded = admitted.session().node_id() != 0,
+       done = std::move(done)](Result<NamedProducers> listed) mutable {
+        if (listed || is_forwarded || !ask_again(listed.error().code))
+          return done(std::move(listed));
+        NamedProducers out;
+        for (const auto& record : records_behind(*topic, after))
+          out.entries.push_back(entry_of(*record, 0));
+        out.note = "cannot determine which clients have these producers open: " +
+                   main_is_silent(topic->partitions().front().main, listed.error());
+        done(std::move(out));
+      });
+}
+
+void list_producers_here(CoreLoop& here, const ProducerRequest& request,
+                         Done<NamedProducers> done) {
+  const auto topic = topic_at_home(here, request.topic);
+  ANDYX_TRY_DONE(done, topic);
+  describe(here, **topic, records_behind(**topic, request.name), std::move(done));
 }
 
 }  // namespace andyx::server

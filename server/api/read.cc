@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "frame_generated.h"
-#include "server/broker/over_mains.h"
+#include "server/api/released_calls.h"
+#include "server/broker/calls/ask.h"
 #include "server/broker/replication/replication_control.h"
+#include "server/broker/routing.h"
 #include "server/broker/session.h"
 
 namespace andyx::server {
@@ -62,10 +63,11 @@ void resolve_offset(Partition& main, const protocol::Start& at, Done<FoundOffset
       });
 }
 
-void look_up_here(CoreLoop& here, TopicId topic, std::uint32_t partition, const protocol::Start& at,
-                  Done<FoundOffset> done) {
-  with_partition(here, topic, partition,
-                 [at, done = std::move(done)](Result<Partition*> found) mutable {
+}  // namespace
+
+void look_up_here(CoreLoop& here, const LookupRequest& request, Done<FoundOffset> done) {
+  with_partition(here, request.topic, request.partition,
+                 [at = request.at, done = std::move(done)](Result<Partition*> found) mutable {
                    if (!found) return done(std::unexpected(found.error()));
                    Partition& main = **found;
                    // If the other nodes are down, this one is all that is left to read the messages
@@ -81,34 +83,18 @@ void look_up_here(CoreLoop& here, TopicId topic, std::uint32_t partition, const 
                  });
 }
 
-}  // namespace
-
 void look_up_offset(Admitted<Action::kOffsetLookup> admitted, std::uint32_t partition,
                     const protocol::Start& at, Done<FoundOffset> done) {
   const TopicId topic = admitted.resource().topic;
   CoreLoop& here = admitted.loop();
   if (admitted.session().node_id() != 0)
-    return look_up_here(here, topic, partition, at, std::move(done));
+    return look_up_here(here, {topic, partition, at}, std::move(done));
   look_up_on_main(here, topic, partition, at, std::move(done));
 }
 
 void look_up_on_main(CoreLoop& here, TopicId topic, std::uint32_t partition,
                      const protocol::Start& at, Done<FoundOffset> done) {
-  const PartitionRecord* record = here.image().find_partition(topic, partition);
-  const NodeId main = record == nullptr ? 0 : record->main;
-  if (main == 0 || main == here.node().config.node_id)
-    return look_up_here(here, topic, partition, at, std::move(done));
-  const auto fill = [topic, partition, at](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(protocol::Body::LookupOffset,
-                     protocol::CreateLookupOffset(builder, topic, partition, &at));
-  };
-  pass_on(here, main, fill, [main, done = std::move(done)](Result<NodeFrame> answer) mutable {
-    if (!answer) return done(std::unexpected(said_by(main, answer.error())));
-    const auto* found = answer->frame->body_as_LookupOffsetReply();
-    if (found == nullptr) return done(std::unexpected(not_understood(main)));
-    done(FoundOffset{found->offset(), found->start_offset(), found->committed_offset(),
-                     found->blocking_producer_id()});
-  });
+  ask_main(here, kLookupCall, topic, partition, {topic, partition, at}, std::move(done));
 }
 
 }  // namespace andyx::server

@@ -5,10 +5,11 @@
 #include <map>
 #include <utility>
 
-#include "frame_generated.h"
 #include "protocol/batch/batch_builder.h"
 #include "protocol/batch/partitioner.h"
-#include "server/broker/over_mains.h"
+#include "server/api/released_calls.h"
+#include "server/broker/calls/ask.h"
+#include "server/broker/routing.h"
 #include "server/core/base/redrive_producer.h"
 
 namespace andyx::server {
@@ -18,7 +19,6 @@ using protocol::DeadLetterAction;
 
 constexpr std::uint32_t kMaxLetters = 1'000;
 constexpr std::size_t kReadBytes = 1 * limits::kMiB;
-constexpr std::uint32_t kAppendTimeoutMs = 8'000;  // less than the timeout of a forwarded request
 constexpr std::string_view kOriginPrefix = "andyx-dead-";
 constexpr std::string_view kCountHeader = "andyx-redrive-count";
 constexpr std::string_view kOnlyHeader = "andyx-redrive-subscription";
@@ -66,33 +66,6 @@ Status add_redriven(batch::BatchBuilder& builder, const batch::Record& record,
   if (added || added.error().code == ErrorCode::kLimitReached) return added;
   input.headers = input.headers.first(unmarked);
   return builder.add(input);
-}
-
-// Appends at acks quorum, on whichever node has the partition's main. Calls `done` on `here`.
-void append_to_source(CoreLoop& here, TopicId topic, const PartitionRecord& target,
-                      SharedBytes batch, StatusDone done) {
-  if (target.main == 0 || target.main == here.node().config.node_id) {
-    StatusDone on_here = [&here, done = std::move(done)](Status stored) mutable {
-      here.net_loop().post(
-          [done = std::move(done), stored = std::move(stored)]() mutable { done(stored); });
-    };
-    return with_partition(
-        here, topic, target.index,
-        [batch = std::move(batch), done = std::move(on_here)](Result<Partition*> found) mutable {
-          if (!found) return done(std::unexpected(found.error()));
-          (*found)->produce_queue().append_internal(std::move(batch), std::move(done));
-        });
-  }
-  const auto fill = [&](flatbuffers::FlatBufferBuilder& builder) {
-    const auto bytes = builder.CreateVector(batch.data(), batch.size());
-    return node_body(protocol::Body::Produce,
-                     protocol::CreateProduce(builder, topic, target.index, target.main_epoch,
-                                             protocol::Acks::quorum, bytes));
-  };
-  call_node(here, target.main, fill, kAppendTimeoutMs,
-            [done = std::move(done)](const Result<NodeFrame>& stored) mutable {
-              done(stored ? Status{} : std::unexpected(stored.error()));
-            });
 }
 
 std::vector<OffsetRange> ranges_of(const RangeMap<Nothing>& offsets) {
@@ -256,15 +229,17 @@ void Resolving::selected(Status status) {
 void Resolving::append_groups() {
   appending_ = groups_.size();
   for (auto& [target, group] : groups_) {
-    append_to_source(dead_->loop(), source_->id, source_->partitions()[target.first],
-                     group.builder.build({.producer_id = redrive_producer(target.second)}),
-                     [self = shared_from_this(), letters = &group.letters](const Status& stored) {
-                       if (!stored) {
-                         for (const Offset offset : *letters) self->selected_.cut(offset, offset);
-                         if (self->appended_) self->appended_ = stored;
-                       }
-                       if (--self->appending_ == 0) self->record_handled();
-                     });
+    const PartitionRecord& record = source_->partitions()[target.first];
+    ask_main(dead_->loop(), kRedriveCall, source_->id, record.index,
+             {source_->id, record.index, record.main_epoch,
+              group.builder.build({.producer_id = redrive_producer(target.second)})},
+             [self = shared_from_this(), letters = &group.letters](const Status& stored) {
+               if (!stored) {
+                 for (const Offset offset : *letters) self->selected_.cut(offset, offset);
+                 if (self->appended_) self->appended_ = stored;
+               }
+               if (--self->appending_ == 0) self->record_handled();
+             });
   }
 }
 

@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "frame_generated.h"
 #include "protocol/base/kafka_group_name.h"
 #include "server/api/at_position.h"
 #include "server/api/group_changes.h"
+#include "server/api/released_calls.h"
+#include "server/broker/calls/ask_mains.h"
 #include "server/broker/follow.h"
 #include "server/broker/group/group_lag.h"
 #include "server/broker/group/group_losses.h"
@@ -40,13 +41,11 @@ void await_new_subscription(CoreLoop& here, const TopicName& topic,
                            started.error().message,
                        started.error().specific_remedy));
                  }
-                 const auto alive = std::make_shared<bool>();
-                 here.deadlines().add(here.net_loop().now_ms() + kAwaitReplicasEveryMs, alive,
-                                      [&here, topic, record, retries, alive,
-                                       owed = std::make_shared<StatusDone>(std::move(done))] {
-                                        await_new_subscription(here, topic, record, retries - 1,
-                                                               std::move(*owed));
-                                      });
+                 here.run_later(
+                     kAwaitReplicasEveryMs, [&here, topic, record, retries,
+                                             owed = std::make_shared<StatusDone>(std::move(done))] {
+                       await_new_subscription(here, topic, record, retries - 1, std::move(*owed));
+                     });
                });
 }
 
@@ -108,60 +107,13 @@ void look_at(Partition& partition, SubscriptionDescription& to, std::uint32_t in
   measure_lag(partition, *subscription, view, keep);
 }
 
-bool has_native_consumers(const SubscriptionDescription& subscription) {
-  return !subscription.group && !is_share_group(subscription.record->name);
-}
-
 // At the coordinator's loop, where this node has it.
 void look_at_consumers(CoreLoop& here, const Describing& to, const std::shared_ptr<void>& keep) {
-  if (!has_native_consumers(*to)) return;
+  if (!to->has_native_consumers()) return;
   CoreLoop& coordinator = coordinator_loop(here.node(), *to->topic, *to->record);
   coordinator.net_loop().post([&coordinator, to, keep] {
     to->consumers = view_of(coordinator.find_coordinator(to->record->id));
   });
-}
-
-void read_info(const protocol::SubscriptionPartitionInfo& info, SubscriptionOnPartition& view) {
-  view.start = info.start_offset();
-  view.stats.committed = info.committed_offset();
-  view.stats.floor = info.floor();
-  view.stats.answered_above_floor = info.answered_above_floor();
-  view.stats.in_flight = info.in_flight();
-  view.stats.waiting_redelivery = info.waiting_redelivery();
-  view.stats.skipped = info.skipped();
-  view.stats.lost = info.lost();
-  view.stats.filtered = info.filtered();
-  view.stats.expired = info.expired();
-  view.stats.lag = info.lag_messages();
-  view.stats.credit_messages = info.credit_messages();
-  view.stats.credit_bytes = info.credit_bytes();
-  view.stats.delayed = info.delayed();
-  view.stats.dead_lettered = info.dead_lettered();
-  view.blocked = info.blocked() ? info.blocked()->str() : std::string();
-  view.lag_bytes = info.lag_bytes();
-  view.lag_ms = info.lag_ms();
-  view.known = view.blocked != SubscriptionOnPartition{}.blocked;
-}
-
-// What another node says of its partitions, and of the consumers where it coordinates them.
-void take_share(const MainShare& share, const Result<NodeFrame>& answer,
-                SubscriptionDescription& to) {
-  const bool coordinates = has_native_consumers(to) && share.node == to.coordinating().main;
-  if (!answer) {
-    const std::string why = main_is_silent(share.node, answer.error());
-    for (const std::uint32_t index : share.partitions) to.partitions[index].blocked = why;
-    if (coordinates) to.consumers.note = "the coordinating partition is unavailable: " + why;
-    return;
-  }
-  const auto* reply = answer->frame->body_as_SubscriptionReply();
-  if (reply == nullptr || reply->subscriptions() == nullptr || reply->subscriptions()->size() != 1)
-    return;
-  const auto* info = reply->subscriptions()->Get(0);
-  if (coordinates) to.consumers = view_of(*info, to.shared());
-  if (info->partitions() == nullptr) return;
-  for (const auto* one : *info->partitions()) {
-    if (one->partition() < to.partitions.size()) read_info(*one, to.partitions[one->partition()]);
-  }
 }
 
 // The delivery settings of a share group are configurations of the group, and not in its record.
@@ -286,24 +238,18 @@ void describe_here(CoreLoop& here, const Describing& found, bool with_consumers,
 }
 
 void describe(CoreLoop& here, const Describing& to, SubscriptionDescribed done) {
-  std::shared_ptr<void> all = std::make_shared<OnLastRelease>(
-      here, [to, done = std::move(done)]() mutable { done(std::move(to)); });
-  if (to->coordinating().main == here.node().config.node_id) look_at_consumers(here, to, all);
-  MainsGathering gathering;
-  gathering.visit = [to](Partition& partition, std::uint32_t index, const auto& keep) {
-    look_at(partition, *to, index, keep);
-  };
-  gathering.remote = [to](flatbuffers::FlatBufferBuilder& builder, const MainShare& share,
-                          Position version) {
-    return node_body(protocol::Body::SubscriptionDescribe,
-                     protocol::CreateSubscriptionDescribeDirect(
-                         builder, to->topic->name.path().c_str(), to->record->name.c_str(),
-                         &share.partitions, share.node == to->coordinating().main, version));
-  };
-  gathering.answered = [to](const MainShare& share, const Result<NodeFrame>& answer) {
-    take_share(share, answer, *to);
-  };
-  gather(here, to->topic, std::move(gathering), [all] {});
+  ask_each_main(here, kSubscriptionDescribeCall, *to->topic, {to},
+                [to, done = std::move(done)](const Responses<void>& mains) mutable {
+                  for (const PartitionRecord& record : to->topic->partitions()) {
+                    const Status& described = mains.at(record.main);
+                    if (described) continue;
+                    const std::string why = main_is_silent(record.main, described.error());
+                    to->partitions[record.index].blocked = why;
+                    if (to->has_native_consumers() && record.index == to->record->coordinator)
+                      to->consumers.note = "the coordinating partition is unavailable: " + why;
+                  }
+                  done(to);
+                });
 }
 
 // Describes a subscription that has just been created or changed.
@@ -318,6 +264,16 @@ void describe_when_all_know(CoreLoop& here, std::string topic, std::string name,
 }
 
 }  // namespace
+
+bool SubscriptionDescription::has_native_consumers() const {
+  return !group && !is_share_group(record->name);
+}
+
+void describe_progress_here(CoreLoop& here, const DescribeRequest<SubscriptionDescription>& request,
+                            StatusDone done) {
+  describe_here(here, request.into, request.into->coordinating().main == here.node_id(),
+                [done = std::move(done)](const auto&) mutable { done({}); });
+}
 
 void describe_subscription(Admitted<Action::kSubscriptionDescribe> admitted,
                            SubscriptionDescribed done) {
@@ -445,17 +401,20 @@ void delete_subscription(Admitted<Action::kSubscriptionDelete> admitted, StatusD
 
 namespace {
 
-AtPosition reset(std::shared_ptr<const Topic> topic, SubscriptionId id, const protocol::Start& to,
-                 std::vector<std::uint32_t> partitions) {
-  const auto work = [id](Partition& partition, Offset offset,
-                         std::function<void(const Status&)> done) {
+AtPosition reset(std::shared_ptr<const Topic> topic, const SubscriptionRecord& record,
+                 const protocol::Start& to, std::vector<std::uint32_t> partitions) {
+  const auto work = [id = record.id](Partition& partition, Offset offset,
+                                     std::function<void(const Status&)> done) {
     auto* subscription = partition.subscriptions().find(id);
     if (subscription == nullptr)
       return done(fail(ErrorCode::kUnknownSubscription, "the subscription was deleted"));
     subscription->reset(offset, std::move(done));
   };
-  return {
-      .topic = std::move(topic), .position = to, .partitions = std::move(partitions), .work = work};
+  return {.topic = std::move(topic),
+          .position = to,
+          .partitions = std::move(partitions),
+          .work = work,
+          .subscription = record.name};
 }
 
 }  // namespace
@@ -481,19 +440,11 @@ void reset_subscription(Admitted<Action::kSubscriptionReset> admitted, const pro
 }
 
 void reset_subscription_partitions(CoreLoop& here, std::shared_ptr<const Topic> topic,
-                                   std::shared_ptr<const SubscriptionRecord> record,
+                                   const std::shared_ptr<const SubscriptionRecord>& record,
                                    const protocol::Start& to, std::vector<std::uint32_t> partitions,
                                    StatusDone done) {
-  const SubscriptionId id = record->id;
-  const auto remote = [topic, record = std::move(record), to](
-                          flatbuffers::FlatBufferBuilder& builder, const MainShare& share,
-                          Position version) {
-    return node_body(protocol::Body::SubscriptionReset,
-                     protocol::CreateSubscriptionResetDirect(builder, topic->name.path().c_str(),
-                                                             record->name.c_str(), &to, -1,
-                                                             &share.partitions, version));
-  };
-  at_position_on_mains(here, reset(std::move(topic), id, to, std::move(partitions)), remote,
+  at_position_on_mains(here, kResetCall,
+                       reset(std::move(topic), *record, to, std::move(partitions)),
                        std::move(done));
 }
 
@@ -504,7 +455,7 @@ void reset_subscription_here(FromNode admitted, std::string_view topic, std::str
   if (!found) return done(std::unexpected(found.error()));
   if (auto good = check_position(to); !good) return done(good);
   at_position_here(admitted.loop(),
-                   reset((*found)->topic, (*found)->record->id, to, std::move(partitions)),
+                   reset((*found)->topic, *(*found)->record, to, std::move(partitions)),
                    std::move(done));
 }
 

@@ -19,6 +19,7 @@
 #include "server/core/subscription/subscription_core.h"
 #include "server/metadata/controller.h"
 #include "server/runtime/done.h"
+#include "subscription_generated.h"
 
 namespace andyx::server {
 
@@ -39,6 +40,7 @@ struct SubscriptionDescription {
   std::optional<GroupOnTopic> group{};  // if it is a Kafka group, for which `record` is made up
 
   bool shared() const { return record->type == protocol::SubscriptionType::shared; }
+  bool has_native_consumers() const;
   const PartitionRecord& coordinating() const { return topic->partitions()[record->coordinator]; }
 };
 using SubscriptionDescribed = Done<std::shared_ptr<const SubscriptionDescription>>;
@@ -70,7 +72,7 @@ void reset_subscription(Admitted<Action::kSubscriptionReset> admitted, const pro
 void describe_subscription_partitions(CoreLoop& here, std::string_view topic, std::string_view name,
                                       SubscriptionDescribed done);
 void reset_subscription_partitions(CoreLoop& here, std::shared_ptr<const Topic> topic,
-                                   std::shared_ptr<const SubscriptionRecord> record,
+                                   const std::shared_ptr<const SubscriptionRecord>& record,
                                    const protocol::Start& to, std::vector<std::uint32_t> partitions,
                                    StatusDone done);
 

@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "frame_generated.h"
 #include "server/api/at_position.h"
 #include "server/api/offsets.h"
+#include "server/api/released_calls.h"
+#include "server/broker/calls/ask_mains.h"
 #include "server/broker/follow.h"
 #include "server/broker/session.h"
 #include "server/broker/subscription/subscription_start.h"
@@ -14,8 +15,6 @@ namespace andyx::server {
 namespace {
 
 // ---- Describing ----
-
-using Partitions = std::vector<PartitionDescription>;
 
 PartitionDescription describe(Partition& partition) {
   const LostMessages& lost = partition.lost_messages();
@@ -34,68 +33,24 @@ PartitionDescription describe(Partition& partition) {
           partition.tier().remote_bytes()};
 }
 
-NotOpen tell_why(const std::shared_ptr<Partitions>& partitions) {
-  return [partitions](std::uint32_t index, const std::string& why) {
-    (*partitions)[index].note = "the partition cannot be opened on its main: " + why;
-  };
-}
-
-PartitionDescription read_info(const protocol::PartitionInfo& info) {
-  PartitionDescription out{.start = info.start_offset(),
-                           .committed = info.committed_offset(),
-                           .bytes = info.bytes(),
-                           .note = info.note() ? info.note()->str() : std::string(),
-                           .lost = info.lost(),
-                           .expired_dead_letters = info.expired_dead_letters(),
-                           .remote_offsets = info.remote_offsets(),
-                           .uploaded_offset = info.uploaded_offset(),
-                           .remote_bytes = info.remote_bytes()};
-  if (const auto* reader = info.held_back_by()) out.held_back_by = reader->str();
-  if (const auto* offsets = info.replica_offsets())
-    out.replica_offsets.assign(offsets->begin(), offsets->end());
-  if (const auto* damaged = info.damaged()) out.damaged.assign(damaged->begin(), damaged->end());
-  if (const auto* ranges = info.lost_ranges()) {
-    for (const auto* range : *ranges) out.lost_ranges.push_back({range->first(), range->last()});
-  }
-  return out;
-}
-
-// What another node says of its partitions.
-void take_share(const MainShare& share, const Result<NodeFrame>& answer, Partitions& partitions) {
-  if (!answer) {
-    for (const std::uint32_t index : share.partitions)
-      partitions[index].note = main_is_silent(share.node, answer.error());
-    return;
-  }
-  const auto* reply = answer->frame->body_as_TopicReply();
-  if (reply == nullptr || reply->topics() == nullptr || reply->topics()->size() != 1) return;
-  const auto* infos = reply->topics()->Get(0)->partitions();
-  if (infos == nullptr) return;
-  for (const auto* info : *infos) {
-    if (info->partition() < partitions.size()) partitions[info->partition()] = read_info(*info);
-  }
+std::shared_ptr<TopicDescription> empty_description(const std::shared_ptr<const Topic>& topic) {
+  return std::make_shared<TopicDescription>(
+      TopicDescription{topic, std::vector<PartitionDescription>(topic->partitions().size())});
 }
 
 // Asks every partition at its main.
-void describe(CoreLoop& here, std::shared_ptr<const Topic> topic, Done<TopicDescription> done) {
-  auto partitions = std::make_shared<Partitions>(topic->partitions().size());
-  MainsGathering gathering;
-  gathering.visit = [partitions](Partition& partition, std::uint32_t index, const auto&) {
-    (*partitions)[index] = describe(partition);
-  };
-  gathering.not_open = tell_why(partitions);
-  gathering.remote = [name = topic->name.path()](flatbuffers::FlatBufferBuilder& builder,
-                                                 const MainShare& share, Position version) {
-    return node_body(
-        protocol::Body::TopicDescribe,
-        protocol::CreateTopicDescribeDirect(builder, name.c_str(), &share.partitions, version));
-  };
-  gathering.answered = [partitions](const MainShare& share, const Result<NodeFrame>& answer) {
-    take_share(share, answer, *partitions);
-  };
-  gather(here, topic, std::move(gathering), [topic, partitions, done = std::move(done)]() mutable {
-    done(TopicDescription{std::move(topic), std::move(*partitions)});
-  });
+void describe(CoreLoop& here, const std::shared_ptr<const Topic>& topic,
+              Done<TopicDescription> done) {
+  const auto into = empty_description(topic);
+  ask_each_main(here, kTopicDescribeCall, *topic, {into},
+                [into, done = std::move(done)](const Responses<void>& mains) mutable {
+                  for (const PartitionRecord& record : into->topic->partitions()) {
+                    if (const Status& described = mains.at(record.main); !described)
+                      into->partitions[record.index].note =
+                          main_is_silent(record.main, described.error());
+                  }
+                  done(std::move(*into));
+                });
 }
 
 }  // namespace
@@ -103,7 +58,7 @@ void describe(CoreLoop& here, std::shared_ptr<const Topic> topic, Done<TopicDesc
 void describe_topic(Admitted<Action::kTopicDescribe> admitted, Done<TopicDescription> done) {
   auto topic = admitted.image().topic_named(admitted.resource().path);
   if (!topic) return done(std::unexpected(topic.error()));
-  describe(admitted.loop(), std::move(*topic), std::move(done));
+  describe(admitted.loop(), *topic, std::move(done));
 }
 
 void describe_topic_here(FromNode admitted, std::string name, Position version,
@@ -114,17 +69,25 @@ void describe_topic_here(FromNode admitted, std::string name, Position version,
                 if (!known) return done(std::unexpected(known.error()));
                 auto topic = here.image().topic_named(name);
                 if (!topic) return done(std::unexpected(topic.error()));
-                auto partitions = std::make_shared<Partitions>((*topic)->partitions().size());
-                const auto visit = [partitions](Partition& partition, std::uint32_t index) {
-                  (*partitions)[index] = describe(partition);
-                };
-                for_each_partition(
-                    here, *topic, visit,
-                    [topic = *topic, partitions, done = std::move(done)]() mutable {
-                      done(TopicDescription{std::move(topic), std::move(*partitions)});
-                    },
-                    tell_why(partitions));
+                const auto into = empty_description(*topic);
+                describe_partitions_here(here, {into},
+                                         [into, done = std::move(done)](const Status&) mutable {
+                                           done(std::move(*into));
+                                         });
               });
+}
+
+void describe_partitions_here(CoreLoop& here, const DescribeRequest<TopicDescription>& request,
+                              StatusDone done) {
+  for_each_partition(
+      here, request.into->topic,
+      [into = request.into](Partition& partition, std::uint32_t index) {
+        into->partitions[index] = describe(partition);
+      },
+      [done = std::move(done)]() mutable { done({}); },
+      [into = request.into](std::uint32_t index, const std::string& why) {
+        into->partitions[index].note = "the partition cannot be opened on its main: " + why;
+      });
 }
 
 // ---- Changing ----
@@ -140,7 +103,7 @@ void create_topic(Admitted<Action::kTopicCreate> admitted, TopicProposal topic,
       [&here, done = std::move(done)](Result<std::shared_ptr<const Topic>> created) mutable {
         if (!created) return done(std::unexpected(created.error()));
         when_all_know(here, [&here, created = *created, done = std::move(done)]() mutable {
-          describe(here, std::move(created), std::move(done));
+          describe(here, created, std::move(done));
         });
       });
 }
@@ -164,7 +127,7 @@ void alter_topic(Admitted<Action::kTopicAlter> admitted, TopicAlteration change,
               when_ready_on_mains(
                   here, id, 0, 0, partitions,
                   [&here, topic = std::move(topic), done = std::move(done)](const Status&) mutable {
-                    describe(here, std::move(topic), std::move(done));
+                    describe(here, topic, std::move(done));
                   });
             });
       });
@@ -307,13 +270,7 @@ void purge_topic(Admitted<Action::kTopicPurge> admitted, const protocol::Start& 
   if (!topic) return done(std::unexpected(topic.error()));
   auto partitions = named_partitions(**topic, partition, before);
   if (!partitions) return done(std::unexpected(partitions.error()));
-  const auto remote = [topic = *topic, before](flatbuffers::FlatBufferBuilder& builder,
-                                               const MainShare& share, Position version) {
-    return node_body(protocol::Body::TopicPurge,
-                     protocol::CreateTopicPurgeDirect(builder, topic->name.path().c_str(), &before,
-                                                      -1, &share.partitions, version));
-  };
-  at_position_on_mains(admitted.loop(), purge(*topic, before, std::move(*partitions)), remote,
+  at_position_on_mains(admitted.loop(), kPurgeCall, purge(*topic, before, std::move(*partitions)),
                        std::move(done));
 }
 

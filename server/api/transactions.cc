@@ -31,7 +31,7 @@ void find_transaction_coordinator(Admitted<Action::kTransactionDescribe> admitte
 void transact(Admitted<Action::kTransactionWrite> admitted, TransactionRequest request,
               Done<TransactionGrant> done) {
   request.key = transaction_key_of(admitted);
-  call_local_coordinator(admitted.loop(), std::move(request), std::move(done));
+  call_local_coordinator(admitted.loop(), request, std::move(done));
 }
 
 void describe_transaction(Admitted<Action::kTransactionDescribe> admitted,
@@ -84,18 +84,6 @@ void abort_transaction(Admitted<Action::kTransactionAbort> admitted, Transaction
       admitted.loop(),
       {.kind = TransactionRequest::Kind::kForceAbort, .key = key, .producer = owner},
       std::move(finish));
-}
-
-void serve_node(FromNode admitted, TransactionRequest request, Done<TransactionGrant> done) {
-  call_local_coordinator(admitted.loop(), std::move(request), std::move(done));
-}
-
-void serve_node(FromNode admitted, TransactionPageRequest request, Done<TransactionPage> done) {
-  read_transaction_page(admitted.loop(), std::move(request), std::move(done));
-}
-
-void serve_node(FromNode admitted, const MarkerRequest& request, Done<MarkerResult> done) {
-  write_local_markers(admitted.loop(), request, std::move(done));
 }
 
 }  // namespace andyx::server

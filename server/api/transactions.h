@@ -35,9 +35,4 @@ void list_transactions(Admitted<Action::kTransactionList> admitted, TransactionQ
 void abort_transaction(Admitted<Action::kTransactionAbort> admitted, TransactionProducer owner,
                        StatusDone done);
 
-// Between nodes. `done` is called on any loop.
-void serve_node(FromNode admitted, TransactionRequest request, Done<TransactionGrant> done);
-void serve_node(FromNode admitted, TransactionPageRequest request, Done<TransactionPage> done);
-void serve_node(FromNode admitted, const MarkerRequest& request, Done<MarkerResult> done);
-
 }  // namespace andyx::server

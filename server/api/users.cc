@@ -168,13 +168,15 @@ void change_users(CoreLoop& here, std::string name, Wish wish, Done<UserChange> 
                   done = std::move(done)](const Status& changed) mutable {
     if (!changed) return done(std::unexpected(changed.error()));
     const auto identity = here.image().identities.find(std::string_view(name));
-    ask_nodes(here, here.image().position,
-              [identity, done = std::move(done)](const Silent& silent) mutable {
-                UserChange change{.identity = identity, .unconfirmed = {}};
-                for (const auto& [node, error] : silent) change.unconfirmed.push_back(node);
-                std::ranges::sort(change.unconfirmed);
-                done(std::move(change));
-              });
+    confirm_metadata(
+        here, here.image().position,
+        [identity, done = std::move(done)](const Responses<void>& confirmations) mutable {
+          UserChange change{.identity = identity, .unconfirmed = {}};
+          for (const auto& [node, confirmed] : confirmations) {
+            if (!confirmed) change.unconfirmed.push_back(node);
+          }
+          done(std::move(change));
+        });
   };
   propose_to_current(here, std::move(wish), std::move(confirm));
 }

@@ -8,46 +8,37 @@
 #include <utility>
 #include <vector>
 #include "server/backup/backups.h"
+#include "server/broker/calls/ask.h"
+#include "server/broker/calls/shared_call.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/over_mains.h"
 #include "server/core/backup/object_encoding.h"
 
 namespace andyx::server {
+namespace {
 
-void serve_backup_call(CoreLoop& here, BackupRequest request, Done<BackupResponse> done) {
+void serve_backup_call(CoreLoop& here, const BackupRequest& request, Done<BackupResponse> done) {
   const Node& node = here.node();
   if (!node.backups)
     return done(fail(ErrorCode::kBadArgument,
                      fmt::format("node {} has no object store", node.config.node_id),
                      "Start every node with the same --object-store."));
   if (request.step <= BackupStep::kPendingBytes)
-    return node.backups->agent().handle(here, std::move(request), std::move(done));
-  node.backups->controller().handle(
-      request, [&here, done = std::move(done)](Result<BackupResponse> response) mutable {
-        here.net_loop().post([done = std::move(done), response = std::move(response)]() mutable {
-          done(std::move(response));
-        });
-      });
+    return node.backups->agent().handle(here, request, std::move(done));
+  node.backups->controller().handle(request, std::move(done));
 }
 
-void call_for_backup(CoreLoop& here, NodeId to, BackupRequest request, std::uint32_t timeout_ms,
-                     Done<BackupResponse> done) {
-  if (to == here.node().config.node_id)
-    return serve_backup_call(here, std::move(request), std::move(done));
-  const auto fill = [bytes = encode_object(request)](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(
-        protocol::Body::BackupCall,
-        protocol::CreateBackupCall(builder, builder.CreateVector(bytes.data(), bytes.size())));
-  };
-  call_node(
-      here, to, fill, timeout_ms,
-      [to, done = std::move(done)](const Result<NodeFrame>& response) mutable {
-        if (!response) return done(std::unexpected(said_by(to, response.error())));
-        const auto* reply = response->frame->body_as_CoordinatorReply();
-        if (reply == nullptr || reply->result() == nullptr)
-          return done(std::unexpected(not_understood(to)));
-        done(decode_object<BackupResponse>({reply->result()->data(), reply->result()->size()}));
-      });
+}  // namespace
+
+CallType<BackupRequest, BackupResponse> backup_call(std::uint32_t timeout_ms) {
+  return {{.response = protocol::Body::CoordinatorReply, .timeout_ms = timeout_ms},
+          serve_backup_call,
+          [](flatbuffers::FlatBufferBuilder& builder, const BackupRequest& request) {
+            const SharedBytes bytes = encode_object(request);
+            return write_bytes_frame(builder, protocol::Body::BackupCall, as_text(bytes.span()));
+          },
+          [](const protocol::Frame& frame, const BackupRequest&) {
+            return decode_object<BackupResponse>(carried_bytes(frame.body()));
+          }};
 }
 
 BackupResponses call_nodes(Node& node, std::map<NodeId, BackupRequest> requests,
@@ -57,9 +48,8 @@ BackupResponses call_nodes(Node& node, std::map<NodeId, BackupRequest> requests,
   for (auto& entry : requests) {
     loop.net_loop().post([&loop, timeout_ms, to = entry.first, request = std::move(entry.second),
                           promise = promises[entry.first]]() mutable {
-      call_for_backup(
-          loop, to, std::move(request), timeout_ms,
-          [promise](Result<BackupResponse> response) { promise.set(std::move(response)); });
+      ask_node(loop, backup_call(timeout_ms), to, std::move(request),
+               [promise](Result<BackupResponse> response) { promise.set(std::move(response)); });
     });
   }
   const net::Instant deadline = net::steady_now() + std::chrono::milliseconds(timeout_ms);

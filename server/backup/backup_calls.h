@@ -5,19 +5,17 @@
 #include <functional>
 #include <map>
 #include <vector>
+#include "server/broker/calls/call_type.h"
 #include "server/core/backup/backup_messages.h"
 #include "server/core/metadata/image.h"
-#include "server/runtime/done.h"
 
 namespace andyx::server {
 
-class CoreLoop;
 struct Node;
 
-// On a core loop, where `done` is called too.
-void serve_backup_call(CoreLoop& here, BackupRequest request, Done<BackupResponse> done);
-void call_for_backup(CoreLoop& here, NodeId to, BackupRequest request, std::uint32_t timeout_ms,
-                     Done<BackupResponse> done);
+// Returns the call for every BackupStep, with the timeout that the step needs.
+CallType<BackupRequest, BackupResponse> backup_call(
+    std::uint32_t timeout_ms = limits::kNodeGatherMs);
 
 // Sends the requests concurrently, and waits for the responses while `is_wanted`. Not on a loop.
 using BackupResponses = std::map<NodeId, Result<BackupResponse>>;

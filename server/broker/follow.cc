@@ -4,9 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "frame_generated.h"
+#include "server/broker/calls/broker_calls.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/over_mains.h"
 #include "server/broker/routing.h"
 
 namespace andyx::server {
@@ -15,9 +14,9 @@ namespace {
 constexpr std::uint32_t kConfirmMs = 1'000;
 constexpr std::uint32_t kKnownWithinMs = 500;
 
-Status check_versions(const Silent& silent) {
-  for (const auto& [node, error] : silent) {
-    if (error.code != ErrorCode::kUnsupportedVersion) continue;
+Status check_versions(const Responses<void>& confirmations) {
+  for (const auto& [node, confirmed] : confirmations) {
+    if (confirmed || confirmed.error().code != ErrorCode::kUnsupportedVersion) continue;
     return fail(ErrorCode::kUnsupportedVersion,
                 "node " + std::to_string(node) +
                     " runs an older version that does not support this operation",
@@ -26,37 +25,27 @@ Status check_versions(const Silent& silent) {
   return {};
 }
 
-void ask_nodes(CoreLoop& here, Position version, std::uint32_t within_ms,
-               std::move_only_function<void(Silent)> done) {
-  auto silent = std::make_shared<Silent>();
-  auto all = std::make_shared<OnLastRelease>(
-      here, [silent, done = std::move(done)]() mutable { done(std::move(*silent)); });
+void await_other_nodes(LoopContext& here, Position version, std::uint32_t within_ms,
+                       EachDone<void> done) {
+  std::vector<NodeId> others;
   for (const NodeRecord& node : here.image().nodes) {
-    if (node.id == here.node().config.node_id) continue;
-    if (!node.alive || here.links() == nullptr) {
-      silent->emplace_back(node.id, Error{ErrorCode::kUnreachable, "the node is offline"});
-      continue;
-    }
-    const auto fill = [version](flatbuffers::FlatBufferBuilder& builder) {
-      return node_body(protocol::Body::NodeAwait, protocol::CreateNodeAwait(builder, version));
-    };
-    here.links()->call_able(node.id, kKnowsIdentities, fill, within_ms,
-                            [silent, all, id = node.id](const Result<NodeFrame>& answer) {
-                              if (!answer) silent->emplace_back(id, answer.error());
-                            });
+    if (node.id != here.node_id()) others.push_back(node.id);
   }
+  auto call = kAwaitCall;
+  call.rules = {.timeout_ms = within_ms, .abilities = kKnowsIdentities, .skips_offline = true};
+  ask_each(here, call, others, {version}, std::move(done));
 }
 
 }  // namespace
 
-void ask_nodes(CoreLoop& here, Position version, std::move_only_function<void(Silent)> done) {
-  ask_nodes(here, version, kConfirmMs, std::move(done));
+void confirm_metadata(LoopContext& here, Position version, EachDone<void> done) {
+  await_other_nodes(here, version, kConfirmMs, std::move(done));
 }
 
 void when_all_know(CoreLoop& here, net::Task done) {
   after_all_loops(here.node(), here, [&here, done = std::move(done)]() mutable {
-    ask_nodes(here, here.image().position, kKnownWithinMs,
-              [done = std::move(done)](const Silent&) mutable { done(); });
+    await_other_nodes(here, here.image().position, kKnownWithinMs,
+                      [done = std::move(done)](const Responses<void>&) mutable { done(); });
   });
 }
 
@@ -68,11 +57,12 @@ StatusDone when_all_know(CoreLoop& here, StatusDone done) {
 }
 
 void propose_to_current(CoreLoop& here, Wish wish, StatusDone done) {
-  ask_nodes(here, 0,
-            [&here, wish = std::move(wish), done = std::move(done)](const Silent& silent) mutable {
-              if (auto good = check_versions(silent); !good) return done(good);
-              here.node().controller->propose(std::move(wish), when_known(here, std::move(done)));
-            });
+  confirm_metadata(
+      here, 0,
+      [&here, wish = std::move(wish), done = std::move(done)](const Responses<void>& all) mutable {
+        if (auto good = check_versions(all); !good) return done(good);
+        here.node().controller->propose(std::move(wish), when_known(here, std::move(done)));
+      });
 }
 
 void propose(CoreLoop& here, Wish wish, StatusDone done) {

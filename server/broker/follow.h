@@ -1,22 +1,17 @@
 // What the other nodes know of the metadata, and whether they can follow them. On the loop `here`.
 #pragma once
 
-#include <functional>
-#include <utility>
 #include <vector>
 
 #include "protocol/net/loop.h"
+#include "server/broker/calls/ask.h"
 #include "server/core/metadata/command.h"
 #include "server/runtime/done.h"
 
 namespace andyx::server {
 
-class CoreLoop;
-
-// Asks every other node whether it knows the metadata up to `version`; `done` gets those that have
-// not said so within a second, with the reason.
-using Silent = std::vector<std::pair<NodeId, Error>>;
-void ask_nodes(CoreLoop& here, Position version, std::move_only_function<void(Silent)> done);
+// Asks every other node to confirm within a second that it knows the metadata up to `version`.
+void confirm_metadata(LoopContext& here, Position version, EachDone<void> done);
 
 // For a change that was made: `done` on `here` when it is known wherever its client asks next, on
 // every loop of every node; or after half a second, for a node that hangs. Control loop or `here`.

@@ -71,4 +71,12 @@ std::string main_is_silent(NodeId main, const Error& error) {
   return "main node " + std::to_string(main) + " does not answer: " + error.message;
 }
 
+std::vector<NodeId> self_and_brokers(const Image& image, NodeId self) {
+  std::vector<NodeId> nodes{self};
+  for (const NodeRecord& node : image.nodes) {
+    if (node.id != self && (node.roles & kBrokerRole) != 0) nodes.push_back(node.id);
+  }
+  return nodes;
+}
+
 }  // namespace andyx::server

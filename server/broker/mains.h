@@ -40,4 +40,7 @@ bool ask_again(ErrorCode code);
 // Why a partition is not described: "main node 2 does not answer: …", "it has no main now".
 std::string main_is_silent(NodeId main, const Error& error);
 
+// Returns this node and all brokers, whether or not they are online.
+std::vector<NodeId> self_and_brokers(const Image& image, NodeId self);
+
 }  // namespace andyx::server

@@ -55,6 +55,7 @@ class RaftMetadataLog;
 struct RemoteStorage;
 struct Speaker;
 
+// A new feature owns its state instead of adding a member, which tools/support/floors.py checks.
 struct Node {
   MemoryBudget memory;  // first, so that it outlives every charge
   std::shared_ptr<MemoryGovernor> governor;

@@ -14,6 +14,7 @@
 
 #include "frame_generated.h"
 #include "protocol/base/error.h"
+#include "protocol/frame/abilities.h"
 #include "protocol/frame/frame_writer.h"
 #include "protocol/link/proof.h"
 #include "protocol/link/reply.h"
@@ -25,14 +26,6 @@
 namespace andyx::server {
 
 using NodeFrame = link::ReplyFrame;
-
-// HelloReply::abilities: what a node may be asked that earlier versions do not know.
-inline constexpr std::uint64_t kReadsCopies = 1;      // ReplicaRead; and it takes lost batches
-inline constexpr std::uint64_t kKnowsIdentities = 2;  // users and tokens in the metadata
-inline constexpr std::uint64_t kTakesSecret = 4;    // proofs that a node knows the cluster's secret
-inline constexpr std::uint64_t kGivesTails = 8;     // ReplicaRead.tail
-inline constexpr std::uint64_t kTellsLagging = 16;  // LaggingList
-inline constexpr std::uint64_t kAnswersProbes = 32;  // NodeProbe
 
 // What the other side of a link has said in its HelloReply.
 struct NodeHello {

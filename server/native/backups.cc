@@ -1,9 +1,7 @@
-// The requests about backups, from clients and from other nodes.
+// The requests about backups.
 #include "server/api/backups.h"
 #include <string>
 #include <utility>
-#include "server/backup/backup_calls.h"
-#include "server/core/backup/object_encoding.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 
@@ -39,23 +37,6 @@ void handle(Admitted<Action::kBackupRestoreTopic> admitted,
   restore_topic(std::move(admitted), std::string(field_text(body.topic())),
                 std::string(field_text(body.new_name())), body.backup(),
                 then_send_backups(std::move(reply)));
-}
-
-void handle(FromNode admitted, const protocol::BackupCall& body, Reply reply) {
-  const auto* bytes = body.request();
-  auto request = decode_object<BackupRequest>(
-      bytes == nullptr ? ByteSpan() : ByteSpan(bytes->data(), bytes->size()));
-  if (!request || request->step > BackupStep::kRestoreTopic)
-    return reply.error(Error{ErrorCode::kBadArgument, "the request about a backup is malformed"});
-  serve_backup_call(
-      admitted.loop(), std::move(*request),
-      then<BackupResponse>(std::move(reply), [](const BackupResponse& response, Reply to) {
-        const SharedBytes result = encode_object(response);
-        to.body(protocol::Body::CoordinatorReply, [&](flatbuffers::FlatBufferBuilder& builder) {
-          return protocol::CreateCoordinatorReply(
-              builder, builder.CreateVector(result.data(), result.size()));
-        });
-      }));
 }
 
 }  // namespace andyx::server

@@ -1,6 +1,5 @@
 // Erasure: starting a pass and reporting its state, for clients and for other nodes.
-#include "server/api/applied_deletions.h"
-#include "server/api/erasure.h"
+#include "server/api/released_calls.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 
@@ -38,7 +37,8 @@ void handle(Admitted<Action::kErasureStatus> admitted, const protocol::ErasureSt
 }
 
 void handle(FromNode admitted, const protocol::NodeErase& body, Reply reply) {
-  send_erasure(erasure_here(std::move(admitted), body.start()), std::move(reply));
+  const Node& node = admitted.loop().node();
+  send_erasure({{{node.config.node_id, erasure_here(node, body.start())}}}, std::move(reply));
 }
 
 void handle(FromNode admitted, const protocol::ReplicaStarts& /*body*/, Reply reply) {

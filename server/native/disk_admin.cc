@@ -1,4 +1,4 @@
-// Commands for the disks of a node, from clients and from other nodes.
+// Commands for the disks of a node.
 #include <vector>
 
 #include "server/api/disks.h"
@@ -15,14 +15,13 @@ DiskRequest disk_request_of(const protocol::DiskCommand& body) {
 void send_disk_outcome(const DiskOutcome& outcome, Reply reply) {
   reply.body(protocol::Body::DiskReply, [&](flatbuffers::FlatBufferBuilder& builder) {
     std::vector<flatbuffers::Offset<protocol::DiskPartition>> listed;
+    listed.reserve(outcome.partitions.size());
     for (const StoredPartition& one : outcome.partitions) {
-      if (builder.GetSize() > limits::kMaxFrameBytes / 2) break;
       listed.push_back(protocol::CreateDiskPartitionDirect(builder, one.topic.c_str(),
                                                            one.partition, one.directory.c_str(),
                                                            one.start, one.end, one.note.c_str()));
     }
-    const auto left_out = static_cast<std::uint32_t>(outcome.partitions.size() - listed.size());
-    return protocol::CreateDiskReplyDirect(builder, &listed, outcome.unlisted + left_out,
+    return protocol::CreateDiskReplyDirect(builder, &listed, outcome.unlisted,
                                            outcome.note.c_str());
   });
 }
@@ -33,11 +32,6 @@ void handle(Admitted<Action::kDiskCommand> admitted, const protocol::DiskCommand
             Reply reply) {
   run_disk_command(std::move(admitted), body.node_id(), disk_request_of(body),
                    then<DiskOutcome>(std::move(reply), send_disk_outcome));
-}
-
-void handle(FromNode admitted, const protocol::NodeDiskCommand& body, Reply reply) {
-  run_disk_command_here(std::move(admitted), disk_request_of(*body.command()),
-                        then<DiskOutcome>(std::move(reply), send_disk_outcome));
 }
 
 }  // namespace andyx::server

@@ -2,6 +2,7 @@
 #include "server/api/group_changes.h"
 #include "server/api/group_requests.h"
 #include "server/api/groups.h"
+#include "server/api/released_calls.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 #include "server/native/list_page.h"
@@ -50,8 +51,8 @@ void handle(Admitted<Action::kGroupConfigSet> admitted, const protocol::KafkaGro
 }
 
 void handle(FromNode admitted, const protocol::GroupEditRequest& body, Reply reply) {
-  edit_group_for_node(
-      std::move(admitted),
+  edit_group_here(
+      admitted.loop(),
       {.group = {flatbuffers::GetString(body.name_space()), flatbuffers::GetString(body.id())},
        .kind = body.kind(),
        .offsets = {body.topic_id(),

@@ -2,7 +2,7 @@
 #include <string>
 #include <utility>
 
-#include "server/api/groups.h"
+#include "server/broker/calls/broker_calls.h"
 #include "server/broker/group/group_listing.h"
 #include "server/core/group/group_record.h"
 #include "server/native/handlers.h"
@@ -10,16 +10,17 @@
 namespace andyx::server {
 
 void handle(FromNode admitted, const protocol::GroupList& body, Reply reply) {
-  list_groups_here(
-      std::move(admitted), body.partition(),
-      {.topic = body.topic_id(),
-       .name_space = std::string(field_text(body.name_space())),
-       .members = body.members(),
-       .offsets = body.offsets(),
-       .since = read_group_cursor(body.cursor()),
-       .id = std::string(field_text(body.group()))},
-      {std::string(field_text(body.after_name_space())),
-       std::string(field_text(body.after_group()))},
+  read_group_page(
+      admitted.loop(),
+      {body.partition(),
+       {.topic = body.topic_id(),
+        .name_space = std::string(field_text(body.name_space())),
+        .members = body.members(),
+        .offsets = body.offsets(),
+        .since = read_group_cursor(body.cursor()),
+        .id = std::string(field_text(body.group()))},
+       {std::string(field_text(body.after_name_space())),
+        std::string(field_text(body.after_group()))}},
       [reply = std::move(reply)](Result<GroupPage> page) mutable {
         if (!page) return reply.error(page.error());
         const std::string groups = encode_group_views(std::move(page->groups));

@@ -1,12 +1,9 @@
 // The hello of a connection, and its pings.
 #include <algorithm>
 
+#include "protocol/frame/abilities.h"
 #include "protocol/frame/protocol_version.h"
 #include "protocol/net/certified.h"
-#include "server/api/backups.h"
-#include "server/api/disks.h"
-#include "server/api/erasure.h"
-#include "server/broker/activity/activity_report.h"
 #include "server/broker/core_loop.h"
 #include "server/cluster/clock_watch.h"
 #include "server/native/client_connection.h"
@@ -14,10 +11,6 @@
 
 namespace andyx::server {
 namespace {
-
-// In HelloReply::abilities: the node knows queues, SubscriptionAlter and DeadLetterResolve.
-constexpr std::uint64_t kKnowsQueues = 64;
-constexpr std::uint64_t kKnowsFiltersAndGroups = 512;
 
 std::string text_of(const flatbuffers::String* string) {
   return string == nullptr ? std::string() : string->str();
@@ -149,10 +142,7 @@ void greet(ClientConnection& client, const protocol::Hello& body, Reply reply) {
     return protocol::CreateHelloReply(
         builder, protocol_version, version, cluster_id, node.config.node_id, node.incarnation,
         limits::kMaxFrameBytes, static_cast<std::uint32_t>(node.config.max_message_bytes),
-        node.config.idle_timeout_ms, relayed,
-        kReadsCopies | kKnowsIdentities | kGivesTails | kTellsLagging | kAnswersProbes |
-            kKnowsQueues | kReportsActivity | kSupportsErasure | kKnowsFiltersAndGroups |
-            kKnowsBackups | kAnswersDiskCommands | takes_secret);
+        node.config.idle_timeout_ms, relayed, kCurrentAbilities | takes_secret);
   });
 }
 

@@ -3,23 +3,25 @@
 
 #include <vector>
 
+#include "server/api/released_calls.h"
 #include "server/core/metadata/image.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {
 
 void handle(FromNode admitted, const protocol::LaggingList&, Reply reply) {
-  lagging_here(std::move(admitted), [reply = std::move(reply)](Lagging lagging) mutable {
+  lagging_here(admitted.loop(), {}, [reply = std::move(reply)](Result<Lagging> lagging) mutable {
+    if (!lagging) return reply.error(lagging.error());
     reply.body(protocol::Body::LaggingReply, [&](flatbuffers::FlatBufferBuilder& builder) {
       std::vector<flatbuffers::Offset<protocol::LaggingSubscription>> all;
-      for (const LaggingSubscription& one : lagging.subscriptions) {
+      for (const LaggingSubscription& one : lagging->subscriptions) {
         all.push_back(protocol::CreateLaggingSubscriptionDirect(
             builder, one.topic->id, one.name.c_str(), one.lag_messages, one.lag_ms, one.in_flight,
             one.blocked.c_str()));
       }
       std::vector<flatbuffers::Offset<protocol::NodeWarning>> warnings;
-      warnings.reserve(lagging.warnings.size());
-      for (const NodeWarning& one : lagging.warnings) {
+      warnings.reserve(lagging->warnings.size());
+      for (const NodeWarning& one : lagging->warnings) {
         warnings.push_back(protocol::CreateNodeWarningDirect(
             builder, one.code.c_str(), one.subject.c_str(), one.tenant.c_str(), one.summary.c_str(),
             one.remedy.c_str()));

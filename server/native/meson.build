@@ -1,5 +1,4 @@
 native_sources = files(
-  'activity.cc',
   'acl_admin.cc',
   'authenticate.cc',
   'backups.cc',
@@ -19,7 +18,7 @@ native_sources = files(
   'metadata.cc',
   'metadata_pull.cc',
   'native_door.cc',
-  'node_await.cc',
+  'node_calls.cc',
   'node_heartbeat.cc',
   'node_join.cc',
   'node_status.cc',

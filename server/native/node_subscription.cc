@@ -1,5 +1,6 @@
 // Between nodes: what a subscription's coordinator asks of the mains of its partitions.
 #include "server/api/cluster_requests.h"
+#include "server/broker/calls/broker_calls.h"
 #include "server/native/handlers.h"
 
 namespace andyx::server {
@@ -22,8 +23,9 @@ void handle(FromNode admitted, const protocol::SubscriptionReady& body, Reply re
   std::vector<std::uint32_t> partitions;
   if (body.partitions() != nullptr)
     partitions.assign(body.partitions()->begin(), body.partitions()->end());
-  await_start(std::move(admitted), body.topic_id(), body.subscription_id(), std::move(partitions),
-              body.version(), then_done(std::move(reply)));
+  kReadyCall.serve(admitted.loop(),
+                   {body.topic_id(), body.subscription_id(), std::move(partitions), body.version()},
+                   then_done(std::move(reply)));
 }
 
 }  // namespace andyx::server

@@ -196,7 +196,7 @@ constexpr std::array kRequests{
     node_request<protocol::ReplicaCompaction>("replica compaction"),
     node_request<protocol::ReplicaStarts>("replica starts"),
     node_request<protocol::NodeErase>("node erase"),
-    node_request<protocol::NodeDiskCommand>("node disk"),
+    node_request<protocol::NodeCall>("node call"),
     node_request<protocol::BackupCall>("backup call"),
     node_request<protocol::SubscriptionRevoke>("subscription revoke"),
     node_request<protocol::SubscriptionReady>("subscription ready"),

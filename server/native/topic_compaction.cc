@@ -1,5 +1,6 @@
 // Compaction: starting a pass and reporting its state, for clients and for other nodes.
 #include "server/api/compaction.h"
+#include "server/api/released_calls.h"
 #include "server/encoding/descriptions.h"
 #include "server/native/handlers.h"
 
@@ -29,7 +30,7 @@ void handle(Admitted<Action::kCompactionStatus> admitted, const protocol::Compac
 }
 
 void handle(FromNode admitted, const protocol::ReplicaCompaction& body, Reply reply) {
-  compaction_here(std::move(admitted),
+  compaction_here(admitted.loop(),
                   {.topic = body.topic_id(),
                    .partition = body.partition(),
                    .start = body.start(),

@@ -242,6 +242,7 @@ def test_any_node_reports_the_cluster_and_a_dead_node_is_one_problem(start_clust
 
     [problem] = wait_for(explained, "the failover")
     assert (problem["code"], problem["nodes"], problem["severity"]) == ("node_offline", [3], "error")
+    assert cluster[1].http("GET", f"{ACTIVITIES}/subscriptions/lagging")["silent_nodes"] == [3]
     assert any("2 of 3 metadata voters" in effect for effect in problem["effects"])
 
     cluster[2].kill()

@@ -65,7 +65,7 @@ CLIENT = [*ANSWERS, *PROTOCOL]
 # These are siblings: none includes another, whatever their order above.
 FRONTENDS = ("server/native/", "server/kafka/", "server/http/")
 # These folders and server/broker call each other, so they form one layer.
-BROKER_PARTS = ["server/broker/activity", "server/broker/compaction", "server/broker/disks", "server/broker/group", "server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/schemas", "server/broker/subscription", "server/broker/tiering", "server/broker/transaction"]
+BROKER_PARTS = ["server/broker/activity", "server/broker/calls", "server/broker/compaction", "server/broker/disks", "server/broker/group", "server/broker/memory", "server/broker/partition", "server/broker/replication", "server/broker/schemas", "server/broker/subscription", "server/broker/tiering", "server/broker/transaction"]
 STORAGE_PARTS = ["storage/index", "storage/space"]  # likewise, with storage
 HTTP_PARTS = ["server/http/admin", "server/http/listener", "server/http/messages", "server/http/status"]
 FORMAT_PARTS = ["protocol/formats/avro", "protocol/formats/json_schema", "protocol/formats/protobuf"]
@@ -80,6 +80,10 @@ EMBEDDED_CLIENT = re.compile(r'\b(InnerClient|Caller|client::(Client|Admin|Produ
 LOG_SOURCE = "server/broker/partition/log_source.h"
 LOG_READS = "read|find_time|producer_times|find_size|bytes_from|bytes_below"
 SHARD_DECLARATION = re.compile(r"\bStorageShard[>&*]+ (\w+)|\bauto[&*] (\w+) = [^;,]*\bshard;")
+
+# A new feature owns its state. Lower this number when a member leaves, and never raise it.
+NODE_HEADER = "server/broker/node.h"
+MAX_NODE_MEMBERS = 58
 
 INCLUDE = re.compile(r'^\s*#\s*include "([^"]+)"', re.MULTILINE)
 
@@ -137,13 +141,34 @@ def read_faults_of(path: pathlib.Path) -> list[str]:
     ]
 
 
+def frame_faults_of(path: pathlib.Path) -> list[str]:
+    if str(path.parent) != "server/api" or path.name.endswith("_frames.cc"):
+        return []
+    if re.search(r"\bflatbuffers::|\bnode_body\(", path.read_text(encoding="utf-8")):
+        return [f"{path}: builds or reads a frame, but must use server/broker/calls/ask.h instead"]
+    return []
+
+
+def node_faults() -> list[str]:
+    text = re.sub(r"//.*", "", pathlib.Path(NODE_HEADER).read_text(encoding="utf-8"))
+    body = text.partition("\nstruct Node {")[2].partition("\n};")[0]
+    # Without what is in brackets, each data member ends with a semicolon or a comma.
+    nested = 1
+    while nested:
+        body, nested = re.subn(r"\{[^{}]*\}|\([^(){}]*\)|<[^<>(){}]*>", "", body)
+    members = body.count(";") + body.count(",")
+    if 0 < members <= MAX_NODE_MEMBERS:
+        return []
+    return [f"{NODE_HEADER}: Node has {members} members, but may have {MAX_NODE_MEMBERS}; let the feature own its state"]
+
+
 def main() -> int:
     depfile, stamp = pathlib.Path(sys.argv[2]).absolute(), pathlib.Path(sys.argv[3])
     target = f"{stamp}: "
     stamp = stamp.absolute()
     os.chdir(sys.argv[1])
     seen = ["tools/support/determinism.py"]
-    faults: list[str] = []
+    faults = node_faults()
     for tower in (SERVER, CLIENT):
         for folder in dict.fromkeys(tower + PARTS if tower is SERVER else tower):
             seen.append(folder)  # a new file changes its folder
@@ -152,7 +177,7 @@ def main() -> int:
                     continue
                 seen.append(str(path))
                 faults += faults_of(path, tower) + client_faults_of(path) + read_faults_of(path)
-                faults += sibling_faults_of(path) + determinism.faults_of(path)
+                faults += sibling_faults_of(path) + frame_faults_of(path) + determinism.faults_of(path)
     if faults:
         print("\n".join(dict.fromkeys(faults)), file=sys.stderr)
         return 1

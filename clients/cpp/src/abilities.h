@@ -8,14 +8,9 @@
 
 #include "clients/cpp/src/client_impl.h"
 #include "clients/cpp/src/request.h"
+#include "protocol/frame/abilities.h"
 
 namespace andyx::client {
-
-inline constexpr std::uint64_t kErasureAbility = 1U << 8U;
-inline constexpr std::uint64_t kFiltersAndGroupsAbility = 1U << 9U;
-inline constexpr std::uint64_t kBackupsAbility = 1U << 10U;
-inline constexpr std::uint64_t kDiskCommandsAbility = 1U << 11U;
-inline constexpr std::uint64_t kRegistryAbility = kBackupsAbility;  // Both are new in 0.4.0.
 
 // Calls `done` once, with true if the server has this bit of HelloReply::abilities.
 inline void ask_has_ability(ClientImpl& client, std::uint64_t ability,
@@ -31,8 +26,7 @@ inline void ask_has_ability(ClientImpl& client, std::uint64_t ability,
 // Calls `done` once, with true if the server supports queues, delivery settings, SubscriptionAlter
 // and DeadLetterResolve. Such a server also supports compaction.
 inline void ask_supports_queues(ClientImpl& client, std::function<void(Result<bool>)> done) {
-  constexpr std::uint64_t kQueuesAbility = 1U << 6U;
-  ask_has_ability(client, kQueuesAbility, std::move(done));
+  ask_has_ability(client, kKnowsQueues, std::move(done));
 }
 
 // Does the same on any other thread, and waits. Fails with kUnsupportedVersion, whose message
@@ -58,11 +52,11 @@ inline Status require_ability(ClientImpl& client, std::uint64_t ability, const s
 }
 
 inline Status require_erasure_support(ClientImpl& client) {
-  return require_ability(client, kErasureAbility, "erasure");
+  return require_ability(client, kSupportsErasure, "erasure");
 }
 
 inline Status require_filter_support(ClientImpl& client) {
-  return require_ability(client, kFiltersAndGroupsAbility, "filtered or temporary subscriptions");
+  return require_ability(client, kKnowsFiltersAndGroups, "filtered or temporary subscriptions");
 }
 
 }  // namespace andyx::client

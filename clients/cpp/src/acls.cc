@@ -24,7 +24,7 @@ Result<AclPage> ask_acls(ClientImpl& client, const std::string& name_space, cons
   Status possible = check_namespace(name_space);
   if (possible)
     possible =
-        require_ability(client, kFiltersAndGroupsAbility, "managing ACLs without a Kafka client");
+        require_ability(client, kKnowsFiltersAndGroups, "managing ACLs without a Kafka client");
   if (!possible) return std::unexpected(possible.error());
   return ask<AclPage>(client, 0, fill, repeat, [](const ReplyFrame& reply) -> Result<AclPage> {
     const auto* body = reply.frame->body_as_AclReply();

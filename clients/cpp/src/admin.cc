@@ -531,7 +531,7 @@ Result<DiskResult> Admin::disk_command(NodeId node, const DiskCommand& command) 
   constexpr std::uint32_t kOpenDiskMs = 120'000;
   const auto path = command.topic.empty() ? Result<std::string>("") : placed_path_of(command.topic);
   if (!path) return std::unexpected(path.error());
-  if (auto able = require_ability(*impl_, kDiskCommandsAbility, "disk commands", "0.5.0"); !able)
+  if (auto able = require_ability(*impl_, kAnswersDiskCommands, "disk commands", "0.5.0"); !able)
     return std::unexpected(able.error());
   return ask<DiskResult>(
       *impl_, 0,

@@ -10,7 +10,7 @@ namespace {
 template <typename T>
 Result<T> ask_about_backups(ClientImpl& client, Fill fill, Repeat repeat,
                             T (*decode)(const protocol::BackupReply&), std::uint32_t extra_ms = 0) {
-  ANDYX_TRY(require_ability(client, kBackupsAbility, "backups"));
+  ANDYX_TRY(require_ability(client, kKnowsBackups, "backups"));
   const auto convert = [decode](const ReplyFrame& reply) -> Result<T> {
     const auto* in = reply.frame->body_as_BackupReply();
     if (in == nullptr) return unexpected_response("a backup request");

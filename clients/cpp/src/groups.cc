@@ -10,8 +10,7 @@ namespace andyx::client {
 namespace {
 
 Status require_group_support(ClientImpl& client) {
-  return require_ability(client, kFiltersAndGroupsAbility,
-                         "managing groups without a Kafka client");
+  return require_ability(client, kKnowsFiltersAndGroups, "managing groups without a Kafka client");
 }
 
 Status check_group_request(ClientImpl& client, const std::string& name_space,

@@ -11,7 +11,7 @@ Result<RegistryResponse> Admin::registry_request(const std::string& name_space,
                                                  const std::string& target,
                                                  const std::string& content) {
   if (!name_space.empty()) ANDYX_TRY(check_namespace(name_space));
-  ANDYX_TRY(require_ability(*impl_, kRegistryAbility, "schemas"));
+  ANDYX_TRY(require_ability(*impl_, kKnowsSchemas, "schemas"));
   const auto convert = [](const ReplyFrame& reply) -> Result<RegistryResponse> {
     const auto* in = reply.frame->body_as_RegistryReply();
     if (in == nullptr) return unexpected_response("a request to the schema registry");

@@ -12,9 +12,6 @@
 
 namespace andyx::server {
 
-// In HelloReply::abilities: the node responds to ActivityRequest.
-inline constexpr std::uint64_t kReportsActivity = 128;
-
 // Identifies a subscription or a Kafka consumer group within its topic. A subscription has its id.
 using ReaderId = std::uint32_t;
 inline constexpr ReaderId kWholeTopic = 0;

@@ -3,8 +3,6 @@
 // Thread: any core loop (`here`), where `done` is called too, possibly before the call returns.
 #pragma once
 
-#include <flatbuffers/flatbuffers.h>
-
 #include <cstdint>
 #include <functional>
 #include <span>
@@ -16,6 +14,7 @@
 namespace andyx::server {
 
 class CoreLoop;
+struct GroupPageRequest;
 
 // Passes the committed changes of all coordinators since their `cursors` to `visit`, page by page.
 // A coordinator that is loading or failing over is retried for about two seconds, and then the call
@@ -26,8 +25,7 @@ void read_group_changes(CoreLoop& here, std::span<const GroupCursor> cursors, Vi
 
 // Returns the groups after `after` in one partition of the group topic whose main is this node.
 // Unlike above, `done` may be called on any loop.
-void read_group_page(CoreLoop& here, std::uint32_t partition, GroupQuery query, GroupKey after,
-                     Done<GroupPage> done);
+void read_group_page(CoreLoop& here, const GroupPageRequest& request, Done<GroupPage> done);
 
 // Returns such a page from whichever node is the main.
 void fetch_group_page(CoreLoop& here, std::uint32_t partition, const GroupQuery& query,
@@ -36,11 +34,5 @@ void fetch_group_page(CoreLoop& here, std::uint32_t partition, const GroupQuery&
 // Returns the matching groups of the coordinators on this node, in the order of their keys.
 void collect_local_groups(CoreLoop& here, const GroupQuery& query,
                           Done<std::vector<GroupView>> done);
-
-// These convert a cursor to and from a field of a frame, which may be absent.
-using GroupCursorField = flatbuffers::Vector<std::uint64_t>;
-flatbuffers::Offset<GroupCursorField> write_group_cursor(flatbuffers::FlatBufferBuilder& builder,
-                                                         const std::optional<GroupCursor>& cursor);
-std::optional<GroupCursor> read_group_cursor(const GroupCursorField* field);
 
 }  // namespace andyx::server

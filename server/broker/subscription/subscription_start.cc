@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "frame_generated.h"
+#include "protocol/base/try_done.h"
+#include "server/broker/calls/ask_mains.h"
 #include "server/broker/first_error.h"
 
 namespace andyx::server {
@@ -70,31 +72,14 @@ void when_started(CoreLoop& home, TopicName name, std::shared_ptr<const Subscrip
 
 void when_ready_on_mains(CoreLoop& home, TopicId topic, SubscriptionId subscription,
                          std::uint32_t from, std::uint32_t to, StatusDone ready) {
-  MainsQuestion question;
-  question.topic = topic;
-  question.once = true;
-  question.from = from;
-  question.to = to;
-  question.local = [topic, subscription](CoreLoop& here, const MainShare& share, Position version,
-                                         StatusDone done) {
-    after_image(here, version,
-                [&here, topic, subscription, partitions = share.partitions,
-                 done = std::move(done)](Status known) mutable {
-                  if (!known) return done(std::move(known));
-                  ready_here(here, topic, subscription, partitions, std::move(done));
-                });
-  };
-  question.remote = [topic, subscription](flatbuffers::FlatBufferBuilder& builder,
-                                          const MainShare& share, Position version) {
-    return node_body(protocol::Body::SubscriptionReady,
-                     protocol::CreateSubscriptionReadyDirect(builder, topic, subscription,
-                                                             &share.partitions, version));
-  };
-  ask_mains(home, std::move(question), std::move(ready));
+  ask_mains(home, kReadyCall, {.topic = topic, .from = from, .to = to},
+            ReadyRequest{topic, subscription}, std::move(ready));
 }
 
-void ready_here(CoreLoop& here, TopicId topic, SubscriptionId subscription,
-                const std::vector<std::uint32_t>& partitions, StatusDone ready) {
+namespace {
+
+void await_starts(CoreLoop& here, TopicId topic, SubscriptionId subscription,
+                  const std::vector<std::uint32_t>& partitions, StatusDone ready) {
   const auto known = here.image().find_topic(topic);
   if (!known)
     return ready(fail(ErrorCode::kUnknownTopic, "no topic has the id " + std::to_string(topic)));
@@ -122,6 +107,17 @@ void ready_here(CoreLoop& here, TopicId topic, SubscriptionId subscription,
     });
   };
   for_each_partition(here, known, visit, [all] {});
+}
+
+}  // namespace
+
+void ready_here(CoreLoop& here, const ReadyRequest& request, StatusDone done) {
+  after_image(here, request.version,
+              [&here, request, done = std::move(done)](const Status& known) mutable {
+                ANDYX_TRY_DONE(done, known);
+                await_starts(here, request.topic, request.subscription, request.partitions,
+                             std::move(done));
+              });
 }
 
 // ---- Taking a partition back ----

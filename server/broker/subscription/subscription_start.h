@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "server/broker/calls/broker_calls.h"
 #include "server/broker/over_mains.h"
 #include "subscription_generated.h"
 
@@ -35,9 +36,8 @@ void when_started(CoreLoop& home, TopicName topic, std::shared_ptr<const Subscri
 // topic. On `home`.
 void when_ready_on_mains(CoreLoop& home, TopicId topic, SubscriptionId subscription,
                          std::uint32_t from, std::uint32_t to, StatusDone ready);
-// On these partitions, of which this node is main: kNotMain otherwise.
-void ready_here(CoreLoop& here, TopicId topic, SubscriptionId subscription,
-                const std::vector<std::uint32_t>& partitions, StatusDone ready);
+// Serves kReadyCall. The error is kNotMain unless this node is the main of all these partitions.
+void ready_here(CoreLoop& here, const ReadyRequest& request, StatusDone done);
 
 // Takes a partition of which this node is main from streams up to `epoch`; `drained` on `here`, as
 // Subscription::revoke says. kNotMain: another node is, or has become it meanwhile.

@@ -9,8 +9,10 @@
 #include <vector>
 
 #include "server/base/log.h"
+#include "server/broker/calls/ask.h"
+#include "server/broker/calls/broker_calls.h"
 #include "server/broker/group/group_coordinator.h"
-#include "server/broker/transaction/coordinator_frames.h"
+#include "server/broker/routing.h"
 
 namespace andyx::server {
 namespace {
@@ -38,7 +40,7 @@ void write_one_marker(CoreLoop& here, ParticipantId to, const TransactionMarker&
 // Sends a marker until all participants confirm it. Pending requests and timers keep it alive.
 class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
  public:
-  MarkerDelivery(CoreLoop& here, const MarkerRequest& request, Deadlines::Alive alive,
+  MarkerDelivery(LoopContext& here, const MarkerRequest& request, Deadlines::Alive alive,
                  net::Task done)
       : here_(here),
         marker_(request.marker),
@@ -49,7 +51,7 @@ class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
 
   void send(const std::vector<ParticipantId>& participants) {
     const Image& image = here_.image();
-    const NodeId self = here_.node().config.node_id;
+    const NodeId self = here_.node_id();
     std::map<NodeId, std::vector<ParticipantId>> by_main;
     for (const ParticipantId to : participants) {
       const PartitionRecord* record = image.find_partition(to.topic, to.partition);
@@ -62,22 +64,20 @@ class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
     }
     if (unconfirmed_ == 0) return done_();
     for (auto& [node, share] : by_main) {
-      const MarkerRequest request{share, marker_};
+      MarkerRequest request{share, marker_};
       Done<MarkerResult> then = [delivery = shared_from_this(),
                                  sent = std::move(share)](Result<MarkerResult> result) {
         delivery->receive(sent.size(),
                           result ? std::move(*result) : MarkerResult{sent, result.error().message});
       };
-      if (node == self)
-        write_local_markers(here_, request, std::move(then));
-      else
-        call_with_value<protocol::TransactionMarkers>(here_, node, request, std::move(then));
+      ask_node(here_, kMarkerCall, node, std::move(request), std::move(then));
     }
   }
 
  private:
   void receive(std::size_t sent, MarkerResult result) {
     if (alive_.expired()) return;
+    assert(sent <= unconfirmed_);
     unconfirmed_ -= sent - result.unconfirmed.size();
     if (unconfirmed_ == 0) return done_();
     if (result.unconfirmed.empty()) return;
@@ -91,7 +91,7 @@ class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
         [self = shared_from_this(), again = std::move(result.unconfirmed)] { self->send(again); });
   }
 
-  CoreLoop& here_;
+  LoopContext& here_;
   const TransactionMarker marker_;
   const Deadlines::Alive alive_;
   net::Task done_;
@@ -102,7 +102,7 @@ class MarkerDelivery : public std::enable_shared_from_this<MarkerDelivery> {
 
 }  // namespace
 
-void deliver_markers(CoreLoop& here, const MarkerRequest& request, Deadlines::Alive alive,
+void deliver_markers(LoopContext& here, const MarkerRequest& request, Deadlines::Alive alive,
                      net::Task done) {
   std::make_shared<MarkerDelivery>(here, request, std::move(alive), std::move(done))
       ->send(request.participants);
@@ -121,7 +121,7 @@ void write_local_markers(CoreLoop& here, const MarkerRequest& request, Done<Mark
   writes->unfinished = request.participants.size();
   writes->done = std::move(done);
   for (const ParticipantId to : request.participants) {
-    write_one_marker(here, to, request.marker, [&here, writes, to](const Status& written) {
+    write_one_marker(here, to, request.marker, [writes, to](const Status& written) {
       {
         const std::lock_guard lock(writes->mutex);
         if (!written) {
@@ -131,7 +131,7 @@ void write_local_markers(CoreLoop& here, const MarkerRequest& request, Done<Mark
         assert(writes->unfinished > 0);
         if (--writes->unfinished > 0) return;
       }
-      here.run_or_post([writes] { writes->done(std::move(writes->result)); });
+      writes->done(std::move(writes->result));
     });
   }
 }

@@ -7,58 +7,14 @@
 #include <optional>
 #include <utility>
 
+#include "server/broker/calls/ask.h"
+#include "server/broker/calls/broker_calls.h"
+#include "server/broker/core_loop.h"
 #include "server/broker/group/group_coordinator.h"
-#include "server/broker/transaction/coordinator_frames.h"
+#include "server/core/transaction/transaction_table.h"
 
 namespace andyx::server {
 namespace {
-
-// Sends one request to the main of a partition of the group topic, and repeats it while that
-// partition fails over. The pending request or timer keeps this object alive.
-template <typename Body, typename Request, typename Value>
-class CoordinatorCall : public std::enable_shared_from_this<CoordinatorCall<Body, Request, Value>> {
- public:
-  using Local = void (*)(CoreLoop&, Request, Done<Value>);
-
-  CoordinatorCall(CoreLoop& here, std::uint32_t partition, Request request, Local local,
-                  Done<Value> done)
-      : here_(here),
-        partition_(partition),
-        request_(std::move(request)),
-        local_(local),
-        done_(std::move(done)),
-        retry_until_ms_(here.net_loop().now_ms() + limits::kNodeGatherMs) {}
-
-  void send() {
-    Done<Value> then = [self = this->shared_from_this()](Result<Value> result) {
-      self->here_.run_or_post(
-          [self, result = std::move(result)]() mutable { self->receive(std::move(result)); });
-    };
-    const Image& image = here_.image();
-    const PartitionRecord* record = image.find_partition(image.group_topic_id, partition_);
-    if (record == nullptr || record->main == 0 || record->main == here_.node().config.node_id)
-      return local_(here_, request_, std::move(then));
-    call_with_value<Body>(here_, record->main, request_, std::move(then));
-  }
-
- private:
-  void receive(Result<Value> result) {
-    const std::uint64_t now_ms = here_.net_loop().now_ms();
-    if (result || !ask_again(result.error().code) || now_ms >= retry_until_ms_)
-      return done_(std::move(result));
-    alive_ = std::make_shared<bool>(true);
-    here_.deadlines().add(now_ms + limits::kMainsRetryMs, alive_,
-                          [self = this->shared_from_this()] { self->send(); });
-  }
-
-  CoreLoop& here_;
-  const std::uint32_t partition_;
-  const Request request_;
-  const Local local_;
-  Done<Value> done_;
-  const std::uint64_t retry_until_ms_;
-  std::shared_ptr<bool> alive_;
-};
 
 // Reads some partitions of the group topic concurrently, page by page.
 struct TransactionCollection : std::enable_shared_from_this<TransactionCollection> {
@@ -68,14 +24,11 @@ struct TransactionCollection : std::enable_shared_from_this<TransactionCollectio
       : here(loop), done(std::move(then)) {}
 
   void read(const TransactionPageRequest& request) {
-    using Call =
-        CoordinatorCall<protocol::CoordinatorList, TransactionPageRequest, TransactionPage>;
     ++unfinished;
-    std::make_shared<Call>(here, request.partition, request, read_transaction_page,
-                           [self = shared_from_this(), request](Result<TransactionPage> page) {
-                             self->receive(request, std::move(page));
-                           })
-        ->send();
+    ask_coordinator(here, kTransactionPageCall, request.partition, request,
+                    [self = shared_from_this(), request](Result<TransactionPage> page) {
+                      self->receive(request, std::move(page));
+                    });
   }
 
   void receive(TransactionPageRequest request, Result<TransactionPage> page) {
@@ -137,11 +90,8 @@ void join_transaction(CoreLoop& here, TransactionJoin join, Done<TransactionNumb
 
 void call_transaction_coordinator(CoreLoop& here, TransactionRequest request,
                                   Done<TransactionGrant> done) {
-  using Call = CoordinatorCall<protocol::CoordinatorRequest, TransactionRequest, TransactionGrant>;
   const std::uint32_t partition = transaction_partition(request.key, kGroupPartitions);
-  std::make_shared<Call>(here, partition, std::move(request), call_local_coordinator,
-                         std::move(done))
-      ->send();
+  ask_coordinator(here, kTransactionCall, partition, std::move(request), std::move(done));
 }
 
 void collect_transactions(CoreLoop& here, TransactionQuery query, TransactionScope scope,
@@ -162,30 +112,29 @@ void collect_transactions(CoreLoop& here, TransactionQuery query, TransactionSco
   collection->finish_one();
 }
 
-void call_local_coordinator(CoreLoop& here, TransactionRequest request,
+void call_local_coordinator(CoreLoop& here, const TransactionRequest& request,
                             Done<TransactionGrant> done) {
   const std::uint32_t partition = transaction_partition(request.key, kGroupPartitions);
-  with_group_coordinator(here, partition, GroupUse::kWrite,
-                         [request = std::move(request),
-                          done = std::move(done)](Result<GroupCoordinator*> found) mutable {
-                           if (!found) return done(std::unexpected(std::move(found.error())));
-                           (*found)->transact(std::move(request), std::move(done));
-                         });
+  with_group_coordinator(
+      here, partition, GroupUse::kWrite,
+      [copy = request, done = std::move(done)](Result<GroupCoordinator*> found) mutable {
+        if (!found) return done(std::unexpected(std::move(found.error())));
+        (*found)->transact(std::move(copy), std::move(done));
+      });
 }
 
-void read_transaction_page(CoreLoop& here, TransactionPageRequest request,
+void read_transaction_page(CoreLoop& here, const TransactionPageRequest& request,
                            Done<TransactionPage> done) {
   const std::uint32_t partition = request.partition;
   const GroupUse use = request.latest ? GroupUse::kReadLatest : GroupUse::kRead;
-  with_group_coordinator(here, partition, use,
-                         [use, request = std::move(request),
-                          done = std::move(done)](Result<GroupCoordinator*> found) mutable {
-                           if (!found) return done(std::unexpected(std::move(found.error())));
-                           GroupCoordinator& coordinator = **found;
-                           coordinator.respond(
-                               use, coordinator.transactions().list(request.query, request.after),
-                               std::move(done));
-                         });
+  with_group_coordinator(
+      here, partition, use,
+      [use, request, done = std::move(done)](Result<GroupCoordinator*> found) mutable {
+        if (!found) return done(std::unexpected(std::move(found.error())));
+        GroupCoordinator& coordinator = **found;
+        coordinator.respond(use, coordinator.transactions().list(request.query, request.after),
+                            std::move(done));
+      });
 }
 
 }  // namespace andyx::server

@@ -57,9 +57,9 @@ void collect_transactions(CoreLoop& here, TransactionQuery query, TransactionSco
 
 // These two use only a coordinator on this node, and call `done` on any loop. They can also return
 // the errors of with_group_coordinator(), and kTimedOut if the request may have taken effect.
-void call_local_coordinator(CoreLoop& here, TransactionRequest request,
+void call_local_coordinator(CoreLoop& here, const TransactionRequest& request,
                             Done<TransactionGrant> done);
-void read_transaction_page(CoreLoop& here, TransactionPageRequest request,
+void read_transaction_page(CoreLoop& here, const TransactionPageRequest& request,
                            Done<TransactionPage> done);
 
 }  // namespace andyx::server

@@ -214,11 +214,7 @@ inline std::map<Body, client::Fill> make_examples() {
   add(Body::ClusterErase, request(protocol::CreateClusterErase, std::uint32_t{9}));
   add(Body::ErasureStatus, request(protocol::CreateErasureStatus));
   add(Body::DiskCommand, request(protocol::CreateDiskCommand, std::uint32_t{9}));
-  add(Body::NodeDiskCommand, [](flatbuffers::FlatBufferBuilder& builder) {
-    return client::body_of(
-        Body::NodeDiskCommand,
-        protocol::CreateNodeDiskCommand(builder, protocol::CreateDiskCommand(builder)));
-  });
+  add(Body::NodeCall, request(protocol::CreateNodeCall));
   add(Body::BackupCreate, request(protocol::CreateBackupCreate));
   add(Body::BackupList, request(protocol::CreateBackupList));
   add(Body::BackupStatus, request(protocol::CreateBackupStatus));

@@ -1,0 +1,142 @@
+// Defines the calls of released_calls.h that collect the state of each node.
+#include "protocol/frame/abilities.h"
+#include "server/api/released_calls.h"
+#include "server/broker/activity/activity_survey.h"
+#include "server/broker/calls/shared_call.h"
+#include "server/broker/over_mains.h"
+
+namespace andyx::server {
+namespace {
+
+// A client's request stays open meanwhile, so this must be well below its timeout.
+constexpr std::uint32_t kErasureCallMs = 5'000;
+
+constexpr CallRules survey_rules(protocol::Body response, std::uint64_t abilities,
+                                 std::uint32_t timeout_ms = limits::kNodeGatherMs) {
+  return {.response = response,
+          .timeout_ms = timeout_ms,
+          .abilities = abilities,
+          .skips_offline = true};
+}
+
+Result<Lagging> read_lagging(const protocol::Frame& frame,
+                             const std::shared_ptr<const Image>& image) {
+  using flatbuffers::GetString;
+  const auto& reply = *frame.body_as_LaggingReply();
+  Lagging lagging;
+  if (const auto* warnings = reply.warnings()) {
+    for (const auto* one : *warnings) {
+      lagging.warnings.push_back({GetString(one->code()), GetString(one->subject()),
+                                  GetString(one->tenant()), GetString(one->summary()),
+                                  GetString(one->remedy())});
+    }
+  }
+  if (reply.subscriptions() == nullptr) return lagging;
+  for (const auto* one : *reply.subscriptions()) {
+    if (const auto topic = image->find_topic(one->topic_id())) {
+      lagging.subscriptions.push_back({topic, GetString(one->subscription()), one->lag_messages(),
+                                       one->lag_ms(), one->in_flight(), GetString(one->blocked())});
+    }
+  }
+  return lagging;
+}
+
+Result<TopicCompactionState> read_compaction(const protocol::Frame& frame,
+                                             const CompactionRequest& /*request*/) {
+  const auto* replicas = frame.body_as_CompactionReply()->replicas();
+  if (replicas == nullptr) return malformed_response();
+  TopicCompactionState state;
+  for (const protocol::CompactionInfo* info : *replicas) {
+    state.replicas.push_back({.partition = info->partition(),
+                              .state = {.note = flatbuffers::GetString(info->note()),
+                                        .pending = info->pending(),
+                                        .running = info->running(),
+                                        .clean_offset = info->clean_offset(),
+                                        .target_offset = info->target_offset(),
+                                        .done_bytes = info->done_bytes(),
+                                        .total_bytes = info->total_bytes(),
+                                        .dirty_bytes = info->dirty_bytes(),
+                                        .stored_bytes = info->stored_bytes(),
+                                        .lag_ms = info->lag_ms(),
+                                        .error = flatbuffers::GetString(info->error())}});
+  }
+  return state;
+}
+
+Result<NodeErasureState> read_erasure(const protocol::Frame& frame, const bool& /*start*/) {
+  const auto* nodes = frame.body_as_ErasureReply()->nodes();
+  if (nodes == nullptr || nodes->size() != 1) return malformed_response();
+  const protocol::ErasureInfo& info = *nodes->Get(0);
+  return NodeErasureState{.note = flatbuffers::GetString(info.note()),
+                          .incarnation = info.incarnation(),
+                          .requested_pass = info.requested_pass(),
+                          .status = {.started_passes = info.started_passes(),
+                                     .ended_passes = info.ended_passes(),
+                                     .done_generations = info.done_generations(),
+                                     .total_generations = info.total_generations(),
+                                     .freed_bytes = info.freed_bytes(),
+                                     .written_bytes = info.written_bytes(),
+                                     .erased_until_us = info.erased_until_us(),
+                                     .error = flatbuffers::GetString(info.error())}};
+}
+
+Result<AppliedDeletions> read_deletions(const protocol::Frame& frame, const Nothing& /*request*/) {
+  const auto& reply = *frame.body_as_ReplicaStartsReply();
+  if (reply.replicas() == nullptr) return malformed_response();
+  AppliedDeletions applied{.version = reply.version(), .closed_logs = reply.closed_logs()};
+  for (const protocol::ReplicaStart* one : *reply.replicas())
+    applied.replicas.push_back({one->partition_id(), one->start_offset(), one->serving()});
+  return applied;
+}
+
+}  // namespace
+
+constexpr CallType<ActivityQuery, ActivityReport> kActivityCall{
+    survey_rules(protocol::Body::ActivityReply, kReportsActivity),
+    [](CoreLoop& here, const ActivityQuery& query, Done<ActivityReport> done) {
+      survey_node(here, query, std::move(done));
+    },
+    [](flatbuffers::FlatBufferBuilder& builder, const ActivityQuery& query) {
+      return write_bytes_frame(builder, protocol::Body::ActivityRequest, table::to_bytes(query));
+    },
+    [](const protocol::Frame& frame, const ActivityQuery&) {
+      return read_table_response<ActivityReport>(frame);
+    }};
+
+constexpr CallType<std::shared_ptr<const Image>, Lagging> kLaggingCall{
+    survey_rules(protocol::Body::LaggingReply, kTellsLagging), lagging_here,
+    [](flatbuffers::FlatBufferBuilder& builder, const std::shared_ptr<const Image>&) {
+      return node_body(protocol::Body::LaggingList, protocol::CreateLaggingList(builder));
+    },
+    read_lagging};
+
+constexpr CallType<CompactionRequest, TopicCompactionState> kCompactionCall{
+    survey_rules(protocol::Body::CompactionReply, 0), compaction_here,
+    [](flatbuffers::FlatBufferBuilder& builder, const CompactionRequest& request) {
+      return node_body(protocol::Body::ReplicaCompaction,
+                       protocol::CreateReplicaCompaction(builder, request.topic, request.partition,
+                                                         request.start, request.version));
+    },
+    read_compaction};
+
+constexpr CallType<bool, NodeErasureState> kErasureCall{
+    survey_rules(protocol::Body::ErasureReply, kSupportsErasure, kErasureCallMs),
+    [](CoreLoop& here, const bool& start, Done<NodeErasureState> done) {
+      done(erasure_here(here.node(), start));
+    },
+    [](flatbuffers::FlatBufferBuilder& builder, const bool& start) {
+      return node_body(protocol::Body::NodeErase, protocol::CreateNodeErase(builder, start));
+    },
+    read_erasure};
+
+constexpr CallType<Nothing, AppliedDeletions> kDeletionsCall{
+    survey_rules(protocol::Body::ReplicaStartsReply, kSupportsErasure, kErasureCallMs),
+    [](CoreLoop& here, const Nothing&, Done<AppliedDeletions> done) {
+      collect_applied_deletions(here, std::move(done));
+    },
+    [](flatbuffers::FlatBufferBuilder& builder, const Nothing&) {
+      return node_body(protocol::Body::ReplicaStarts, protocol::CreateReplicaStarts(builder));
+    },
+    read_deletions};
+
+}  // namespace andyx::server

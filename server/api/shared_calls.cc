@@ -1,0 +1,23 @@
+#include "server/api/shared_calls.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "server/api/disks.h"
+#include "server/broker/calls/shared_call.h"
+
+namespace andyx::server {
+
+void serve_shared_call(FromNode admitted, std::uint16_t id, ByteSpan request,
+                       Done<std::string> done) {
+  CoreLoop& here = admitted.loop();
+  switch (static_cast<CallId>(id)) {
+    case CallId::kDiskCommand:
+      return serve_encoded(here, kDiskCall, request, std::move(done));
+  }
+  done(fail(ErrorCode::kUnsupportedVersion, fmt::format("this node does not know call {}", id),
+            "Upgrade all nodes of the cluster, then try again."));
+}
+
+}  // namespace andyx::server
