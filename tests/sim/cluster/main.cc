@@ -15,6 +15,7 @@ struct Arguments {
   std::uint64_t seed = 1, runs = 1;
   std::uint32_t jobs = 1, scale = 0;
   bool verbose = false, quiet = false, stops_at_failure = false, prints_counters = false;
+  bool checks_calls = false;
   std::string injected;
   ScenarioOptions scenario;
 };
@@ -40,6 +41,7 @@ void add_options(CLI::App& app, Arguments& arguments) {
   app.add_option("--scale", arguments.scale,
                  "Measure growth and failures in an idle cluster of this many nodes instead.")
       ->check(CLI::Range(6, 200));
+  app.add_flag("--calls", arguments.checks_calls, "Check the calls between nodes instead.");
 
   app.option_defaults()->group(kScenarioGroup);
   ScenarioOptions& scenario = arguments.scenario;
@@ -80,7 +82,7 @@ void add_options(CLI::App& app, Arguments& arguments) {
 }
 
 std::string scenario_arguments(const CLI::App& app) {
-  std::string text;
+  std::string text = app.count("--calls") > 0 ? " --calls" : "";
   for (const CLI::Option* option : app.get_options()) {
     if (option->get_group() == kScenarioGroup && !option->empty())
       text += fmt::format(" {} {}", option->get_name(), fmt::join(option->results(), ","));
@@ -112,6 +114,7 @@ int run_seeds(const Arguments& arguments, const std::string& scenario) {
     while (running.size() < arguments.jobs && started < arguments.runs &&
            (failed == 0 || !arguments.stops_at_failure))
       running.emplace_back(arguments.seed + started++, arguments.verbose, [&] {
+        if (arguments.checks_calls) return run_node_calls();
         arguments.scale != 0 ? run_at_scale(arguments.scale) : run_scenario(arguments.scenario);
       });
     if (running.empty()) break;

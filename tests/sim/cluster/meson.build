@@ -14,7 +14,7 @@ cluster_sim_parts = {
     'nodes/choices.cc', 'nodes/clients.cc', 'nodes/cluster.cc', 'nodes/coordinator_checker.cc',
     'nodes/faults.cc', 'nodes/image_checker.cc',
     'nodes/log_checker.cc', 'nodes/machine.cc', 'nodes/operator.cc', 'nodes/scenario.cc',
-    'nodes/total_corruption.cc',
+    'nodes/total_corruption.cc', 'nodes/node_calls.cc',
     'nodes/scale.cc', 'nodes/disaster.cc',
     'nodes/accepted_loss.cc', 'nodes/failed_disks.cc', 'nodes/recreated_topic.cc', 'nodes/removed_node.cc',
   ),

@@ -27,4 +27,7 @@ void run_scenario(const ScenarioOptions& options);
 // and prints the metadata entries and the time that each needs.
 void run_at_scale(std::uint32_t nodes);
 
+// Checks the calls between nodes with targets that are local, too old, late, offline or replaced.
+void run_node_calls();
+
 }  // namespace andyx::simulation

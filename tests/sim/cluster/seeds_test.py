@@ -40,6 +40,9 @@ class SeedsTest(unittest.TestCase):
                 with self.subTest(line):
                     self.assertNotIn("never occurred", self.simulate(f"{arguments} --stop"))
 
+    def test_calls_between_nodes_report_every_kind_of_target(self):
+        self.assertIn("checked.node-calls", self.simulate(f"--calls --seed {FIRST_SEED} --runs 3 --counters"))
+
     def test_a_fault_that_never_occurs_is_reported(self):
         self.assertIn("never occurred", self.simulate("--nodes 1 --seconds 1 --workloads log --faults move"))
 
