@@ -188,32 +188,42 @@ node_suites = {
     'cluster/remote_metadata_log_test.cc',
     '../net/names_shim.cc',
   ],
-  'over-nodes': [
-    'api/line_protocol.cc',
-    'api/applied_deletions_test.cc',
-    'api/line_protocol_test.cc',
-    'broker/mains_test.cc',
-    'broker/replication/two_nodes_test.cc',
-    '../integration/support/raw_connection.cc',
-  ],
-  'replicated-partition': [
-    'broker/replication/healing_test.cc',
-    'broker/replication/kafka_replication_test.cc',
-    'broker/kept_disk.cc',
-    'broker/replication/replicated_partition_test.cc',
-    'broker/test_cluster.cc',
-  ],
+  'mains': ['api/applied_deletions_test.cc', 'broker/mains_test.cc'],
 }
 node_sources = []
 foreach name, sources : node_suites
   node_sources += sources
 endforeach
 node_tests = executable('node_tests', node_sources,
-  cpp_args: get_option('b_sanitize') != 'thread' ? ['-DANDYX_ROCKSDB_DISKS'] : [],
   override_options: test_options,
   dependencies: [server_dep, metadata_memory_dep, cjose, doctest])
 foreach name, sources : node_suites
   test(name, node_tests, args: '--source-file=*/' + ',*/'.join(sources), timeout: 300, suite: ['unit', 'tsan'])
+endforeach
+
+# These cases run in the server simulator.
+scripted_suites = {
+  'over-nodes': [
+    'api/line_protocol.cc',
+    'api/line_protocol_test.cc',
+    'broker/replication/two_nodes_test.cc',
+  ],
+  'replicated-partition': [
+    'broker/replication/healing_test.cc',
+    'broker/replication/kafka_replication_test.cc',
+    'broker/replication/replicated_partition_test.cc',
+  ],
+}
+scripted_sources = ['broker/kept_disk.cc', '../sim/cluster/scripted/cluster.cc', '../sim/cluster/scripted/main.cc']
+foreach name, sources : scripted_suites
+  scripted_sources += sources
+endforeach
+scripted_tests = executable('scripted_tests', scripted_sources,
+  override_options: test_options + one_unity_file,
+  link_with: cluster_sim_libs,
+  dependencies: [server_dep, sim_kit_dep, doctest])
+foreach name, sources : scripted_suites
+  test(name, scripted_tests, args: '--source-file=*/' + ',*/'.join(sources), timeout: 300, suite: ['unit', 'sim'])
 endforeach
 
 if with_injected_faults

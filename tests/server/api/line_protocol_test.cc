@@ -3,45 +3,67 @@
 
 #include <doctest/doctest.h>
 
-#include <future>
+#include <deque>
 #include <set>
 #include <string>
 
-#include "tests/server/api/line_client.h"
-#include "tests/server/broker/lone_node.h"
-#include "tests/server/broker/run_on.h"
+#include "server/broker/core_loop.h"
+#include "tests/sim/cluster/nodes/machine.h"
+#include "tests/sim/cluster/scripted/waiting.h"
 
-namespace andyx::server::test {
+namespace andyx::server::testing {
 namespace {
 
-class Lines {
- public:
-  Lines() : claim_(*net::claim_address({"127.0.0.1", 0})) {
-    std::promise<bool> made;
-    node_.controller().create_topic(*TopicName::parse("orders"), 1,
-                                    [&](const auto& topic) { made.set_value(topic.has_value()); });
-    REQUIRE(made.get_future().get());
-    // By the loop that does not have the partition, so that everything crosses.
-    const auto id = node_.controller().image()->topics.begin()->partitions().front().partition_id;
-    CoreLoop& other = node_.loop((id + 1) % 2);
-    run_on(other, [&] {
-      auto door = open_line_door(other, address());
-      REQUIRE(door);
-      other.add_door(std::move(door));
-    });
-  }
-  const net::Address& address() const { return claim_.address(); }
+// Starts a server with the topic "orders", and returns where it listens for lines. The server runs
+// until the program ends.
+net::Address start_line_server(const std::string& host) {
+  Config config;
+  config.http.on = false;
+  config.direct_io = false;
+  config.cores = 2;
+  config.data_dir = host;
+  config.listen = {host, 6540};
+  config.kafka.listeners = {};
+  static std::deque<simulation::Machine> machines;
+  simulation::Machine& machine = machines.emplace_back(config, false);
+  machine.release();
+  REQUIRE(wait_until([&] { return machine.node() != nullptr; }));
 
- private:
-  net::AddressClaim claim_;
-  LoneNode node_{2};
+  Node& node = *machine.node();
+  const net::Promise<Result<std::shared_ptr<const Topic>>> created;
+  node.controller->create_topic(*TopicName::parse("orders"), 1,
+                                [&](auto topic) { created.set(std::move(topic)); });
+  // The listener is on the loop that does not have the partition, so that every request crosses.
+  CoreLoop& other = node.loop_of(created.get().value()->partitions().front().partition_id + 1);
+  net::Address address{host, 7000};
+  run_and_wait(other.net_loop(), [&] {
+    auto door = test::open_line_door(other, address);
+    REQUIRE(door);
+    other.add_door(std::move(door));
+  });
+  return address;
+}
+
+class LineClient : BlockingSocket {
+ public:
+  using BlockingSocket::BlockingSocket;
+
+  std::string next() {
+    std::string line;
+    std::uint8_t byte = 0;
+    for (receive({&byte, 1}); byte != '\n'; receive({&byte, 1})) line += static_cast<char>(byte);
+    return line;
+  }
+  std::string ask(const std::string& line) {
+    send(line + "\n");
+    return next();
+  }
 };
 
 }  // namespace
 
 TEST_CASE("another protocol appends, reads and consumes by the broker's operations alone") {
-  Lines lines;
-  LineClient client(lines.address());
+  LineClient client(start_line_server("10.0.2.1"));
   CHECK(client.ask("PING") == "PONG");
   CHECK(client.ask("APPEND orders one book") == "STORED 0");
   CHECK(client.ask("APPEND orders two pens") == "STORED 1");
@@ -58,15 +80,15 @@ TEST_CASE("another protocol appends, reads and consumes by the broker's operatio
 }
 
 TEST_CASE("what a connection held goes to the next one when it ends") {
-  Lines lines;
+  const net::Address address = start_line_server("10.0.2.2");
   {
-    LineClient first(lines.address());
+    LineClient first(address);
     CHECK(first.ask("APPEND orders one book") == "STORED 0");
     CHECK(first.ask("ATTACH orders billing") == "ATTACHED");
     CHECK(first.next() == "MESSAGE 0 one book");
   }
   for (;;) {  // until the node has heard of the end
-    LineClient second(lines.address());
+    LineClient second(address);
     const std::string answer = second.ask("ATTACH orders billing");
     if (answer.starts_with("ERROR")) continue;
     CHECK(answer == "ATTACHED");
@@ -75,4 +97,4 @@ TEST_CASE("what a connection held goes to the next one when it ends") {
   }
 }
 
-}  // namespace andyx::server::test
+}  // namespace andyx::server::testing

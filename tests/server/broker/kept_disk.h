@@ -1,4 +1,4 @@
-// A disk that outlives the node that writes to it: a shard in memory, or on RocksDB, behind a face
+// A disk that outlives the node that writes to it: a shard behind a face
 // that a node may close, and another one open later. What is submitted while it is held back is
 // lost when its node is killed.
 #pragma once
@@ -6,7 +6,6 @@
 #include <atomic>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <utility>
 #include <vector>
 
@@ -14,8 +13,6 @@
 #include "tests/storage/support/test_batches.h"
 
 namespace andyx::server::testing {
-
-enum class DiskKind : std::uint8_t { kMemory, kRocksDb };
 
 class KeptDisk {
  public:
@@ -26,7 +23,8 @@ class KeptDisk {
     std::atomic<bool> has_log_index = false;  // it has allowed Format::kLogIndex
   };
 
-  explicit KeptDisk(DiskKind kind);
+  explicit KeptDisk(std::unique_ptr<storage::StorageShard> kept = storage::open_memory_shard({}))
+      : shard_(std::move(kept)) {}
 
   std::unique_ptr<storage::StorageShard> open();
   // Until release(), or for ever when the node is killed meanwhile.
@@ -44,7 +42,6 @@ class KeptDisk {
 
  private:
   class Face;
-  std::optional<storage::test::TempDir> directory_;  // outlives the shard
   // Outlive the shard, whose writer may still have results for them.
   std::vector<std::shared_ptr<Face>> faces_;
   std::shared_ptr<Face> face_;

@@ -27,7 +27,7 @@ class ShardWithoutRepairs final : public testing::ForwardingShard {
 
 // A node that never stops cleanly.
 struct CrashingNode {
-  testing::KeptDisk disk{testing::DiskKind::kMemory};
+  testing::KeptDisk disk;
   std::unique_ptr<PartitionHarness> harness;
   FeatureLevel level = FeatureLevel::kLongRunning;
   std::uint64_t generation_bytes = 64 * limits::kKiB;

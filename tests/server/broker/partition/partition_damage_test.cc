@@ -56,7 +56,7 @@ Offset store_change(PartitionHarness& harness,
 }  // namespace
 
 TEST_CASE("alone, a partition loses the batch that is damaged, says so, and goes on behind it") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   {
     PartitionHarness harness(disk.open());
     harness.subscribe(protocol::StartKind::earliest, kMode);
@@ -82,7 +82,7 @@ TEST_CASE("alone, a partition loses the batch that is damaged, says so, and goes
 }
 
 TEST_CASE("what was lost is known after a restart, and a subscription that begins then passes it") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   {
     PartitionHarness harness(disk.open());
     harness.open();
@@ -106,7 +106,7 @@ TEST_CASE("what was lost is known after a restart, and a subscription that begin
 }
 
 TEST_CASE("a damaged answer is asked for again, and costs no other") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   Offset answer = 0;
   {
     PartitionHarness harness(disk.open());
@@ -132,7 +132,7 @@ TEST_CASE("a damaged answer is asked for again, and costs no other") {
 }
 
 TEST_CASE("a corrupt record of a reset does not bring the earlier acknowledgements back") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   Offset reset = 0;
   {
     PartitionHarness harness(disk.open());
@@ -160,7 +160,7 @@ TEST_CASE("a corrupt record of a reset does not bring the earlier acknowledgemen
 }
 
 TEST_CASE("a delayed message is not skipped if the record that it became due is corrupt") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   const DueKey due{net::wall_time_us() + kHour, 1};
   Offset matured = 0;
   {
@@ -194,7 +194,7 @@ TEST_CASE("a delayed message is not skipped if the record that it became due is 
 }
 
 TEST_CASE("dead letters do not reuse the sequence numbers of a corrupt record") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   Offset last = 0;
   {
     PartitionHarness harness(disk.open());
@@ -220,7 +220,7 @@ TEST_CASE("dead letters do not reuse the sequence numbers of a corrupt record") 
 }
 
 TEST_CASE("a subscription whose beginning is damaged begins there again, not where the log ends") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   {
     PartitionHarness harness(disk.open());
     harness.subscribe(protocol::StartKind::latest);
@@ -237,7 +237,7 @@ TEST_CASE("a subscription whose beginning is damaged begins there again, not whe
 }
 
 TEST_CASE("a damaged snapshot of the subscriptions costs nothing: there is the one before it") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   constexpr Offset kMessages = 10'000;
   std::vector<OffsetRange> answered;
   for (Offset at = 1; at < kMessages; at += 2) answered.push_back({at, at});
@@ -283,7 +283,7 @@ TEST_CASE("a damaged snapshot of the subscriptions costs nothing: there is the o
 }
 
 TEST_CASE("a partition that cannot be opened costs itself, and says why") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   {
     PartitionHarness harness(disk.open());
     harness.open();

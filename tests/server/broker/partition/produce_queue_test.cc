@@ -36,7 +36,7 @@ TEST_CASE("a batch that older nodes cannot read is rejected below the feature le
 }
 
 TEST_CASE("a repeat of a stored batch is answered when the batch in front of it is refused") {
-  testing::KeptDisk disk(testing::DiskKind::kMemory);
+  testing::KeptDisk disk;
   PartitionHarness harness(disk.open());
   harness.open();
   const auto produce = [&](std::uint64_t sequence, std::optional<AppendAnswer>& answer) {

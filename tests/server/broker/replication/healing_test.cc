@@ -3,7 +3,7 @@
 #include "server/broker/replication/healing.h"
 
 #include "server/broker/partition/log_ids.h"
-#include "tests/server/broker/test_cluster.h"
+#include "tests/sim/cluster/scripted/cluster.h"
 
 namespace andyx::server::testing {
 namespace {
@@ -15,15 +15,15 @@ Copies three_copies() {
   return {.replicas = {1, 2, 3}, .in_sync = {1, 2, 3}, .observers = {}, .min_in_sync = 2};
 }
 
-std::vector<std::string> messages(std::uint64_t count = kMessages) {
+std::vector<std::string> messages() {
   std::vector<std::string> all;
-  for (std::uint64_t sequence = 0; sequence < count; ++sequence)
-    all.push_back(TestCluster::payload(sequence));
+  for (std::uint64_t sequence = 0; sequence < kMessages; ++sequence)
+    all.push_back(ScriptedCluster::payload(sequence));
   return all;
 }
 
 struct Damaged {
-  TestCluster cluster{3, three_copies(), DiskKind::kMemory};
+  ScriptedCluster cluster{3, three_copies()};
 
   Damaged() {
     REQUIRE(cluster.until_serving(1));
@@ -38,7 +38,7 @@ struct Damaged {
   }
   // Has found all of it, and has it back.
   bool whole(NodeId node) {
-    return andyx::test::wait_until([&] {
+    return wait_until([&] {
       storage::StorageShard& shard = cluster.disk(node).shard();
       for (Offset at = 0; at < kMessages;) {
         const auto read = shard.read(kHealedLog, at, 1 << 20);
@@ -73,7 +73,7 @@ TEST_CASE("what is damaged on one disk comes back from another, on replicas and 
 
 TEST_CASE("copies that are damaged in different places make each other whole") {
   Damaged damaged;
-  TestCluster& cluster = damaged.cluster;
+  ScriptedCluster& cluster = damaged.cluster;
   for (const NodeId node : {1, 2, 3}) cluster.kill(node);
   for (const Offset offset : {3, 4, 5, 6}) cluster.disk(1).damage(kHealedLog, offset);
   for (const Offset offset : {5, 6, 7, 8}) cluster.disk(2).damage(kHealedLog, offset);
@@ -87,7 +87,7 @@ TEST_CASE("copies that are damaged in different places make each other whole") {
 
 TEST_CASE("messages count as lost only when every copy is there and none has them") {
   Damaged damaged;
-  TestCluster& cluster = damaged.cluster;
+  ScriptedCluster& cluster = damaged.cluster;
   cluster.subscribe(protocol::StartKind::earliest);
   for (const NodeId node : {1, 2, 3}) cluster.kill(node);
   for (const NodeId node : {1, 2, 3}) cluster.disk(node).damage(kHealedLog, 10);
@@ -100,7 +100,6 @@ TEST_CASE("messages count as lost only when every copy is there and none has the
   REQUIRE(cluster.until_serving(main));
   // Reading finds the damage; what is behind it is served.
   const auto read_at = [&](Offset offset) {
-    std::promise<Result<std::vector<SharedBytes>>> found;
     (void)cluster.disk(3 - main).shard().read(kHealedLog, offset, 1);  // finds it there, too
     return cluster.disk(main).shard().read(kHealedLog, offset, 1);
   };
@@ -137,12 +136,12 @@ TEST_CASE("messages count as lost only when every copy is there and none has the
   cluster.wipe(other);
   cluster.start(other);
   CHECK(damaged.whole(other));
-  CHECK(andyx::test::wait_until([&] { return damaged.lost(other).count() == 1; }));
+  CHECK(wait_until([&] { return damaged.lost(other).count() == 1; }));
 }
 
 TEST_CASE("a replica that lacks what is damaged at its main gets it all the same") {
   Damaged damaged;
-  TestCluster& cluster = damaged.cluster;
+  ScriptedCluster& cluster = damaged.cluster;
   cluster.kill(3);
   cluster.lose(3);
   cluster.wipe(3);
@@ -152,11 +151,11 @@ TEST_CASE("a replica that lacks what is damaged at its main gets it all the same
   cluster.start(3);
   CHECK(damaged.whole(3));
   CHECK(cluster.log(3, kHealedLog) == messages());
-  CHECK(andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; }));
+  CHECK(wait_until([&] { return cluster.record().in_sync.size() == 3; }));
 }
 
 TEST_CASE("a corrupt replica does not report a clean offset that would block its repair") {
-  KeptDisk disk(DiskKind::kMemory);
+  KeptDisk disk;
   storage::StorageShard& shard = disk.shard();
   const storage::LogId other_log = internal_log(kPartition);
   const auto batch_at = [](Offset offset) { return storage::test::make_batch(kHealedLog, offset); };

@@ -1,14 +1,14 @@
 // Kafka batches on their way to replicas, through repair, and to a new main.
 #include "server/broker/partition/log_ids.h"
 #include "server/core/batch/views.h"
-#include "tests/server/broker/test_cluster.h"
 #include "tests/server/core/batch/kafka_samples.h"
+#include "tests/sim/cluster/scripted/cluster.h"
 
 namespace andyx::server::testing {
 namespace {
 
 // Produces ten records, whose timestamps are their sequences.
-AppendAnswer produce_kafka(TestCluster& cluster, NodeId main, std::int32_t sequence,
+AppendAnswer produce_kafka(ScriptedCluster& cluster, NodeId main, std::int32_t sequence,
                            bool may_overtake = false) {
   andyx::test::KafkaMessages messages;
   for (int i = 0; i < 10; ++i) messages.push_back({.timestamp_ms = sequence + i});
@@ -16,23 +16,22 @@ AppendAnswer produce_kafka(TestCluster& cluster, NodeId main, std::int32_t seque
                                                                  .producer_id = 7,
                                                                  .producer_epoch = 0,
                                                                  .sequence = sequence});
-  std::promise<AppendAnswer> answer;
+  const net::Promise<AppendAnswer> answer;
   cluster.run(main, [&](CoreLoop& loop) {
     const batch::Header header = *batch::read_header(bytes.span());
     loop.find_partition(kPartition)
         ->produce_queue()
         .produce(
             header, std::move(bytes), 0, protocol::Acks::quorum,
-            [&](AppendAnswer outcome) { answer.set_value(std::move(outcome)); }, {}, {},
-            may_overtake);
+            [&](AppendAnswer outcome) { answer.set(std::move(outcome)); }, {}, {}, may_overtake);
   });
-  return answer.get_future().get();
+  return answer.get();
 }
 
 // Waits until the node's disk has the record with this offset, and returns its timestamp.
-std::int64_t stored_timestamp(TestCluster& cluster, NodeId node, Offset offset) {
+std::int64_t stored_timestamp(ScriptedCluster& cluster, NodeId node, Offset offset) {
   Result<std::vector<SharedBytes>> read;
-  REQUIRE(andyx::test::wait_until([&] {
+  REQUIRE(wait_until([&] {
     read = cluster.disk(node).shard().read(data_log(kPartition), offset, 1);
     return read && !read->empty();
   }));
@@ -40,8 +39,7 @@ std::int64_t stored_timestamp(TestCluster& cluster, NodeId node, Offset offset) 
 }
 
 TEST_CASE("Kafka batches and their producers reach every replica, also from within a batch") {
-  TestCluster cluster(3, {.replicas = {1, 2, 3}, .in_sync = {1, 2, 3}, .min_in_sync = 2},
-                      DiskKind::kMemory);
+  ScriptedCluster cluster(3, {.replicas = {1, 2, 3}, .in_sync = {1, 2, 3}, .min_in_sync = 2});
   REQUIRE(cluster.until_serving(1));
   CHECK(produce_kafka(cluster, 1, 100, true).error().error.code == ErrorCode::kOutOfSequence);
   REQUIRE(produce_kafka(cluster, 1, 100));
@@ -61,7 +59,7 @@ TEST_CASE("Kafka batches and their producers reach every replica, also from with
   CHECK(stored_timestamp(cluster, 3, 4) == 104);
   CHECK(stored_timestamp(cluster, 3, 19) == 119);
 
-  REQUIRE(andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; }));
+  REQUIRE(wait_until([&] { return cluster.record().in_sync.size() == 3; }));
   cluster.elect(3);
   REQUIRE(cluster.until_serving(3));
   const AppendAnswer repeated = produce_kafka(cluster, 3, 110);
@@ -71,12 +69,12 @@ TEST_CASE("Kafka batches and their producers reach every replica, also from with
   // A new main first waits for the missing batch.
   const auto gap = [&] { return produce_kafka(cluster, 3, 130).error().error.code; };
   CHECK(gap() == ErrorCode::kNotMain);
-  CHECK(andyx::test::wait_until([&] { return gap() == ErrorCode::kOutOfSequence; }));
+  CHECK(wait_until([&] { return gap() == ErrorCode::kOutOfSequence; }));
   CHECK(produce_kafka(cluster, 3, 120).value().base_offset == 20);
 }
 
 TEST_CASE("a new main accepts an expired Kafka producer as soon as it repeats its oldest batch") {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}}, DiskKind::kMemory);
+  ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}});
   REQUIRE(cluster.until_serving(1));
   cluster.elect(2);
   REQUIRE(cluster.until_serving(2));

@@ -1,38 +1,34 @@
 // Partitions with copies on several nodes: the shell around the cores of replication, over real
-// loops, frames and disks: in memory, and on RocksDB.
+// loops, frames and disks: simulated ones, and RocksDB.
 #include <algorithm>
 #include <chrono>
 #include <optional>
-#include <thread>
 
 #include "server/broker/partition/log_ids.h"
 #include "server/core/batch/gaps_and_markers.h"
+#include "server/core/partition/due_row.h"
 #include "server/core/partition/state_keys.h"
 #include "subscription_generated.h"
 #include "tests/server/broker/nobody_listens.h"
-#include "tests/server/broker/test_cluster.h"
+#include "tests/sim/cluster/scripted/cluster.h"
 
 namespace andyx::server::testing {
 namespace {
 
-struct OnMemory {
-  static constexpr DiskKind kKind = DiskKind::kMemory;
+struct OnSimulatedDisk {
+  static constexpr DiskKind kKind = DiskKind::kSimulated;
 };
-#ifdef ANDYX_ROCKSDB_DISKS
 struct OnRocksDb {
   static constexpr DiskKind kKind = DiskKind::kRocksDb;
 };
-#define ANDYX_DISKS OnMemory, OnRocksDb
-#else  // not instrumented
-#define ANDYX_DISKS OnMemory
-#endif
+#define ANDYX_DISKS OnSimulatedDisk, OnRocksDb
 
 const storage::LogId kLog = data_log(kPartition);
 
 std::vector<std::string> messages(std::uint64_t from, std::uint64_t to) {
   std::vector<std::string> all;
   for (std::uint64_t sequence = from; sequence < to; ++sequence)
-    all.push_back(TestCluster::payload(sequence));
+    all.push_back(ScriptedCluster::payload(sequence));
   return all;
 }
 
@@ -40,20 +36,20 @@ Copies three(std::uint32_t min_in_sync = 2) {
   return {.replicas = {1, 2, 3}, .in_sync = {1, 2, 3}, .observers = {}, .min_in_sync = min_in_sync};
 }
 
-void produce_all(TestCluster& cluster, NodeId main, std::uint64_t from, std::uint64_t to) {
+void produce_all(ScriptedCluster& cluster, NodeId main, std::uint64_t from, std::uint64_t to) {
   for (std::uint64_t sequence = from; sequence < to; ++sequence) {
     const Status stored = cluster.produce(main, sequence);
     if (!stored) FAIL("sequence ", sequence, ": ", stored.error().message);
   }
 }
 
-bool same_log(TestCluster& cluster, NodeId a, NodeId b, storage::LogId log = kLog) {
-  return andyx::test::wait_until([&] { return cluster.log(a, log) == cluster.log(b, log); });
+bool same_log(ScriptedCluster& cluster, NodeId a, NodeId b, storage::LogId log = kLog) {
+  return wait_until([&] { return cluster.log(a, log) == cluster.log(b, log); });
 }
 
 // Attaches, is given all there is, and acknowledges offsets [first, last]. True when that is
 // durable on the whole in-sync set.
-bool acknowledge(TestCluster& cluster, NodeId main, Offset first, Offset last) {
+bool acknowledge(ScriptedCluster& cluster, NodeId main, Offset first, Offset last) {
   static std::uint32_t stream = 0;
   ++stream;
   if (!cluster.until(main, [](Partition& p) {
@@ -85,7 +81,7 @@ bool acknowledge(TestCluster& cluster, NodeId main, Offset first, Offset last) {
   });
 }
 
-Offset floor_at(TestCluster& cluster, NodeId main) {
+Offset floor_at(ScriptedCluster& cluster, NodeId main) {
   Offset floor = 0;
   cluster.run(main, [&](CoreLoop& loop) {
     floor = loop.find_partition(kPartition)->subscriptions().find(kSubscription)->core().floor();
@@ -97,30 +93,26 @@ Offset floor_at(TestCluster& cluster, NodeId main) {
 // for replicas in advance.
 class InDebt {
  public:
-  InDebt(TestCluster& cluster, NodeId node) {
-    cluster.run(node, [&](CoreLoop& loop) { pace_ = &loop.node().catch_up_pace; });
-    std::promise<void> taken;
-    writers_ = std::jthread([&taken, pace = pace_](const std::stop_token& stop) {
-      bool owes = false;
-      while (!stop.stop_requested()) {
-        pace->wrote(1'000);
-        if (!owes && pace->take(std::uint64_t{1} << 60)) {
-          owes = true;
-          taken.set_value();
+  InDebt(ScriptedCluster& cluster, NodeId node) {
+    cluster.run(node, [this](CoreLoop& loop) {
+      writers_ = net::Thread([this, &pace = loop.node().catch_up_pace] {
+        for (; !is_ending_; net::sleep_for(std::chrono::milliseconds(5))) {
+          pace.wrote(1'000);
+          owes_ = owes_ || pace.take(std::uint64_t{1} << 60);
         }
-        std::this_thread::sleep_for(std::chrono::milliseconds(5));
-      }
+      });
     });
-    taken.get_future().wait();
+    CHECK(wait_until([this] { return owes_; }));
   }
+  ~InDebt() { is_ending_ = true; }
 
  private:
-  NodePace* pace_ = nullptr;
-  std::jthread writers_;  // until the node is killed, at the latest
+  bool owes_ = false, is_ending_ = false;
+  net::Thread writers_;  // in the node's process, which must not be killed first
 };
 
 // While `away` is, node 2 becomes main, with 20 batches of 300 KB, none of them in memory.
-void leave_behind(TestCluster& cluster, NodeId away) {
+void leave_behind(ScriptedCluster& cluster, NodeId away) {
   REQUIRE(cluster.until_serving(1));
   cluster.kill(away);
   cluster.lose(away);
@@ -132,7 +124,7 @@ void leave_behind(TestCluster& cluster, NodeId away) {
 
 // Node 1 alone stores offsets 3 to 7. Node 2 alone then stores 3 and 4 in the epoch that this
 // returns, and node 1 is elected again.
-MainEpoch supersede_second_epoch(TestCluster& cluster) {
+MainEpoch supersede_second_epoch(ScriptedCluster& cluster) {
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   cluster.cut(1, 2);
@@ -149,15 +141,22 @@ MainEpoch supersede_second_epoch(TestCluster& cluster) {
   return epoch;
 }
 
-bool whole(TestCluster& cluster) {
-  return andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; });
+std::size_t due_rows_on(ScriptedCluster& cluster, NodeId node) {
+  std::size_t rows = 0;
+  const auto count = [&](std::string_view, std::string_view) { return ++rows > 0; };
+  CHECK(cluster.disk(node).shard().scan(storage::Table::kCursor, due_prefix(kPartition), count));
+  return rows;
+}
+
+bool whole(ScriptedCluster& cluster) {
+  return wait_until([&] { return cluster.record().in_sync.size() == 3; });
 }
 
 }  // namespace
 
 TEST_CASE_TEMPLATE("what is answered at quorum is on every in-sync copy, and outlives the main",
                    Disk, ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 50);
   for (const NodeId node : {1, 2, 3}) CHECK(cluster.log(node, kLog) == messages(0, 50));
@@ -183,14 +182,14 @@ TEST_CASE_TEMPLATE("what is answered at quorum is on every in-sync copy, and out
   // The old one comes back, and is taken into the set when it has caught up.
   cluster.start(1);
   CHECK(same_log(cluster, 1, main));
-  CHECK(andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; }));
+  CHECK(wait_until([&] { return cluster.record().in_sync.size() == 3; }));
   produce_all(cluster, main, 60, 62);
   CHECK(cluster.log(1, kLog) == messages(0, 62));
 }
 
 TEST_CASE_TEMPLATE("below min-in-sync a quorum write is refused before anything is stored", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   for (const NodeId node : {2, 3}) {
@@ -212,7 +211,7 @@ TEST_CASE_TEMPLATE("below min-in-sync a quorum write is refused before anything 
 
 TEST_CASE("a truncation and a follower's start replay little, and keep the sequences exact") {
   constexpr std::size_t kGeneration = 16 * limits::kKiB;
-  TestCluster cluster(3, three(), DiskKind::kMemory);
+  ScriptedCluster cluster(3, three());
   REQUIRE(cluster.until_serving(1));
   for (const NodeId id : {1, 3})
     cluster.run(id, [](CoreLoop& loop) { loop.node().config.generation_bytes = kGeneration; });
@@ -237,7 +236,7 @@ TEST_CASE("a truncation and a follower's start replay little, and keep the seque
       const ProducerTable& table = loop.find_copy(kPartition)->core().producers();
       for (const std::uint64_t sequence : {99, 100}) {
         const auto verdict =
-            table.check(*batch::read_header(TestCluster::batch(sequence, 1'000).span()));
+            table.check(*batch::read_header(ScriptedCluster::batch(sequence, 1'000).span()));
         CHECK((verdict && verdict->duplicate == (sequence == 99)));
       }
     });
@@ -247,7 +246,7 @@ TEST_CASE("a truncation and a follower's start replay little, and keep the seque
 
 TEST_CASE_TEMPLATE("a tail that only a deposed main has is cut when it comes back", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   cluster.subscribe(protocol::StartKind::earliest);
   produce_all(cluster, 1, 0, 10);
@@ -255,12 +254,11 @@ TEST_CASE_TEMPLATE("a tail that only a deposed main has is cut when it comes bac
   cluster.cut(1, 3);
   for (std::uint64_t sequence = 10; sequence < 14; ++sequence) cluster.produce_lightly(1, sequence);
   REQUIRE(cluster.until(1, [](Partition& p) { return p.core().durable_offset() == 14; }));
-  std::shared_future<Status> waiting;
-  REQUIRE(cluster.begin_produce(1, 14, waiting));
+  const auto waiting = cluster.begin_produce(1, ScriptedCluster::batch(14));
 
   cluster.lose(1);  // it hears of that, too
   REQUIRE(cluster.until_serving(2));
-  REQUIRE(waiting.wait_for(andyx::test::kGenerous) == std::future_status::ready);
+  REQUIRE(waiting.wait_for(std::chrono::seconds(30)));
   CHECK(waiting.get().error().code == ErrorCode::kTimedOut);
   // Others under the same sequences as those that go.
   for (std::uint64_t sequence = 10; sequence < 13; ++sequence)
@@ -271,7 +269,7 @@ TEST_CASE_TEMPLATE("a tail that only a deposed main has is cut when it comes bac
   CHECK(cluster.log(1, kLog).size() == 13);
   // Its producers were rolled back: it takes over from there.
   cluster.find(1);
-  REQUIRE(andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; }));
+  REQUIRE(wait_until([&] { return cluster.record().in_sync.size() == 3; }));
   cluster.elect(1);
   REQUIRE(cluster.until_serving(1));
   CHECK(cluster.produce(1, 12, 150));
@@ -282,7 +280,7 @@ TEST_CASE_TEMPLATE("a tail that only a deposed main has is cut when it comes bac
 
 TEST_CASE_TEMPLATE("a deposed main reports only the discarded messages that it acknowledged", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 10);
   cluster.cut(1, 2);
@@ -296,14 +294,14 @@ TEST_CASE_TEMPLATE("a deposed main reports only the discarded messages that it a
     REQUIRE(cluster.produce_lightly(1, 10 + i).get() == ErrorCode::kOk);
   cluster.disk(1).hold();
   auto in_flight = cluster.produce_lightly(1, 10 + acknowledged);
-  REQUIRE(andyx::test::wait_until([&] { return cluster.disk(1).held() > 0; }));
+  REQUIRE(wait_until([&] { return cluster.disk(1).held() > 0; }));
   cluster.lose(1);
   REQUIRE(in_flight.get() == ErrorCode::kTimedOut);
   cluster.disk(1).release();
   REQUIRE(cluster.until(
       1, [&](Partition& p) { return p.core().durable_offset() == 11 + acknowledged; }));
   if (restarts) {
-    REQUIRE(andyx::test::wait_until([&] {
+    REQUIRE(wait_until([&] {
       const auto row =
           cluster.disk(1).shard().get(storage::Table::kCursor, DiscardWatch::row_key(kPartition));
       return row && *row == std::string(16, '\0');
@@ -319,7 +317,7 @@ TEST_CASE_TEMPLATE("a deposed main reports only the discarded messages that it a
 
 TEST_CASE_TEMPLATE("what a main acknowledged before it heard of its end outlives two changes of it",
                    Disk, ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   cluster.deafen(1);
@@ -338,18 +336,18 @@ TEST_CASE_TEMPLATE("what a main acknowledged before it heard of its end outlives
 
 TEST_CASE_TEMPLATE("a main reports no more what it could not pull when it followed", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   cluster.cut(1, 2);
-  REQUIRE(andyx::test::wait_until([&] { return cluster.says_failing(); }));
+  REQUIRE(wait_until([&] { return cluster.says_failing(); }));
   cluster.kill(1);  // nobody else can say that he pulls well again
   cluster.elect(2);
-  CHECK(andyx::test::wait_until([&] { return !cluster.says_failing(); }));
+  CHECK(wait_until([&] { return !cluster.says_failing(); }));
 }
 
 TEST_CASE_TEMPLATE("a replica with nothing takes the log from where it begins, and its producers",
                    Disk, ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 20);
   cluster.run(1, [](CoreLoop& loop) { loop.find_partition(kPartition)->advance_start(20); });
@@ -358,7 +356,7 @@ TEST_CASE_TEMPLATE("a replica with nothing takes the log from where it begins, a
   cluster.wipe(3);
   cluster.start(3);
   REQUIRE(cluster.until(3, [](Partition& p) { return p.core().start_offset() == 20; }));
-  REQUIRE(andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; }));
+  REQUIRE(wait_until([&] { return cluster.record().in_sync.size() == 3; }));
   cluster.elect(3);
   REQUIRE(cluster.until_serving(3));
   CHECK(cluster.produce(3, 19));  // retention has removed it: known all the same
@@ -369,7 +367,7 @@ TEST_CASE_TEMPLATE("a replica with nothing takes the log from where it begins, a
 
 TEST_CASE_TEMPLATE("a confirmed answer, and the start of a subscription, outlive the main", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 5);
   cluster.subscribe(protocol::StartKind::latest);
@@ -392,12 +390,11 @@ TEST_CASE_TEMPLATE("a confirmed answer, and the start of a subscription, outlive
 
 TEST_CASE_TEMPLATE("a new main serves only what is committed by the copies of its epoch", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   cluster.disk(3).hold();  // it holds records, and they are not durable
-  std::shared_future<Status> waiting;
-  REQUIRE(cluster.begin_produce(1, 3, waiting));
+  cluster.begin_produce(1, ScriptedCluster::batch(3));
   REQUIRE(cluster.until(2, [](Partition& p) { return p.core().durable_offset() == 4; }));
   cluster.kill(1);
   cluster.lose(1);
@@ -416,7 +413,7 @@ TEST_CASE_TEMPLATE("a new main serves only what is committed by the copies of it
 }
 
 TEST_CASE_TEMPLATE("an observer pulls, and nobody waits for it", Disk, ANDYX_DISKS) {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}}, Disk::kKind);
+  ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}}, Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 5);
   CHECK(same_log(cluster, 1, 2));
@@ -430,16 +427,16 @@ TEST_CASE_TEMPLATE("an observer pulls, and nobody waits for it", Disk, ANDYX_DIS
 
 TEST_CASE_TEMPLATE("what storage refuses while earlier writes are under way is fetched again", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}}, Disk::kKind);
+  ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}}, Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 5);
   REQUIRE(same_log(cluster, 1, 2));
   cluster.disk(2).hold();
   produce_all(cluster, 1, 5, 6);
-  REQUIRE(andyx::test::wait_until([&] { return cluster.copy(2).end == 6; }));
+  REQUIRE(wait_until([&] { return cluster.copy(2).end == 6; }));
   cluster.disk(2).fill(true);
   produce_all(cluster, 1, 6, 7);
-  REQUIRE(andyx::test::wait_until([&] { return cluster.disk(2).refused() > 0; }));
+  REQUIRE(wait_until([&] { return cluster.disk(2).refused() > 0; }));
   cluster.disk(2).fill(false);
   cluster.disk(2).release();  // the write before the refused one succeeds after it
   CHECK(same_log(cluster, 1, 2));
@@ -447,13 +444,13 @@ TEST_CASE_TEMPLATE("what storage refuses while earlier writes are under way is f
 
 // A full disk rejects a marker while the replica is still storing the rest of the same response.
 TEST_CASE("a main rolls back every rejected append while an older write is in progress") {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}}, DiskKind::kMemory);
+  ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}});
   REQUIRE(cluster.until_serving(1));
   cluster.kill(2);
   produce_all(cluster, 1, 0, 1);
   cluster.disk(1).hold();
   auto older = cluster.produce_lightly(1, 1);
-  REQUIRE(andyx::test::wait_until([&] {
+  REQUIRE(wait_until([&] {
     bool is_submitted = false;
     cluster.run(1, [&](CoreLoop& loop) { is_submitted = loop.writes(1).oldest_awaited_us() > 0; });
     return is_submitted;
@@ -461,7 +458,7 @@ TEST_CASE("a main rolls back every rejected append while an older write is in pr
   cluster.disk(1).fill(true);
   for (int attempt = 0; attempt < 3; ++attempt) {
     auto rejected = cluster.produce_lightly(1, 2);
-    REQUIRE(andyx::test::wait_until([&] { return cluster.copy(1).end == 2; }));
+    REQUIRE(wait_until([&] { return cluster.copy(1).end == 2; }));
     CHECK(rejected.get() == ErrorCode::kDiskFull);
   }
   cluster.disk(1).fill(false);
@@ -471,7 +468,7 @@ TEST_CASE("a main rolls back every rejected append while an older write is in pr
 }
 
 TEST_CASE("a replica with a full disk stores nothing that follows a rejected marker") {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}}, DiskKind::kMemory);
+  ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1}, .observers = {2}});
   REQUIRE(cluster.until_serving(1));
   cluster.disk(2).fill(true);
   cluster.run(1, [](CoreLoop& loop) {
@@ -481,21 +478,21 @@ TEST_CASE("a replica with a full disk stores nothing that follows a rejected mar
   });
   produce_all(cluster, 1, 0, 1);
   const std::size_t before = cluster.disk(2).refused();
-  REQUIRE(andyx::test::wait_until([&] { return cluster.disk(2).refused() >= before + 4; }));
+  REQUIRE(wait_until([&] { return cluster.disk(2).refused() >= before + 4; }));
   cluster.disk(2).fill(false);
-  CHECK(andyx::test::wait_until([&] { return cluster.copy(2).durable == 2; }));
+  CHECK(wait_until([&] { return cluster.copy(2).durable == 2; }));
 }
 
 TEST_CASE_TEMPLATE("copies come to a partition that had one, go, and come again", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(2, {.replicas = {1}, .in_sync = {1}, .observers = {}}, Disk::kKind);
+  ScriptedCluster cluster(2, {.replicas = {1}, .in_sync = {1}, .observers = {}}, Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   cluster.subscribe(protocol::StartKind::earliest);
   produce_all(cluster, 1, 0, 10);
   REQUIRE(acknowledge(cluster, 1, 0, 3));
   for (int round = 0; round < 2; ++round) {
     cluster.change([](PartitionRecord& record) { record.replicas = {1, 2}; });
-    REQUIRE(andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 2; }));
+    REQUIRE(wait_until([&] { return cluster.record().in_sync.size() == 2; }));
     produce_all(cluster, 1, 10 + round, 11 + round);
     CHECK(cluster.log(2, kLog) == cluster.log(1, kLog));
     CHECK(same_log(cluster, 1, 2, internal_log(kPartition)));
@@ -503,7 +500,7 @@ TEST_CASE_TEMPLATE("copies come to a partition that had one, go, and come again"
       record.replicas = {1};
       record.in_sync = {1};
     });
-    REQUIRE(andyx::test::wait_until([&] {
+    REQUIRE(wait_until([&] {
       bool gone = false;
       cluster.run(2, [&](CoreLoop& loop) { gone = loop.find_copy(kPartition) == nullptr; });
       return gone;
@@ -516,7 +513,7 @@ TEST_CASE_TEMPLATE("copies come to a partition that had one, go, and come again"
 
 TEST_CASE_TEMPLATE("a main reads for a replica that nobody waits for only at the node's pace", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   leave_behind(cluster, 3);
   std::optional<InDebt> debt(std::in_place, cluster, 2);
   cluster.start(3);
@@ -535,7 +532,7 @@ TEST_CASE_TEMPLATE("a main reads for a replica that nobody waits for only at the
 
 TEST_CASE_TEMPLATE("while too few copies are in sync a replica catches up at full speed", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   leave_behind(cluster, 3);
   cluster.change([](PartitionRecord& partition) { partition.min_in_sync = 3; });
   REQUIRE(cluster.until(
@@ -548,11 +545,11 @@ TEST_CASE_TEMPLATE("while too few copies are in sync a replica catches up at ful
 
 TEST_CASE_TEMPLATE("what a replica stores while it is out of the set counts as nobody's write",
                    Disk, ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   leave_behind(cluster, 3);
   cluster.start(3);
   bool limited = false;
-  CHECK(andyx::test::wait_until([&] {
+  CHECK(wait_until([&] {
     cluster.run(3,
                 [&](CoreLoop& loop) { limited |= loop.node().catch_up_pace.limit().has_value(); });
     return cluster.record().in_sync.size() == 3;
@@ -563,7 +560,7 @@ TEST_CASE_TEMPLATE("what a replica stores while it is out of the set counts as n
 
 TEST_CASE_TEMPLATE("a replica asks for what nobody waits for only at its own node's pace", Disk,
                    ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   leave_behind(cluster, 3);
   cluster.cut(3, 2);
   cluster.start(3);
@@ -580,13 +577,13 @@ TEST_CASE_TEMPLATE("a replica asks for what nobody waits for only at its own nod
 }
 
 TEST_CASE_TEMPLATE("replicas let go of delayed messages when their main has", Disk, ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   const TimeUs soon = net::wall_time_us() + 1'000'000, later = soon + 3'600'000'000;
   for (std::uint64_t sequence = 0; sequence < 5; ++sequence)
-    REQUIRE(cluster.produce_delayed(1, sequence, sequence == 2 ? later : soon));
+    REQUIRE(cluster.produce(1, sequence, 100, sequence == 2 ? later : soon));
   const auto rows_are = [&](NodeId node, std::size_t rows) {
-    return andyx::test::wait_until([&] { return cluster.due_rows(node) == rows; });
+    return wait_until([&] { return due_rows_on(cluster, node) == rows; });
   };
   for (const NodeId node : {1, 2, 3}) {
     CAPTURE(node);
@@ -608,12 +605,12 @@ TEST_CASE_TEMPLATE("replicas let go of delayed messages when their main has", Di
   // A copy that comes late gets rows that are needed no more, and lets go of them too.
   cluster.wipe(1);
   cluster.start(1);
-  REQUIRE(andyx::test::wait_until([&] { return cluster.record().in_sync.size() == 3; }));
+  REQUIRE(wait_until([&] { return cluster.record().in_sync.size() == 3; }));
   CHECK(rows_are(1, 1));
 }
 
 TEST_CASE_TEMPLATE("rows that a subscription waits for stay on every copy", Disk, ANDYX_DISKS) {
-  TestCluster cluster(3, three(), Disk::kKind);
+  ScriptedCluster cluster(3, three(), Disk::kKind);
   REQUIRE(cluster.until_serving(1));
   cluster.subscribe(protocol::StartKind::earliest);
   REQUIRE(cluster.until(1, [](Partition& p) {
@@ -622,26 +619,25 @@ TEST_CASE_TEMPLATE("rows that a subscription waits for stay on every copy", Disk
   }));
   const TimeUs soon = net::wall_time_us() + 1'000'000, later = soon + 3'600'000'000;
   for (std::uint64_t sequence = 0; sequence < 3; ++sequence)
-    REQUIRE(cluster.produce_delayed(1, sequence, sequence == 1 ? soon : later));
+    REQUIRE(cluster.produce(1, sequence, 100, sequence == 1 ? soon : later));
   produce_all(cluster, 1, 3, 6);
   REQUIRE(acknowledge(cluster, 1, 3, 5));
   // What has come to be delivered goes everywhere, and nothing else.
   for (const NodeId node : {1, 2, 3}) {
     CAPTURE(node);
-    CHECK(andyx::test::wait_until([&] { return cluster.due_rows(node) == 2; }));
+    CHECK(wait_until([&] { return due_rows_on(cluster, node) == 2; }));
   }
   cluster.kill(1);
   cluster.lose(1);
   REQUIRE(cluster.until_serving(2));
   REQUIRE(cluster.until(2, [](Partition& p) { return p.due_index().counted(); }));
-  CHECK(cluster.due_rows(2) == 2);
+  CHECK(due_rows_on(cluster, 2) == 2);
   // The one that was due and not answered is not lost with its row.
   CHECK(acknowledge(cluster, 2, 1, 1));
 }
 
 TEST_CASE("a new main rejects acks main until its followers have matched its log") {
-  TestCluster cluster(3, {.replicas = {1, 2, 3}, .in_sync = {1, 2, 3}, .min_in_sync = 2},
-                      DiskKind::kMemory);
+  ScriptedCluster cluster(3, {.replicas = {1, 2, 3}, .in_sync = {1, 2, 3}, .min_in_sync = 2});
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   cluster.cut(2, 3);
@@ -656,8 +652,7 @@ TEST_CASE("a new main rejects acks main until its followers have matched its log
 }
 
 TEST_CASE("a new main accepts acks main below min-in-sync") {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2},
-                      DiskKind::kMemory);
+  ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2});
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   cluster.cut(1, 2);
@@ -673,7 +668,7 @@ TEST_CASE("a new main accepts acks main below min-in-sync") {
     may_be_stored = !answer && answer.error().may_be_stored;
   };
   cluster.run(2, [&](CoreLoop& loop) {
-    const SharedBytes bytes = TestCluster::batch(5);
+    const SharedBytes bytes = ScriptedCluster::batch(5);
     ProduceQueue& queue = loop.find_copy(kPartition)->produce_queue();
     queue.produce(*batch::read_header(bytes.span()), bytes, 0, protocol::Acks::main, note,
                   {.epoch = 1, .end = 4});
@@ -685,7 +680,7 @@ TEST_CASE("acknowledged messages survive if the former main is removed right aft
   std::vector<NodeId> remaining = {2};
   SUBCASE("one replica remains") {}
   SUBCASE("fewer than min-in-sync remain in sync") { remaining = {2, 3}; }
-  TestCluster cluster(3, three(), DiskKind::kMemory);
+  ScriptedCluster cluster(3, three());
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   cluster.kill(3);
@@ -709,7 +704,7 @@ TEST_CASE("acknowledged messages survive if the former main is removed right aft
 TEST_CASE(
     "a change of the internal log is confirmed if a second replica is added during its write") {
   std::optional<Status> confirmed;
-  TestCluster cluster(2, {.replicas = {1}, .in_sync = {1}}, DiskKind::kMemory);
+  ScriptedCluster cluster(2, {.replicas = {1}, .in_sync = {1}});
   REQUIRE(cluster.until_serving(1));
   cluster.disk(1).hold();
   cluster.run(1, [&](CoreLoop& loop) {
@@ -725,7 +720,7 @@ TEST_CASE(
 }
 
 TEST_CASE("a stored batch is not rejected because a later acknowledged one was discarded") {
-  TestCluster cluster(3, three(), DiskKind::kMemory);
+  ScriptedCluster cluster(3, three());
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   cluster.elect(2);
@@ -733,7 +728,7 @@ TEST_CASE("a stored batch is not rejected because a later acknowledged one was d
   const auto send_after_loss = [&](std::uint64_t sequence) {
     ErrorCode code = ErrorCode::kInternal;
     cluster.run(2, [&](CoreLoop& loop) {
-      const SharedBytes bytes = TestCluster::batch(sequence);
+      const SharedBytes bytes = ScriptedCluster::batch(sequence);
       loop.find_partition(kPartition)
           ->produce_queue()
           .produce(*batch::read_header(bytes.span()), bytes, 0, protocol::Acks::main,
@@ -749,8 +744,7 @@ TEST_CASE("a stored batch is not rejected because a later acknowledged one was d
 }
 
 TEST_CASE("a replica that replaces a truncated epoch with an older one knows it after a restart") {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2},
-                      DiskKind::kMemory);
+  ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2});
   supersede_second_epoch(cluster);
   cluster.heal();
   REQUIRE(same_log(cluster, 1, 2));
@@ -768,24 +762,24 @@ TEST_CASE("a replica that replaces a truncated epoch with an older one knows it 
 
 TEST_CASE(
     "a new main with a full disk pauses between its attempts to store the former main's tail") {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}}, DiskKind::kMemory);
+  ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}});
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   cluster.disk(2).fill(true);
   REQUIRE(cluster.produce_lightly(1, 3).get() == ErrorCode::kOk);
   cluster.elect(2);
   REQUIRE(cluster.until(2, [](Partition& p) { return !p.replicated_log(false).replica(); }));
-  const auto started = std::chrono::steady_clock::now();
+  const auto started = net::steady_now();
   const std::size_t before = cluster.disk(2).refused();
-  REQUIRE(andyx::test::wait_until([&] { return cluster.disk(2).refused() >= before + 5; }));
-  CHECK(std::chrono::steady_clock::now() - started >= std::chrono::milliseconds(400));
+  REQUIRE(wait_until([&] { return cluster.disk(2).refused() >= before + 5; }));
+  CHECK(net::steady_now() - started >= std::chrono::milliseconds(400));
   cluster.disk(2).fill(false);
   REQUIRE(cluster.until_serving(2));
   CHECK(cluster.log(2, kLog) == messages(0, 4));
 }
 
 TEST_CASE("a start corrects an epoch table that disagrees with the log") {
-  TestCluster cluster(3, three(), DiskKind::kMemory);
+  ScriptedCluster cluster(3, three());
   REQUIRE(cluster.until_serving(1));
   produce_all(cluster, 1, 0, 3);
   EpochTable wrong = cluster.copy(1).epochs;
@@ -813,8 +807,7 @@ TEST_CASE("a start corrects an epoch table that disagrees with the log") {
 }
 
 TEST_CASE("a main with a longer, older tail reports the messages of the epoch that it missed") {
-  TestCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2},
-                      DiskKind::kMemory);
+  ScriptedCluster cluster(2, {.replicas = {1, 2}, .in_sync = {1, 2}, .min_in_sync = 2});
   const MainEpoch missed = supersede_second_epoch(cluster);
   const auto is_lost = [&](Acknowledged ack) {
     Status held;
@@ -827,7 +820,7 @@ TEST_CASE("a main with a longer, older tail reports the messages of the epoch th
   }
   SUBCASE("the other replica has reported the loss") {
     cluster.change([&](PartitionRecord& record) { record.discarded.add({missed, 3, 5}); });
-    CHECK(andyx::test::wait_until([&] { return is_lost({.epoch = missed, .end = 5}); }));
+    CHECK(wait_until([&] { return is_lost({.epoch = missed, .end = 5}); }));
   }
   CHECK(cluster.discarded().count() == 2);
   CHECK_FALSE(is_lost({.epoch = missed, .end = 3}));  // a duplicate of an earlier epoch's batch

@@ -1,200 +1,241 @@
 // Coordinators and handlers over two nodes, with real links between them.
-#include <thread>
+#include <cstring>
 
-#include "tests/server/broker/nobody_listens.h"
-#include "tests/server/broker/two_nodes.h"
-
-#include "server/api/at_position.h"
+#include "protocol/batch/batch_builder.h"
+#include "protocol/frame/frame_verify.h"
+#include "server/broker/over_mains.h"
 #include "server/broker/subscription/coordinator.h"
 #include "tests/integration/support/raw_connection.h"
+#include "tests/server/broker/nobody_listens.h"
+#include "tests/sim/cluster/runtime/network.h"
+#include "tests/sim/cluster/scripted/cluster.h"
 
-namespace andyx::server::test {
+namespace andyx::server::testing {
 namespace {
 
-using protocol::Body;
-using Cluster = TestCluster;
+using andyx::test::Builder;
 
-// A consumer at the coordinator on a node.
-std::uint64_t attach(TestNode& at, const Cluster& cluster, const std::string& name,
-                     std::uint64_t session) {
-  std::uint64_t epoch = 0;
-  at.run([&] {
-    auto coordinator = at.loop().coordinator(Cluster::kTopic, cluster.subscription());
-    REQUIRE_MESSAGE(coordinator.has_value(), coordinator.error().message);
-    auto attached = (*coordinator)
-                        ->attach({.name = name, .session = session, .connection = session},
-                                 {&at.loop(), session, "test", 0});
-    REQUIRE(attached.has_value());
-    epoch = attached->attach_epoch;
-  });
-  return epoch;
+Subscription& subscription_of(Partition& partition) {
+  return *partition.subscriptions().find(kSubscription);
 }
 
-// The epoch under which the consumer has the partition; 0: it has it not.
-std::uint64_t grant(TestNode& at, std::uint64_t attachment, std::uint32_t partition) {
-  const auto* coordinator = at.loop().find_coordinator(Cluster::kSubscription);
-  REQUIRE(coordinator != nullptr);
-  for (const auto& one : coordinator->core().grants(attachment)) {
-    if (one.partition == partition) return one.epoch;
+Result<Coordinator*> coordinator_on(CoreLoop& loop) {
+  return loop.coordinator(kTopic, *loop.image().find_topic(kTopic)->subscriptions.begin());
+}
+
+// Partition 0 is on node 1, which therefore coordinates the failover subscription, and partition 1
+// is on node 2. Further partitions are on node 3, which is down.
+struct TwoNodes {
+  ScriptedCluster cluster;
+
+  explicit TwoNodes(std::size_t partitions = 2) : cluster(3, placement(partitions)) {
+    cluster.kill(3);
+    cluster.subscribe(protocol::StartKind::earliest, protocol::SubscriptionType::failover);
+    for (const std::uint32_t index : {0, 1})
+      REQUIRE(until(index, [](Partition& p) { return subscription_of(p).ready(); }));
   }
-  return 0;
-}
-std::uint64_t granted(TestNode& at, std::uint64_t attachment, std::uint32_t partition) {
-  std::uint64_t epoch = 0;
-  at.run([&] { epoch = grant(at, attachment, partition); });
-  return epoch;
-}
+  static std::vector<Copies> placement(std::size_t partitions) {
+    std::vector<Copies> all{{.replicas = {1}}, {.replicas = {2}}};
+    all.resize(partitions, {.replicas = {3}});
+    return all;
+  }
 
-Subscription& subscription_of(TestNode& at, std::uint32_t partition) {
-  auto* found = at.loop().find_partition(5 + partition);
-  REQUIRE(found != nullptr);
-  return *found->subscriptions().find(Cluster::kSubscription);
-}
+  // These work on partition 0 or 1, at its first main.
+  bool until(std::uint32_t index, const std::function<bool(Partition&)>& condition) {
+    return cluster.until(index + 1, condition, index);
+  }
+  void at(std::uint32_t index, const std::function<void(Partition&)>& work) {
+    cluster.run(index + 1, [&](CoreLoop& loop) { work(*loop.find_partition(kPartition + index)); });
+  }
+  void produce(std::uint32_t index, std::uint64_t sequence = 0) {
+    REQUIRE(cluster.begin_produce(index + 1, ScriptedCluster::batch(sequence), index).get());
+  }
+  // Produces a message, and delivers it to a stream of that epoch.
+  void hold_a_message(std::uint32_t index, std::uint64_t epoch) {
+    produce(index);
+    at(index, [&](Partition& p) {
+      subscription_of(p).open_stream(
+          {0, 1}, std::make_shared<test::NobodyListens>(),
+          {.attach_epoch = epoch, .credit_bytes = 1 << 20, .credit_messages = 10},
+          [](const Result<StreamOpened>&) {});
+    });
+    REQUIRE(until(index,
+                  [](Partition& p) { return subscription_of(p).core().stats().in_flight == 1; }));
+  }
 
-// A message on a partition, committed.
-void produce(TestNode& at, std::uint32_t partition) {
-  batch::BatchBuilder builder;
-  REQUIRE(builder.add({.payload = "payload"}));
-  at.run([&] {
-    SharedBytes bytes = builder.build({});
-    const auto header = *batch::read_header(bytes.span());
-    at.loop()
-        .find_partition(5 + partition)
-        ->produce_queue()
-        .produce(header, std::move(bytes), 0, protocol::Acks::main, [](const AppendAnswer&) {});
-  });
-  REQUIRE(at.until(
-      [&] { return at.loop().find_partition(5 + partition)->core().committed_offset() == 1; }));
-}
+  void move(std::uint32_t index, NodeId to, MainEpoch epoch) {
+    const auto edit = [&](PartitionRecord& record) {
+      record.main = to;
+      record.main_epoch = epoch;
+      record.replicas = record.in_sync = {to};
+    };
+    cluster.change(edit, index);
+  }
+  // Publishes an image that node 2 does not receive until hear().
+  void get_ahead_of_node_two() {
+    cluster.deafen(2);
+    cluster.change([](PartitionRecord&) {});
+  }
 
-// A stream of that epoch on a partition that holds one message, which is delivered to it.
-void hold_a_message(TestNode& at, std::uint32_t partition, std::uint64_t epoch) {
-  produce(at, partition);
-  at.run([&] {
-    subscription_of(at, partition)
-        .open_stream({0, 1}, std::make_shared<test::NobodyListens>(),
-                     {.attach_epoch = epoch, .credit_bytes = 1 << 20, .credit_messages = 10},
-                     [](const Result<StreamOpened>&) {});
-  });
-  REQUIRE(at.until([&] { return subscription_of(at, partition).core().stats().in_flight == 1; }));
-}
+  // Attaches a consumer at the coordinator on a node, and returns its attach epoch.
+  std::uint64_t attach(const std::string& name, std::uint64_t session, NodeId node = 1) {
+    std::uint64_t epoch = 0;
+    cluster.run(node, [&](CoreLoop& loop) {
+      const auto coordinator = coordinator_on(loop);
+      REQUIRE_MESSAGE(coordinator.has_value(), coordinator.error().message);
+      epoch = (*coordinator)
+                  ->attach({.name = name, .session = session, .connection = session},
+                           {&loop, session, "test", 0})
+                  .value()
+                  .attach_epoch;
+    });
+    return epoch;
+  }
+  // Returns the epoch under which the consumer has the partition, or 0.
+  std::uint64_t granted(std::uint64_t attachment, std::uint32_t index) {
+    std::uint64_t epoch = 0;
+    cluster.run(1, [&](CoreLoop& loop) {
+      for (const auto& grant : loop.find_coordinator(kSubscription)->core().grants(attachment)) {
+        if (grant.partition == index) epoch = grant.epoch;
+      }
+    });
+    return epoch;
+  }
 
-TEST_CASE("a partition on another node changes its consumer when that node has drained it") {
-  Cluster cluster;
-  cluster.publish(cluster.next({{1, 1}, {2, 1}}));
-  REQUIRE(cluster.two.until([&] { return subscription_of(cluster.two, 1).ready(); }));
-  const auto alice = attach(cluster.one, cluster, "alice", 11);
-  const auto before = granted(cluster.one, alice, 1);
+  // Sends a request from node 1 to node 2.
+  link::Reply ask(const auto& create) {
+    return cluster.call(1, 2, [&](Builder& builder) { return body_of(create(builder)); });
+  }
+};
+
+// A native client of node 1.
+class NativeClient : BlockingSocket {
+ public:
+  NativeClient() : BlockingSocket(ScriptedCluster::address(1)) {
+    request<protocol::Hello>(
+        [](Builder& to) { return protocol::CreateHelloDirect(to, 1, 1, "t"); });
+    REQUIRE(response().body_as_HelloReply() != nullptr);
+  }
+  template <typename Table>
+  void request(const std::function<flatbuffers::Offset<Table>(Builder&)>& create) {
+    const auto bytes = andyx::test::make_frame(++correlation_id_, create);
+    send(std::string(bytes.begin(), bytes.end()));
+  }
+  // The result is valid until the next call.
+  const protocol::Frame& response() {
+    std::uint32_t size = 0;
+    frame_.resize(sizeof size);
+    receive(frame_);
+    std::memcpy(&size, frame_.data(), sizeof size);
+    frame_.resize(sizeof size + size);
+    receive(std::span(frame_).subspan(sizeof size));
+    return *frame::verify_frame(frame_).value();
+  }
+
+ private:
+  std::uint64_t correlation_id_ = 0;
+  std::vector<std::uint8_t> frame_;
+};
+
+const protocol::Start kLatest(protocol::StartKind::latest, 0);
+
+TEST_CASE_FIXTURE(
+    TwoNodes, "a partition on another node changes its consumer when that node has drained it") {
+  const auto alice = attach("alice", 11);
+  const auto before = granted(alice, 1);
   REQUIRE(before > first_coordinator_epoch(1));
-  hold_a_message(cluster.two, 1, before);
+  hold_a_message(1, before);
 
-  const auto bob = attach(cluster.one, cluster, "bob", 22);
+  const auto bob = attach("bob", 22);
   // Alice holds a message there: taken from her, and not yet Bob's.
-  REQUIRE(cluster.one.until([&] { return grant(cluster.one, alice, 1) == 0; }));
-  CHECK(granted(cluster.one, bob, 1) == 0);
-  cluster.two.run([&] {
+  REQUIRE(wait_until([&] { return granted(alice, 1) == 0; }));
+  simulation::sleep(100 * simulation::kMs);
+  CHECK(granted(bob, 1) == 0);
+  at(1, [](Partition& p) {
     const std::vector<OffsetRange> first{{0, 0}};
-    subscription_of(cluster.two, 1)
-        .answer({0, 1}, protocol::AnswerKind::acknowledge, first, 0, [](const Status&) {});
+    subscription_of(p).answer({0, 1}, protocol::AnswerKind::acknowledge, first, 0,
+                              [](const Status&) {});
   });
-  REQUIRE(cluster.one.until([&] { return grant(cluster.one, bob, 1) != 0; }));
-  CHECK(granted(cluster.one, bob, 1) > before);
-  CHECK(granted(cluster.one, alice, 0) != 0);
+  REQUIRE(wait_until([&] { return granted(bob, 1) != 0; }));
+  CHECK(granted(bob, 1) > before);
+  CHECK(granted(alice, 0) != 0);
 }
 
-TEST_CASE("a revocation goes to the next main when the one that had the partition is lost") {
-  Cluster cluster;
-  cluster.publish(cluster.next({{1, 1}, {2, 1}}));
-  REQUIRE(cluster.two.until([&] { return subscription_of(cluster.two, 1).ready(); }));
-  const auto alice = attach(cluster.one, cluster, "alice", 11);
-  hold_a_message(cluster.two, 1, granted(cluster.one, alice, 1));
-  const auto bob = attach(cluster.one, cluster, "bob", 22);
-  REQUIRE(cluster.one.until([&] { return grant(cluster.one, alice, 1) == 0; }));
-  CHECK(granted(cluster.one, bob, 1) == 0);
+TEST_CASE_FIXTURE(
+    TwoNodes, "a revocation goes to the next main when the one that had the partition is lost") {
+  const auto alice = attach("alice", 11);
+  hold_a_message(1, granted(alice, 1));
+  const auto bob = attach("bob", 22);
+  REQUIRE(wait_until([&] { return granted(alice, 1) == 0; }));
+  CHECK(granted(bob, 1) == 0);
   // Node 2 never answers: the next image makes node 1 main, where nobody holds anything.
-  cluster.two.kill();
-  Cluster::publish(cluster.one, cluster.next({{1, 1}, {1, 2}}));
-  REQUIRE(cluster.one.until([&] { return grant(cluster.one, bob, 1) != 0; }));
+  cluster.kill(2);
+  move(1, 1, 2);
+  REQUIRE(wait_until([&] { return granted(bob, 1) != 0; }));
 }
 
-TEST_CASE("a coordinator ends where its partition's main ends, and begins higher at the next one") {
-  Cluster cluster;
-  cluster.publish(cluster.next({{1, 1}, {2, 1}}));
-  const auto alice = attach(cluster.one, cluster, "alice", 11);
-  cluster.two.run([&] {
-    const auto other = cluster.two.loop().coordinator(Cluster::kTopic, cluster.subscription());
+TEST_CASE_FIXTURE(
+    TwoNodes,
+    "a coordinator ends where its partition's main ends, and begins higher at the next one") {
+  const auto alice = attach("alice", 11);
+  cluster.run(2, [](CoreLoop& loop) {
+    const auto other = coordinator_on(loop);
     REQUIRE_FALSE(other.has_value());
     CHECK(other.error().code == ErrorCode::kNotMain);
     CHECK(other.error().node == 1);
   });
-  cluster.publish(cluster.next({{2, 2}, {2, 1}}));
-  cluster.one.run([&] {
-    CHECK(cluster.one.loop().find_coordinator(Cluster::kSubscription) == nullptr);
-    const auto here = cluster.one.loop().coordinator(Cluster::kTopic, cluster.subscription());
+  move(0, 2, 2);
+  cluster.run(1, [](CoreLoop& loop) {
+    CHECK(loop.find_coordinator(kSubscription) == nullptr);
+    const auto here = coordinator_on(loop);
     REQUIRE_FALSE(here.has_value());
     CHECK(here.error().node == 2);
   });
-  CHECK(attach(cluster.two, cluster, "alice", 11) > alice);
+  CHECK(attach("alice", 11, 2) > alice);
   // The same node again, in a later epoch: another one may have been main in between.
-  const auto image = cluster.next({{2, 4}, {2, 1}});
-  cluster.publish(image);
-  cluster.two.run(
-      [&] { CHECK(cluster.two.loop().find_coordinator(Cluster::kSubscription) == nullptr); });
+  move(0, 2, 4);
+  cluster.run(2, [](CoreLoop& loop) { CHECK(loop.find_coordinator(kSubscription) == nullptr); });
 }
 
-TEST_CASE("a barrier over the mains waits for the node that does not know the metadata yet") {
-  Cluster cluster;
-  cluster.publish(cluster.next({{1, 1}, {2, 1}}));
-  const auto fence = cluster.next({{1, 1}, {2, 1}});
-  Cluster::publish(cluster.one, fence);
-  std::atomic<int> outcome{0};
+TEST_CASE_FIXTURE(
+    TwoNodes, "a barrier over the mains waits for the node that does not know the metadata yet") {
+  get_ahead_of_node_two();
   const auto await = [&](std::uint32_t within_ms) {
-    outcome = 0;
-    cluster.one.run([&] {
-      await_mains(cluster.one.loop(), Cluster::kTopic, within_ms,
-                  [&](const Status& known) { outcome = known ? 1 : -1; });
+    net::Promise<Status> outcome;
+    cluster.run(1, [&](CoreLoop& loop) {
+      await_mains(loop, kTopic, within_ms, [outcome](const Status& known) { outcome.set(known); });
     });
+    return outcome;
   };
-  await(100);  // node 2 says no after limits::kNodeAwaitMs
-  REQUIRE(cluster.one.until([&] { return outcome != 0; }));
-  CHECK(outcome == -1);
-  await(60'000);
-  Cluster::publish(cluster.two, fence);
-  REQUIRE(cluster.one.until([&] { return outcome != 0; }));
-  CHECK(outcome == 1);
+  CHECK_FALSE(await(100).get());  // node 2 says no after limits::kNodeAwaitMs
+  const auto patient = await(60'000);
+  CHECK_FALSE(patient.wait_for(std::chrono::seconds(1)));
+  cluster.hear();
+  CHECK(patient.get());
 }
 
-TEST_CASE("a subscription is ready on other nodes' partitions only when it is known there") {
-  Cluster cluster;
-  cluster.publish(cluster.next({{1, 1}, {2, 1}}));
+TEST_CASE_FIXTURE(
+    TwoNodes, "a subscription is ready on other nodes' partitions only when it is known there") {
   const auto ready = [&](SubscriptionId id, std::vector<std::uint32_t> partitions) {
-    return cluster.one.ask(2, [&](flatbuffers::FlatBufferBuilder& builder) {
-      return node_body(Body::SubscriptionReady, protocol::CreateSubscriptionReadyDirect(
-                                                    builder, Cluster::kTopic, id, &partitions, 1));
+    return ask([&](Builder& builder) {
+      return protocol::CreateSubscriptionReadyDirect(builder, kTopic, id, &partitions, 1);
     });
   };
-  CHECK(ready(Cluster::kSubscription, {1}).has_value());
+  CHECK(ready(kSubscription, {1}).has_value());
   const auto unknown = ready(77, {1});
   REQUIRE_FALSE(unknown.has_value());
   CHECK(unknown.error().code == ErrorCode::kUnknownSubscription);
-  const auto not_main = ready(Cluster::kSubscription, {0, 1});
+  const auto not_main = ready(kSubscription, {0, 1});
   REQUIRE_FALSE(not_main.has_value());
   CHECK(not_main.error().code == ErrorCode::kNotMain);
 }
 
 TEST_CASE("a topic is described with what its mains know, and why what is missing is missing") {
-  Cluster cluster;
-  NodeRecord dead;
-  dead.id = 3;
-  dead.host = "127.0.0.1";
-  dead.port = 1;  // nobody listens there
-  cluster.add_node(dead);
-  cluster.publish(cluster.next({{1, 1}, {2, 1}, {3, 1}, {0, 1}}));
-  REQUIRE(cluster.one.until([&] { return subscription_of(cluster.one, 0).ready(); }));
-  hold_a_message(cluster.one, 0, 5);
-  const auto answer = cluster.one.ask(2, [](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(Body::TopicDescribe, protocol::CreateTopicDescribeDirect(builder, "orders"));
-  });
+  TwoNodes nodes(4);
+  nodes.cluster.change([](PartitionRecord& record) { record.main = 0; }, 3);
+  nodes.hold_a_message(0, 5);
+  const auto answer =
+      nodes.ask([](Builder& to) { return protocol::CreateTopicDescribeDirect(to, "orders"); });
   REQUIRE_MESSAGE(answer.has_value(), answer.error().message);
   const auto* partitions = answer->frame->body_as_TopicReply()->topics()->Get(0)->partitions();
   REQUIRE(partitions->size() == 4);
@@ -208,18 +249,10 @@ TEST_CASE("a topic is described with what its mains know, and why what is missin
 }
 
 TEST_CASE("a subscription is described with its consumers, from the node that coordinates it") {
-  Cluster cluster;
-  NodeRecord dead;
-  dead.id = 3;
-  dead.host = "127.0.0.1";
-  dead.port = 1;
-  cluster.add_node(dead);
-  cluster.publish(cluster.next({{1, 1}, {2, 1}, {3, 1}}));
-  attach(cluster.one, cluster, "alice", 11);
-  const auto answer = cluster.one.ask(2, [](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(Body::SubscriptionDescribe,
-                     protocol::CreateSubscriptionDescribeDirect(builder, "orders", "s"));
-  });
+  TwoNodes nodes(3);
+  nodes.attach("alice", 11);
+  const auto answer = nodes.ask(
+      [](Builder& to) { return protocol::CreateSubscriptionDescribeDirect(to, "orders", "s"); });
   REQUIRE_MESSAGE(answer.has_value(), answer.error().message);
   const auto* info = answer->frame->body_as_SubscriptionReply()->subscriptions()->Get(0);
   REQUIRE(info->consumers()->size() == 1);
@@ -231,44 +264,34 @@ TEST_CASE("a subscription is described with its consumers, from the node that co
   CHECK(info->partitions()->Get(2)->blocked()->str().find("main node 3 does not answer") == 0);
 }
 
-TEST_CASE("a dead letter is stored on another node, once, however often it is sent") {
-  Cluster cluster;
-  cluster.publish(cluster.next({{1, 1}, {2, 1}}));
-  batch::BatchBuilder builder;
-  REQUIRE(builder.add({.payload = "letter"}));
-  const SharedBytes batch = builder.build({.producer_id = kInternalProducers | 9, .sequence = 0});
+TEST_CASE_FIXTURE(TwoNodes,
+                  "a dead letter is stored on another node, once, however often it is sent") {
+  const SharedBytes letter = ScriptedCluster::batch(0);
   for (int round = 0; round < 2; ++round) {
-    const auto stored = cluster.one.ask(2, [&](flatbuffers::FlatBufferBuilder& fbb) {
-      auto bytes = fbb.CreateVector(batch.data(), batch.size());
-      return node_body(Body::Produce, protocol::CreateProduce(fbb, Cluster::kTopic, 1, 1,
-                                                              protocol::Acks::quorum, bytes));
+    const auto stored = ask([&](Builder& builder) {
+      const auto bytes = builder.CreateVector(letter.data(), letter.size());
+      return protocol::CreateProduce(builder, kTopic, 1, 1, protocol::Acks::quorum, bytes);
     });
     REQUIRE_MESSAGE(stored.has_value(), stored.error().message);
-    CHECK(stored->frame->body_type() == Body::Done);
+    CHECK(stored->frame->body_type() == protocol::Body::Done);
   }
-  cluster.two.run(
-      [&] { CHECK(cluster.two.loop().find_partition(6)->core().committed_offset() == 1); });
+  at(1, [](Partition& p) { CHECK(p.core().committed_offset() == 1); });
 }
 
-TEST_CASE("a reset reaches every partition at its main, asked of any node") {
-  Cluster cluster;
-  cluster.publish(cluster.next({{1, 1}, {2, 1}}));
-  REQUIRE(cluster.one.until([&] { return subscription_of(cluster.one, 0).ready(); }));
-  REQUIRE(cluster.two.until([&] { return subscription_of(cluster.two, 1).ready(); }));
-  produce(cluster.one, 0);
-  produce(cluster.two, 1);
+TEST_CASE_FIXTURE(TwoNodes, "a reset reaches every partition at its main, asked of any node") {
+  produce(0);
+  produce(1);
   const auto floors = [&] {
-    std::pair<Offset, Offset> at;
-    cluster.one.run([&] { at.first = subscription_of(cluster.one, 0).core().floor(); });
-    cluster.two.run([&] { at.second = subscription_of(cluster.two, 1).core().floor(); });
-    return at;
+    std::pair<Offset, Offset> both;
+    at(0, [&](Partition& p) { both.first = subscription_of(p).core().floor(); });
+    at(1, [&](Partition& p) { both.second = subscription_of(p).core().floor(); });
+    return both;
   };
   const auto before = floors();
   const auto reset = [&](protocol::StartKind kind, std::int32_t partition) {
-    return cluster.one.ask(2, [&](flatbuffers::FlatBufferBuilder& builder) {
+    return ask([&](Builder& builder) {
       const protocol::Start to(kind, 0);
-      return node_body(Body::SubscriptionReset, protocol::CreateSubscriptionResetDirect(
-                                                    builder, "orders", "s", &to, partition));
+      return protocol::CreateSubscriptionResetDirect(builder, "orders", "s", &to, partition);
     });
   };
   const auto latest = reset(protocol::StartKind::latest, -1);
@@ -284,75 +307,80 @@ TEST_CASE("a reset reaches every partition at its main, asked of any node") {
   CHECK(unknown.error().code == ErrorCode::kUnknownPartition);
 }
 
-TEST_CASE("a purge reaches every partition at its main, asked of any node") {
-  Cluster cluster;
-  cluster.publish(cluster.next({{1, 1}, {2, 1}}));
-  produce(cluster.one, 0);
-  produce(cluster.two, 1);
-  const auto purged = cluster.one.ask(2, [](flatbuffers::FlatBufferBuilder& builder) {
-    const protocol::Start before(protocol::StartKind::latest, 0);
-    return node_body(Body::TopicPurge,
-                     protocol::CreateTopicPurgeDirect(builder, "orders", &before));
-  });
+TEST_CASE_FIXTURE(TwoNodes, "a purge reaches every partition at its main, asked of any node") {
+  produce(0);
+  produce(1);
+  const auto purged =
+      ask([](Builder& to) { return protocol::CreateTopicPurgeDirect(to, "orders", &kLatest); });
   REQUIRE_MESSAGE(purged.has_value(), purged.error().message);
-  cluster.one.run([&] { CHECK(cluster.one.loop().find_partition(5)->core().start_offset() == 1); });
-  cluster.two.run([&] { CHECK(cluster.two.loop().find_partition(6)->core().start_offset() == 1); });
+  for (const std::uint32_t index : {0, 1})
+    at(index, [](Partition& p) { CHECK(p.core().start_offset() == 1); });
 }
 
-TEST_CASE("a client's question about a partition is passed on to its main, whose answer comes") {
-  Cluster cluster;
-  cluster.publish(cluster.next({{1, 1}, {2, 1}}));
-  produce(cluster.two, 1);
-  andyx::test::RawConnection client(cluster.one.record().port);
-  client.hello();
-  const auto look_up = [&](std::uint32_t partition) {
-    return client.request<protocol::LookupOffset>([&](flatbuffers::FlatBufferBuilder& builder) {
-      const protocol::Start latest(protocol::StartKind::latest, 0);
-      return protocol::CreateLookupOffset(builder, Cluster::kTopic, partition, &latest);
-    });
+TEST_CASE_FIXTURE(
+    TwoNodes,
+    "a client's question about a partition is passed on to its main, whose answer comes") {
+  produce(1);
+  NativeClient client;
+  const auto look_up = [&](std::uint32_t index) {
+    client.request<protocol::LookupOffset>(
+        [&](Builder& to) { return protocol::CreateLookupOffset(to, kTopic, index, &kLatest); });
   };
-  const auto answer = look_up(1);
-  REQUIRE(answer.as<protocol::LookupOffsetReply>() != nullptr);
-  CHECK(answer.as<protocol::LookupOffsetReply>()->offset() == 1);
-  CHECK(look_up(0).as<protocol::LookupOffsetReply>()->offset() == 0);  // by itself
+  const auto offset = [&] {
+    const auto* reply = client.response().body_as_LookupOffsetReply();
+    REQUIRE(reply != nullptr);
+    return reply->offset();
+  };
+  look_up(1);
+  CHECK(offset() == 1);
+  look_up(0);  // by itself
+  CHECK(offset() == 0);
 
   // It waits until the other node knows the metadata by which it asks.
-  const auto next = cluster.next({{1, 1}, {2, 1}});
-  Cluster::publish(cluster.one, next);
-  std::thread later([&] { Cluster::publish(cluster.two, next); });
-  CHECK(look_up(1).as<protocol::LookupOffsetReply>() != nullptr);
-  later.join();
+  get_ahead_of_node_two();
+  look_up(1);
+  simulation::sleep(100 * simulation::kMs);
+  produce(1, 1);
+  cluster.hear();
+  CHECK(offset() == 2);
 
-  cluster.two.kill();
-  const auto lost = look_up(1);
-  REQUIRE(lost.as<protocol::ErrorReply>() != nullptr);
-  CHECK(lost.as<protocol::ErrorReply>()->message()->str().find("node 2: ") == 0);
+  cluster.kill(2);
+  look_up(1);
+  const auto* lost = client.response().body_as_ErrorReply();
+  REQUIRE(lost != nullptr);
+  CHECK(lost->message()->str().find("node 2: ") == 0);
 }
 
-TEST_CASE("a reset or purge is not sent to a main again after a lost connection") {
-  Cluster cluster;
-  const auto image = cluster.next({{1, 1}, {2, 1}});
-  cluster.publish(image);
-  const auto ping = [](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(Body::Ping, protocol::CreatePing(builder));
-  };
-  REQUIRE(cluster.one.ask(2, ping).has_value());
-  int sent = 0;
-  const auto gets_lost = [&](flatbuffers::FlatBufferBuilder& builder, const MainShare&, Position) {
-    ++sent;
-    cluster.two.kill();  // the sender's loop runs this, so it notices only after it has sent
-    return ping(builder);
-  };
-  std::optional<Status> outcome;
-  cluster.one.run([&] {
-    at_position_on_mains(cluster.one.loop(),
-                         {.topic = image->find_topic(Cluster::kTopic), .partitions = {1}},
-                         gets_lost, [&](Status status) { outcome = std::move(status); });
-  });
-  REQUIRE(cluster.one.until([&] { return outcome.has_value(); }));
-  CHECK((outcome && !*outcome && outcome->error().code == ErrorCode::kConnectionLost));
-  CHECK(sent == 1);
+TEST_CASE_FIXTURE(TwoNodes,
+                  "a reset or purge is not sent to a main again after a lost connection") {
+  produce(1);
+  REQUIRE(ask([](Builder& to) { return protocol::CreatePing(to); }).has_value());
+  NativeClient client;
+  const std::string one = ScriptedCluster::address(1).host, two = ScriptedCluster::address(2).host;
+  simulation::network::block(two, one);  // the response is lost
+  std::function<Offset(Partition&)> position;
+  SUBCASE("a purge") {
+    client.request<protocol::TopicPurge>(
+        [](Builder& to) { return protocol::CreateTopicPurgeDirect(to, "orders", &kLatest, 1); });
+    position = [](Partition& p) { return p.core().start_offset(); };
+  }
+  SUBCASE("a reset") {
+    client.request<protocol::SubscriptionReset>([](Builder& to) {
+      return protocol::CreateSubscriptionResetDirect(to, "orders", "s", &kLatest, 1);
+    });
+    position = [](Partition& p) { return subscription_of(p).core().floor(); };
+  }
+  CHECK(until(1, [&](Partition& p) { return position(p) == 1; }));
+  produce(1, 1);  // a second attempt would skip this message too
+  cluster.cut(1, 2);
+  simulation::network::unblock(two, one);
+  cluster.heal();
+  const auto* lost = client.response().body_as_ErrorReply();
+  REQUIRE(lost != nullptr);
+  CHECK(link::error_of(*lost).code == ErrorCode::kConnectionLost);
+  simulation::sleep(5 * simulation::kSecond);
+  at(1, [&](Partition& p) { CHECK(position(p) == 1); });
 }
 
 }  // namespace
-}  // namespace andyx::server::test
+}  // namespace andyx::server::testing
