@@ -54,6 +54,14 @@ class StepsTest(unittest.TestCase):
         output = self.check(f"{listing}; {steps}", "1 passed, 2 failed", 1)
         self.assertIn("1 skipped", output)
 
+    def test_a_slice_that_does_not_fit_is_reported_and_does_not_count_as_passed(self) -> None:
+        slices = ". .ci/time-limit.sh; ANDYX_ALLOWED_SKIPS=.ci/allowed-skips"
+        for name in ("a", "b_c", "d"):
+            slices += f"; part_{name}() {{ step {name} true; SECONDS=$((SECONDS + 600)); }}"
+        self.check(f"{slices}; SECONDS=$((33 * 60)); run_slices a b-c d", "3 passed, 0 failed", 0)
+        output = self.check(f"{slices}; SECONDS=$((66 * 60)); run_slices a b-c d", "1 passed, 0 failed", 0)
+        self.assertRegex(output, r"skip   b-c: NOT RUN .*\n  skip   d: NOT RUN .*\n\ntook 76 min .* 2 skipped")
+
     def test_a_meson_that_dies_after_a_passed_test_fails_the_run(self):
         passed = """echo '{"name": "a", "result": "OK"}' >$build/meson-logs/unit-env.json"""
         meson = f"meson() {{ mkdir $build/meson-logs; {passed}; return 137; }}"
