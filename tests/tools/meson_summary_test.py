@@ -29,6 +29,20 @@ class SummaryTest(unittest.TestCase):
     def test_a_skipped_program_counts_as_one_skip(self) -> None:
         self.assertEqual(summarize("SKIP", "")[-1], "0 0 1")
 
+    def test_a_failed_assertion_is_shown_first_although_long_messages_follow_it(self) -> None:
+        passed = "TEST CASE:  first\n\na.cc:3: MESSAGE: fine\n  logged: noise\n"
+        failed = "TEST CASE:  second\n\na.cc:9: FATAL ERROR: REQUIRE( ready ) is NOT correct!\n"
+        failed += "  values: REQUIRE( false )\n  logged: the port is in use\n" + "a line of the log\n" * 200
+        self.assertEqual(
+            [line.strip() for line in summarize("FAIL", passed + failed)[1:5]],
+            [
+                "TEST CASE:  second",
+                "a.cc:9: FATAL ERROR: REQUIRE( ready ) is NOT correct!",
+                "values: REQUIRE( false )",
+                "logged: the port is in use",
+            ],
+        )
+
 
 if __name__ == "__main__":
     unittest.main()

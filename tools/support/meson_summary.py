@@ -3,15 +3,18 @@
 
 usage: meson_summary.py TESTLOG.json
 
-Reads meson's log (a JSON object for each test program) and prints what failed, with the end of its
-output; then, as the last line, `PASSED FAILED SKIPPED`. A doctest program counts for its test cases, any
-other program for one. A program that died, timed out or ran no case counts as a failure whatever it printed.
+Reads meson's log (a JSON object for each test program) and prints what failed, with its failed
+assertions and the end of its output; then, as the last line, `PASSED FAILED SKIPPED`. A doctest program counts
+for its test cases, any other program for one. A program that died, timed out or ran no case counts as a
+failure whatever it printed.
 """
 
 import io
 import json
 import re
 import sys
+
+from failed_assertions import failed_assertions
 
 SUMMARY = re.compile(r"\[doctest\] test cases:\s*(\d+)\s*\|\s*(\d+) passed\s*\|\s*(\d+) failed")
 SKIPPED_CASE = re.compile(r"^skipped case: (.*)$", re.MULTILINE)  # tests/skip.h
@@ -70,6 +73,7 @@ def main():
         for case in skipped_cases:
             print(f"  skip   {test['name']}: {case}")
         if failed:
+            print(failed_assertions(test.get("stdout") or ""), end="")
             tail("stdout", failed_cases(test.get("stdout")))
             tail("stderr", test.get("stderr"))
     print(total_passed, total_failed, total_skipped)
