@@ -1,4 +1,4 @@
-"""What the tests of the Kafka listener share. conftest.py has the fixtures."""
+"""What the tests in tests/kafka and tests/system share. fixtures.py has the fixtures."""
 
 import pkgutil
 

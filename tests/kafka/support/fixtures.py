@@ -1,4 +1,4 @@
-"""Fixtures for the tests of the Kafka listener. tests/kafka/run runs the tests.
+"""Fixtures for the tests in tests/kafka and tests/system. pytest.ini loads this module as a plugin.
 
     node            a node with default settings, shared within a file: use only your own topics and groups
     cluster         three nodes for this test
