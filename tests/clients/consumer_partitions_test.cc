@@ -1,5 +1,6 @@
 // A consumer whose partitions come and go.
 #include <atomic>
+#include <chrono>
 #include <thread>
 
 #include "tests/clients/client_setup.h"
@@ -186,9 +187,20 @@ TEST_CASE("partitions that were added to the topic are looked up and opened") {
 
 TEST_CASE("an attached consumer shows three times in a session that it lives") {
   PartitionsSetup setup(1);
-  setup.server.on([&] { setup.server.session_timeout_ms = 30; });
+  setup.server.on([&] { setup.server.session_timeout_ms = 600; });
   auto consumer = setup.subscribe();
-  setup.wait_for([&] { return setup.server.pings >= 6; });
+  const auto next_ping = [&] {
+    const std::uint32_t before = setup.server.on([&] { return setup.server.pings; });
+    setup.wait_for([&] { return setup.server.pings > before; });
+    return std::chrono::steady_clock::now();
+  };
+  // The interval is 200 ms. A busy machine can prolong some intervals, but not all of them.
+  bool is_frequent = false;
+  for (int attempt = 0; attempt < 20 && !is_frequent; ++attempt) {
+    const auto first = next_ping();
+    is_frequent = next_ping() - first < std::chrono::milliseconds(250);
+  }
+  CHECK(is_frequent);
 }
 
 // Messages of partition 0 that the server was told to be done with.

@@ -25,11 +25,11 @@ from support.packages import CLI, SERVER
 from support.raw import Connection, record_batch, records_of
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
+from wire_table_test import read_table
 
 UNSUPPORTED_VERSION = 35
 REBOOTSTRAP_REQUIRED = 129
-PRODUCE, METADATA, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE = 0, 3, 17, 18, 36
-NEW_GROUP_PROTOCOL_KEYS = (68, 69, 76, 77, 78, 79, 90, 91, 92)  # kafka-python has no classes for these
+PRODUCE, METADATA, SASL_HANDSHAKE, API_VERSIONS = 0, 3, 17, 18
 DELEGATION_TOKEN_KEYS = (38, 39, 40, 41)
 DELEGATION_TOKEN_AUTH_DISABLED = 61
 
@@ -99,6 +99,22 @@ def test_a_client_that_expects_another_node_is_told_to_bootstrap_again(node: Nod
             assert struct.unpack_from(">ih", connection.receive_frame()) == (7, error)
 
 
+def empty_struct(fields: list[Any], version: int, is_flexible: bool) -> bytes:
+    """Encodes fields of the server's table of messages as zeros, and as empty strings and arrays."""
+    sizes = {"bool": 1, "int8": 1, "int16": 2, "int32": 4, "int64": 8, "uuid": 16}
+    encoded = b""
+    for field in fields:
+        if field["tag"] is not None or not field["versions"]["first"] <= version <= field["versions"]["last"]:
+            continue
+        if not field["is_array"] and field["type"] in sizes:
+            encoded += bytes(sizes[field["type"]])
+        elif is_flexible:
+            encoded += b"\1"
+        else:
+            encoded += bytes(2 if field["type"] == "string" and not field["is_array"] else 4)
+    return encoded + b"\0" * is_flexible
+
+
 def test_every_advertised_version_of_every_request_is_answered(node: Node) -> None:
     classes = {
         each.API_KEY: each
@@ -106,16 +122,24 @@ def test_every_advertised_version_of_every_request_is_answered(node: Node) -> No
         for name, each in vars(module).items()
         if name.endswith("Request")
     }
-    with node.connect() as connection:
-        for api in connection.request(ApiVersionsRequest(), 0).api_keys:
-            # security_test.py, consumer_protocol_test.py, share_test.py and the next test cover these.
-            if api.api_key in (SASL_HANDSHAKE, SASL_AUTHENTICATE, *NEW_GROUP_PROTOCOL_KEYS, *DELEGATION_TOKEN_KEYS):
-                continue
-            kind = classes[api.api_key]
-            for version in range(max(api.min_version, 3 * (kind is ProduceRequest)), api.max_version + 1):
-                if version <= kind.max_version:
-                    print(kind.__name__, version)
-                    connection.request(kind(acks=1) if kind is ProduceRequest else kind(), version)
+    table = {api["key"]: api for api in read_table()}
+    unanswered = []
+    for api in node.request(ApiVersionsRequest(), 0).api_keys:
+        kind = classes.get(api.api_key)
+        for version in range(api.min_version, api.max_version + 1):
+            with node.connect() as connection:
+                try:
+                    if kind and kind.min_version <= version <= kind.max_version:
+                        connection.request(kind(acks=1) if kind is ProduceRequest else kind(), version)
+                    else:  # kafka-python lacks this version.
+                        is_flexible = version >= table[api.api_key]["first_flexible"]
+                        body = empty_struct(table[api.api_key]["request"], version, is_flexible)
+                        connection.socket.sendall(frame(api.api_key, version, b"\0" * is_flexible + body))
+                        assert connection.receive_frame().startswith(struct.pack(">i", 7))
+                except ConnectionError:
+                    unanswered.append((api.api_key, version))
+    # These are advertised only because older versions of librdkafka would otherwise not compress.
+    assert unanswered == [(PRODUCE, 0), (PRODUCE, 1), (PRODUCE, 2)]
 
 
 def test_delegation_tokens_are_reported_as_disabled(node: Node) -> None:

@@ -1,5 +1,6 @@
 """Share groups, request by request: acquisition, acknowledgements and locks."""
 
+import time
 from collections.abc import Callable
 
 import pytest
@@ -24,6 +25,16 @@ def test_a_new_group_starts_at_the_end_and_a_waiting_fetch_gets_the_next_record(
     assert response.acquisition_lock_timeout_ms == 30_000
     assert deliveries_of(member.fetch([(3, 3, [ACCEPT])])) == []
     assert queue.offsets() == {0: (4, 0)}
+
+
+def test_a_group_that_starts_a_duration_ago_skips_older_records(queue: Queue) -> None:
+    queue.create(auto_offset_reset="by_duration:PT1S")
+    queue.write(2)
+    written = time.time()
+    wait_for(lambda: time.time() > written + 1.1, "the records to age")
+    member = queue.started_member()
+    queue.write(1)
+    assert attempts(member.poll()) == [(2, 1)]
 
 
 def test_a_group_can_start_a_duration_ago(queue: Queue) -> None:

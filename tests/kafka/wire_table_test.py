@@ -16,6 +16,10 @@ DUMP = "import dataclasses, json, table; print(json.dumps([dataclasses.asdict(ap
 Range = tuple[int, int]
 
 
+def read_table() -> Any:
+    return json.loads(subprocess.check_output([sys.executable, "-Bc", DUMP], cwd=REPOSITORY / "server/kafka/wire"))
+
+
 def parse_range(text: str) -> Range:
     if text == "none":
         return (OPEN_END, OPEN_END)
@@ -59,7 +63,7 @@ def our_fields(fields: list[Any], path: str = "") -> Iterator[tuple[Any, ...]]:
 
 def test_every_field_matches_the_schema() -> None:
     (jar_file,) = java_jars().glob("kafka-clients-*.jar")
-    table = json.loads(subprocess.check_output([sys.executable, "-Bc", DUMP], cwd=REPOSITORY / "server/kafka/wire"))
+    table = read_table()
     assert len(table) > 30
     with zipfile.ZipFile(jar_file) as jar:
         for api in table:

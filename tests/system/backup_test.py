@@ -2,6 +2,7 @@
 
 import shutil
 import threading
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -111,14 +112,20 @@ def test_an_idle_cluster_writes_nothing(start_node: StartNode, store: Store) -> 
     node = start_node(*store.options, "--backup-interval-ms", "100")
     node.create_topic("t", 50)
     fill(node, "t", 1)
+    hour = time.time() // 3600
     first, attempts = int(back_up(node)), set()
+
+    def modified() -> dict[Path, int]:
+        return {path: path.stat().st_mtime_ns for path in store.objects()}
 
     def has_made_attempts() -> bool:
         attempts.add(node.http("GET", "/api/v3/clusters/backups/status")["attempted"])
         return len(attempts) > 10
 
+    written = modified()
     wait_for(has_made_attempts, "ten attempts")
     assert node.cli_json("backup", "status")["last_backup"] <= first + 1  # one is written at each full hour
+    assert modified() == written or time.time() // 3600 > hour
 
 
 def test_empty_disks_do_not_replace_the_backups(start_node: StartNode, store: Store) -> None:

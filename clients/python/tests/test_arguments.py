@@ -42,8 +42,13 @@ async def test_a_message_that_is_impossible_raises_and_the_others_go(server, top
 async def test_times_of_messages_with_keys_may_differ(server, topic):
     async with connect(server) as client, client.producer(topic) as producer:
         producer.send_nowait(b"a", key=b"k", time_us=1_000)
+        before = datetime.datetime.now().timestamp() * 1e6
         producer.send_nowait(b"b", key=b"k")
         await producer.flush()
+        after = datetime.datetime.now().timestamp() * 1e6
+        times = {one.payload: one.time_us async for one in client.admin.messages(topic)}
+        assert times[b"a"] == 1_000
+        assert before - 1_000 <= times[b"b"] <= after + 1_000
 
 
 @coroutine
@@ -54,6 +59,7 @@ async def test_many_keys_are_sent_together(server, topic):
             made = [andyx.OutMessage(b"%d" % i, key=b"key-%d" % i) for i in range(20_000)]
             sent = await producer.send_many(made)
             assert len({(one.partition, one.offset) for one in sent}) == 20_000
+            assert producer.stats.batches_acked < 100
 
 
 @coroutine

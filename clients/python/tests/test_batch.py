@@ -163,14 +163,20 @@ def test_each_changed_byte_is_noticed(at):
 
 def test_damaged_records_with_a_right_checksum_are_refused():
     made = encode(RICH)
+    accepted = []
     for at in range(88, len(made)):
         broken = bytearray(made)
         broken[at] |= 0xF0
         batch.stamp(broken, *PRODUCER)
         try:
             read_all(broken)
+            accepted.append(at)
         except Error as error:
             assert error.code == "bad_batch"
+    # Damage to a key's hash or to the bytes of a text cannot be noticed, unlike that to these.
+    positions = [88 + 8 * record + byte for record in range(len(RICH)) for byte in range(4)]
+    lengths = [made.index(text) - 1 for text in (b"order-1", b"type", b"created", b"trace")]
+    assert set(accepted).isdisjoint(positions + lengths)
 
 
 def test_keys_go_to_the_partitions_of_the_page():

@@ -644,8 +644,7 @@ TEST_CASE("a new main rejects acks main until its followers have matched its log
   cluster.cut(1, 2);
   cluster.lose(1);
   REQUIRE(cluster.until(2, [](Partition& p) { return p.is_main(); }));
-  const ErrorCode result = cluster.produce_lightly(2, 3).get();
-  CHECK((result == ErrorCode::kNotMain || cluster.record().in_sync.size() == 1));
+  CHECK(cluster.produce_lightly(2, 3).get() == ErrorCode::kNotMain);
   cluster.heal();
   REQUIRE(cluster.until_serving(2));
   CHECK(cluster.produce_lightly(2, 3).get() == ErrorCode::kOk);

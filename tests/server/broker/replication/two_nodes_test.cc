@@ -137,7 +137,7 @@ class NativeClient : BlockingSocket {
   std::vector<std::uint8_t> frame_;
 };
 
-const protocol::Start kLatest(protocol::StartKind::latest, 0);
+const protocol::Start log_end(protocol::StartKind::latest, 0);
 
 TEST_CASE_FIXTURE(
     TwoNodes, "a partition on another node changes its consumer when that node has drained it") {
@@ -216,7 +216,7 @@ TEST_CASE_FIXTURE(
 
 TEST_CASE_FIXTURE(
     TwoNodes, "a subscription is ready on other nodes' partitions only when it is known there") {
-  const auto ready = [&](SubscriptionId id, std::vector<std::uint32_t> partitions) {
+  const auto ready = [&](SubscriptionId id, const std::vector<std::uint32_t>& partitions) {
     return ask([&](Builder& builder) {
       return protocol::CreateSubscriptionReadyDirect(builder, kTopic, id, &partitions, 1);
     });
@@ -311,7 +311,7 @@ TEST_CASE_FIXTURE(TwoNodes, "a purge reaches every partition at its main, asked 
   produce(0);
   produce(1);
   const auto purged =
-      ask([](Builder& to) { return protocol::CreateTopicPurgeDirect(to, "orders", &kLatest); });
+      ask([](Builder& to) { return protocol::CreateTopicPurgeDirect(to, "orders", &log_end); });
   REQUIRE_MESSAGE(purged.has_value(), purged.error().message);
   for (const std::uint32_t index : {0, 1})
     at(index, [](Partition& p) { CHECK(p.core().start_offset() == 1); });
@@ -324,7 +324,7 @@ TEST_CASE_FIXTURE(
   NativeClient client;
   const auto look_up = [&](std::uint32_t index) {
     client.request<protocol::LookupOffset>(
-        [&](Builder& to) { return protocol::CreateLookupOffset(to, kTopic, index, &kLatest); });
+        [&](Builder& to) { return protocol::CreateLookupOffset(to, kTopic, index, &log_end); });
   };
   const auto offset = [&] {
     const auto* reply = client.response().body_as_LookupOffsetReply();
@@ -361,12 +361,12 @@ TEST_CASE_FIXTURE(TwoNodes,
   std::function<Offset(Partition&)> position;
   SUBCASE("a purge") {
     client.request<protocol::TopicPurge>(
-        [](Builder& to) { return protocol::CreateTopicPurgeDirect(to, "orders", &kLatest, 1); });
+        [](Builder& to) { return protocol::CreateTopicPurgeDirect(to, "orders", &log_end, 1); });
     position = [](Partition& p) { return p.core().start_offset(); };
   }
   SUBCASE("a reset") {
     client.request<protocol::SubscriptionReset>([](Builder& to) {
-      return protocol::CreateSubscriptionResetDirect(to, "orders", "s", &kLatest, 1);
+      return protocol::CreateSubscriptionResetDirect(to, "orders", "s", &log_end, 1);
     });
     position = [](Partition& p) { return subscription_of(p).core().floor(); };
   }
