@@ -9,7 +9,6 @@
 
 using namespace andyx;
 using namespace andyx::server;
-using testing::DiskKind;
 using testing::KeptDisk;
 
 namespace {
