@@ -188,7 +188,7 @@ node_suites = {
     'cluster/remote_metadata_log_test.cc',
     '../net/names_shim.cc',
   ],
-  'mains': ['api/applied_deletions_test.cc', 'broker/mains_test.cc'],
+  'mains': ['api/applied_deletions_test.cc', 'api/released_frames_test.cc', 'broker/mains_test.cc'],
 }
 node_sources = []
 foreach name, sources : node_suites

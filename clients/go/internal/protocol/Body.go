@@ -158,7 +158,7 @@ const (
 	BodyRegistryRequest        Body = 148
 	BodyRegistryReply          Body = 149
 	BodyDiskCommand            Body = 150
-	BodyNodeDiskCommand        Body = 151
+	BodyNodeCall               Body = 151
 	BodyDiskReply              Body = 152
 )
 
@@ -314,7 +314,7 @@ var EnumNamesBody = map[Body]string{
 	BodyRegistryRequest:        "RegistryRequest",
 	BodyRegistryReply:          "RegistryReply",
 	BodyDiskCommand:            "DiskCommand",
-	BodyNodeDiskCommand:        "NodeDiskCommand",
+	BodyNodeCall:               "NodeCall",
 	BodyDiskReply:              "DiskReply",
 }
 
@@ -470,7 +470,7 @@ var EnumValuesBody = map[string]Body{
 	"RegistryRequest":        BodyRegistryRequest,
 	"RegistryReply":          BodyRegistryReply,
 	"DiskCommand":            BodyDiskCommand,
-	"NodeDiskCommand":        BodyNodeDiskCommand,
+	"NodeCall":               BodyNodeCall,
 	"DiskReply":              BodyDiskReply,
 }
 

@@ -154,5 +154,5 @@ class Body(object):
     RegistryRequest = 148
     RegistryReply = 149
     DiskCommand = 150
-    NodeDiskCommand = 151
+    NodeCall = 151
     DiskReply = 152
