@@ -38,6 +38,12 @@ class StepsTest(unittest.TestCase):
         output = self.check(f"step a sh -c 'echo why; false'; {nested}; step c true", "1 passed, 1 failed", 1)
         self.assertRegex(output, r"ok     c .*\n\n== failures\n  FAILED a: .*\n    why\n  FAILED b: .*\n\ntook ")
 
+    def test_the_failed_assertions_of_pytest_are_repeated_before_the_end_of_its_output(self) -> None:
+        report = "for n in a b c d; do echo ___ test_\\$n ___; echo 'E   assert 1 == 2'; seq -f 'E     %g' 99; done"
+        output = self.check(f'step a sh -c "{report}; seq 200; false"', "0 passed, 1 failed", 1)
+        case = r"    test_[abc]\n +E   assert 1 == 2\n( +E .*\n){4}"
+        self.assertRegex(output, rf"== failures\n  FAILED a: .*\n({case}){{3}}.*not shown here: 1\)\n( +\d+\n){{8}}")
+
     def test_a_failure_of_the_script_itself_fails_the_run(self) -> None:
         self.check("step a true; false; step b true", "1 passed, 1 failed", 1)
 

@@ -80,7 +80,7 @@ count() { echo "$*" >>"$counts"; }
 list_failures() {
   [ -s "$failures" ] || return 0
   printf '\n== failures\n'
-  awk '/^  FAILED / { left = 9 } /^  (ok|skip) / { left = 0 } NF && left-- > 0 { print substr($0, 1, 200) }' "$failures"
+  awk '/^  FAILED / { left = 28 } /^  (ok|skip) / { left = 0 } NF && left-- > 0 { print substr($0, 1, 304) }' "$failures"
 }
 
 finish() {
@@ -146,7 +146,8 @@ run() {
     0) echo "  ok     $name ($((SECONDS - started)) s)" ;;
     "$skip_status") skip "$name" "$(tail -n 1 "$log")" ;;
     *)
-      echo "  FAILED $name: exit status $status after $((SECONDS - started)) s; the end of $log:" | tee -a "$failures"
+      echo "  FAILED $name: exit status $status after $((SECONDS - started)) s; from $log:" | tee -a "$failures"
+      tools/support/failed_assertions.py "$log" | tee -a "$failures"
       tail -n 60 "$log" | sed 's/^/    /'
       sed -E '/^[0-9.]+s (call|setup|teardown) /d' "$log" | tail -n 8 | sed 's/^/    /' >>"$failures"
       count 0 1 0
