@@ -74,7 +74,6 @@ core_suites = {
     'core/subscription/pipeline_random_test.cc',
     'core/subscription/pipeline_test.cc',
     'core/subscription/queue_test.cc',
-    'core/subscription/subscription_core_bench.cc',
     'core/subscription/subscription_core_delivery_test.cc',
     'core/subscription/subscription_core_ends_test.cc',
     'core/subscription/subscription_core_machine.cc',
@@ -243,8 +242,6 @@ if with_injected_faults
   test('core-faulty', core_faulty_tests, suite: 'faulty', timeout: 300)
 endif
 
-# Figures, not a test: build-dir/tests/server/due_bench DIRECTORY [ROWS] [PAYLOAD_BYTES]
-executable('due_bench', files('broker/bench/due_bench.cc'), dependencies: [server_dep, doctest],
-  override_options: test_options, build_by_default: false)
+# Figures, not a test: build-dir/tests/server/controller_bench NODES
 executable('controller_bench', files('core/cluster/controller_bench.cc'), dependencies: server_dep,
   build_by_default: false)
