@@ -6,14 +6,12 @@
 // \xff. Backslashes are left alone, so escaping twice gives the same result as escaping once.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <string_view>
 
-namespace andyx {
+#include "protocol/text/utf8.h"
 
-// Removes the first character from non-empty `text` and returns it, or nothing if it is not UTF-8.
-std::optional<char32_t> take_code_point(std::string_view& text);
+namespace andyx {
 
 // Escapes a value that must stay in its line and column.
 std::string escape_field(std::string_view text);

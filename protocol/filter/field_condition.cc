@@ -5,8 +5,9 @@
 #include <charconv>
 #include <utility>
 
-#include "protocol/filter/json_path.h"
 #include "protocol/filter/text_search.h"
+#include "protocol/text/json_path.h"
+#include "protocol/text/json_string.h"
 
 namespace andyx::tools {
 namespace {

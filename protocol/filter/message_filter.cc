@@ -6,8 +6,9 @@
 #include <utility>
 
 #include "protocol/filter/decimal_text.h"
-#include "protocol/filter/json_path.h"
 #include "protocol/filter/text_search.h"
+#include "protocol/text/json_path.h"
+#include "protocol/text/json_string.h"
 
 namespace andyx::tools {
 namespace {

@@ -9,8 +9,7 @@
 #include <cwctype>
 #include <utility>
 
-#include "protocol/base/escaped_text.h"
-#include "protocol/filter/json_path.h"
+#include "protocol/text/utf8.h"
 
 namespace andyx::tools {
 namespace {

@@ -11,8 +11,9 @@
 
 #include "andyx/message_batch.h"
 #include "protocol/filter/decimal_text.h"
-#include "protocol/filter/json_path.h"
 #include "protocol/filter/text_search.h"
+#include "protocol/text/json_path.h"
+#include "protocol/text/json_string.h"
 #include "tests/seed.h"
 
 namespace andyx::tools::message_filter_test {
@@ -51,6 +52,17 @@ TEST_CASE("text is found in escaped JSON and, on request, in any case") {
   CHECK(grep("\xff\xc3 Binary \xe2\x82", "bINARY \xe2", true));
   std::string scratch;
   CHECK(fold_case("@AZ[`az{@AZ[`az{@AZ[", scratch) == "@az[`az{@az[`az{@az[");
+}
+
+TEST_CASE("the last of the members with one name counts") {
+  for (const char* payload : {R"({"id":1,"id":2})", R"({"id":1,"\u0069d":2})",
+                              R"({"id":2,"x":{"id":1}})", R"({"id":2,"x":"incomp)"}) {
+    INFO(std::string(payload));
+    CHECK(where(payload, "id = 2"));
+    CHECK_FALSE(where(payload, "id = 1"));
+  }
+  CHECK_FALSE(where(R"({"a":{"id":1},"a":{}})", "a.id = 1"));
+  CHECK(where(R"({"a":[{"id":0},{"id":1,"id":2}]})", "a[*].id = 2"));
 }
 
 TEST_CASE("and binds more tightly than or, unless parentheses group the conditions") {

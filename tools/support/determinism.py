@@ -14,7 +14,9 @@ SIMULATED = (
     "protocol/base/",
     "protocol/batch/",
     "protocol/frame/",
+    "protocol/http/",
     "protocol/link/",
+    "protocol/text/",
     "clients/cpp/src/",
     "clients/text/",
 )

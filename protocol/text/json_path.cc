@@ -1,17 +1,28 @@
-#include "protocol/filter/json_path.h"
+#include "protocol/text/json_path.h"
 
-#include <charconv>
+#include <algorithm>
+#include <array>
+#include <bit>
 #include <cstdint>
-#include <optional>
+#include <cstring>
 
-namespace andyx::tools {
+#include "protocol/text/json_string.h"
+
+namespace andyx {
 namespace {
 
-bool is_json_space(char c) { return c == ' ' || c == '\n' || c == '\t' || c == '\r'; }
+// The compiler uses the vector instructions of each platform for operations on a block.
+using JsonBlock = unsigned char __attribute__((vector_size(16)));
 
-std::string_view after_json_space(std::string_view text) {
-  while (!text.empty() && is_json_space(text.front())) text.remove_prefix(1);
-  return text;
+JsonBlock json_block_at(std::string_view text, std::size_t index) {
+  JsonBlock block;
+  std::memcpy(&block, &text[index], sizeof block);
+  return block;
+}
+
+bool is_any(auto comparison) {
+  const auto [low, high] = std::bit_cast<std::array<std::uint64_t, 2>>(comparison);
+  return (low | high) != 0;
 }
 
 // Skips `mark` and the white space around it. Returns an empty text if something else comes first.
@@ -59,37 +70,52 @@ std::size_t json_scalar_size(std::string_view text) {
   return 0;
 }
 
-// Removes an escape of the form \uXXXX from the start of `text`, and returns its value.
-std::optional<char32_t> take_utf16_unit(std::string_view& text) {
-  constexpr std::size_t kSize = 6;
-  if (text.size() < kSize || !text.starts_with("\\u")) return std::nullopt;
-  std::uint16_t unit = 0;
-  const char* const end = text.data() + kSize;
-  if (std::from_chars(text.data() + 2, end, unit, 16).ptr != end) return std::nullopt;
-  text.remove_prefix(kSize);
-  return unit;
+// Returns false only if no \u escape that starts in the first block of `text` stands for a
+// character of `name`, which is ASCII.
+bool may_escape_part_of(std::string_view text, std::string_view name) {
+  for (std::size_t at = 0; at < sizeof(JsonBlock); ++at) {
+    if (text[at] != '\\') continue;
+    std::string_view rest = text.substr(at);
+    if (!rest.starts_with("\\u00")) continue;
+    const char32_t code = take_json_escape(rest).value_or(0);
+    if (code < 0x80 && name.contains(static_cast<char>(code))) return true;
+  }
+  return false;
 }
 
-// Decodes the escape at the start of `text` into `out`, and removes it.
-void take_json_escape(std::string_view& text, std::string& out) {
-  if (auto code = take_utf16_unit(text)) {
-    std::string_view rest = text;
-    const char32_t low = (*code & 0xfc00) == 0xd800 ? take_utf16_unit(rest).value_or(0) : 0;
-    if ((low & 0xfc00) == 0xdc00) {
-      code = 0x10000 + ((*code & 0x3ff) << 10) + (low & 0x3ff);
-      text = rest;
-    }
-    append_code_point(out, *code);
-    return;
+// Returns false only if `text` has no string whose value is `name`. It is several times faster than
+// skipping members. It stops at the first possible match, so that calling it for each element of an
+// array takes linear time in total.
+bool may_have_json_name(std::string_view text, std::string_view name) {
+  const std::size_t span = name.size() + 1 + sizeof(JsonBlock);
+  if (name.empty() || text.size() < span) return true;
+  bool is_ascii = true;
+  for (const char c : name) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '"' || c == '\\' || c == '/' || byte < ' ') return true;  // These have other escapes.
+    is_ascii = is_ascii && byte < 0x80;
   }
-  constexpr std::string_view kLetters = "\"\\/bfnrt", kMeanings = "\"\\/\b\f\n\r\t";
-  const std::size_t index = text.size() > 1 ? kLetters.find(text[1]) : std::string_view::npos;
-  const bool is_valid = index != std::string_view::npos;
-  out += is_valid ? kMeanings[index] : '\\';
-  text.remove_prefix(is_valid ? 2 : 1);
+  const unsigned char first = name.front(), last = name.back();
+  const std::size_t final_block = text.size() - span;
+  for (std::size_t at = 0;; at = std::min(at + sizeof(JsonBlock), final_block)) {
+    const JsonBlock start = json_block_at(text, at), second = json_block_at(text, at + 1);
+    const auto escapes = (start == '\\') & (second == 'u');
+    const auto names = (start == '"') & (second == first) &
+                       (json_block_at(text, at + name.size()) == last) &
+                       (json_block_at(text, at + name.size() + 1) == '"');
+    if (is_any(escapes | names)) [[unlikely]] {
+      if (is_any(names) || !is_ascii || may_escape_part_of(text.substr(at), name)) return true;
+    }
+    if (at == final_block) return text.substr(at + sizeof(JsonBlock)).contains('\\');
+  }
 }
 
 }  // namespace
+
+std::string_view after_json_space(std::string_view text) {
+  while (!text.empty() && is_json_space(text.front())) text.remove_prefix(1);
+  return text;
+}
 
 std::string_view json_root(std::string_view document) {
   constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
@@ -107,7 +133,7 @@ std::string_view json_value(std::string_view position) {
 
 std::string_view json_member(std::string_view position, std::string_view name,
                              std::string& scratch) {
-  std::string_view rest = after_json_mark(position, '{');
+  std::string_view found, rest = after_json_mark(position, '{');
   while (rest.starts_with('"')) {
     const std::size_t size = json_string_size(rest);
     if (size == 0) break;
@@ -116,10 +142,18 @@ std::string_view json_member(std::string_view position, std::string_view name,
     // Most names differ in their first character, which saves the search for escapes.
     const bool may_be_equal =
         literal.empty() || literal.front() == '\\' || name.starts_with(literal.front());
-    if (may_be_equal && json_unescape(literal, scratch) == name) return rest;
+    if (may_be_equal && json_unescape(literal, scratch) == name) {
+      if (!may_have_json_name(rest, name)) return rest;
+      found = rest;
+    }
     rest = json_next_element(rest);
   }
-  return {};
+  return found;
+}
+
+std::string_view json_member_value(std::string_view document, std::string_view name) {
+  std::string scratch;
+  return json_value(json_member(json_root(document), name, scratch));
 }
 
 std::string_view json_after_name(std::string_view text) {
@@ -136,27 +170,4 @@ std::string_view json_next_element(std::string_view position) {
   return size == 0 ? std::string_view() : after_json_mark(position.substr(size), ',');
 }
 
-std::string_view json_unescape(std::string_view text, std::string& scratch) {
-  std::size_t at = text.find('\\');
-  if (at == std::string_view::npos) return text;
-  scratch.clear();
-  for (; at != std::string_view::npos; at = text.find('\\')) {
-    scratch += text.substr(0, at);
-    text.remove_prefix(at);
-    take_json_escape(text, scratch);
-  }
-  return scratch += text;
-}
-
-void append_code_point(std::string& out, char32_t code) {
-  if (code < 0x80) {
-    out += static_cast<char>(code);
-    return;
-  }
-  const int continuations = code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  out += static_cast<char>((0xff80U >> continuations) | (code >> (6 * continuations)));
-  for (int shift = 6 * (continuations - 1); shift >= 0; shift -= 6)
-    out += static_cast<char>(0x80 | ((code >> shift) & 0x3f));
-}
-
-}  // namespace andyx::tools
+}  // namespace andyx
