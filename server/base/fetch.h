@@ -17,9 +17,6 @@ inline bool is_url(std::string_view text) {
 // Returns kBadArgument unless `url` is an https:// URL, or an http:// URL of a loopback address.
 Status check_url(const std::string& url);
 
-// Returns whether both URLs are valid and have the same scheme, host and port.
-bool same_origin(const std::string& url, const std::string& other);
-
 struct FetchOptions {
   std::string url;                   // https; http only from this machine
   std::string authorities;           // PEM file; empty: the system's

@@ -4,6 +4,7 @@
 
 #include "protocol/auth/secret_file.h"
 #include "protocol/base/secret_text.h"
+#include "protocol/http/url.h"
 #include "server/base/config.h"
 #include "server/base/fetch.h"
 #include "server/base/jwt_json.h"
@@ -40,7 +41,8 @@ Result<std::string> fetch_key_set(const std::string& url, const JwtOptions& opti
                                              "', is not an https:// URL");
   // Kubernetes reports itself under another host name. With --jwt-ca, only servers that this CA has
   // certified can receive the token.
-  if (request.bearer_token.empty() || !options.authorities.empty() || same_origin(url, request.url))
+  if (request.bearer_token.empty() || !options.authorities.empty() ||
+      net::same_origin(url, request.url))
     return fetch(request);
   request.bearer_token.clear();
   auto keys = fetch(request);

@@ -9,6 +9,7 @@
 
 #include "protocol/base/escaped_text.h"
 #include "protocol/base/try.h"
+#include "protocol/text/encodings.h"
 #include "server/objects/s3_location.h"
 #include "server/objects/signature.h"
 #include "server/objects/store_support.h"
@@ -43,7 +44,7 @@ Result<Credentials> from_profile(const std::string& path) {
   ANDYX_TRY(text);
   const std::string profile = variable("AWS_PROFILE", "default");
   std::istringstream lines(*text);
-  Fields values;
+  net::HttpFields values;
   std::string section;
   for (std::string line; std::getline(lines, line);) {
     line = trim(line);
@@ -59,8 +60,10 @@ Result<Credentials> from_profile(const std::string& path) {
                      values["aws_session_token"]};
 }
 
-Result<std::string> request_text(HttpClient& http, HttpRequest request) {
+Result<std::string> request_text(net::HttpClient& http, net::HttpRequest request) {
   request.stall_ms = kSourceStallMs;
+  if (const auto url = net::Url::parse(request.url); url && url->is_loopback())
+    request.bypass_proxy = true;
   const auto response = http.send(request);
   if (!response) return unavailable(response.error().message);
   if (response->succeeded()) return trim(std::string(response->text()));
@@ -91,18 +94,18 @@ Result<Credentials> from_json(const Result<std::string>& text) {
 }
 
 Result<Credentials> from_web_identity(const ObjectStoreConfig& config, const std::string& region,
-                                      HttpClient& http) {
+                                      net::HttpClient& http) {
   const auto token = read_text(variable("AWS_WEB_IDENTITY_TOKEN_FILE"));
   ANDYX_TRY(token);
-  Fields form{{"Action", "AssumeRoleWithWebIdentity"},
-              {"RoleSessionName", variable("AWS_ROLE_SESSION_NAME", "andyx")},
-              {"Version", "2011-06-15"},
-              {"WebIdentityToken", *token}};
+  net::HttpFields form{{"Action", "AssumeRoleWithWebIdentity"},
+                       {"RoleSessionName", variable("AWS_ROLE_SESSION_NAME", "andyx")},
+                       {"Version", "2011-06-15"},
+                       {"WebIdentityToken", *token}};
   if (const auto role = variable("AWS_ROLE_ARN"); !role.empty()) form["RoleArn"] = role;
   const std::string encoded = encode_query(form);
   const auto body =
       SharedBytes::copy_of({reinterpret_cast<const std::uint8_t*>(encoded.data()), encoded.size()});
-  HttpRequest request{"POST", variable("AWS_ENDPOINT_URL_STS", variable("AWS_ENDPOINT_URL"))};
+  net::HttpRequest request{"POST", variable("AWS_ENDPOINT_URL_STS", variable("AWS_ENDPOINT_URL"))};
   request.headers["content-type"] = "application/x-www-form-urlencoded";
   request.body = {&body, 1};
   if (request.url.empty())
@@ -118,27 +121,28 @@ Result<Credentials> from_web_identity(const ObjectStoreConfig& config, const std
                                "SessionToken");
 }
 
-Result<Credentials> from_container(const std::string& address, HttpClient& http) {
-  const auto url = Url::parse(address);
+Result<Credentials> from_container(const std::string& address, net::HttpClient& http) {
+  const auto url = net::Url::parse(address);
   if (!url || !(url->scheme == "https" || url->is_loopback() || url->host == "169.254.170.2" ||
                 url->host == "169.254.170.23" || url->host == "[fd00:ec2::23]"))
     return unavailable("its URL must use HTTPS, loopback or the address of the ECS or EKS agent");
   const auto file = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
   const auto token = file.empty() ? variable("AWS_CONTAINER_AUTHORIZATION_TOKEN") : read_text(file);
   ANDYX_TRY(token);
-  HttpRequest request{.url = address, .bypass_proxy = true};
+  net::HttpRequest request{.url = address, .bypass_proxy = true};
   if (!token->empty()) request.headers["authorization"] = *token;
   return from_json(request_text(http, request));
 }
 
-Result<Credentials> from_instance(HttpClient& http) {
+Result<Credentials> from_instance(net::HttpClient& http) {
   if (variable("AWS_EC2_METADATA_DISABLED") == "true")
     return unavailable("AWS_EC2_METADATA_DISABLED is set");
   const bool ipv6 = variable("AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE") == "IPv6";
   auto base = variable("AWS_EC2_METADATA_SERVICE_ENDPOINT",
                        ipv6 ? "http://[fd00:ec2::254]" : "http://169.254.169.254");
   if (base.ends_with('/')) base.pop_back();
-  HttpRequest request{.method = "PUT", .url = base + "/latest/api/token", .bypass_proxy = true};
+  net::HttpRequest request{
+      .method = "PUT", .url = base + "/latest/api/token", .bypass_proxy = true};
   request.headers["x-aws-ec2-metadata-token-ttl-seconds"] = "60";
   const auto token = request_text(http, request);
   ANDYX_TRY(token);
@@ -166,7 +170,7 @@ Result<Credentials> with_source(Result<Credentials> loaded, const std::string& s
 }  // namespace
 
 Result<Credentials> load_credentials(const ObjectStoreConfig& config, const std::string& region,
-                                     HttpClient& http) {
+                                     net::HttpClient& http) {
   constexpr const char* kFileRemedy =
       "Set --object-store-credentials-file to a readable file with aws_access_key_id and aws_secret_access_key in the section [default], or in that of AWS_PROFILE.";
   if (!config.credentials_file.empty())

@@ -1,7 +1,8 @@
 // Finds the credentials for S3. Thread: any but a loop.
 #pragma once
 
-#include "server/objects/http_client.h"
+#include "protocol/http/http_client.h"
+#include "server/objects/object_store.h"
 
 namespace andyx::server::objects {
 
@@ -15,6 +16,6 @@ struct Credentials {
 // web identity, the container endpoint or the instance role. If that fails, no other is tried,
 // because it would be a different identity.
 Result<Credentials> load_credentials(const ObjectStoreConfig& config, const std::string& region,
-                                     HttpClient& http);
+                                     net::HttpClient& http);
 
 }  // namespace andyx::server::objects

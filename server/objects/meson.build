@@ -4,7 +4,6 @@ objects_dep = declare_dependency(
       'credential_cache.cc',
       'credential_sources.cc',
       'directory_store.cc',
-      'http_client.cc',
       'object_store.cc',
       's3_client.cc',
       's3_errors.cc',
@@ -14,5 +13,5 @@ objects_dep = declare_dependency(
       'xml.cc',
     ),
     override_options: quickly_built + one_unity_file,
-    dependencies: [base_dep, boost, curl, fmt, json, openssl]),
+    dependencies: [base_dep, boost, fmt, json, openssl]),
   dependencies: [base_dep])

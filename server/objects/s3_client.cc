@@ -4,6 +4,7 @@
 
 #include "protocol/base/backoff.h"
 #include "protocol/base/try.h"
+#include "protocol/text/encodings.h"
 #include "server/objects/s3_errors.h"
 #include "server/objects/signature.h"
 #include "server/objects/store_support.h"
@@ -18,8 +19,8 @@ constexpr std::chrono::seconds kRetryPeriod{11};
 
 // Amazon redirects requests for a new bucket until DNS is updated. Data and session tokens are
 // never sent to another party, or with another scheme.
-std::optional<Url> redirect_target(const HttpResponse& response, const Url& from) {
-  auto to = Url::parse(response.header("location"));
+std::optional<net::Url> redirect_target(const net::HttpResponse& response, const net::Url& from) {
+  auto to = net::Url::parse(response.header("location"));
   if (response.status != 307 || !to || to->scheme != from.scheme) return std::nullopt;
   const auto both_in = [&](const char* domain) {
     return from.host.ends_with(domain) && to->host.ends_with(domain);
@@ -39,7 +40,7 @@ Result<S3Response> S3Client::send(S3Request request,
                                   const std::function<bool(const S3Response&)>& is_expected) {
   if (http_.is_canceled()) return canceled();
   request.headers.merge(digest_headers(request.body));
-  Url url = location_.bucket;
+  net::Url url = location_.bucket;
   if (!request.key.empty()) url.path += "/" + uri_encode(prefix() + request.key, "/");
   if (url.path.empty()) url.path = "/";
   const auto retry_until = net::steady_now() + kRetryPeriod;
@@ -70,22 +71,26 @@ Result<S3Response> S3Client::send(S3Request request,
   }
 }
 
-std::expected<S3Response, HttpFailure> S3Client::send_once(const S3Request& request, const Url& url,
-                                                           const Credentials& credentials) {
+std::expected<S3Response, net::HttpFailure> S3Client::send_once(const S3Request& request,
+                                                                const net::Url& url,
+                                                                const Credentials& credentials) {
   const bool reads_object = request.method == "GET" && !request.key.empty();
   const std::string query = encode_query(request.query);
-  Fields headers = request.headers;
+  net::HttpFields headers = request.headers;
   headers["host"] = url.authority();
   const SignedRequest target{request.method, url.path, query, location_.region,
                              net::wall_time_us() / 1'000'000};
+  std::optional<net::HttpRange> range;
+  if (request.range) range = {request.range->position, request.range->bytes};
   auto received = http_.send({.method = request.method,
                               .url = url.origin() + url.path + (query.empty() ? "" : "?") + query,
                               .headers = sign(target, std::move(headers), credentials),
                               .body = request.body,
-                              .range = request.range,
-                              .max_bytes = reads_object ? kMaxObjectBytes : kMaxDocumentBytes,
+                              .range = range,
+                              .max_bytes = reads_object ? kMaxObjectBytes : net::kMaxDocumentBytes,
                               .stall_ms = kStallMs,
-                              .ca_file = config_.ca_file});
+                              .ca_file = config_.ca_file,
+                              .bypass_proxy = url.is_loopback()});
   ANDYX_TRY(received);
   S3Response response{std::move(*received)};
   if (!reads_object || !response.succeeded()) response.xml = parse_xml(response.text());

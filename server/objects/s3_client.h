@@ -11,12 +11,12 @@ namespace andyx::server::objects {
 
 struct S3Request {
   std::string method, key;  // The key has no prefix. If it is empty, the request is for the bucket.
-  Fields query, headers;
+  net::HttpFields query, headers;
   std::span<const SharedBytes> body;
   std::optional<ByteRange> range;
 };
 
-struct S3Response : HttpResponse {
+struct S3Response : net::HttpResponse {
   Xml xml;  // the body, unless that is an object
 };
 
@@ -31,12 +31,13 @@ class S3Client {
   void cancel() { http_.cancel(); }
 
  private:
-  std::expected<S3Response, HttpFailure> send_once(const S3Request& request, const Url& url,
-                                                   const Credentials& credentials);
+  std::expected<S3Response, net::HttpFailure> send_once(const S3Request& request,
+                                                        const net::Url& url,
+                                                        const Credentials& credentials);
 
   const ObjectStoreConfig config_;
   const S3Location location_;
-  HttpClient http_;
+  net::HttpClient http_;
   CredentialCache credentials_;
 };
 

@@ -6,8 +6,8 @@
 
 namespace andyx::server::objects {
 
-Diagnosis diagnose(const HttpFailure& failure) {
-  using enum HttpFailure::Cause;
+Diagnosis diagnose(const net::HttpFailure& failure) {
+  using enum net::HttpFailure::Cause;
   if (failure.cause == kCertificate)
     return {
         failure.message,
@@ -23,7 +23,7 @@ Diagnosis diagnose(const HttpFailure& failure) {
       failure.cause == kNetwork ? Retry::kAfterBackoff : Retry::kNever};
 }
 
-Diagnosis diagnose(const HttpResponse& response, const Xml& body, const std::string& region,
+Diagnosis diagnose(const net::HttpResponse& response, const Xml& body, const std::string& region,
                    const std::string& credential_source) {
   const auto printable = [](const std::string& text) { return escape_field(text.substr(0, 64)); };
   const std::string code = printable(body.get("Error.Code", ""));

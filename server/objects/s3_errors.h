@@ -1,7 +1,8 @@
 // Explains why an S3 request has failed, and whether to repeat it. Pure; any thread.
 #pragma once
 
-#include "server/objects/http_client.h"
+#include "protocol/http/http_client.h"
+#include "server/objects/object_store.h"
 #include "server/objects/xml.h"
 
 namespace andyx::server::objects {
@@ -13,9 +14,9 @@ struct Diagnosis {
   Retry retry = Retry::kNever;
 };
 
-Diagnosis diagnose(const HttpFailure& failure);
+Diagnosis diagnose(const net::HttpFailure& failure);
 // Does not quote the store's message, which can contain the session token.
-Diagnosis diagnose(const HttpResponse& response, const Xml& body, const std::string& region,
+Diagnosis diagnose(const net::HttpResponse& response, const Xml& body, const std::string& region,
                    const std::string& credential_source);
 
 }  // namespace andyx::server::objects

@@ -41,7 +41,7 @@ Result<S3Location> locate_bucket(const ObjectStoreConfig& config) {
     return fail(
         ErrorCode::kBadArgument, "the region of the object store is missing or invalid",
         "Specify --object-store-region, such as eu-west-1, or --object-store-endpoint for a store other than Amazon S3.");
-  auto url = Url::parse(endpoint.empty() ? amazon_endpoint("s3", region) : endpoint);
+  auto url = net::Url::parse(endpoint.empty() ? amazon_endpoint("s3", region) : endpoint);
   if (!url || endpoint.find_first_of("?#") != std::string::npos)
     return fail(
         ErrorCode::kBadArgument, "the endpoint of the object store is not a valid URL",

@@ -1,12 +1,13 @@
 // The address of a bucket, from the options and the AWS_* variables. Thread: any.
 #pragma once
 
-#include "server/objects/http_client.h"
+#include "protocol/http/url.h"
+#include "server/objects/object_store.h"
 
 namespace andyx::server::objects {
 
 struct S3Location {
-  Url bucket;          // Its path does not end with a slash.
+  net::Url bucket;     // Its path does not end with a slash.
   std::string prefix;  // is empty, or ends with a slash
   std::string region;
 };

@@ -80,9 +80,9 @@ class S3Store final : public ObjectStore {
     ANDYX_TRY(check_folder(folder));
     // Some stores reject a start-after that is outside the prefix.
     if (after > folder && !after.starts_with(folder)) return {};
-    Fields query{{"list-type", "2"},
-                 {"max-keys", std::to_string(kPageObjects)},
-                 {"prefix", client_.prefix() + folder}};
+    net::HttpFields query{{"list-type", "2"},
+                          {"max-keys", std::to_string(kPageObjects)},
+                          {"prefix", client_.prefix() + folder}};
     if (after > folder) query["start-after"] = client_.prefix() + after;
     // A page before the end can be empty, for example if it covers only delete markers.
     for (int pages = 0; pages < kMaxEmptyPages; ++pages) {

@@ -7,16 +7,10 @@
 #include <ctime>
 
 #include "protocol/auth/crypto.h"
-#include "server/objects/store_support.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::server::objects {
 namespace {
-
-std::string to_hex(std::string_view bytes) {
-  std::string text;
-  for (const unsigned char byte : bytes) text += fmt::format("{:02x}", byte);
-  return text;
-}
 
 // Returns an empty string if the algorithm is disabled, as MD5 is in FIPS mode.
 std::string digest(const EVP_MD* algorithm, std::span<const SharedBytes> parts) {
@@ -34,33 +28,23 @@ std::string digest(const EVP_MD* algorithm, std::span<const SharedBytes> parts) 
 
 }  // namespace
 
-std::string uri_encode(std::string_view text, std::string_view kept) {
-  std::string encoded;
-  for (const char c : text) {
-    if (is_alphanumeric_or({&c, 1}, "-._~") || kept.contains(c))
-      encoded += c;
-    else
-      encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
-  }
-  return encoded;
-}
-
-std::string encode_query(const Fields& parameters) {
+std::string encode_query(const net::HttpFields& parameters) {
   std::string query;
   for (const auto& [name, value] : parameters)
     query += fmt::format("{}{}={}", query.empty() ? "" : "&", name, uri_encode(value));
   return query;
 }
 
-Fields digest_headers(std::span<const SharedBytes> parts) {
-  Fields headers{{"x-amz-content-sha256", to_hex(digest(EVP_sha256(), parts))}};
+net::HttpFields digest_headers(std::span<const SharedBytes> parts) {
+  net::HttpFields headers{{"x-amz-content-sha256", to_hex(digest(EVP_sha256(), parts))}};
   if (parts.empty()) return headers;
   if (const auto md5 = digest(EVP_md5(), parts); !md5.empty())
-    headers["content-md5"] = auth::to_base64(md5);
+    headers["content-md5"] = to_base64(md5);
   return headers;
 }
 
-Fields sign(const SignedRequest& request, Fields headers, const Credentials& credentials) {
+net::HttpFields sign(const SignedRequest& request, net::HttpFields headers,
+                     const Credentials& credentials) {
   std::tm utc{};
   char timestamp[32] = "";
   std::strftime(timestamp, sizeof timestamp, "%Y%m%dT%H%M%SZ", ::gmtime_r(&request.time_s, &utc));

@@ -5,7 +5,7 @@ namespace andyx::test {
 namespace {
 
 TEST_CASE_FIXTURE(MockedAws, "each source of credentials overrides the later ones") {
-  server::objects::HttpClient http;
+  net::HttpClient http;
   const auto load = [&] { return server::objects::load_credentials(config, "r", http); };
   const auto json = reply(200, R"({"AccessKeyId": "JSON", "SecretAccessKey": "hidden", "Token": "T",
                                    "Expiration": "2013-05-24T02:00:00.5+02:00"})");

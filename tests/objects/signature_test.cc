@@ -1,5 +1,6 @@
 #include "server/objects/signature.h"
 
+#include "protocol/text/encodings.h"
 #include "tests/objects/fixture.h"
 
 namespace andyx::server::objects {
@@ -7,8 +8,8 @@ namespace {
 
 // https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
 TEST_CASE("signatures match Amazon's examples") {
-  const auto signature = [](const char* method, const char* path, const Fields& query,
-                            Fields headers = {}, const char* body = "") {
+  const auto signature = [](const char* method, const char* path, const net::HttpFields& query,
+                            net::HttpFields headers = {}, const char* body = "") {
     headers.merge(digest_headers(std::vector{test::bytes_of(body)}));
     headers.erase("content-md5");
     headers["host"] = "examplebucket.s3.amazonaws.com";

@@ -14,17 +14,9 @@
 #include <string>
 #include <utility>
 
-#include "protocol/auth/crypto.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::server::test {
-
-inline std::string base64url(const std::string& bytes) {
-  std::string text = auth::to_base64(bytes);
-  std::ranges::replace(text, '+', '-');
-  std::ranges::replace(text, '/', '_');
-  std::erase(text, '=');
-  return text;
-}
 
 class IdentityProvider {
  public:
@@ -59,7 +51,7 @@ class IdentityProvider {
     std::string point(key_bytes(), '\0');
     std::size_t size = point.size();
     REQUIRE(EVP_PKEY_get_raw_public_key(key_.get(), bytes_of(point), &size) == 1);
-    return {{"kty", "OKP"}, {"kid", id_}, {"crv", "Ed25519"}, {"x", base64url(point)}};
+    return {{"kty", "OKP"}, {"kid", id_}, {"crv", "Ed25519"}, {"x", to_base64url(point)}};
   }
   std::string keys() const { return nlohmann::json{{"keys", {public_key()}}}.dump(); }
 
@@ -68,8 +60,8 @@ class IdentityProvider {
                    const nlohmann::json& header = nlohmann::json::object()) const {
     nlohmann::json full{{"alg", algorithm_}, {"kid", id_}};
     full.merge_patch(header);
-    const std::string text = base64url(full.dump()) + '.' + base64url(claims.dump());
-    return text + '.' + base64url(signature_of(text, full.at("alg").get<std::string>()));
+    const std::string text = to_base64url(full.dump()) + '.' + to_base64url(claims.dump());
+    return text + '.' + to_base64url(signature_of(text, full.at("alg").get<std::string>()));
   }
 
  private:
@@ -88,7 +80,7 @@ class IdentityProvider {
     BIGNUM* number = nullptr;
     REQUIRE(EVP_PKEY_get_bn_param(key_.get(), name, &number) == 1);
     const std::unique_ptr<BIGNUM, decltype(&BN_free)> owned(number, &BN_free);
-    return base64url(padded(number));
+    return to_base64url(padded(number));
   }
 
   std::string signature_of(std::string text, const std::string& algorithm) const {

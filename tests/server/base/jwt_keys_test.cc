@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "protocol/base/limits.h"
+#include "protocol/http/url.h"
 #include "server/base/fetch.h"
 #include "server/core/metadata/external_name.h"
 #include "tests/integration/support/wait_until.h"
@@ -257,7 +258,7 @@ TEST_CASE("each algorithm is verified, by the right key of several") {
       CHECK(code_of(keys->check(stranger.sign(claims(), header), kNowUs)) ==
             ErrorCode::kUnauthorized);
       const std::string altered = token.substr(0, token.find('.') + 1) +
-                                  base64url(with(claims(), "sub", "bob").dump()) +
+                                  to_base64url(with(claims(), "sub", "bob").dump()) +
                                   token.substr(token.rfind('.'));
       CHECK(code_of(keys->check(altered, kNowUs)) == ErrorCode::kUnauthorized);
     }
@@ -487,9 +488,9 @@ TEST_CASE("the token for fetching keys goes to another origin only with a dedica
   CHECK(wait_until([&] { return with_ca->check(token, kNowUs).has_value(); }));
 
   // same_origin() only parses its arguments, so these hosts are never contacted.
-  CHECK(same_origin("https://idp.invalid/a", "https://IDP.invalid:443/b"));
-  CHECK_FALSE(same_origin("https://idp.invalid/", "https://idp.invalid@other.invalid/"));
-  CHECK_FALSE(same_origin("https://idp.invalid/", "http://idp.invalid:443/"));
+  CHECK(net::same_origin("https://idp.invalid/a", "https://IDP.invalid:443/b"));
+  CHECK_FALSE(net::same_origin("https://idp.invalid/", "https://idp.invalid@other.invalid/"));
+  CHECK_FALSE(net::same_origin("https://idp.invalid/", "http://idp.invalid:443/"));
 }
 
 }  // namespace

@@ -1,6 +1,5 @@
 #include "tools/cli/schema/remote_registry.h"
 
-#include <curl/curl.h>
 #include <fmt/format.h>
 
 #include <chrono>
@@ -9,8 +8,9 @@
 #include <thread>
 
 #include "protocol/auth/secret_file.h"
-#include "protocol/base/system_ca.h"
 #include "protocol/base/try.h"
+#include "protocol/http/http_client.h"
+#include "protocol/http/url.h"
 #include "tools/common/credentials.h"
 
 namespace andyx::cli {
@@ -21,40 +21,20 @@ constexpr std::size_t kMaxResponseBytes = std::size_t{32} << 20U;
 constexpr int kMaxAttempts = 5;
 constexpr std::chrono::milliseconds kFirstRetryDelay{200};
 
-struct Address {
-  std::string url;  // without credentials or a final slash
-  std::string host, user, password;
-};
-
-Result<Address> parse_address(const std::string& text) {
-  const std::unique_ptr<CURLU, void (*)(CURLU*)> url(curl_url(), curl_url_cleanup);
-  const auto part = [&url](CURLUPart which, unsigned flags = 0) {
-    char* found = nullptr;
-    std::string copy = curl_url_get(url.get(), which, &found, flags) == CURLUE_OK ? found : "";
-    curl_free(found);
-    return copy;
-  };
-  const bool parsed = curl_url_set(url.get(), CURLUPART_URL, text.c_str(), 0) == CURLUE_OK;
-  Address address{.url = {},
-                  .host = part(CURLUPART_HOST),
-                  .user = part(CURLUPART_USER, CURLU_URLDECODE),
-                  .password = part(CURLUPART_PASSWORD, CURLU_URLDECODE)};
-  curl_url_set(url.get(), CURLUPART_USER, nullptr, 0);
-  curl_url_set(url.get(), CURLUPART_PASSWORD, nullptr, 0);
-  address.url = part(CURLUPART_URL);
-  const std::string scheme = part(CURLUPART_SCHEME);
+Result<net::UrlWithLogin> parse_address(const std::string& text) {
+  auto address = net::UrlWithLogin::parse(text);
   // A remaining @ can follow a password that contains a slash.
-  if (!parsed || (scheme != "http" && scheme != "https") ||
-      address.url.find_first_of("@?#") != std::string::npos) {
+  if (!address || (address->scheme != "http" && address->scheme != "https") ||
+      address->without_login.find_first_of("@?#") != std::string::npos) {
     return fail(
         ErrorCode::kIo, "--from is not the URL of a registry",
         "Use http://HOST:PORT or https://HOST:PORT, with an optional path. Pass credentials with --from-user and --from-password-file.");
   }
-  while (address.url.ends_with('/')) address.url.pop_back();
-  return address;
+  while (address->without_login.ends_with('/')) address->without_login.pop_back();
+  return std::move(*address);
 }
 
-Status complete_login(Address& address, const RemoteOptions& options) {
+Status complete_login(net::UrlWithLogin& address, const RemoteOptions& options) {
   const auto inherit = [](std::string& value, const char* name) {
     if (const char* found = std::getenv(name); found != nullptr && value.empty()) value = found;
   };
@@ -77,34 +57,22 @@ Status complete_login(Address& address, const RemoteOptions& options) {
   return {};
 }
 
-std::size_t receive(const char* bytes, std::size_t, std::size_t count, void* target) {
-  auto& content = *static_cast<std::string*>(target);
-  if (content.size() + count > kMaxResponseBytes) return 0;
-  content.append(bytes, count);
-  return count;
-}
-
-Result<client::RegistryResponse> fetch(CURL* curl, const std::string& url) {
-  std::string content;
-  curl_easy_setopt(curl, CURLOPT_URL, url.c_str());
-  curl_easy_setopt(curl, CURLOPT_WRITEDATA, &content);
+Result<client::RegistryResponse> fetch(net::HttpClient& http, const net::HttpRequest& request) {
   long status = 0;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     if (attempt > 0) std::this_thread::sleep_for(kFirstRetryDelay * (1 << (attempt - 1)));
-    content.clear();
-    if (const CURLcode code = curl_easy_perform(curl); code != CURLE_OK) {
+    const auto response = http.send(request);
+    if (!response) {
       return fail(ErrorCode::kIo,
-                  fmt::format("cannot read {}: {}", url,
-                              code == CURLE_WRITE_ERROR ? "the response is too large"
-                                                        : curl_easy_strerror(code)),
+                  fmt::format("cannot read {}: {}", request.url, response.error().summary),
                   "Check --from, --from-ca and --timeout, and repeat the import.");
     }
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    status = response->status;
+    if (status == 200) return client::RegistryResponse{200, std::string(response->text())};
     if (status != 429 && status < 502) break;
   }
-  if (status == 200) return client::RegistryResponse{200, std::move(content)};
   // The body of an error is not shown, because a proxy could repeat the credentials in it.
-  const std::string message = fmt::format("{} responded with status {}", url, status);
+  const std::string message = fmt::format("{} responded with status {}", request.url, status);
   if (status == 401 || status == 403)
     return fail(
         ErrorCode::kUnauthorized, message,
@@ -121,32 +89,27 @@ Result<client::RegistryResponse> fetch(CURL* curl, const std::string& url) {
 }  // namespace remote
 
 Result<Registry> open_remote_registry(const RemoteOptions& options, std::uint32_t timeout_ms) {
-  const std::shared_ptr<CURL> curl(curl_easy_init(), curl_easy_cleanup);
-  if (!curl) return fail(ErrorCode::kInternal, "cannot initialize libcurl");
   auto address = remote::parse_address(options.url);
   ANDYX_TRY(address);
   ANDYX_TRY(remote::complete_login(*address, options));
-  const auto set = [&curl](CURLoption option, auto value) {
-    curl_easy_setopt(curl.get(), option, value);
-  };
-  set(CURLOPT_PROTOCOLS_STR, "http,https");
-  set(CURLOPT_PATH_AS_IS, 1L);  // A subject can be called "..".
-  set(CURLOPT_NOSIGNAL, 1L);
-  set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout_ms));
-  set(CURLOPT_USERAGENT, "andyx-cli");
-  set(CURLOPT_WRITEFUNCTION, &remote::receive);
-  if (address->host == "localhost" || address->host == "127.0.0.1" || address->host == "[::1]")
-    set(CURLOPT_NOPROXY, "*");
-  if (!address->user.empty()) {
-    set(CURLOPT_USERNAME, address->user.c_str());
-    set(CURLOPT_PASSWORD, address->password.c_str());
-  }
-  const std::string ca_file = options.ca_file.empty() ? system_ca_file() : options.ca_file;
-  if (!ca_file.empty()) set(CURLOPT_CAINFO, ca_file.c_str());
-  if (!options.ca_file.empty()) set(CURLOPT_CAPATH, nullptr);
-  return Registry([curl, url = address->url](const std::string&, const std::string& target,
-                                             const std::string&) {
-    return remote::fetch(curl.get(), url + target);
+  const std::string& host = address->host;
+  const net::HttpRequest base{
+      .url = address->without_login,
+      .max_bytes = remote::kMaxResponseBytes,
+      .max_error_bytes = remote::kMaxResponseBytes,
+      .timeout_ms = timeout_ms,
+      .ca_file = options.ca_file,
+      .bypass_proxy = host == "localhost" || host == "127.0.0.1" || host == "[::1]",
+      .user = address->user,
+      .password = address->password,
+      .user_agent = "andyx-cli",
+      .allows_http2 = true,
+      .keeps_dot_segments = true};  // A subject can be called "..".
+  return Registry([http = std::make_shared<net::HttpClient>(), base](
+                      const std::string&, const std::string& target, const std::string&) {
+    net::HttpRequest request = base;
+    request.url += target;
+    return remote::fetch(*http, request);
   });
 }
 

@@ -1,14 +1,13 @@
-#include "server/objects/http_client.h"
+#include "protocol/http/http_client.h"
 
 #include <curl/curl.h>
-#include <fmt/core.h>
 
 #include <algorithm>
 
 #include "protocol/base/system_ca.h"
 #include "protocol/net/environment.h"
 
-namespace andyx::server::objects {
+namespace andyx::net {
 namespace {
 
 constexpr long kBufferBytes = 128 << 10;
@@ -24,7 +23,7 @@ struct Transfer {
   std::uint64_t filled = 0, skipped = 0;
   bool range_complete = false;
   curl_off_t progress_bytes = 0;
-  std::uint64_t progress_ns = net::monotonic_ns();
+  std::uint64_t progress_ns = monotonic_ns();
 
   static std::size_t read(char* into, std::size_t, std::size_t capacity, void* self) {
     auto& transfer = *static_cast<Transfer*>(self);
@@ -59,13 +58,14 @@ struct Transfer {
   static int should_abort(void* self, curl_off_t, curl_off_t received, curl_off_t,
                           curl_off_t sent) {
     auto& transfer = *static_cast<Transfer*>(self);
-    const std::uint64_t now_ns = net::monotonic_ns();
+    const std::uint64_t now_ns = monotonic_ns();
     if (std::abs(received + sent - transfer.progress_bytes) >= kMinProgressBytes) {
       transfer.progress_bytes = received + sent;
       transfer.progress_ns = now_ns;
     }
-    return transfer.client.is_canceled() ||
-           now_ns - transfer.progress_ns > transfer.request.stall_ms * 1'000'000;
+    const HttpRequest& request = transfer.request;
+    return transfer.client.is_canceled() || (request.gives_up && request.gives_up()) ||
+           (request.stall_ms != 0 && now_ns - transfer.progress_ns > request.stall_ms * 1'000'000);
   }
 
   // Returns whether to continue. Allocates once if the server announces the length.
@@ -85,7 +85,11 @@ struct Transfer {
       if (surplus) bytes = bytes.first(request.range->bytes - filled);
       expected = std::min(expected - std::min(expected, start), request.range->bytes);
     }
-    const std::uint64_t limit = status / 100 == 2 ? request.max_bytes : kMaxDocumentBytes;
+    const std::uint64_t limit = status / 100 == 2 ? request.max_bytes : request.max_error_bytes;
+    if (request.truncates) {
+      bytes = bytes.first(std::min<std::uint64_t>(bytes.size(), limit - filled));
+      expected = std::min(expected, limit);
+    }
     const std::uint64_t needed = std::max(expected, filled + bytes.size());
     if (needed > limit) return false;
     if (needed > buffer.size()) {
@@ -102,19 +106,55 @@ struct Transfer {
 
 HttpFailure transfer_failure(CURLcode code, const char* detail) {
   using enum HttpFailure::Cause;
-  const char* message = *detail != '\0' ? detail : curl_easy_strerror(code);
+  const char* summary = curl_easy_strerror(code);
+  const char* message = *detail != '\0' ? detail : summary;
   switch (code) {
     case CURLE_ABORTED_BY_CALLBACK:
       return {kNetwork, "the request timed out"};
     case CURLE_WRITE_ERROR:
-      return {kOther, "the response is too large"};
+      return {kTooLarge, "the response is too large"};
     case CURLE_COULDNT_RESOLVE_HOST:
-      return {kName, message};
+      return {kName, message, summary};
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_CACERT_BADFILE:
-      return {kCertificate, message};
+      return {kCertificate, message, summary};
     default:
-      return {kNetwork, message};
+      return {kNetwork, message, summary};
+  }
+}
+
+// Sets where the request may go, with which credentials, and how long it may take.
+void set_connection_options(CURL* curl, const HttpRequest& request) {
+  const auto set = [curl](CURLoption option, auto value) { curl_easy_setopt(curl, option, value); };
+  set(CURLOPT_PROTOCOLS_STR, "http,https");
+  if (!request.allows_http2) set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
+  if (request.bypass_proxy) set(CURLOPT_NOPROXY, "*");
+  set(CURLOPT_CONNECT_ONLY, long{request.connects_only});
+  set(CURLOPT_FOLLOWLOCATION, long{request.max_redirects > 0});
+  set(CURLOPT_MAXREDIRS, long{request.max_redirects});
+  set(CURLOPT_REDIR_PROTOCOLS_STR, "https");
+
+  set(CURLOPT_NOSIGNAL, 1L);
+  set(CURLOPT_QUICK_EXIT, 1L);  // does not wait for name servers
+  set(CURLOPT_TIMEOUT_MS, static_cast<long>(request.timeout_ms));
+  set(CURLOPT_CONNECTTIMEOUT_MS,
+      static_cast<long>(request.connect_timeout_ms != 0 ? request.connect_timeout_ms
+                                                        : request.stall_ms));
+
+  if (!request.user.empty()) {
+    set(CURLOPT_USERNAME, request.user.c_str());
+    set(CURLOPT_PASSWORD, request.password.c_str());
+  }
+  if (!request.bearer_token.empty()) {
+    set(CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+    set(CURLOPT_XOAUTH2_BEARER, request.bearer_token.c_str());
+  }
+  if (!request.ca_file.empty()) {
+    set(CURLOPT_CAINFO, request.ca_file.c_str());
+    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+    set(CURLOPT_CA_CACHE_TIMEOUT, 0L);  // The file can be rotated.
+  } else if (const std::string system_ca = system_ca_file(); !system_ca.empty()) {
+    set(CURLOPT_CAINFO, system_ca.c_str());
   }
 }
 
@@ -131,12 +171,13 @@ std::expected<HttpResponse, HttpFailure> perform(Transfer transfer) {
   for (const auto& [name, value] : request.headers) {
     if (value.find_first_of("\r\n") != std::string::npos)
       return std::unexpected(HttpFailure{.message = "the header " + name + " has a line break"});
-    add(fmt::format("{}: {}", name, value));
+    add(std::string(name).append(": ").append(value));
   }
   if (const auto& range = request.range) {
     constexpr std::uint64_t kMax = INT64_MAX / 2;  // Servers use signed numbers.
     const std::uint64_t first = std::min(range->position, kMax);
-    add(fmt::format("range: bytes={}-{}", first, first + std::min(range->bytes, kMax) - 1));
+    add("range: bytes=" + std::to_string(first) + "-" +
+        std::to_string(first + std::min(range->bytes, kMax) - 1));
   }
   if (request.method == "PUT" || request.method == "POST") {
     curl_off_t bytes = 0;
@@ -151,12 +192,9 @@ std::expected<HttpResponse, HttpFailure> perform(Transfer transfer) {
   set(CURLOPT_URL, request.url.c_str());
   set(CURLOPT_CUSTOMREQUEST, request.method.c_str());
   set(CURLOPT_HTTPHEADER, headers.get());
-  set(CURLOPT_PROTOCOLS_STR, "http,https");
-  set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
-  set(CURLOPT_USERAGENT, "andyx-server");
-  set(CURLOPT_NOSIGNAL, 1L);
-  set(CURLOPT_QUICK_EXIT, 1L);  // does not wait for name servers
-  set(CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(request.stall_ms));
+  set(CURLOPT_PATH_AS_IS, long{request.keeps_dot_segments});
+  set(CURLOPT_FAILONERROR, long{request.fails_on_error_status});
+  set(CURLOPT_USERAGENT, request.user_agent);
   set(CURLOPT_BUFFERSIZE, kBufferBytes);
   set(CURLOPT_UPLOAD_BUFFERSIZE, kBufferBytes);
   set(CURLOPT_NOPROGRESS, 0L);
@@ -167,16 +205,7 @@ std::expected<HttpResponse, HttpFailure> perform(Transfer transfer) {
   for (const auto option :
        {CURLOPT_READDATA, CURLOPT_SEEKDATA, CURLOPT_WRITEDATA, CURLOPT_XFERINFODATA})
     set(option, &transfer);
-  if (const auto url = Url::parse(request.url); request.bypass_proxy || (url && url->is_loopback()))
-    set(CURLOPT_NOPROXY, "*");
-  static const std::string system_ca = system_ca_file();
-  if (!request.ca_file.empty()) {
-    set(CURLOPT_CAINFO, request.ca_file.c_str());
-    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-    set(CURLOPT_CA_CACHE_TIMEOUT, 0L);  // The file can be rotated.
-  } else if (!system_ca.empty()) {
-    set(CURLOPT_CAINFO, system_ca.c_str());
-  }
+  set_connection_options(transfer.curl, request);
 
   const CURLcode code = curl_easy_perform(transfer.curl);
   if (code != CURLE_OK && !transfer.range_complete)
@@ -191,24 +220,6 @@ std::expected<HttpResponse, HttpFailure> perform(Transfer transfer) {
 }
 
 }  // namespace
-
-std::optional<Url> Url::parse(const std::string& text) {
-  const std::unique_ptr<CURLU, decltype(&curl_url_cleanup)> url(curl_url(), &curl_url_cleanup);
-  if ((!text.starts_with("http://") && !text.starts_with("https://")) ||
-      curl_url_set(url.get(), CURLUPART_URL, text.c_str(), CURLU_DISALLOW_USER) != CURLUE_OK)
-    return std::nullopt;
-  const auto part = [&](CURLUPart which) {
-    char* value = nullptr;
-    curl_url_get(url.get(), which, &value, CURLU_NO_DEFAULT_PORT);
-    std::string copy = value != nullptr ? value : "";
-    curl_free(value);
-    return copy;
-  };
-  return Url{part(CURLUPART_SCHEME), part(CURLUPART_HOST), part(CURLUPART_PORT),
-             part(CURLUPART_PATH)};
-}
-
-bool Url::is_loopback() const { return host == "[::1]" || net::is_loopback({host, 0}); }
 
 HttpClient::Handle HttpClient::take_handle() {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
@@ -230,4 +241,4 @@ std::expected<HttpResponse, HttpFailure> HttpClient::send(const HttpRequest& req
   return response;
 }
 
-}  // namespace andyx::server::objects
+}  // namespace andyx::net
