@@ -1,10 +1,10 @@
 #include "protocol/formats/decoded.h"
 
 #include <fmt/format.h>
-#include <cstdint>
 #include <string>
 #include <string_view>
 #include "protocol/formats/json.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::formats {
 
@@ -12,13 +12,13 @@ void Decoded::add_to(std::string& message, std::string_view preview) const {
   std::string members;
   if (error.empty()) {
     members = preview.empty() ? R"(,"decoded":)" + json : R"(,"decoded_preview":)";
-    if (!preview.empty()) append_json_string(members, preview);
+    if (!preview.empty()) append_schema_string(members, preview);
     members += fmt::format(R"(,"schema":{{"id":{},"subject":)", id);
-    append_json_string(members, subject);
+    append_schema_string(members, subject);
     members += fmt::format(R"(,"version":{}}})", version);
   } else {
     members = R"(,"decode_error":)";
-    append_json_string(members, error);
+    append_schema_string(members, error);
   }
   message.insert(message.rfind('}'), members);
 }
@@ -27,7 +27,7 @@ std::string guid_text(std::string_view bytes) {
   std::string text;
   for (std::size_t at = 0; at < bytes.size(); ++at) {
     if (at == 4 || at == 6 || at == 8 || at == 10) text += '-';
-    text += fmt::format("{:02x}", static_cast<std::uint8_t>(bytes[at]));
+    text += to_hex(bytes.substr(at, 1));
   }
   return text;
 }

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include "protocol/base/error.h"
+#include "protocol/text/json_string.h"
 
 namespace andyx::formats {
 
@@ -15,9 +16,9 @@ using Json = nlohmann::ordered_json;
 // the text is invalid, or if it nests more than `max_depth` arrays and objects.
 Result<Json> parse_json(std::string_view text, std::size_t max_depth);
 
-bool is_valid_utf8(std::string_view text);
-
 // Appends a JSON string. It escapes all control characters, and replaces invalid UTF-8.
-void append_json_string(std::string& out, std::string_view text);
+inline void append_schema_string(std::string& out, std::string_view text) {
+  append_json_string(out, text, JsonStyle::kSchema);
+}
 
 }  // namespace andyx::formats

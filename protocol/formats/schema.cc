@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <string_view>
 #include "protocol/formats/json.h"
+#include "protocol/text/utf8.h"
 
 namespace andyx::formats {
 
@@ -14,7 +15,7 @@ Result<SchemaPointer> parse_schema(SchemaSource source) {
                 fmt::format("the schema has {} bytes, but the limit is {}", source.text.size(),
                             kMaxSchemaBytes),
                 "Divide it into several schemas, and use references.");
-  if (!is_valid_utf8(source.text))
+  if (!is_utf8(source.text))
     return fail(ErrorCode::kBadArgument, "the schema is not UTF-8 text", "Save it as UTF-8.");
   if (source.type == SchemaType::kAvro) return parse_avro(source);
   return source.type == SchemaType::kProtobuf ? parse_protobuf(source) : parse_json_schema(source);

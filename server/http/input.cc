@@ -6,7 +6,9 @@
 #include <ranges>
 
 #include "clients/text/time_text.h"
+#include "protocol/formats/json.h"
 #include "protocol/net/loop.h"
+#include "protocol/text/encodings.h"
 #include "server/http/json_stream.h"
 
 namespace andyx::server::http {
@@ -14,6 +16,7 @@ namespace {
 
 // Adding a name to an ordered object takes linear time.
 constexpr std::size_t kMaxInputNames = 256;
+constexpr std::size_t kMaxInputDepth = 2;
 
 // Accepts an object whose values are scalars or arrays of scalars, which is all that Input reads.
 Status check_shape(std::string_view body) {
@@ -22,7 +25,8 @@ Status check_shape(std::string_view body) {
   return parse_json(body, JsonFormat::kOneValue, [&names](const JsonEvent& event) -> Status {
     if (event.depth == 0 && event.kind != Kind::kObject && event.kind != Kind::kEnd)
       return fail(ErrorCode::kBadArgument, "the body must be a JSON object");
-    if (event.depth > 1 && (event.kind == Kind::kObject || event.kind == Kind::kArray))
+    if (event.depth >= kMaxInputDepth &&
+        (event.kind == Kind::kObject || event.kind == Kind::kArray))
       return fail(ErrorCode::kBadArgument, "the body is nested too deeply");
     if (event.kind == Kind::kName && ++names > kMaxInputNames)
       return fail(ErrorCode::kBadArgument, "the body has too many fields");
@@ -54,10 +58,11 @@ Input Input::query(const Request& request) {
     const std::string_view pair(part);
     if (pair.empty()) continue;
     const std::size_t equals = pair.find('=');
-    const std::string name = decoded(pair.substr(0, equals));
+    const std::string name = percent_decoded(pair.substr(0, equals));
     if (input.values_.contains(name)) input.refuse(name, "is specified more than once");
     if (input.values_.size() == kMaxInputNames) break;  // finish() rejects the unknown ones
-    input.values_[name] = equals == std::string_view::npos ? "" : decoded(pair.substr(equals + 1));
+    input.values_[name] =
+        equals == std::string_view::npos ? "" : percent_decoded(pair.substr(equals + 1));
   }
   return input;
 }
@@ -66,7 +71,7 @@ Input Input::body(const Request& request) {
   Input input("body field");
   if (request.body.empty()) return input;
   if (const Status valid = check_shape(request.body); valid)
-    input.values_ = Json::parse(request.body);
+    input.values_ = formats::parse_json(request.body, kMaxInputDepth).value();
   else
     input.wrong_ = valid.error();
   return input;

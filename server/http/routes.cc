@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "protocol/base/limits.h"
+#include "protocol/text/encodings.h"
 #include "server/http/admin/schemas.h"
 #include "server/http/status/health.h"
 
@@ -51,7 +52,7 @@ std::optional<Fields> places_in(std::string_view route, std::string_view path) {
     const std::string_view name = route.substr(1, route.find('/', 1) - 1);
     const std::string_view said = path.substr(1, path.find('/', 1) - 1);
     if (name.starts_with('{')) {
-      std::string meant = decoded(said);
+      std::string meant = percent_decoded(said);
       // The name of a user can come from a certificate, such as spiffe://example.com/billing.
       const bool allows_slash =
           name == "{user}" || name == "{group}" || name == "{transactional_id}";
@@ -91,8 +92,8 @@ std::string expand_short_path(std::string path) {
   const std::string tenant = take_path_name(rest);
   const std::string product = take_path_name(rest);
   const std::string component = take_path_name(rest);
-  if (rest.empty() ||
-      std::ranges::count(kTopicRouteWords, decoded(std::string_view(product).substr(1))) != 0)
+  if (rest.empty() || std::ranges::count(kTopicRouteWords,
+                                         percent_decoded(std::string_view(product).substr(1))) != 0)
     return "/api/v3/tenants/default/products/default/components/default/topics" +
            std::string(names);
   return "/api/v3/tenants" + tenant + "/products" + product + "/components" + component +

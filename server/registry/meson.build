@@ -12,5 +12,5 @@ registry_dep = declare_dependency(
       'topic_schemas.cc',
     ),
     override_options: quickly_built + one_unity_file,
-    dependencies: [core_dep, auth_dep, formats_dep, curl]),
+    dependencies: [core_dep, auth_dep, formats_dep]),
   dependencies: [core_dep, formats_dep])

@@ -35,7 +35,7 @@ std::string version_json(const Context& context, const VersionRecord& version,
                          const SchemaRecord& schema, std::string_view text) {
   std::string out = R"({"subject":)";
   out.reserve(text.size() * 3 / 2 + 192);
-  formats::append_json_string(out, version.subject);
+  formats::append_schema_string(out, version.subject);
   out += fmt::format(R"(,"version":{},"id":{},"guid":"{}","schemaType":"{}",)", version.version,
                      std::to_underlying(schema.id), guid_text(schema.guid),
                      formats::kSchemaTypeNames.at(schema.type));
@@ -48,7 +48,7 @@ std::string version_json(const Context& context, const VersionRecord& version,
   if (!schema.metadata.empty()) out += fmt::format(R"("metadata":{},)", schema.metadata);
   if (context.request.flag("deleted")) out += fmt::format(R"("deleted":{},)", version.deleted);
   out += R"("schema":)";
-  formats::append_json_string(out, text);
+  formats::append_schema_string(out, text);
   out += '}';
   return out;
 }

@@ -1,6 +1,5 @@
 #include "server/registry/request.h"
 
-#include <curl/curl.h>
 #include <fmt/format.h>
 #include <algorithm>
 #include <charconv>
@@ -12,6 +11,8 @@
 #include <string_view>
 #include <utility>
 #include "protocol/base/try.h"
+#include "protocol/text/encodings.h"
+#include "protocol/text/utf8.h"
 #include "server/registry/handlers.h"
 
 namespace andyx::server::registry {
@@ -68,14 +69,6 @@ std::string_view take_name(std::string_view& path) {
   const std::string_view name = path.substr(0, path.find('/'));
   path.remove_prefix(name.size());
   return name;
-}
-
-std::string percent_decoded(std::string_view text) {
-  if (!text.contains('%')) return std::string(text);
-  int size = 0;
-  const std::unique_ptr<char, void (*)(void*)> bytes(
-      curl_easy_unescape(nullptr, text.data(), static_cast<int>(text.size()), &size), curl_free);
-  return bytes ? std::string(bytes.get(), size) : "";
 }
 
 std::optional<Request> match(const Route& route, std::string_view path) {
@@ -137,7 +130,7 @@ std::unexpected<Rejection> reject(Code code, const Error& error) {
 
 std::string error_json(int code, std::string_view message) {
   std::string text = fmt::format(R"({{"error_code":{},"message":)", code);
-  formats::append_json_string(text, message);
+  formats::append_schema_string(text, message);
   return text + '}';
 }
 
@@ -202,7 +195,7 @@ Checked<std::string> parse_subject(std::string_view text) {
   if (text.starts_with(":.:")) text.remove_prefix(3);
   if (text.starts_with(":.") || text.starts_with(":*:")) return no_contexts();
   const auto is_control = [](unsigned char c) { return c < 0x20 || c == 0x7F; };
-  if (text.empty() || text.size() > kMaxSubjectBytes || !formats::is_valid_utf8(text) ||
+  if (text.empty() || text.size() > kMaxSubjectBytes || !is_utf8(text) ||
       std::ranges::any_of(text, is_control))
     return reject(
         Code::kInvalidSubject,

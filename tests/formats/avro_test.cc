@@ -7,6 +7,7 @@
 #include <vector>
 #include "protocol/formats/json.h"
 #include "protocol/formats/schema.h"
+#include "protocol/text/utf8.h"
 
 namespace andyx::formats::avro_test {
 namespace {
@@ -63,7 +64,7 @@ template <typename T>
 std::string message_of(const Result<T>& result, ErrorCode code = ErrorCode::kSchemaViolation) {
   REQUIRE(!result);
   CHECK(result.error().code == code);
-  CHECK(is_valid_utf8(result.error().message));
+  CHECK(is_utf8(result.error().message));
   CHECK(result.error().message.size() < 500);
   return result.error().message;
 }

@@ -8,6 +8,7 @@
 #include "protocol/formats/json.h"
 #include "protocol/formats/json_schema/document.h"
 #include "protocol/formats/schema.h"
+#include "protocol/text/utf8.h"
 
 namespace andyx::formats::json_schema_test {
 namespace {
@@ -29,7 +30,7 @@ std::string violation(const SchemaPointer& schema, const std::string& payload) {
   const Status status = schema->validate({requote(payload)});
   if (status) return {};
   CHECK(status.error().code == ErrorCode::kSchemaViolation);
-  CHECK(is_valid_utf8(status.error().message));
+  CHECK(is_utf8(status.error().message));
   return status.error().message;
 }
 std::vector<std::string> reasons(const std::string& reader, const std::string& writer) {
@@ -61,17 +62,17 @@ TEST_CASE("formats JSON: parsing keeps the order of members and limits the depth
     const auto value = parse_json(text, 2);
     REQUIRE_FALSE(value.has_value());
     CHECK(value.error().code == ErrorCode::kBadArgument);
-    CHECK(is_valid_utf8(value.error().message));
+    CHECK(is_utf8(value.error().message));
   }
   CHECK_FALSE(parse_json(std::string_view("1\0x", 3), 2).has_value());
 }
 
 TEST_CASE("formats JSON: strings are written as valid UTF-8 without control characters") {
-  CHECK(is_valid_utf8("eight or more bytes: é😀"));
+  CHECK(is_utf8("eight or more bytes: é😀"));
   for (const char* text : {"\xc0\x80", "\xed\xa0\x80", "\xf4\x90\x80\x80", "12345678\xc3"})
-    CHECK_FALSE(is_valid_utf8(text));
+    CHECK_FALSE(is_utf8(text));
   std::string out;
-  append_json_string(out, "\"\\\n\x1bé\xff");
+  append_schema_string(out, "\"\\\n\x1bé\xff");
   const std::string expected = R"("\"\\\n\u001bé\ufffd")";
   CHECK(out == expected);
 }
@@ -310,7 +311,7 @@ TEST_CASE("JSON Schema: both JSON parsers agree on mutated texts") {
     if (const auto schema = try_parse(text))
       CHECK(parse((*schema)->text())->identity() == (*schema)->identity());
     else
-      CHECK(is_valid_utf8(schema.error().message));
+      CHECK(is_utf8(schema.error().message));
   }
 }
 

@@ -3,8 +3,8 @@
 #include <string>
 #include <string_view>
 #include <vector>
-#include "protocol/auth/crypto.h"
 #include "protocol/formats/schema.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::formats::protobuf_test {
 namespace {
@@ -108,7 +108,7 @@ TEST_CASE("protobuf: an invalid schema is rejected with the cause") {
   check_invalid("\nmessage {", "line 2");
   check_invalid("message M { optional Absent a = 1; }", "M.a");
   check_invalid("/* new */ edition = '2023';", "editions are not");
-  check_invalid(auth::to_base64("b\010editions"), "editions are not");
+  check_invalid(to_base64("b\010editions"), "editions are not");
   check_invalid("import 'absent.proto';", "absent.proto");
   check_invalid("import 'a';", "cycle", {{"a", "import 'a';"}});
 }

@@ -9,6 +9,7 @@
 #include <string_view>
 #include "protocol/formats/json.h"
 #include "protocol/formats/schema.h"
+#include "protocol/text/utf8.h"
 #include "tests/fuzz/fuzz_check.h"
 
 namespace {
@@ -25,7 +26,7 @@ std::string_view take_part(std::string_view& input) {
 
 void check_message(std::string_view message) {
   FUZZ_CHECK(!message.empty());
-  FUZZ_CHECK(is_valid_utf8(message));
+  FUZZ_CHECK(is_utf8(message));
 }
 
 void check_error(const Error& error, ErrorCode expected) {
@@ -42,7 +43,7 @@ SchemaPointer check_schema(const SchemaSource& source) {
   const Schema& schema = **parsed;
   const auto again = parse_schema({source.type, schema.text(), source.dependencies});
   FUZZ_CHECK(again && (*again)->identity() == schema.identity());
-  FUZZ_CHECK(is_valid_utf8(schema.normalized_text()) && is_valid_utf8(schema.serialized()));
+  FUZZ_CHECK(is_utf8(schema.normalized_text()) && is_utf8(schema.serialized()));
   return *parsed;
 }
 
@@ -65,7 +66,7 @@ std::string check_payload(const Schema& schema, const Body& body) {
   }
   FUZZ_CHECK(json.size() <= max_decoded_bytes(body.bytes.size()));
   FUZZ_CHECK(!json.contains('\n'));
-  FUZZ_CHECK(is_valid_utf8(json));
+  FUZZ_CHECK(is_utf8(json));
   FUZZ_CHECK(parse_json(json, 4 * kMaxNesting));
   return json;
 }

@@ -8,11 +8,11 @@
 #include <cstdlib>
 #include <map>
 
-#include "clients/text/json_text.h"
 #include "clients/text/show_text.h"
 #include "clients/text/time_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/net/loop.h"
+#include "protocol/text/encodings.h"
 #include "tools/cli/consume_process.h"
 
 namespace andyx::cli {
@@ -136,7 +136,7 @@ std::vector<std::string> MessageExecutor::environment_for(const client::Message&
   const auto add = [&](const std::string& name, std::string_view value) {
     std::string variable = std::string(kVariablePrefix) + name;
     if (value.contains('\0')) {
-      tools::append_base64(variable.append("_BASE64="), value);
+      append_base64(variable.append("_BASE64="), value);
     } else {
       variable.append("=").append(value);
     }

@@ -6,21 +6,12 @@
 #include "clients/text/show_text.h"
 #include "protocol/base/durable_file.h"
 #include "protocol/batch/backup_file.h"
+#include "protocol/text/encodings.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/server_program.h"
 
 namespace andyx::cli {
 namespace {
-
-std::string hex(const std::array<std::uint8_t, 16>& id) {
-  std::string text;
-  for (const std::uint8_t byte : id) {
-    char pair[3];
-    std::snprintf(pair, sizeof pair, "%02x", byte);
-    text += pair;
-  }
-  return text;
-}
 
 // Returns only where the server's program cannot be run.
 Outcome pass_on(std::vector<std::string> words, const std::string& data_dir, NodeId node, bool flag,
@@ -41,7 +32,8 @@ Outcome run_command(Session& session, const MetadataBackup& command) {
   const std::string_view content(reinterpret_cast<const char*>(bytes->data()), bytes->size());
   if (const Status written = replace_file(command.file, content, 0600); !written)
     return std::unexpected(written.error());
-  const std::string cluster = hex(backup->head.cluster_id);
+  const auto& id = backup->head.cluster_id;
+  const std::string cluster = to_hex(std::string(id.begin(), id.end()));
   return print(session.json() ? json_line({{"file", command.file},
                                            {"cluster_id", cluster},
                                            {"version", backup->head.version},

@@ -13,12 +13,12 @@
 #include <memory>
 #include <mutex>
 
-#include "clients/text/json_text.h"
 #include "clients/text/show_text.h"
 #include "protocol/base/escaped_text.h"
 #include "protocol/base/names.h"
 #include "protocol/base/try.h"
 #include "protocol/net/loop.h"
+#include "protocol/text/json_string.h"
 #include "tools/cli/memory_file.h"
 #include "tools/cli/produce_input.h"
 #include "tools/cli/schema/encoder.h"
@@ -109,7 +109,7 @@ InputNote note_printer() {
 // Quotes a key with control characters, which would break the columns or act on a terminal.
 void append_key_column(std::string& out, std::string_view key) {
   if (std::ranges::any_of(key, [](unsigned char byte) { return byte < ' '; })) {
-    tools::append_json_string(out, key);
+    append_json_string(out, key);
   } else {
     out += key;
   }

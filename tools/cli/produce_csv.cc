@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <map>
-#include <nlohmann/json.hpp>
 #include <set>
 #include <span>
 
-#include "clients/text/json_text.h"
 #include "clients/text/show_text.h"
 #include "protocol/base/try.h"
+#include "protocol/text/json_reader.h"
+#include "protocol/text/json_string.h"
+#include "protocol/text/utf8.h"
 #include "tools/cli/produce_csv_rows.h"
 
 namespace andyx::cli {
@@ -80,7 +81,7 @@ std::optional<std::string> json_number(std::string cell, bool decimal_comma) {
       std::string::npos)
     return std::nullopt;
   std::ranges::replace(cell, ',', '.');
-  if (!nlohmann::json::accept(cell)) return std::nullopt;
+  if (find_json_error(cell)) return std::nullopt;
   return cell;
 }
 
@@ -204,7 +205,7 @@ class CsvRecords {
 
   Result<bool> read_row() {
     Result<bool> more = read_csv_row(input_, separator_, row_, options_.literal);
-    if (more && *more && !std::ranges::all_of(row_.cells, tools::is_utf8))
+    if (more && *more && !std::ranges::all_of(row_.cells, is_utf8))
       return encoding_error(row_.line);
     const auto has_zero = [](const std::string& cell) { return cell.contains('\0'); };
     if (more && *more && guesses() && std::ranges::any_of(row_.cells, has_zero)) {
@@ -364,8 +365,7 @@ class CsvRecords {
   // Copies the text, so that no number is rounded.
   Status append_json_cell(std::string& json, std::size_t column) const {
     const std::string& cell = row_.cells[column];
-    // The parser would skip a byte order mark, and stop at a zero byte.
-    if (cell.starts_with('\xEF') || cell.contains('\0') || !nlohmann::json::accept(cell)) {
+    if (find_json_error(cell, {.allows_byte_order_mark = false})) {
       return line_error(
           row_.line, excerpt(cell) + " in the column " + excerpt(names_[column]) + " is not JSON",
           "Write true and false in lowercase and strings in quotes, or remove the column from --json-columns.");
@@ -388,14 +388,14 @@ class CsvRecords {
       if ((options_.omit_empty || is_json_[i]) && (i >= row_.cells.size() || row_.cells[i].empty()))
         continue;
       if (json.size() > 1) json += ',';
-      tools::append_json_string(json, fields_[i]);
+      append_json_string(json, fields_[i]);
       json += ':';
       if (i >= row_.cells.size() || (is_number_[i] && row_.cells[i].empty())) {
         json += "null";
       } else if (const std::string& cell = row_.cells[i]; is_json_[i] && !is_number_[i]) {
         ANDYX_TRY(append_json_cell(json, i));
       } else if (!is_number_[i]) {
-        tools::append_json_string(json, cell);
+        append_json_string(json, cell);
       } else if (const auto value = json_number(cell, options_.decimal_comma)) {
         json += *value;
       } else {
@@ -409,7 +409,7 @@ class CsvRecords {
     for (std::size_t i = names_.size(); i < row_.cells.size(); ++i) {
       if (json.size() > 1) json += ',';
       if (i == names_.size()) json += R"("null":[)";
-      tools::append_json_string(json, row_.cells[i]);
+      append_json_string(json, row_.cells[i]);
     }
     json += row_.cells.size() > names_.size() ? "]}" : "}";
     return {};

@@ -1,9 +1,9 @@
 #include "tools/cli/produce_input.h"
 
-#include "clients/text/json_members.h"
 #include "protocol/base/try.h"
 #include "protocol/formats/framing.h"
 #include "protocol/net/loop.h"
+#include "protocol/text/json_path.h"
 #include "tools/cli/produce_csv.h"
 #include "tools/cli/produce_jsonl.h"
 #include "tools/cli/schema/registry.h"
@@ -186,8 +186,10 @@ Status ProduceInput::take_apart(std::string_view text, client::OutMessage& messa
   }
   message.key = parsed_.key;
   message.payload = view_or_null(parsed_.payload);
-  if (encoder_ && command_.input == Input::kJson && parsed_.payload)
-    message.payload = tools::find_json_member(text, "decoded").value_or(message.payload);
+  if (encoder_ && command_.input == Input::kJson && parsed_.payload) {
+    if (const auto decoded = json_member_value(text, "decoded"); !decoded.empty())
+      message.payload = decoded;
+  }
   message.time_us = parsed_.time_us;
   // What was due when the dump was made is due at once.
   if (!command_.deliver_at && parsed_.deliver_at_us > net::wall_time_us())

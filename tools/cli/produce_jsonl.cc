@@ -1,16 +1,17 @@
 #include "tools/cli/produce_jsonl.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
-#include "clients/text/json_members.h"
-#include "clients/text/json_text.h"
 #include "protocol/base/limits.h"
+#include "protocol/text/json_path.h"
+#include "protocol/text/json_reader.h"
+#include "protocol/text/json_string.h"
+#include "protocol/text/utf8.h"
 
 namespace andyx::cli {
 namespace {
 
-bool is_space_in_json(int c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; }
+bool is_space_in_json(int c) { return is_json_space(static_cast<char>(c)); }
 
 // Tracks whether a position in JSON text is inside a string.
 class StringTracker {
@@ -36,36 +37,32 @@ void remove_json_space(std::string& json) {
   json.resize(size);
 }
 
-// Looks up a dotted path. A name that itself contains dots takes precedence.
-std::optional<std::string_view> find_key_field(std::string_view object, std::string_view path) {
-  if (const auto value = tools::find_json_member(object, path)) return value;
-  for (std::size_t dot = path.find('.'); dot != std::string_view::npos;
+// Looks up a dotted path, and returns an empty text if it is missing. A name that itself contains
+// dots takes precedence.
+std::string_view find_key_field(std::string_view object, std::string_view path) {
+  std::string_view value = json_member_value(object, path);
+  for (std::size_t dot = path.find('.'); value.empty() && dot != std::string_view::npos;
        dot = path.find('.', dot + 1)) {
-    const auto inner = tools::find_json_member(object, path.substr(0, dot));
-    if (const auto value = inner ? find_key_field(*inner, path.substr(dot + 1)) : std::nullopt)
-      return value;
+    const std::string_view inner = json_member_value(object, path.substr(0, dot));
+    if (!inner.empty()) value = find_key_field(inner, path.substr(dot + 1));
   }
-  return std::nullopt;
+  return value;
 }
 
 Status check_json_syntax(const FileRecord& record) {
   const std::string& json = record.payload;
-  if (nlohmann::json::accept(json)) return {};
-  if (!tools::is_utf8(json)) return encoding_error(record.line);
-  std::string why = "a number is out of range";
-  try {
-    std::ignore = nlohmann::json::parse(json);
-  } catch (const nlohmann::json::parse_error& error) {
-    const std::size_t at = std::min(error.byte, json.size());
-    std::size_t from = at - std::min<std::size_t>(at, 20);
-    while (from > 0 && (json[from] & 0xC0) == 0x80) --from;
-    const auto lines = std::ranges::count(std::string_view(json).substr(0, at - 1), '\n');
-    why = "there is a syntax error" +
-          (lines > 0 ? " on line " + std::to_string(record.line + static_cast<std::uint64_t>(lines))
-                     : "") +
-          " at the end of " + excerpt(json.substr(from, at - from));
-  } catch (const nlohmann::json::exception&) {  // NOLINT(bugprone-empty-catch): `why` describes it.
-  }
+  const auto error = find_json_error(json);
+  if (!error) return {};
+  if (!is_utf8(json)) return encoding_error(record.line);
+  const auto at = std::min(static_cast<std::size_t>(error->at - json.data()) + 1, json.size());
+  std::size_t from = at - std::min<std::size_t>(at, 20);
+  while (from > 0 && (json[from] & 0xC0) == 0x80) --from;
+  const auto lines = std::ranges::count(std::string_view(json).substr(0, at - 1), '\n');
+  const std::string why =
+      error->why +
+      (lines > 0 ? " on line " + std::to_string(record.line + static_cast<std::uint64_t>(lines))
+                 : "") +
+      " at the end of " + excerpt(json.substr(from, at - from));
   return line_error(record.line, "the object is incomplete or not valid JSON: " + why,
                     "Correct it, or leave it out with --skip-lines. JSON requires double quotes, "
                     "and does not allow comments, NaN or a comma after the last item.");
@@ -160,20 +157,22 @@ class JsonlRecords {
   }
 
   Status set_key(FileRecord& record) const {
-    const auto value = find_key_field(record.payload, *key_field_);
-    if (!value || *value == "null" || value->starts_with('{') || value->starts_with('[')) {
+    const std::string_view value = find_key_field(record.payload, *key_field_);
+    if (value.empty() || value == "null" || value.starts_with('{') || value.starts_with('[')) {
       return line_error(
           record.line,
           "the key field " + excerpt(*key_field_) + " is " +
-              (value ? excerpt(*value) + ", not a string, number or boolean" : "missing"),
+              (!value.empty() ? excerpt(value) + ", not a string, number or boolean" : "missing"),
           "Check --key-field, which can be a path such as customer.id, or leave out "
           "the line with --skip-lines.");
     }
-    if (*value == R"("")") {
+    if (value == R"("")") {
       return line_error(record.line, "the key field " + excerpt(*key_field_) + " is empty",
                         "Fill in the key, or leave out the line with --skip-lines.");
     }
-    record.key = value->starts_with('"') ? tools::decode_json_string(*value) : std::string(*value);
+    std::string scratch;
+    record.key =
+        value.starts_with('"') ? json_unescape(value.substr(1, value.size() - 2), scratch) : value;
     return {};
   }
 

@@ -8,8 +8,8 @@
 #include <cerrno>
 #include <cstring>
 
-#include "clients/text/json_text.h"
 #include "protocol/base/limits.h"
+#include "protocol/text/json_string.h"
 #include "tools/common/stop_signal.h"
 
 namespace andyx::cli {
@@ -214,7 +214,7 @@ std::string excerpt(std::string_view text) {
   std::size_t size = std::min(text.size(), kMaxExcerptBytes);
   while (size > 0 && size < text.size() && (text[size] & 0xC0) == 0x80) --size;
   std::string out;
-  tools::append_json_string(out, text.substr(0, size));
+  append_json_string(out, text.substr(0, size));
   return size < text.size() ? out + "..." : out;
 }
 

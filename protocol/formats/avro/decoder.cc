@@ -5,12 +5,13 @@
 #include <cstring>
 #include <string>
 #include <string_view>
-#include "protocol/auth/crypto.h"
 #include "protocol/formats/avro/codec.h"
 #include "protocol/formats/avro/decimal.h"
 #include "protocol/formats/avro/failure.h"
 #include "protocol/formats/json.h"
 #include "protocol/formats/schema.h"
+#include "protocol/text/encodings.h"
+#include "protocol/text/utf8.h"
 
 namespace andyx::formats::avro {
 namespace {
@@ -80,7 +81,7 @@ class Decoder {
     if constexpr (kWritesJson) *json_ += text;
   }
   void write_string(std::string_view text) {
-    if constexpr (kWritesJson) append_json_string(*json_, text);
+    if constexpr (kWritesJson) append_schema_string(*json_, text);
   }
   bool check_output() {
     return !kWritesJson || json_->size() <= max_json_bytes_ ||
@@ -123,7 +124,7 @@ class Decoder {
   [[gnu::always_inline]] bool string(std::string_view& text) {
     std::int64_t size = 0;
     if (!varint(size) || !take(size, text)) return false;
-    if (!is_ascii(text) && !is_valid_utf8(text)) return reject("the string is not valid UTF-8");
+    if (!is_ascii(text) && !is_utf8(text)) return reject("the string is not valid UTF-8");
     write_string(text);
     return true;
   }
@@ -134,7 +135,7 @@ class Decoder {
     if (type.is_decimal() && bytes.size() > kMaxDecimalBytes)
       return reject("the decimal is longer than {} bytes", kMaxDecimalBytes);
     if constexpr (kWritesJson)
-      write_string(type.is_decimal() ? decimal_to_text(bytes, type.scale) : auth::to_base64(bytes));
+      write_string(type.is_decimal() ? decimal_to_text(bytes, type.scale) : to_base64(bytes));
     return true;
   }
 

@@ -8,14 +8,15 @@
 #include <optional>
 #include <set>
 #include <utility>
-#include "protocol/auth/crypto.h"
-#include "protocol/base/escaped_text.h"
 #include "protocol/base/try.h"
 #include "protocol/formats/avro/codec.h"
 #include "protocol/formats/avro/decimal.h"
 #include "protocol/formats/avro/failure.h"
 #include "protocol/formats/json.h"
 #include "protocol/formats/schema.h"
+#include "protocol/text/encodings.h"
+#include "protocol/text/json_reader.h"
+#include "protocol/text/utf8.h"
 
 namespace andyx::formats::avro {
 namespace {
@@ -35,21 +36,18 @@ std::optional<Real> real_from_text(std::string_view text) {
 // Returns the doubles that may differ from the number that the valid JSON text has for them.
 std::set<double> rounded_numbers(std::string_view json) {
   std::set<double> rounded;
-  for (std::size_t at = 0; at < json.size(); ++at) {
-    if (json[at] == '"') {
-      while (json[++at] != '"') at += json[at] == '\\' ? 1 : 0;
-    } else if (json[at] >= '0' && json[at] <= '9') {
-      const auto token = json.substr(at, json.find_first_not_of("0123456789.eE+-", at) - at);
-      at += token.size() - 1;
-      auto digits = token.substr(0, token.find_first_of("eE"));
-      digits = digits.substr(0, digits.find_last_not_of("0.") + 1);
-      if (digits.empty()) continue;
-      digits.remove_prefix(digits.find_first_not_of("0."));
-      const double number = real_from_text<double>(token).value_or(0);
-      if (!std::isnormal(number) ||
-          digits.size() - (digits.contains('.') ? 1 : 0) > std::numeric_limits<double>::digits10)
-        rounded.insert(number);
-    }
+  JsonReader reader(json);
+  for (JsonEvent event; reader.next(event);) {
+    if (event.kind != JsonEvent::Kind::kNumber) continue;
+    const auto token = event.token.substr(event.token.starts_with('-') ? 1 : 0);
+    auto digits = token.substr(0, token.find_first_of("eE"));
+    digits = digits.substr(0, digits.find_last_not_of("0.") + 1);
+    if (digits.empty()) continue;
+    digits.remove_prefix(digits.find_first_not_of("0."));
+    const double number = json_double(token);
+    if (!std::isnormal(number) ||
+        digits.size() - (digits.contains('.') ? 1 : 0) > std::numeric_limits<double>::digits10)
+      rounded.insert(number);
   }
   return rounded;
 }
@@ -237,7 +235,7 @@ class Encoder {
             json);
       if (bytes->size() < type.size) bytes = sign_extended(*bytes, type.size);
     } else {
-      bytes = auth::from_base64(text);
+      bytes = from_base64(text);
       if (!bytes) return expected("Base64", json);
     }
     if (type.kind == Kind::kFixed && bytes->size() != type.size)

@@ -2,129 +2,68 @@
 
 #include <fmt/format.h>
 #include <algorithm>
-#include <charconv>
 #include "protocol/formats/json.h"
 #include "protocol/formats/json_schema/decimal.h"
 #include "protocol/formats/json_schema/failure.h"
 #include "protocol/formats/schema.h"
+#include "protocol/text/json_reader.h"
 
 namespace andyx::formats::json_schema {
 
 class Document::Parser {
  public:
-  explicit Parser(Document& document) : out_(document), rest_(document.text_) {}
+  explicit Parser(Document& document)
+      : out_(document),
+        reader_(document.text_, {.max_depth = kMaxNesting,
+                                 .allows_byte_order_mark = false,
+                                 .allows_huge_numbers = true}) {}
 
   void run() {
-    value(0);
-    skip_space();
-    if (!rest_.empty()) expected("the end of the text");
+    while (reader_.next(event_)) add_token();
+    if (const auto& error = reader_.error())
+      throw Failure("invalid JSON at " + error->describe(out_.text_));
   }
 
  private:
-  std::size_t offset() const { return out_.text_.size() - rest_.size(); }
-  char peek() const { return rest_.empty() ? '\0' : rest_.front(); }
-  [[noreturn]] void expected(std::string_view what) const {
-    const std::string_view before = out_.text_.substr(0, offset());
-    throw Failure(fmt::format("invalid JSON at line {}, column {}: expected {}",
-                              std::ranges::count(before, '\n') + 1,
-                              before.size() - before.rfind('\n'), what));
-  }
-  bool take(char c) {
-    if (peek() != c) return false;
-    rest_.remove_prefix(1);
-    return true;
-  }
-  void skip_space() {
-    for (char c = peek(); c == ' ' || c == '\n' || c == '\r' || c == '\t'; c = peek())
-      rest_.remove_prefix(1);
-  }
-  bool take_token(char c) {
-    skip_space();
-    return take(c);
-  }
   static Token token(Kind kind, std::size_t start, std::size_t size, bool is_unescaped = false) {
     return {static_cast<std::uint32_t>(start), static_cast<std::uint32_t>(size),
             static_cast<std::uint32_t>(kind), is_unescaped};
   }
-
-  void value(std::size_t depth) {
-    if (take_token('"')) return string();
-    if (take('[')) return container(Kind::kArray, depth + 1);
-    if (take('{')) return container(Kind::kObject, depth + 1);
-    const std::size_t start = offset();
-    Kind kind = Kind::kNumber;
-    if (take('-') || at_digit())
-      number();
-    else if (take_prefix(rest_, "true") || take_prefix(rest_, "false"))
-      kind = Kind::kBoolean;
-    else if (take_prefix(rest_, "null"))
-      kind = Kind::kNull;
-    else
-      expected("a value");
-    out_.tokens_.push_back(token(kind, start, offset() - start));
+  void add_scalar(Kind kind, std::string_view text) {
+    out_.tokens_.push_back(token(kind, text.data() - out_.text_.data(), text.size()));
   }
 
-  bool at_digit() const { return peek() >= '0' && peek() <= '9'; }
-  void digits() {
-    if (!at_digit()) expected("a digit");
-    while (at_digit()) rest_.remove_prefix(1);
+  // Adds the current event and, if it opens a container, all events up to its end.
+  void add_token() {
+    switch (event_.kind) {
+      case JsonEvent::Kind::kObject:
+        return add_container(Kind::kObject);
+      case JsonEvent::Kind::kArray:
+        return add_container(Kind::kArray);
+      case JsonEvent::Kind::kNumber:
+        return add_scalar(Kind::kNumber, event_.token);
+      case JsonEvent::Kind::kBoolean:
+        return add_scalar(Kind::kBoolean, event_.token);
+      case JsonEvent::Kind::kNull:
+        return add_scalar(Kind::kNull, event_.token);
+      default:
+        return add_string();
+    }
   }
-  void number() {
-    if (!take('0')) digits();
-    if (take('.')) digits();
-    if (!take('e') && !take('E')) return;
-    if (!take('+')) take('-');
-    digits();
-  }
-
-  std::string_view plain_characters() {
-    const std::size_t start = offset();
-    for (char c = peek(); static_cast<unsigned char>(c) >= ' ' && c != '"' && c != '\\'; c = peek())
-      rest_.remove_prefix(1);
-    return out_.text_.substr(start, offset() - start);
-  }
-  void string() {
-    const std::size_t start = offset(), copy = out_.unescaped_.size();
-    const std::string_view plain = plain_characters();
-    if (take('"')) return out_.tokens_.push_back(token(Kind::kString, start, plain.size()));
-    for (out_.unescaped_ += plain; take('\\'); out_.unescaped_ += plain_characters()) escape();
-    if (!take('"')) expected("a closing quotation mark");
+  void add_string() {
+    if (!event_.string.has_escapes) return add_scalar(Kind::kString, event_.string.literal);
+    const std::size_t copy = out_.unescaped_.size();
+    event_.string.append_to(out_.unescaped_);
     out_.tokens_.push_back(token(Kind::kString, copy, out_.unescaped_.size() - copy, true));
   }
-  void escape() {
-    constexpr std::string_view kLetters = R"("\/bfnrt)", kMeanings = "\"\\/\b\f\n\r\t";
-    if (const std::size_t at = kLetters.find(peek()); at != std::string_view::npos) {
-      out_.unescaped_ += kMeanings[at];
-      return rest_.remove_prefix(1);
-    }
-    if (!take('u')) expected("an escape sequence");
-    const std::uint32_t point = take_utf16(rest_).value_or(0xD800);
-    if (point >= 0xD800 && point < 0xE000) expected("the code of a complete Unicode character");
-    constexpr std::array<std::uint32_t, 4> kLeadingBits = {0, 0xC0, 0xE0, 0xF0};
-    unsigned more = (point >= 0x80) + (point >= 0x800) + (point >= 0x10000);
-    out_.unescaped_ += static_cast<char>(kLeadingBits[more] | point >> (6 * more));
-    while (more-- > 0) out_.unescaped_ += static_cast<char>(0x80U | (point >> (6 * more) & 0x3FU));
-  }
-
-  void container(Kind kind, std::size_t depth) {
-    if (depth > kMaxNesting)
-      throw Failure(fmt::format("the JSON is nested more than {} levels deep", kMaxNesting));
-    const bool is_object = kind == Kind::kObject;
-    const char closer = is_object ? '}' : ']';
+  void add_container(Kind kind) {
     const auto index = static_cast<std::uint32_t>(out_.tokens_.size());
     out_.tokens_.emplace_back();
     std::size_t count = 0;
-    for (; !take_token(closer); ++count) {
-      if (count > 0 && !take(',')) expected(is_object ? "',' or '}'" : "',' or ']'");
-      if (is_object) {
-        if (!take_token('"')) expected("a name in quotation marks");
-        string();
-        if (!take_token(':')) expected("':'");
-      }
-      value(depth);
-    }
+    for (; reader_.next(event_) && event_.kind != JsonEvent::Kind::kEnd; ++count) add_token();
+    if (reader_.error()) return;
     out_.tokens_[index] = token(kind, count, out_.tokens_.size() - index - 1);
-    if (is_object && count > 0) sort_names({&out_, index});
+    if (kind == Kind::kObject && count > 0) sort_names({&out_, index});
   }
   void sort_names(Value object) {
     auto& names = out_.names_;
@@ -144,12 +83,12 @@ class Document::Parser {
   }
 
   Document& out_;
-  std::string_view rest_;
+  JsonReader reader_;
+  JsonEvent event_;
 };
 
 Document::Document(std::string_view text) : text_(text) {
   if (text.size() >= 1U << 28U) throw Failure("the JSON must be smaller than 256 MiB");
-  if (!is_valid_utf8(text)) throw Failure("invalid JSON: it is not valid UTF-8");
   // Growing the vector instead could need three times the memory.
   std::size_t tokens = 1;
   for (const char c : text) tokens += c == ',' || c == ':' || c == '[' || c == '{';
@@ -209,7 +148,7 @@ void Value::write(std::string& out, Layout layout, std::size_t max_bytes) const 
     }
     out += is_object ? '}' : ']';
   } else if (kind() == Kind::kString) {
-    append_json_string(out, text());
+    append_schema_string(out, text());
   } else if (kind() == Kind::kNumber && layout == Layout::kCanonical) {
     const Decimal number(text());
     if (number.sign <= 0) out += number.sign == 0 ? '0' : '-';
@@ -219,25 +158,6 @@ void Value::write(std::string& out, Layout layout, std::size_t max_bytes) const 
     out += text();
   }
   if (out.size() > max_bytes) throw Failure(fmt::format("the JSON exceeds {} bytes", max_bytes));
-}
-
-std::optional<std::uint32_t> take_hex(std::string_view& text, std::size_t digits) {
-  if (text.size() < digits) return std::nullopt;
-  std::uint32_t value = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.begin() + digits, value, 16);
-  if (error != std::errc() || end != text.begin() + digits) return std::nullopt;
-  text.remove_prefix(digits);
-  return value;
-}
-
-std::optional<std::uint32_t> take_utf16(std::string_view& text) {
-  const auto high = take_hex(text, 4);
-  std::string_view rest = text;
-  if (!high || *high < 0xD800 || *high >= 0xDC00 || !take_prefix(rest, "\\u")) return high;
-  const std::uint32_t low = take_hex(rest, 4).value_or(0);
-  if (low < 0xDC00 || low >= 0xE000) return high;
-  text = rest;
-  return 0x10000 + ((*high - 0xD800) << 10U) + (low - 0xDC00);
 }
 
 }  // namespace andyx::formats::json_schema

@@ -81,11 +81,6 @@ struct Value {
   void write(std::string& out, Layout layout, std::size_t max_bytes) const;
 };
 
-// Removes `digits` hexadecimal digits from `text` and returns their value, if it has them.
-std::optional<std::uint32_t> take_hex(std::string_view& text, std::size_t digits);
-// Does the same for what follows \u, and joins a surrogate pair.
-std::optional<std::uint32_t> take_utf16(std::string_view& text);
-
 inline bool take_prefix(std::string_view& text, std::string_view prefix) {
   if (!text.starts_with(prefix)) return false;
   text.remove_prefix(prefix.size());

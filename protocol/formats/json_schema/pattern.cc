@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 #include "protocol/formats/json_schema/document.h"
+#include "protocol/text/json_string.h"
 
 namespace andyx::formats::json_schema {
 namespace {

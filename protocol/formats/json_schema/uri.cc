@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "protocol/text/encodings.h"
+
 namespace andyx::formats::json_schema {
 namespace {
 
@@ -50,11 +52,7 @@ std::optional<Value> find_item(Value array, std::string_view digits, Budget& bud
 
 Uri::Uri(std::string_view text) : location(text.substr(0, text.find('#'))) {
   text.remove_prefix(std::min(location.size() + 1, text.size()));
-  while (!text.empty()) {
-    const char c = text.front();
-    text.remove_prefix(1);
-    fragment += c == '%' ? static_cast<char>(take_hex(text, 2).value_or('%')) : c;
-  }
+  fragment = percent_decoded(text);
 }
 
 std::string resolve_location(std::string_view base, std::string_view location) {

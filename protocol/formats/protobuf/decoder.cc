@@ -5,10 +5,10 @@
 #include <cmath>
 #include <cstdlib>
 #include <span>
-#include "protocol/auth/crypto.h"
 #include "protocol/formats/json.h"
 #include "protocol/formats/protobuf/model.h"
 #include "protocol/formats/protobuf/wire.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::formats::proto {
 namespace {
@@ -79,9 +79,9 @@ std::string number_json(const Field& field, std::uint64_t bits) {
 }
 
 std::string string_json(const Field& field, std::string_view bytes) {
-  if (field.type() == Field::TYPE_BYTES) return '"' + auth::to_base64(bytes) + '"';
+  if (field.type() == Field::TYPE_BYTES) return '"' + to_base64(bytes) + '"';
   std::string json;
-  append_json_string(json, bytes);
+  append_schema_string(json, bytes);
   return json;
 }
 

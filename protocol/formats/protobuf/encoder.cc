@@ -6,10 +6,10 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <set>
-#include "protocol/auth/crypto.h"
 #include "protocol/formats/json.h"
 #include "protocol/formats/protobuf/model.h"
 #include "protocol/formats/protobuf/wire.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::formats::proto {
 namespace {
@@ -105,7 +105,7 @@ std::string bytes_of(const Json& value) {
   std::ranges::replace(text, '-', '+');
   std::ranges::replace(text, '_', '/');
   while (text.size() % 4 != 0) text += '=';
-  auto bytes = auth::from_base64(text);
+  auto bytes = from_base64(text);
   if (!bytes) reject_value("Base64", value);
   return std::move(*bytes);
 }

@@ -2,9 +2,9 @@
 #include <google/protobuf/compiler/parser.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <algorithm>
-#include "protocol/auth/crypto.h"
 #include "protocol/formats/protobuf/model.h"
 #include "protocol/formats/protobuf/schema_limits.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::formats::proto {
 namespace {
@@ -33,7 +33,7 @@ class FirstError : public pb::io::ErrorCollector, public pb::DescriptorPool::Err
 std::optional<std::string> descriptor_bytes(std::string_view text) {
   std::string joined(text);
   std::erase_if(joined, [](char c) { return c == '\r' || c == '\n'; });
-  return auth::from_base64(joined);
+  return from_base64(joined);
 }
 
 // Later releases of Protobuf added these standard options. None affects the encoding.

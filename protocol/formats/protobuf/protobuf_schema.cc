@@ -1,8 +1,8 @@
 // Implements Schema for Protobuf. No exception leaves this file.
 #include <exception>
-#include "protocol/auth/crypto.h"
 #include "protocol/formats/protobuf/model.h"
 #include "protocol/formats/schema.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::formats {
 namespace proto {
@@ -34,7 +34,7 @@ class ProtobufSchema final : public Schema {
   std::string serialized() const override {
     pb::FileDescriptorProto file;
     model_->source->CopyTo(&file);
-    return auth::to_base64(file.SerializePartialAsString());
+    return to_base64(file.SerializePartialAsString());
   }
   std::size_t memory_bytes() const override {
     return model_->memory_bytes + canonical_.capacity() + text_.capacity() + identity_.capacity();

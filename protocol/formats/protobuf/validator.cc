@@ -3,6 +3,7 @@
 #include "protocol/formats/json.h"
 #include "protocol/formats/protobuf/model.h"
 #include "protocol/formats/protobuf/wire.h"
+#include "protocol/text/utf8.h"
 
 namespace andyx::formats::proto {
 namespace {
@@ -81,8 +82,7 @@ struct Validator {
       check_message(*field.message_type(), value);
     } else if (actual != expected) {
       while (!value.empty()) check_number(field, value);
-    } else if (field.type() == Field::TYPE_STRING && !is_proto2(field.file()) &&
-               !is_valid_utf8(value)) {
+    } else if (field.type() == Field::TYPE_STRING && !is_proto2(field.file()) && !is_utf8(value)) {
       reject("the string is not valid UTF-8");
     }
   }

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "protocol/auth/crypto.h"
+#include "protocol/text/encodings.h"
 #include "server/api/password_check.h"
 #include "server/broker/authentication.h"
 #include "server/broker/core_loop.h"
@@ -77,7 +77,7 @@ void sign_in(Session& session, PasswordHasher& hasher, std::string_view authoriz
   }
   const std::string_view token = after("bearer", authorization);
   if (token.contains('.')) return sign_in_by_provider(session, token, std::move(done));
-  const auto decoded = auth::from_base64(after("basic", authorization));
+  const auto decoded = from_base64(after("basic", authorization));
   const std::string both = token.empty() ? decoded.value_or("") : std::string(token);
   if (!both.contains(':')) {
     return done(

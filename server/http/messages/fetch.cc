@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "clients/text/message_text.h"
-#include "protocol/auth/crypto.h"
 #include "protocol/base/limits.h"
+#include "protocol/text/encodings.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/schemas/node_schemas.h"
 #include "server/http/input.h"
@@ -238,7 +238,7 @@ void add_field(Fields& fields, std::string name, std::string_view value) {
   if (plain && !value.starts_with(' ') && !value.ends_with(' '))
     fields.emplace_back(std::move(name), value);
   else
-    fields.emplace_back(std::move(name) + "-Base64", auth::to_base64(value));
+    fields.emplace_back(std::move(name) + "-Base64", to_base64(value));
 }
 
 Response fetch_one(Caller& caller, const Request& request) {

@@ -8,12 +8,12 @@
 #include <utility>
 #include <vector>
 
-#include "clients/text/json_members.h"
 #include "clients/text/time_text.h"
-#include "protocol/auth/crypto.h"
 #include "protocol/base/limits.h"
 #include "protocol/batch/varint.h"
 #include "protocol/net/loop.h"
+#include "protocol/text/encodings.h"
+#include "protocol/text/json_path.h"
 
 namespace andyx::server::http {
 namespace {
@@ -78,7 +78,7 @@ bool decode_base64(std::string& text, std::size_t begin) {
   std::size_t end = begin;
   for (std::size_t at = begin; at < text.size(); at += kPieceBytes) {
     const std::string_view piece = std::string_view(text).substr(at, kPieceBytes);
-    const auto bytes = auth::from_base64(piece);
+    const auto bytes = from_base64(piece);
     if (!bytes || (piece.ends_with('=') && at + piece.size() < text.size())) return false;
     end += bytes->copy(&text[end], bytes->size());
   }
@@ -99,7 +99,7 @@ struct JsonMessage {
   bool null_payload = false;
   bool payload_is_value =
       false;  // an object, array, number or boolean, which is stored as its text
-  std::string_view after_payload_name;  // the rest of the body
+  std::string_view after_payload_name;  // the rest of the body, from the closing quote
   std::vector<Header> headers;
   std::optional<std::vector<Header>> header_list;  // replaces `headers`
 };
@@ -184,7 +184,7 @@ class MessagePacker {
     if (name == "payload") {
       const auto quote =
           static_cast<std::size_t>(literal.literal.data() - body_.data()) + literal.literal.size();
-      message_.after_payload_name = body_.substr(quote + 1);
+      message_.after_payload_name = body_.substr(quote);
       message_.payload_is_value = false;
     }
     if (field_ != kMessageFields.end()) return {};
@@ -197,6 +197,7 @@ class MessagePacker {
   Status set_field(const JsonEvent& event) {
     if (event.kind == Kind::kNull && field_->name.starts_with("payload")) {
       message_.null_payload = true;
+      message_.*field_->string = std::nullopt;
     } else if (event.kind == Kind::kNull && field_->name.starts_with("key")) {
       message_.*field_->string = std::nullopt;
     } else if (event.kind != Kind::kString && field_->name == "payload") {
@@ -260,6 +261,7 @@ class MessagePacker {
       entry_.header.value = event.string;
     } else if (event.kind == Kind::kNull && is_value) {
       entry_.has_value = true;
+      entry_.header.value = std::nullopt;
     } else {
       return invalid_header_list();
     }
@@ -334,7 +336,7 @@ class MessagePacker {
     }
     Status packed;
     if (message_.payload_is_value)
-      pack_bytes(out_, tools::first_json_value(message_.after_payload_name));
+      pack_bytes(out_, json_value(json_after_name(message_.after_payload_name)));
     else
       packed = pack_string("payload_base64", payload, !message_.payload);
     ++count_;
@@ -374,7 +376,7 @@ Result<MessageList> MessageList::from_raw(const Request& request) {
     if (name == "andyx-key") {
       key = value;
     } else if (name == "andyx-key-base64") {
-      key = auth::from_base64(value);
+      key = from_base64(value);
       if (!key) return unfit("the header Andyx-Key-Base64 is not valid Base64");
     } else if (name == "andyx-payload") {
       null_payload = value == "null" && request.body.empty();

@@ -10,6 +10,8 @@
 #include "clients/text/table.h"
 #include "protocol/base/try.h"
 #include "protocol/formats/json.h"
+#include "protocol/text/encodings.h"
+#include "protocol/text/utf8.h"
 #include "tools/cli/confirmation.h"
 #include "tools/cli/print_result.h"
 #include "tools/cli/produce_text.h"
@@ -40,7 +42,7 @@ Result<std::string> read_schema_file(const std::string& path) {
                 fmt::format("'{}' exceeds the limit of {} bytes for a schema", path,
                             formats::kMaxSchemaBytes),
                 "Divide it, and connect the parts with --reference.");
-  if (input.status() && formats::is_valid_utf8(text)) return text;
+  if (input.status() && is_utf8(text)) return text;
   return fail(
       ErrorCode::kIo,
       fmt::format("cannot read '{}': {}", path,
@@ -167,8 +169,8 @@ Outcome check_schema(Session& session, const SchemaOptions& options) {
 
 Outcome list_schemas(Session& session, const SchemaOptions& options) {
   const Registry registry = registry_of(session);
-  const std::string query = fmt::format("?deleted={}&subjectPrefix={}", options.deleted,
-                                        percent_encoded(options.subject));
+  const std::string query =
+      fmt::format("?deleted={}&subjectPrefix={}", options.deleted, uri_encode(options.subject));
   if (options.names) {
     std::string names;
     ANDYX_TRY(registry.list("/subjects" + query,
@@ -231,7 +233,7 @@ Outcome delete_schema(Session& session, const SchemaOptions& options) {
 
 Outcome schema_settings(Session& session, const SchemaOptions& options) {
   const Registry registry = registry_of(session);
-  const std::string subject = options.subject.empty() ? "" : '/' + percent_encoded(options.subject);
+  const std::string subject = options.subject.empty() ? "" : '/' + uri_encode(options.subject);
   // A read-only registry rejects other changes, so it is unlocked first and locked last.
   SettingList changes(options.settings.begin(), options.settings.end());
   if (!changes.empty() && changes.back().second != "READONLY") std::ranges::reverse(changes);

@@ -6,6 +6,7 @@
 #include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/try.h"
 #include "protocol/net/loop.h"
+#include "protocol/text/encodings.h"
 #include "tools/cli/print_result.h"
 
 namespace andyx::cli {
@@ -87,7 +88,7 @@ Result<const MessageDecoder::Entry*> MessageDecoder::find(const std::string& top
       registry.get(fmt::format("/schemas/{}?subject={}",
                                framing.guid.empty() ? "ids/" + number(framing.id)
                                                     : "guids/" + formats::guid_text(framing.guid),
-                               percent_encoded(preferred_subject(name->topic, message))));
+                               uri_encode(preferred_subject(name->topic, message))));
   const auto schema = version ? registry.parse(*version) : std::unexpected(version.error());
   Entry entry{.fetched_ns = net::monotonic_ns(), .bytes = kSchemaEntryBytes};
   if (schema) {

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "protocol/base/try.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::cli {
 namespace {
@@ -180,7 +181,7 @@ class RegistryImport {
   }
 
   Status copy_settings(const std::string& subject) {
-    const std::string path = subject.empty() ? "/config" : "/config/" + percent_encoded(subject);
+    const std::string path = subject.empty() ? "/config" : "/config/" + uri_encode(subject);
     const auto config = read(path);
     if (is_missing(config)) return {};
     ANDYX_TRY(config);

@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include <cctype>
 #include <set>
 
 #include "protocol/base/try.h"
 #include "protocol/formats/json.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::cli {
 namespace {
@@ -78,21 +78,7 @@ std::int64_t integer_member(const Json& object, const char* name) {
   return value.is_number_integer() ? value.get<std::int64_t>() : 0;
 }
 
-std::string percent_encoded(std::string_view text) {
-  std::string encoded;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (std::isalnum(byte) != 0 || std::string_view("-._~").contains(c))
-      encoded += c;
-    else
-      encoded += fmt::format("%{:02X}", byte);
-  }
-  return encoded;
-}
-
-std::string subject_path(std::string_view subject) {
-  return "/subjects/" + percent_encoded(subject);
-}
+std::string subject_path(std::string_view subject) { return "/subjects/" + uri_encode(subject); }
 
 std::string version_path(std::string_view subject, std::int64_t version) {
   return fmt::format("{}/versions/{}", subject_path(subject), version);

@@ -22,7 +22,6 @@ inline std::string namespace_of(const TopicName& name) {
   return name.tenant + "/" + name.product + "/" + name.component;
 }
 
-std::string percent_encoded(std::string_view text);
 std::string subject_path(std::string_view subject);
 std::string version_path(std::string_view subject, std::int64_t version);
 
