@@ -4,7 +4,6 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#include <array>
 #include <cerrno>
 #include <charconv>
 #include <cstdio>
@@ -12,6 +11,7 @@
 #include <utility>
 
 #include "protocol/base/try.h"
+#include "protocol/text/encodings.h"
 #include "storage/files/page_cache.h"
 #include "storage/files/twin_place.h"
 #include "storage/files/twin_text.h"
@@ -26,10 +26,7 @@ constexpr std::string_view kFormatWords = "andyx storage format ";
 // Two lines that every version keeps: the version, and the checksum of the first line.
 std::string format_text(int version) {
   const std::string line = std::string(kFormatWords) + std::to_string(version) + "\n";
-  std::array<char, 20> checksum;
-  std::snprintf(checksum.data(), checksum.size(), "%016llx\n",
-                static_cast<unsigned long long>(XXH3_64bits(line.data(), line.size())));
-  return line + checksum.data();
+  return line + to_hex(XXH3_64bits(line.data(), line.size()), 16) + "\n";
 }
 
 int version_of(std::string_view text) {

@@ -85,28 +85,4 @@ bool same_secret(std::string_view a, std::string_view b) {
   return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
-std::string to_base64(std::string_view bytes) {
-  std::string text((bytes.size() + 2) / 3 * 4 + 1, '\0');  // it ends with a zero
-  EVP_EncodeBlock(bytes_of(text), bytes_of(bytes), static_cast<int>(bytes.size()));
-  text.pop_back();
-  return text;
-}
-
-std::optional<std::string> from_base64(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
-  const std::size_t end = text.find_last_not_of('=') + 1;
-  const std::size_t padding = text.size() - end;
-  // OpenSSL skips blanks at both ends, and takes a padding of any length for zeros.
-  const auto strange = [](char c) {
-    return !((c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
-             c == '+' || c == '/');
-  };
-  if (padding > 2 || std::ranges::any_of(text.substr(0, end), strange)) return std::nullopt;
-  std::string bytes(text.size() / 4 * 3, '\0');
-  if (EVP_DecodeBlock(bytes_of(bytes), bytes_of(text), static_cast<int>(text.size())) < 0)
-    return std::nullopt;
-  bytes.resize(bytes.size() - padding);
-  return bytes;
-}
-
 }  // namespace andyx::auth

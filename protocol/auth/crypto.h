@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -20,8 +19,5 @@ std::string hmac_sha512(std::string_view key, std::string_view text);
 std::string pbkdf2_sha256(std::string_view secret, std::string_view salt, std::uint32_t iterations);
 // In a time that does not tell where they differ.
 bool same_secret(std::string_view a, std::string_view b);
-
-std::string to_base64(std::string_view bytes);
-std::optional<std::string> from_base64(std::string_view text);
 
 }  // namespace andyx::auth

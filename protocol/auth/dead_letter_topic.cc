@@ -4,6 +4,7 @@
 
 #include "protocol/auth/crypto.h"
 #include "protocol/base/limits.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx {
 namespace {
@@ -28,10 +29,7 @@ std::string dead_letter_topic(std::string_view topic) {
     return std::string(topic).append(kDeadLetterSuffix);
   std::string dead(topic.substr(0, topic.size() - name.size() + kPrefixBytes));
   dead += kHashSeparator;
-  for (const char byte : auth::sha256(name).substr(0, kHashDigits / 2)) {
-    dead += kHexDigits[static_cast<unsigned char>(byte) / 16];
-    dead += kHexDigits[static_cast<unsigned char>(byte) % 16];
-  }
+  dead += to_hex(auth::sha256(name)).substr(0, kHashDigits);
   return dead.append(kDeadLetterSuffix);
 }
 

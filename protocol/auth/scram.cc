@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "protocol/auth/crypto.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::auth {
 namespace {

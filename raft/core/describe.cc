@@ -3,6 +3,7 @@
 #include <array>
 #include <utility>
 
+#include "protocol/text/encodings.h"
 #include "raft/core/log_line.h"
 
 namespace andyx::raft {
@@ -177,7 +178,6 @@ std::string describe_changes(const ConfChange& change) {
 }
 
 std::string quoted(ByteSpan bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
   std::string out = "\"";
   for (const std::uint8_t byte : bytes) {
     const char letter = static_cast<char>(byte);
@@ -191,9 +191,7 @@ std::string quoted(ByteSpan bytes) {
     } else if (letter == '\r') {
       out += "\\r";
     } else if (byte < 0x20 || byte == 0x7f) {
-      out += "\\x";
-      out += kDigits[byte >> 4];
-      out += kDigits[byte & 15];
+      out += "\\x" + to_hex(byte, 2);
     } else {
       out += letter;
     }

@@ -4,11 +4,11 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <cstdio>
 #include <vector>
 
+#include "protocol/text/encodings.h"
 #include "raft/store/store_error.h"
 #include "raft/store/watermark.h"
 #include "storage/files/page_cache.h"
@@ -21,10 +21,7 @@ namespace {
 constexpr std::string_view kFormatWords = "andyx raft store format ";
 
 std::string checksum_line(const std::string& text) {
-  std::array<char, 20> line;
-  std::snprintf(line.data(), line.size(), "%016llx\n",
-                static_cast<unsigned long long>(XXH3_64bits(text.data(), text.size())));
-  return line.data();
+  return to_hex(XXH3_64bits(text.data(), text.size()), 16) + "\n";
 }
 
 // Two lines that every version keeps: the version, and the checksum of that line.

@@ -7,6 +7,7 @@
 
 #include "protocol/auth/crypto.h"
 #include "protocol/auth/scram.h"
+#include "protocol/text/encodings.h"
 #include "server/api/password_hasher.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
@@ -46,7 +47,7 @@ class PasswordCheck : public std::enable_shared_from_this<PasswordCheck> {
     if (session == nullptr) return;
     challenge_ = challenge;
     const std::size_t salt = challenge.find(",s=") + 3, count = challenge.find(",i=");
-    input_.salt = auth::from_base64(challenge.substr(salt, count - salt)).value_or("");
+    input_.salt = from_base64(challenge.substr(salt, count - salt)).value_or("");
     std::from_chars(challenge.data() + count + 3, challenge.data() + challenge.size(),
                     input_.iterations);
     hasher_.derive(host_, name_,
@@ -75,13 +76,13 @@ class PasswordCheck : public std::enable_shared_from_this<PasswordCheck> {
 
   std::string client_final(const std::string& client_key) const {
     const std::string without_proof =
-        "c=" + auth::to_base64(kGs2Header) + ',' + challenge_.substr(0, challenge_.find(','));
+        "c=" + to_base64(kGs2Header) + ',' + challenge_.substr(0, challenge_.find(','));
     std::string proof =
         auth::hmac_sha256(auth::sha256(client_key), client_first_.substr(kGs2Header.size()) + ',' +
                                                         challenge_ + ',' + without_proof);
     for (std::size_t i = 0; i < proof.size(); ++i)
       proof[i] = static_cast<char>(proof[i] ^ client_key[i]);
-    return without_proof + ",p=" + auth::to_base64(proof);
+    return without_proof + ",p=" + to_base64(proof);
   }
 
   void finish(Result<Authentication::Answer> outcome, const std::string& client_key) {

@@ -4,6 +4,7 @@
 
 #include "protocol/auth/crypto.h"
 #include "protocol/auth/scram_sha512.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::server {
 namespace {
@@ -69,7 +70,7 @@ void PasswordHasher::remember(const SaltedPassword& input, const std::string& cl
 
 std::string PasswordHasher::cache_key(const SaltedPassword& input) const {
   return auth::hmac_sha256(cache_secret_, std::to_string(input.iterations) + ' ' +
-                                              auth::to_base64(input.salt) + ' ' + input.password);
+                                              to_base64(input.salt) + ' ' + input.password);
 }
 
 std::optional<std::string> PasswordHasher::find_cached(const SaltedPassword& input) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/text/encodings.h"
 #include "server/broker/access.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
@@ -106,15 +107,8 @@ TopicUuid topic_uuid(const Image& image, TopicId topic) {
 }
 
 std::string cluster_id_text(const Image& image) {
-  constexpr std::string_view kDigits =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  std::string text;
-  unsigned bits = 0, count = 0;
-  for (const std::uint8_t byte : bytes_of(image.cluster_id)) {
-    bits = bits << 8 | byte;
-    for (count += 8; count >= 6; count -= 6) text += kDigits[bits >> (count - 6) & 63];
-  }
-  return text + kDigits[bits << (6 - count) & 63];
+  const auto id = bytes_of(image.cluster_id);
+  return to_base64url(std::string(id.begin(), id.end()));
 }
 
 const KafkaListener* find_listener(const Image& image, NodeId node, std::string_view listener) {

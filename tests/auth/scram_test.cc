@@ -5,6 +5,7 @@
 #include <string>
 
 #include "protocol/auth/crypto.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::auth {
 namespace {
@@ -108,15 +109,6 @@ TEST_CASE("what is no SCRAM is refused, whatever it is") {
   CHECK(server->finish(*answer).has_value());
   for (std::size_t size = 0; size < answer->size(); ++size)
     CHECK_FALSE(server->finish(answer->substr(0, size)).has_value());
-}
-
-TEST_CASE("base64 comes back as it was, and nothing else is taken for it") {
-  for (const std::string bytes : {"", "a", "ab", "abc", "\xff\xfe\xfd\xfc"})
-    CHECK(from_base64(to_base64(bytes)) == bytes);
-  for (const char* text : {"a", "ab", "abc", "a===", "====", "ab=c", " abc", "ab\nc", "ab-_"}) {
-    INFO(text);
-    CHECK_FALSE(from_base64(text).has_value());
-  }
 }
 
 TEST_CASE("random texts are long enough, and differ") {

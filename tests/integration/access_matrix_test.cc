@@ -10,6 +10,7 @@
 
 #include "protocol/auth/crypto.h"
 #include "protocol/auth/scram.h"
+#include "protocol/text/encodings.h"
 #include "server/native/requests.h"
 #include "tests/integration/support/kafka_requests.h"
 #include "tests/integration/support/native_requests.h"
@@ -159,7 +160,7 @@ ErrorCode ask_http(std::uint16_t port, const Identity& who, std::string_view req
                      " HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\nContent-Length: " +
                      std::to_string(body.size()) + "\r\n";
   if (!who.name.empty())
-    text += "Authorization: Basic " + auth::to_base64(who.name + ':' + who.secret) + "\r\n";
+    text += "Authorization: Basic " + to_base64(who.name + ':' + who.secret) + "\r\n";
   text += "\r\n" + body;
   RawConnection connection(port);
   connection.send({reinterpret_cast<const std::uint8_t*>(text.data()), text.size()});

@@ -11,6 +11,7 @@
 #include "andyx/client.h"
 #include "protocol/auth/crypto.h"
 #include "protocol/batch/backup_file.h"
+#include "protocol/text/encodings.h"
 #include "server/metadata/snapshot.h"
 #include "tests/integration/support/curl.h"
 #include "tests/integration/support/three_nodes.h"
@@ -255,11 +256,11 @@ print(base64.b64encode(stored + hmac.digest(salted, b"Server Key", digest)).deco
 )";
   REQUIRE(verifier.iterations >= auth::kIterations);
   const CommandResult expected =
-      run_command({.argv = {"python3", "-c", kProgram, digest, auth::to_base64(verifier.salt),
+      run_command({.argv = {"python3", "-c", kProgram, digest, to_base64(verifier.salt),
                             std::to_string(verifier.iterations)},
                    .input = secret});
   REQUIRE_MESSAGE(expected.exit_code == 0, expected.err);
-  CHECK(auth::to_base64(verifier.stored_key + verifier.server_key) == expected.out);
+  CHECK(to_base64(verifier.stored_key + verifier.server_key) == expected.out);
 }
 
 TEST_CASE("passwords and tokens get both verifiers, which appear in no log") {
@@ -275,7 +276,7 @@ TEST_CASE("passwords and tokens get both verifiers, which appear in no log") {
     confidential.push_back(secret);
     for (const auth::Verifier& verifier : {spec.verifier, spec.verifier_sha512}) {
       for (const std::string& key : {verifier.stored_key, verifier.server_key})
-        confidential = with(confidential, {key, auth::to_base64(key)});
+        confidential = with(confidential, {key, to_base64(key)});
     }
   };
   const auto check_token = [&](const Json& created) {

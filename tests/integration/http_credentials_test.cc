@@ -12,6 +12,7 @@
 #include "protocol/auth/crypto.h"
 #include "protocol/auth/scram.h"
 #include "protocol/net/loop.h"
+#include "protocol/text/encodings.h"
 #include "server/api/fair_queue.h"
 #include "tests/integration/support/curl.h"
 #include "tests/integration/support/environment.h"
@@ -49,9 +50,7 @@ void create_slow_user(const ServerProcess& server, const std::string& name,
   REQUIRE(reply.as<protocol::ErrorReply>() == nullptr);
 }
 
-std::string basic(const std::string& credentials) {
-  return "Basic " + auth::to_base64(credentials);
-}
+std::string basic(const std::string& credentials) { return "Basic " + to_base64(credentials); }
 
 // Requests the caller's user name. The server closes the connection after the `last` request.
 void send_request(RawConnection& connection, const std::string& authorization, bool last = true) {
@@ -94,7 +93,7 @@ long cpu_ticks(ServerProcess& server, const std::string& prefix) {
 TEST_CASE("several spaces can follow the authentication scheme") {
   Served served({"--require-auth"});
   create_user(served.server(), "ann", "a long password");
-  const std::string header = "Authorization: Basic   " + auth::to_base64("ann:a long password");
+  const std::string header = "Authorization: Basic   " + to_base64("ann:a long password");
   CHECK(served.ask(role_path, {"--header", header}).status == 200);
 }
 

@@ -10,18 +10,14 @@
 #include "protocol/base/backoff.h"
 #include "protocol/base/limits.h"
 #include "protocol/net/environment.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::client {
 namespace {
 
 constexpr std::uint32_t kSignsOfLifePerSession = 3;  // so that one may be late
 
-std::string random_name(std::uint64_t number) {
-  constexpr char kDigits[] = "0123456789abcdef";
-  std::string name = "consumer-";
-  for (int i = 0; i < 16; ++i, number >>= 4) name += kDigits[number & 15];
-  return name;
-}
+std::string random_name(std::uint64_t number) { return "consumer-" + to_hex(number, 16); }
 
 template <typename Body>  // SubscribeReply or Assigned
 Attachment::Assignment assignment_of(const Body& body) {

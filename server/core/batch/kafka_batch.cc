@@ -3,12 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <bit>
 #include <cassert>
 #include <cstring>
 #include <limits>
 #include <utility>
 
+#include "protocol/text/utf8.h"
 #include "server/core/batch/kafka_records.h"
 #include "server/core/batch/stored_batch.h"
 
@@ -28,25 +28,6 @@ std::unexpected<KafkaRejection> reject_record(std::uint32_t index, std::string_v
                                               KafkaFault fault = KafkaFault::kInvalidRecord) {
   return std::unexpected(
       KafkaRejection{fault, fmt::format("record {} of the batch: {}", index, what), index});
-}
-
-// Kafka defines header names as strings, and clients decode them as such.
-bool is_valid_utf8(std::string_view text) {
-  for (std::size_t i = 0; i < text.size();) {
-    const auto first = static_cast<std::uint8_t>(text[i++]);
-    const int bytes = std::countl_one(first);
-    if (bytes == 0) continue;
-    if (bytes == 1 || bytes > 4) return false;
-    std::uint32_t point = first & (0x7FU >> bytes);
-    for (int n = 1; n < bytes; ++n, ++i) {
-      if (i == text.size() || (text[i] & 0xC0) != 0x80) return false;
-      point = point << 6 | (text[i] & 0x3FU);
-    }
-    constexpr std::uint32_t kSmallest[] = {0x80, 0x800, 0x10000};
-    if (point < kSmallest[bytes - 2] || point > 0x10FFFF || (point >= 0xD800 && point <= 0xDFFF))
-      return false;
-  }
-  return true;
 }
 
 Checked check_framing(ByteSpan produced, const KafkaRules& rules) {
@@ -179,7 +160,8 @@ std::expected<Timestamps, KafkaRejection> check_kafka_records(ByteSpan records,
         decode_kafka_record(at, end, fields.base_timestamp_ms, record,
                             [&](std::string_view name, std::string_view value) {
                               bytes += name.size() + value.size();
-                              names_are_text = names_are_text && is_valid_utf8(name);
+                              // Clients decode header names as strings.
+                              names_are_text = names_are_text && is_utf8(name);
                               has_empty_name = has_empty_name || name.empty();
                             });
     if (fault != nullptr) return reject_record(index, fault);

@@ -1,20 +1,11 @@
 #include "server/core/cluster/divergence.h"
 
 #include <algorithm>
-#include <cstdio>
 
 #include "protocol/base/limits.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::server {
-namespace {
-
-std::string hex(std::uint64_t hash) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(hash));
-  return text;
-}
-
-}  // namespace
 
 void Divergence::published(Position position, std::uint64_t hash) {
   if (!ours_.empty() && ours_.back().first >= position) return;
@@ -63,8 +54,8 @@ std::string Divergence::self_astray(std::size_t nodes) const {
 }
 
 std::string Divergence::text_of(const Report& report, bool of_this_node) {
-  const std::string one = hex(of_this_node ? report.ours : report.hash);
-  const std::string other = hex(of_this_node ? report.hash : report.ours);
+  const std::string one = to_hex(of_this_node ? report.ours : report.hash, 16);
+  const std::string other = to_hex(of_this_node ? report.hash : report.ours, 16);
   return "has metadata that diverges from the cluster's: at version " +
          std::to_string(report.position) + " its hash is " + one + ", " +
          (of_this_node ? "but most nodes have " : "but the controller's is ") + other;

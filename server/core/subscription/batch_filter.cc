@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <cassert>
 
-#include "protocol/base/escaped_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/base/try.h"
+#include "protocol/text/utf8.h"
 #include "server/core/batch/views.h"
 
 namespace andyx::server {
@@ -47,9 +47,7 @@ Result<std::optional<Offset>> filter_piece(tools::MessageFilter& filter, const S
 
 Result<tools::MessageFilter> compile_filter(const DeliveryFilter& filter) {
   for (std::string_view text : {std::string_view(filter.where), std::string_view(filter.key)}) {
-    bool is_valid = text.size() <= limits::kMaxFilterBytes;
-    while (is_valid && !text.empty()) is_valid = take_code_point(text).has_value();
-    if (is_valid) continue;
+    if (text.size() <= limits::kMaxFilterBytes && is_utf8(text)) continue;
     return fail(
         ErrorCode::kBadArgument,
         fmt::format(
