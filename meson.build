@@ -119,6 +119,7 @@ custom_target('floors',
   build_by_default: true)
 
 subdir('protocol/formats')
+subdir('protocol/http')
 subdir('storage')
 subdir('raft')
 subdir('clients/text')

@@ -33,8 +33,8 @@ subdir('app')
 base_dep = declare_dependency(
   link_with: static_library('andyx_base', base_sources,
     override_options: quickly_built + one_unity_file,
-    dependencies: [core_dep, storage_dep, net_dep, auth_dep, cjose, cli11, curl, json, spdlog, toml]),
-  dependencies: [core_dep, storage_dep, net_dep, auth_dep])
+    dependencies: [core_dep, storage_dep, net_dep, auth_dep, http_client_dep, cjose, cli11, json, spdlog, toml]),
+  dependencies: [core_dep, storage_dep, net_dep, auth_dep, http_client_dep])
 subdir('objects')
 subdir('registry')
 control_dep = declare_dependency(
@@ -70,7 +70,7 @@ requests_dep = declare_dependency(link_with: requests_libs,
 server_lib = static_library('andyx_server', http_sources, app_sources,
   link_with: console_lib,
   override_options: quickly_built + large_library,
-  dependencies: [requests_dep, shown_dep, boost, curl])
+  dependencies: [requests_dep, shown_dep, boost])
 server_dep = declare_dependency(link_with: server_lib, dependencies: [requests_dep, shown_dep])
 
 # The in-memory metadata log is for tests only.

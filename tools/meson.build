@@ -75,7 +75,7 @@ cli_lib = static_library('andyx_cli',
   include_directories: root_inc,
   implicit_include_directories: false,
   override_options: quickly_built + one_unity_file,
-  dependencies: [tools_common_dep, formats_dep, cli11, curl, json, threads])
+  dependencies: [tools_common_dep, formats_dep, http_client_dep, cli11, json, threads])
 cli_dep = declare_dependency(
   link_with: cli_lib,
   dependencies: [tools_common_dep, formats_dep, threads])

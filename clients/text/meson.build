@@ -4,8 +4,6 @@ shown_lib = static_library('andyx_shown',
   files(
     'choices.cc',
     'dead_letters.cc',
-    'json_members.cc',
-    'json_text.cc',
     'message_text.cc',
     'parsed_message.cc',
     'progress.cc',

@@ -3,8 +3,10 @@
 #include <charconv>
 #include <span>
 
-#include "clients/text/json_text.h"
 #include "clients/text/time_text.h"
+#include "protocol/text/encodings.h"
+#include "protocol/text/json_string.h"
+#include "protocol/text/utf8.h"
 
 namespace andyx::cli {
 namespace {
@@ -23,22 +25,36 @@ bool is_last_of_its_name(std::span<const client::Header> headers, std::size_t in
   return true;
 }
 
+// Appends `"NAME":"text"`, or `"NAME_base64":"…"` if `bytes` is not UTF-8.
+void append_json_bytes(std::string& out, std::string_view name, std::string_view bytes) {
+  out += '"';
+  out += name;
+  if (is_utf8(bytes)) {
+    out += "\":";
+    append_json_string(out, bytes);
+    return;
+  }
+  out += "_base64\":\"";
+  append_base64(out, bytes);
+  out += '"';
+}
+
 // `"headers":{…}` of those whose value is UTF-8, or `"headers_base64":{…}` of the others.
 void append_headers(std::string& out, std::span<const client::Header> headers, bool utf8) {
   bool first = true;
   for (std::size_t i = 0; i < headers.size(); ++i) {
-    if (tools::is_utf8(headers[i].value) != utf8 || !is_last_of_its_name(headers, i)) continue;
+    if (is_utf8(headers[i].value) != utf8 || !is_last_of_its_name(headers, i)) continue;
     out += first ? (utf8 ? ",\"headers\":{" : ",\"headers_base64\":{") : ",";
     first = false;
-    tools::append_json_string(out, headers[i].name);
+    append_json_string(out, headers[i].name);
     out += ':';
     if (client::is_null(headers[i].value)) {
       out += "null";
     } else if (utf8) {
-      tools::append_json_string(out, headers[i].value);
+      append_json_string(out, headers[i].value);
     } else {
       out += '"';
-      tools::append_base64(out, headers[i].value);
+      append_base64(out, headers[i].value);
       out += '"';
     }
   }
@@ -49,7 +65,7 @@ void append_nullable(std::string& out, std::string_view name, std::string_view b
   if (client::is_null(bytes)) {
     out.append("\"").append(name).append("\":null");
   } else {
-    tools::append_json_bytes(out, name, bytes);
+    append_json_bytes(out, name, bytes);
   }
 }
 
@@ -57,7 +73,7 @@ void append_nullable(std::string& out, std::string_view name, std::string_view b
 bool needs_header_list(std::span<const client::Header> headers) {
   bool after_binary = false;
   for (std::size_t i = 0; i < headers.size(); ++i) {
-    const bool is_binary = !tools::is_utf8(headers[i].value);
+    const bool is_binary = !is_utf8(headers[i].value);
     if ((after_binary && !is_binary) || !is_last_of_its_name(headers, i)) return true;
     after_binary = is_binary;
   }
@@ -68,7 +84,7 @@ void append_header_list(std::string& out, std::span<const client::Header> header
   out += ",\"header_list\":[";
   for (const client::Header& header : headers) {
     out += "{\"name\":";
-    tools::append_json_string(out, header.name);
+    append_json_string(out, header.name);
     out += ',';
     append_nullable(out, "value", header.value);
     out += "},";
@@ -92,7 +108,7 @@ void append_json(std::string& out, const client::Message& message, std::string_v
   out += '{';
   if (!topic.empty()) {
     out += "\"topic\":";
-    tools::append_json_string(out, topic);
+    append_json_string(out, topic);
     out += ',';
   }
   out += "\"partition\":";
@@ -118,7 +134,7 @@ void append_json(std::string& out, const client::Message& message, std::string_v
   }
   if (message.key) {
     out += ',';
-    tools::append_json_bytes(out, "key", *message.key);
+    append_json_bytes(out, "key", *message.key);
   }
   if (!message.headers.empty()) {
     append_headers(out, message.headers, true);

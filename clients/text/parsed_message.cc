@@ -4,34 +4,16 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
-#include "clients/text/json_members.h"
 #include "clients/text/time_text.h"
 #include "protocol/net/loop.h"
+#include "protocol/text/encodings.h"
+#include "protocol/text/json_path.h"
 
 namespace andyx::cli {
 namespace {
 
 std::unexpected<Error> unfit_line(std::string message) {
   return fail(ErrorCode::kBadArgument, std::move(message));
-}
-
-// Standard base64 with padding.
-std::optional<std::string> from_base64(std::string_view text) {
-  constexpr std::string_view kDigits =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  if (text.size() % 4 != 0) return std::nullopt;
-  const std::size_t padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
-  std::string bytes;
-  bytes.reserve(text.size() / 4 * 3);
-  std::uint32_t bits = 0;
-  for (std::size_t i = 0; i < text.size() - padding; ++i) {
-    const std::size_t digit = kDigits.find(text[i]);
-    if (digit == std::string_view::npos) return std::nullopt;
-    bits = bits << 6 | static_cast<std::uint32_t>(digit);
-    // The digits of a group of four give a byte each but the first.
-    if (i % 4 != 0) bytes += static_cast<char>(bits >> (6 - 2 * (i % 4)));
-  }
-  return bytes;
 }
 
 // `text` or `base64` of a JSON value; what it stands for. Returns nothing for null.
@@ -133,7 +115,7 @@ Status quote_payload(nlohmann::ordered_json& object, std::string_view line) {
   if (payload == object.end() || payload->is_string() || payload->is_null()) return {};
   if (const std::string lost = describe_lost_field(object); !lost.empty())
     return unfit_line(lost + R"( would be lost, because only "payload" is sent)");
-  *payload = std::string(tools::find_json_member(line, "payload").value_or(""));
+  *payload = std::string(json_member_value(line, "payload"));
   return {};
 }
 

@@ -9,6 +9,7 @@
 
 #include "protocol/base/escaped_text.h"
 #include "protocol/base/secret_text.h"
+#include "protocol/text/json_string.h"
 #include "server/base/log_output.h"
 #include "server/base/log_upkeep.h"
 
@@ -49,21 +50,7 @@ class StderrSink final : public spdlog::sinks::base_sink<std::mutex> {
 std::shared_ptr<StderrSink> stderr_sink;
 
 void append_quoted(std::string& out, std::string_view text) {
-  out += '"';
-  for (char c : text) {
-    if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (static_cast<unsigned char>(c) < 0x20) {
-      constexpr char kHex[] = "0123456789abcdef";
-      out += "\\u00";
-      out += kHex[static_cast<unsigned char>(c) >> 4];
-      out += kHex[c & 15];
-    } else {
-      out += c;
-    }
-  }
-  out += '"';
+  append_json_string(out, text, JsonStyle::kLog);
 }
 
 bool plain(std::string_view text) {

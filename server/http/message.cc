@@ -1,7 +1,5 @@
 #include "server/http/message.h"
 
-#include <curl/curl.h>
-
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -142,16 +140,6 @@ std::string_view Request::field(std::string_view name) const {
 std::string_view Request::place(std::string_view name) const {
   const auto found = std::ranges::find(places, name, &Fields::value_type::first);
   return found == places.end() ? std::string_view{} : std::string_view{found->second};
-}
-
-std::string decoded(std::string_view text) {
-  if (text.empty()) return {};  // curl would look for its end
-  int size = 0;
-  char* const bytes =
-      curl_easy_unescape(nullptr, text.data(), static_cast<int>(text.size()), &size);
-  std::string plain = bytes == nullptr ? "" : std::string(bytes, static_cast<std::size_t>(size));
-  curl_free(bytes);
-  return plain;
 }
 
 Response problem(int status, std::string_view title, std::string_view detail,

@@ -59,9 +59,6 @@ struct Response {
 };
 using Respond = std::move_only_function<void(Response)>;  // once, from any thread
 
-// Of a path or a query: "a%20b" is "a b".
-std::string decoded(std::string_view text);
-
 // What went wrong, as RFC 9457 has it, with what to do.
 Response problem(int status, std::string_view title, std::string_view detail,
                  std::string_view remedy = {});

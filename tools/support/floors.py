@@ -14,7 +14,7 @@ import sys
 import determinism
 
 # From the top. A file may include files of its own floor and of those below it.
-PROTOCOL = ["protocol/link", "protocol/tls", "protocol/net", "protocol/auth", "protocol/filter", "protocol/frame", "protocol/batch", "protocol", "protocol/base"]
+PROTOCOL = ["protocol/link", "protocol/tls", "protocol/net", "protocol/auth", "protocol/filter", "protocol/frame", "protocol/batch", "protocol", "protocol/base", "protocol/text"]
 # What the server answers by HTTP with: a client of its own, and the JSON that it shares with the command line.
 ANSWERS = ["clients/text", "clients/cpp/src", "clients/cpp/include/andyx"]
 SERVER = [
@@ -59,6 +59,7 @@ SERVER = [
     "storage",
     "storage/files",
     "protocol/formats",
+    "protocol/http",
     *PROTOCOL,
 ]
 CLIENT = [*ANSWERS, *PROTOCOL]

@@ -12,26 +12,12 @@
 #include <vector>
 
 #include "protocol/base/kafka_group_name.h"
+#include "protocol/text/encodings.h"
 #include "server/core/metadata/image.h"
 
 namespace andyx::server {
 
 inline constexpr std::size_t kMaxShareSubscriptionNameBytes = 1'024;
-
-// Kafka's ids can be any bytes, and the result must be usable in JSON, in a URL and on a terminal.
-// The characters of `reserved` are encoded too.
-inline std::string percent_encoded(std::string_view bytes, std::string_view reserved = {}) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::string text;
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte > ' ' && byte <= '~' && c != '%' && c != '/' && !reserved.contains(c))
-      text += c;
-    else
-      text += {'%', kDigits[byte / 16U], kDigits[byte % 16U]};
-  }
-  return text;
-}
 
 inline std::string component_of(const TopicName& topic) {
   return topic.tenant + '/' + topic.product + '/' + topic.component;

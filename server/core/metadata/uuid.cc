@@ -1,6 +1,7 @@
 #include "server/core/metadata/uuid.h"
 
 #include "protocol/net/environment.h"
+#include "protocol/text/encodings.h"
 
 namespace andyx::server {
 
@@ -11,14 +12,7 @@ Uuid Uuid::random() {
   return id;
 }
 
-std::string Uuid::text() const {
-  constexpr char kDigits[] = "0123456789abcdef";
-  std::string out;
-  for (const std::uint64_t half : {hi, lo}) {
-    for (int shift = 60; shift >= 0; shift -= 4) out += kDigits[(half >> shift) & 15];
-  }
-  return out;
-}
+std::string Uuid::text() const { return to_hex(hi, 16) + to_hex(lo, 16); }
 
 std::optional<Uuid> Uuid::parse(std::string_view text) {
   if (text.size() != 32) return std::nullopt;

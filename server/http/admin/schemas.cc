@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+#include "protocol/text/encodings.h"
 #include "server/api/schemas.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/session.h"
@@ -39,7 +40,7 @@ std::string take_registry_namespace(std::string& path) {
   std::size_t end = kPrefix.size();
   for (int level = 0; level < 3; ++level) end = std::min(path.find('/', end + 1), path.size());
   std::string name_space =
-      decoded(std::string_view(path).substr(kPrefix.size(), end - kPrefix.size()));
+      percent_decoded(std::string_view(path).substr(kPrefix.size(), end - kPrefix.size()));
   path.erase(0, end);
   return name_space;
 }
