@@ -26,7 +26,6 @@
 namespace andyx::storage {
 
 enum class Family : std::uint8_t { kLog, kIndex, kHead, kMeta, kCursor };
-inline constexpr std::size_t kFamilies = 5;
 
 struct DatabaseOptions {
   std::string path;

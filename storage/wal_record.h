@@ -22,7 +22,6 @@ struct Stretch {
 
 // Goes to the end of a WriteBatch, as data for the WAL. `bytes`: the WriteBatch so far; `batches`:
 // where record batches lie in it, in order.
-inline constexpr std::size_t kSealBytes = 12;
 std::string make_seal(std::string_view bytes, const std::vector<Stretch>& batches);
 
 struct WalRecord {

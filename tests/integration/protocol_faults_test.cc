@@ -32,7 +32,6 @@ class Witness {
   }
 
   RawConnection::Partition partition() const { return partition_; }
-  std::uint64_t server_rss_bytes() { return connection_.rss_bytes(); }
 
  private:
   ServerProcess& server_;

@@ -45,7 +45,6 @@ class Node {
   // In the place of a node of the same id: its processes are later ones.
   void continue_from(std::uint32_t incarnation) { incarnation_ = incarnation; }
   std::uint32_t incarnation() const { return incarnation_; }
-  Time tick_period() const { return tick_period_; }
   void set_tick_period(Time period) { tick_period_ = period; }
   const RawNode& core() const { return *core_; }
   Disk& disk() { return disk_; }

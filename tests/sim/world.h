@@ -61,7 +61,6 @@ class World final : public Environment {
   std::vector<PeerId> running() const;
   Node* leader();                                  // of the highest term; null: none
   const ConfState& conf() const { return conf_; }  // the newest that was applied anywhere
-  Index conf_index() const { return conf_index_; }
   // Its disk is there, and tells it that the newest membership is committed also after a crash
   // (when there can be none any more: it knows).
   bool knows_membership(PeerId id) const;
@@ -79,7 +78,6 @@ class World final : public Environment {
     std::unique_ptr<Node> former;  // of a wiped peer that came back
     bool gone = false;
     bool member = false;  // was, at some time
-    Time resume_at = 0;
   };
   class PanicLogger;
 

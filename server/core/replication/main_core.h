@@ -107,7 +107,6 @@ class MainCore {
   bool serving() const { return serving_ && !resigned_; }
   // Attaching and the acks below quorum take a record that is committed otherwise (5).
   bool heard_controller(std::uint64_t now_ms) const;
-  Offset log_end_at_election() const { return election_end_; }
   const ReplicationRecord& record() const { return record_; }
   const std::optional<SetProposal>& pending() const { return pending_; }
   // Whether writes wait for what `replica` does not hold yet: it is in the set or about to be, or

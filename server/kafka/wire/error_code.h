@@ -144,8 +144,6 @@ enum class ErrorCode : std::int16_t {
   kShareSessionLimitReached = 133,
 };
 
-inline constexpr ErrorCode kLastErrorCode = ErrorCode::kShareSessionLimitReached;
-
 // Returns the name that Kafka's documentation uses, such as "NOT_LEADER_OR_FOLLOWER".
 std::string_view name_of(ErrorCode code);
 

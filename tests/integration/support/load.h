@@ -42,9 +42,6 @@ class ProducerLoad {
   ~ProducerLoad();
 
   void stop();  // no more sends; waits until everything sent is answered
-  // Stops sending when the server refuses, as it does while it stops; then `stop` waits for
-  // nothing.
-  void allow_refusal() { refusal_allowed_ = true; }
 
   std::uint64_t acknowledged() const { return acknowledged_.load(); }
   std::uint64_t in_flight() const { return sent_.load() - answered_.load(); }

@@ -189,13 +189,6 @@ void RawConnection::ping() {
   REQUIRE(answer.as<protocol::Pong>() != nullptr);
 }
 
-std::uint64_t RawConnection::rss_bytes() {
-  const Received answer = request<protocol::NodeStatus>(
-      [](Builder& builder) { return protocol::CreateNodeStatus(builder); });
-  REQUIRE(answer.as<protocol::NodeStatusReply>() != nullptr);
-  return answer.as<protocol::NodeStatusReply>()->rss_bytes();
-}
-
 void require_error(const Received& answer, ErrorCode code) {
   const auto* error = answer.as<protocol::ErrorReply>();
   REQUIRE_MESSAGE(error != nullptr, "expected the error ", error_info(code).name);

@@ -88,7 +88,6 @@ class RawConnection {
   Offset produce_text(Partition partition, std::string_view payload);
   Offset committed_offset(Partition partition);
   void ping();
-  std::uint64_t rss_bytes();  // as node status says
 
  private:
   bool receive_more(Millis deadline);

@@ -8,7 +8,6 @@ namespace andyx::server {
 namespace {
 
 using protocol::SubscriptionType;
-using PartitionGrants = std::vector<PartitionGrant>;
 
 CoordinatorCore make(SubscriptionType type, std::uint32_t partitions = 1, std::uint64_t first = 1) {
   return CoordinatorCore("orders", type, partitions, first);
