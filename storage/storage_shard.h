@@ -277,7 +277,4 @@ struct ShardOptions {
   bool reclaims_space = true;  // false: no segment is changed or deleted
 };
 
-// Only tests can call this, because it is defined in tests/storage/support.
-std::unique_ptr<StorageShard> open_memory_shard(const ShardOptions& options);
-
 }  // namespace andyx::storage

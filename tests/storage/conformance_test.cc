@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "storage/rocksdb_shard.h"
+#include "tests/storage/support/memory_shard.h"
 #include "tests/storage/support/open.h"
 #include "tests/storage/support/test_batches.h"
 

@@ -6,6 +6,7 @@
 #include "protocol/batch/lost_batch.h"
 #include "tests/seed.h"
 #include "tests/storage/support/fault_fs.h"
+#include "tests/storage/support/memory_shard.h"
 #include "tests/storage/support/open.h"
 
 namespace andyx::storage::test {

@@ -11,6 +11,7 @@
 #include "tests/seed.h"
 #include "tests/storage/files/support/damage.h"
 #include "tests/storage/support/fault_fs.h"
+#include "tests/storage/support/memory_shard.h"
 #include "tests/storage/support/open.h"
 #include "tests/storage/support/watermark_hook.h"
 

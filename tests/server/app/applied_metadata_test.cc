@@ -15,6 +15,7 @@
 #include "server/metadata/recovered_image.h"
 #include "server/metadata/snapshot.h"
 #include "tests/server/core/metadata/cluster_history.h"
+#include "tests/storage/support/memory_shard.h"
 #include "tests/storage/support/test_batches.h"
 
 namespace andyx::server::test {

@@ -11,6 +11,7 @@
 #include "tests/raft/host/group.h"
 #include "tests/server/metadata/metadata_log_conformance.h"
 #include "tests/server/metadata/raft_logs.h"
+#include "tests/storage/support/memory_shard.h"
 
 namespace andyx::server::test {
 namespace {

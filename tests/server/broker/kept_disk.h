@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "storage/storage_shard.h"
+#include "tests/storage/support/memory_shard.h"
 #include "tests/storage/support/test_batches.h"
 
 namespace andyx::server::testing {

@@ -2,6 +2,8 @@
 // above all under TSan (Debian's RocksDB is not instrumented). Its writer thread is real, so that
 // answers come from another thread as they do in the server. One mutex guards everything but the
 // observers' calls.
+#include "tests/storage/support/memory_shard.h"
+
 #include <condition_variable>
 #include <mutex>
 #include <thread>

@@ -8,6 +8,7 @@
 #include "server/runtime/durable_rows.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/server/broker/forwarding_shard.h"
+#include "tests/storage/support/memory_shard.h"
 
 namespace andyx::server {
 namespace {

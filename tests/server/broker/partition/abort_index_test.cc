@@ -6,6 +6,7 @@
 #include "server/core/batch/gaps_and_markers.h"
 #include "tests/server/broker/partition_harness.h"
 #include "tests/server/core/batch/kafka_samples.h"
+#include "tests/storage/support/memory_shard.h"
 
 namespace andyx::server {
 namespace {

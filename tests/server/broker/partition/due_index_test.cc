@@ -6,6 +6,7 @@
 
 #include "server/core/partition/due_row.h"
 #include "tests/server/broker/partition_harness.h"
+#include "tests/storage/support/memory_shard.h"
 
 using namespace andyx;
 using namespace andyx::server;

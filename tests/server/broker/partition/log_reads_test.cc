@@ -11,6 +11,7 @@
 #include "tests/server/broker/forwarding_shard.h"
 #include "tests/server/broker/partition_harness.h"
 #include "tests/server/core/batch/kafka_samples.h"
+#include "tests/storage/support/memory_shard.h"
 #include "tests/storage/support/test_batches.h"
 
 namespace andyx::server {

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "tests/server/broker/partition_harness.h"
+#include "tests/storage/support/memory_shard.h"
 
 using namespace andyx;
 using namespace andyx::server;

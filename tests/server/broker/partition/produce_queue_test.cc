@@ -5,6 +5,7 @@
 
 #include "tests/server/broker/kept_disk.h"
 #include "tests/server/broker/partition_harness.h"
+#include "tests/storage/support/memory_shard.h"
 
 namespace andyx::server {
 namespace {

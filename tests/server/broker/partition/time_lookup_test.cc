@@ -6,6 +6,7 @@
 #include "server/core/batch/batch_editor.h"
 #include "server/core/batch/gaps_and_markers.h"
 #include "tests/server/core/batch/kafka_samples.h"
+#include "tests/storage/support/memory_shard.h"
 #include "tests/storage/support/open.h"
 
 namespace andyx::server {

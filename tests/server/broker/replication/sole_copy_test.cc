@@ -8,6 +8,7 @@
 #include "server/core/partition/state_keys.h"
 #include "server/runtime/durable_rows.h"
 #include "tests/server/broker/partition_harness.h"
+#include "tests/storage/support/memory_shard.h"
 
 namespace andyx::server {
 namespace {
