@@ -29,3 +29,11 @@ def test_http_and_the_cli_let_null_replace_an_earlier_value(node: Node, topic: s
     node.http("POST", f"/api/v3/topics/{topic}/messages?format=lines", line.encode())
     messages = map(json.loads, node.cli("read", topic, "--print", "json").splitlines())
     assert [(each["payload"], each["headers"]) for each in messages] == [(None, {"n": None})] * 2
+
+
+def test_a_null_does_not_replace_the_other_spelling_of_a_header_value(node: Node, topic: str) -> None:
+    headers = [{"name": "a", "value": "x", "value_base64": None}, {"name": "b", "value_base64": "eQ==", "value": None}]
+    line = json.dumps({"payload": "p", "header_list": headers})
+    node.create_topic(topic, 1)
+    node.http("POST", f"/api/v3/topics/{topic}/messages?format=lines", line.encode())
+    assert json.loads(node.cli("read", topic, "--print", "json"))["headers"] == {"a": "x", "b": "y"}

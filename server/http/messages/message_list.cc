@@ -261,7 +261,8 @@ class MessagePacker {
       entry_.header.value = event.string;
     } else if (event.kind == Kind::kNull && is_value) {
       entry_.has_value = true;
-      entry_.header.value = std::nullopt;
+      // A null replaces only an earlier value of the same member.
+      if (entry_.header.base64 == (entry_.field != "value")) entry_.header.value = std::nullopt;
     } else {
       return invalid_header_list();
     }
