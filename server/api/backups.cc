@@ -29,12 +29,14 @@ void ask_backup_controller(CoreLoop& here, BackupRequest request, Done<BackupSta
 
 // The problem has the code kOverloaded, because with any other, a client that waits for a backup
 // would conclude that the backup has failed. The backup's own problem reports offline partitions.
-BackupState with_pending_bytes(BackupState state, const Responses<BackupResponse>& brokers) {
+// Only mains have pending bytes.
+BackupState with_pending_bytes(BackupState state, const Image& image,
+                               const Responses<BackupResponse>& brokers) {
   std::string missing;
   for (const auto& [node, response] : brokers) {
     if (response)
       state.pending_bytes += response->state.pending_bytes;
-    else
+    else if (image.loads.of(node).mains > 0)
       missing +=
           fmt::format("; the pending bytes omit node {}: {}", node, response.error().message);
   }
@@ -62,16 +64,17 @@ void list_stored_backups(Admitted<Action::kBackupList> admitted, Done<BackupStat
 
 void describe_backups(Admitted<Action::kBackupStatus> admitted, Done<BackupState> done) {
   CoreLoop& here = admitted.loop();
-  ask_backup_controller(here, {.step = BackupStep::kStatus},
-                        [&here, done = std::move(done)](Result<BackupState> known) mutable {
-                          ANDYX_TRY_DONE(done, known);
-                          ask_each(here, backup_call(), online_brokers(here.image()),
-                                   {.step = BackupStep::kPendingBytes},
-                                   [state = std::move(*known), done = std::move(done)](
-                                       const Responses<BackupResponse>& brokers) mutable {
-                                     done(with_pending_bytes(std::move(state), brokers));
-                                   });
-                        });
+  ask_backup_controller(
+      here, {.step = BackupStep::kStatus},
+      [&here, done = std::move(done)](Result<BackupState> known) mutable {
+        ANDYX_TRY_DONE(done, known);
+        ask_each(here, backup_call(), online_brokers(here.image()),
+                 {.step = BackupStep::kPendingBytes},
+                 [&here, state = std::move(*known),
+                  done = std::move(done)](const Responses<BackupResponse>& brokers) mutable {
+                   done(with_pending_bytes(std::move(state), here.image(), brokers));
+                 });
+      });
 }
 
 void restore_topic(Admitted<Action::kBackupRestoreTopic> admitted, std::string topic,

@@ -40,7 +40,8 @@ Outcome run_backup(Session& session, const BackupCreateOptions& options) {
     const bool has_ended = status->attempted_us >= requested->now_us;
     if (has_ended) {
       const auto& problem = status->problem;
-      if (!problem) return show_created_backup(session, status->last_backup);
+      if (!problem || status->backed_up_us >= requested->now_us)
+        return show_created_backup(session, status->last_backup);
       if (problem->code != ErrorCode::kOverloaded) return std::unexpected(*problem);
     }
     // A new controller starts an attempt by itself, but its clock may be behind.
