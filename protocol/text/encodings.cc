@@ -46,8 +46,9 @@ std::string to_hex(std::string_view bytes) {
 std::optional<std::uint32_t> take_hex(std::string_view& text, std::size_t digits) {
   if (text.size() < digits) return std::nullopt;
   std::uint32_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + digits, value, 16);
-  if (error != std::errc() || end != text.data() + digits) return std::nullopt;
+  const std::string_view hex = text.substr(0, digits);
+  const auto [end, error] = std::from_chars(hex.data(), hex.data() + hex.size(), value, 16);
+  if (error != std::errc() || end != hex.data() + hex.size()) return std::nullopt;
   text.remove_prefix(digits);
   return value;
 }

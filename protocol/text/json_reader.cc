@@ -26,7 +26,7 @@ std::string JsonString::text() const {
 }
 
 std::string JsonError::describe(std::string_view text) const {
-  const std::string_view before(text.data(), at);
+  const std::string_view before = text.substr(0, static_cast<std::size_t>(at - text.data()));
   return "line " + std::to_string(std::ranges::count(before, '\n') + 1) + ", column " +
          std::to_string(before.size() - before.rfind('\n')) + ": " + why;
 }

@@ -18,7 +18,7 @@ Status parse_json_value(std::string_view body, std::string_view text, const Json
   JsonReader reader(text, {.max_depth = kMaxJsonDepth, .max_number_bytes = kMaxJsonNumberBytes});
   for (JsonEvent event; reader.next(event);) {
     if (event.kind == JsonEvent::Kind::kName && event.string.literal.size() > kMaxJsonNameBytes)
-      return reject({event.token.data(), "the name is too long"});
+      return reject({&event.token.front(), "the name is too long"});
     ANDYX_TRY(handler(event));
   }
   if (reader.error()) return reject(*reader.error());

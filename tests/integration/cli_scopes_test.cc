@@ -155,7 +155,8 @@ TEST_CASE("the help lists every setting at the lowest scope that accepts it") {
     for (const std::string higher : {"tenant", "product", "component"})
       if (error.contains("only on a " + higher)) scope = higher;
     // The list of a scope continues on the lines that have more indentation.
-    const std::regex listed("\n  " + scope + " (.|\n   )* " + key + "[, \n]");
+    const std::regex listed(std::string("\n  ").append(scope).append(" (.|\n   )* ").append(key) +
+                            "[, \n]");
     CHECK_MESSAGE(std::regex_search(help, listed), key, " is not listed for a ", scope);
   }
 }

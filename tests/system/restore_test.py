@@ -65,7 +65,7 @@ def test_a_restore_lists_what_it_discards_and_what_it_keeps(servers: Servers, tm
     node.create_topic(PAYMENTS, 1)
     node.cli("produce", PAYMENTS, stdin="first\nsecond\n")
     node.stop()
-    command = [node.program, "metadata", "restore", tmp_path / "backup", "--data-dir", node.data]
+    command: list[str | Path] = [node.program, "metadata", "restore", tmp_path / "backup", "--data-dir", node.data]
     rejected = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     assert rejected.returncode != 0
     assert f"{PAYMENTS} partition 0 (offsets 0 to 1)" in rejected.stderr

@@ -22,10 +22,10 @@ inline Status ask_for_frame(ClientImpl& client, NodeId node, Fill fill, Repeat r
                             std::uint32_t extra_ms, void (*take)(void*, const ReplyFrame&),
                             void* context) {
   const Result<bool> taken = client.wait<bool>(
-      [&client, node, fill = std::move(fill), repeat, extra_ms, take, context](auto done) {
+      [&client, node, fill = std::move(fill), repeat, extra_ms, take, context](const auto& done) {
         client.cluster().call(
             node, fill, repeat,
-            [take, context, done](Reply reply) mutable {
+            [take, context, done](Reply reply) {
               if (!reply) return done(std::unexpected(Error(reply.error())));
               take(context, *reply);
               done(true);

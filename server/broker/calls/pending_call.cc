@@ -110,7 +110,8 @@ void PendingCall::send(NodeId node, Step step) {
   };
   links->call_able(node, rules_.abilities, fill, timeout_ms,
                    [self = shared_from_this(), node, step](const link::Reply& reply) {
-                     // Links also end their calls when they are destroyed, after the loop's end.
+                     // Links also end their calls when they are destroyed, possibly on another
+                     // thread.
                      if (!self->here_.net_loop().on_loop_thread()) return;
                      if (reply) return self->receive(node, step, reply->frame);
                      self->receive(node, step, std::unexpected<Error>(reply.error()));

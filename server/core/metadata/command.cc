@@ -39,7 +39,7 @@ template <typename Value>
 std::optional<Value> read_alternative(flatbuffers::Verifier& verifier, table::Format format,
                                       std::size_t number, const wire::Members& members) {
   const auto& alternative = alternative_at<Value>(number - 1, static_cast<const Value*>(nullptr));
-  const Value value = alternative.create();
+  Value value = alternative.create();
   // Nothing shares the value yet, so it can still be changed.
   if (!table::read_table(verifier, format, alternative.layout(),
                          reinterpret_cast<const flatbuffers::Table&>(members),

@@ -17,6 +17,7 @@ Copies three_copies() {
 
 std::vector<std::string> messages() {
   std::vector<std::string> all;
+  all.reserve(kMessages);
   for (std::uint64_t sequence = 0; sequence < kMessages; ++sequence)
     all.push_back(ScriptedCluster::payload(sequence));
   return all;
