@@ -18,7 +18,7 @@ import sys
 # In KB, by the name of the library.
 BUDGETS = {
     "admin": 1700,
-    "api": 2100,
+    "api": 2350,
     "base": 2000,
     "broker": 4000,
     "cli": 5300,

@@ -54,6 +54,7 @@ class NodeCallChecks {
   void run() {
     admin_.await_health();
     admin_.create_topic("called", 1);
+    admin_.create_topic("spread", 6);  // so that every node is a main
     choose_nodes();
     check_local();
     check_remote();
