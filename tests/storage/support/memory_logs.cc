@@ -186,16 +186,17 @@ Result<Offset> MemoryLogs::find_time(LogId log, TimeUs time_us, TimeUs future_us
   ++reads_;
   const MemoryLog* found = find_log(log);
   if (found == nullptr) return Offset{0};
-  std::optional<Offset> first;
+  const Offset end = found->state.end_offset;
+  Offset first = end;
   for (auto it = found->find(found->state.start_offset); it != found->batches.end(); ++it) {
     if (it->info.append_time_us < time_us) {
-      first.reset();
+      first = end;
       continue;
     }
-    if (!first) first = std::max(it->info.base, found->state.start_offset);
+    if (first == end) first = std::max(it->info.base, found->state.start_offset);
     if (it->info.append_time_us <= future_us) break;
   }
-  return first.value_or(found->state.end_offset);
+  return first;
 }
 
 Result<std::vector<TimedStretch>> MemoryLogs::producer_times(LogId log, Offset from, Offset to) {
