@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
+
 #include "protocol/base/try_done.h"
 #include "server/backup/backup_calls.h"
 #include "server/broker/calls/ask.h"
@@ -27,16 +29,21 @@ void ask_backup_controller(CoreLoop& here, BackupRequest request, Done<BackupSta
                  });
 }
 
+// Only mains have pending bytes.
+std::vector<NodeId> online_mains(const Image& image) {
+  std::vector<NodeId> nodes = online_brokers(image);
+  std::erase_if(nodes, [&](NodeId node) { return image.loads.of(node).mains == 0; });
+  return nodes;
+}
+
 // The problem has the code kOverloaded, because with any other, a client that waits for a backup
 // would conclude that the backup has failed. The backup's own problem reports offline partitions.
-// Only mains have pending bytes.
-BackupState with_pending_bytes(BackupState state, const Image& image,
-                               const Responses<BackupResponse>& brokers) {
+BackupState with_pending_bytes(BackupState state, const Responses<BackupResponse>& brokers) {
   std::string missing;
   for (const auto& [node, response] : brokers) {
     if (response)
       state.pending_bytes += response->state.pending_bytes;
-    else if (image.loads.of(node).mains > 0)
+    else
       missing +=
           fmt::format("; the pending bytes omit node {}: {}", node, response.error().message);
   }
@@ -64,17 +71,16 @@ void list_stored_backups(Admitted<Action::kBackupList> admitted, Done<BackupStat
 
 void describe_backups(Admitted<Action::kBackupStatus> admitted, Done<BackupState> done) {
   CoreLoop& here = admitted.loop();
-  ask_backup_controller(
-      here, {.step = BackupStep::kStatus},
-      [&here, done = std::move(done)](Result<BackupState> known) mutable {
-        ANDYX_TRY_DONE(done, known);
-        ask_each(here, backup_call(), online_brokers(here.image()),
-                 {.step = BackupStep::kPendingBytes},
-                 [&here, state = std::move(*known),
-                  done = std::move(done)](const Responses<BackupResponse>& brokers) mutable {
-                   done(with_pending_bytes(std::move(state), here.image(), brokers));
-                 });
-      });
+  ask_backup_controller(here, {.step = BackupStep::kStatus},
+                        [&here, done = std::move(done)](Result<BackupState> known) mutable {
+                          ANDYX_TRY_DONE(done, known);
+                          ask_each(here, backup_call(), online_mains(here.image()),
+                                   {.step = BackupStep::kPendingBytes},
+                                   [state = std::move(*known), done = std::move(done)](
+                                       const Responses<BackupResponse>& brokers) mutable {
+                                     done(with_pending_bytes(std::move(state), brokers));
+                                   });
+                        });
 }
 
 void restore_topic(Admitted<Action::kBackupRestoreTopic> admitted, std::string topic,

@@ -36,6 +36,17 @@ class FloorsTest(unittest.TestCase):
             },
         )
 
+    def test_operations_build_frames_only_in_their_codecs(self) -> None:
+        source = "flatbuffers::FlatBufferBuilder builder;"
+        self.check(rejected={"server/api/a.cc": source}, accepted={"server/api/a_frames.cc": source})
+
+    def test_node_cannot_grow(self) -> None:
+        def node_with(members: int) -> dict[str, str]:
+            return {"server/broker/node.h": "\nstruct Node {" + "\n  std::map<int, int> a{1, 2};" * members + "\n};"}
+
+        self.check(rejected={}, accepted=node_with(58))
+        self.check(rejected=node_with(59), accepted={})
+
     def test_clocks_threads_waits_and_randomness_are_rejected(self) -> None:
         sources = [
             "using Clock = std::chrono::steady_clock;",

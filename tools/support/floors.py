@@ -150,8 +150,10 @@ def frame_faults_of(path: pathlib.Path) -> list[str]:
     return []
 
 
-def node_faults() -> list[str]:
-    text = re.sub(r"//.*", "", pathlib.Path(NODE_HEADER).read_text(encoding="utf-8"))
+def node_faults_of(path: pathlib.Path) -> list[str]:
+    if str(path) != NODE_HEADER:
+        return []
+    text = re.sub(r"//.*", "", path.read_text(encoding="utf-8"))
     body = text.partition("\nstruct Node {")[2].partition("\n};")[0]
     # Without what is in brackets, each data member ends with a semicolon or a comma.
     nested = 1
@@ -169,7 +171,7 @@ def main() -> int:
     stamp = stamp.absolute()
     os.chdir(sys.argv[1])
     seen = ["tools/support/determinism.py"]
-    faults = node_faults()
+    faults = []
     for tower in (SERVER, CLIENT):
         for folder in dict.fromkeys(tower + PARTS if tower is SERVER else tower):
             seen.append(folder)  # a new file changes its folder
@@ -177,7 +179,7 @@ def main() -> int:
                 if path.suffix not in (".h", ".cc"):
                     continue
                 seen.append(str(path))
-                faults += faults_of(path, tower) + client_faults_of(path) + read_faults_of(path)
+                faults += faults_of(path, tower) + client_faults_of(path) + read_faults_of(path) + node_faults_of(path)
                 faults += sibling_faults_of(path) + frame_faults_of(path) + determinism.faults_of(path)
     if faults:
         print("\n".join(dict.fromkeys(faults)), file=sys.stderr)
