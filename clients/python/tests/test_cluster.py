@@ -148,7 +148,8 @@ async def test_a_client_that_is_closed_while_it_seeks_a_server_leaves_nothing(ow
     own_server.kill()
     await condition(lambda: client._cluster.connection_of(1) is None)
     asking = asyncio.ensure_future(client.admin.list_topics())
-    await asyncio.to_thread(own_server.start)
+    assert not (await asyncio.wait([asking], timeout=0.2))[0]
+    own_server.start()  # This blocks the loop, so that no attempt succeeds before the close.
     await client.close()
     with pytest.raises(andyx.Closed):
         await asking
