@@ -174,7 +174,11 @@ void ReplicaCore::diverged(const FetchAnswer& answer) {
   matched_ = false;
   const auto own = copy_.epochs.end_of(answer.epoch, copy_.end);
   const Offset from = own ? std::min(answer.epoch_end, own->end) : copy_.start;
-  const bool nothing_left = answer.kind == FetchAnswer::Kind::kReset || from <= copy_.start;
+  // A new main may not know that retention has advanced the start. Returning to its start would
+  // make a member of the in-sync set forget committed offsets.
+  const bool keeps_start = own && from == copy_.start && answer.start < from && from < copy_.end;
+  const bool nothing_left =
+      answer.kind == FetchAnswer::Kind::kReset || (from <= copy_.start && !keeps_start);
   // After an unclean election, the truncated records may have superseded others that are gone here.
   const bool compacted = from < copy_.marks.reach && !injected(InjectedFault::kCutsCompactedLog);
   if (nothing_left || compacted) return cut({.from = copy_.start, .restart_at = answer.start});

@@ -128,6 +128,25 @@ TEST_CASE("the log is cut by epoch and offset, never to the committed offset") {
   CHECK(f.take().last_epoch == 1);
 }
 
+TEST_CASE("a replica does not return to the lower start of a new main") {
+  Fixture f;
+  f.copy.start = f.copy.committed = 8;
+  f.copy.epochs.trim(8);
+  f.follow(4, 1);
+  FetchAnswer answer = f.answer(AnswerKind::kDiverged);
+  answer.epoch = 3;
+  answer.epoch_end = 8;
+  answer.start = 2;
+  REQUIRE(f.take_answer(answer));
+  REQUIRE(f.cut);
+  CHECK(f.cut->from == 8);
+  CHECK_FALSE(f.cut->restart_at);
+  f.core.log_cut(f.now);
+  CHECK(f.copy.committed == 8);
+  CHECK(f.take().fetch_offset == 8);
+  CHECK(f.last.last_epoch == 3);
+}
+
 TEST_CASE("with nothing in common the log begins anew where the main's does") {
   Fixture f;
   f.follow(4, 1);
