@@ -17,6 +17,9 @@ constexpr std::uint8_t kWithTransactions = 3;
 constexpr std::uint8_t kSnapshotVersion = 2;
 constexpr std::uint8_t kWithoutContent = 1;  // the version before
 
+// The content of a Kafka batch of which only the beginning is known. Otherwise, it is always 0.
+constexpr std::uint32_t kRestFollows = 1;
+
 std::string describe(const batch::Header& header) {
   return "producer " + std::to_string(header.producer_id) + " epoch " +
          std::to_string(header.producer_epoch) + " sequence " + std::to_string(header.sequence);
@@ -240,8 +243,10 @@ void ProducerTable::record_sequence(const batch::Header& header) {
   producer.last_append_time_us = header.append_time_us;
   producer.last_end_offset = header.end_offset();
   // Compaction can split a native batch, and every part keeps the sequence of the whole batch.
-  if (!producer.batches.empty() && producer.batches.back().sequence == sequence &&
-      producer.batches.back().end_offset == header.base_offset) {
+  // The start of a log can split any batch; see encode().
+  if (!producer.batches.empty() && producer.batches.back().end_offset == header.base_offset &&
+      (producer.batches.back().sequence == sequence ||
+       (header.is_kafka() && producer.batches.back().content == kRestFollows))) {
     producer.batches.back().end_offset = header.end_offset();
     producer.batches.back().content = 0;
     return;
@@ -350,20 +355,27 @@ std::vector<std::uint8_t> ProducerTable::encode(Offset covered) const {
     const auto& batches = producer.batches;
     const auto end =
         std::partition_point(batches.begin(), batches.end(),
-                             [&](const ProducerBatch& b) { return b.end_offset <= covered; });
+                             [&](const ProducerBatch& b) { return b.base_offset < covered; });
     const auto begin =
         end - std::min<std::ptrdiff_t>(end - batches.begin(), limits::kProducerBatchesRemembered);
     put_number(out, id);
     put_number(out, producer.epoch);
-    put_number(out, end == batches.end() ? producer.next_sequence : end->sequence);
+    // After a purge, a log can start inside a batch. A new replica receives only the rest of it,
+    // but must recognize a retry of the whole batch.
+    const bool is_kafka = is_kafka_sequence(id, producer.next_sequence);
+    const std::uint64_t uncovered =
+        begin != end && end[-1].end_offset > covered ? end[-1].end_offset - covered : 0;
+    const std::uint64_t next = end == batches.end() ? producer.next_sequence : end->sequence;
+    put_number(out, is_kafka ? next - uncovered : next);
     put_number(out, batch::zigzag(producer.last_append_time_us));
     put_number(out, static_cast<std::uint64_t>(end - begin));
     for (auto b = begin; b != end; ++b) {
       put_number(out, b->sequence);
       put_number(out, b->base_offset);
-      put_number(out, b->end_offset - b->base_offset);
+      put_number(out, std::min(b->end_offset, covered) - b->base_offset);
       put_number(out, batch::zigzag(b->append_time_us));
-      put_number(out, b->content);
+      const std::uint32_t partial_content = is_kafka ? kRestFollows : 0;
+      put_number(out, b->end_offset > covered ? partial_content : b->content);
     }
   }
   transactions_.encode(covered, out);

@@ -122,7 +122,7 @@ class ProducerTable {
   std::size_t size() const { return producers_.size(); }
 
   // Compact and versioned; carries `covered`, the log offset up to which it speaks (replay from
-  // there). Only batches that end at or below `covered` are written.
+  // there). Of a batch that contains that offset, only the part below it is written.
   std::vector<std::uint8_t> encode(Offset covered) const;
   struct Snapshot;
   static Result<Snapshot> decode(ByteSpan bytes);  // kCorrupt

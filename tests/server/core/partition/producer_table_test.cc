@@ -57,6 +57,29 @@ TEST_CASE("a dead letter is not stored before a predecessor that was rejected") 
   CHECK(is_new(table, header(kLetters, 0, 7, 0, 1)));  // after a letter that has expired
 }
 
+TEST_CASE("a replica whose log starts inside a batch recognizes a retry of that batch") {
+  for (const batch::Kind kind : {batch::Kind::kNative, batch::Kind::kKafka}) {
+    const bool is_kafka = kind == batch::Kind::kKafka;
+    batch::Header whole = header(kProducer, 1, 0, 0);
+    batch::Header rest = header(kProducer, 1, is_kafka ? 4 : 0, 4, 6);
+    batch::Header next = header(kProducer, 1, is_kafka ? 10 : 1, 10);
+    whole.kind = rest.kind = next.kind = kind;
+    ProducerTable original;
+    original.replay(whole);
+    auto replica = ProducerTable::decode(original.encode(4));
+    REQUIRE(replica);
+    replica->table.replay(rest);
+    CHECK(is_new(replica->table, next));
+    replica->table.replay(next);
+    for (const batch::Header& retried : {whole, next}) {
+      const auto verdict = replica->table.check(retried);
+      REQUIRE(verdict);
+      CHECK(verdict->duplicate);
+      CHECK(verdict->original.base_offset == retried.base_offset);
+    }
+  }
+}
+
 TEST_CASE("batches without a producer are always new and never remembered") {
   ProducerTable table;
   table.record(header(0, 0, 5, 0));
