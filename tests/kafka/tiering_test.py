@@ -77,6 +77,14 @@ def test_a_delayed_message_is_tiered_once_it_is_due(tiered: Node) -> None:
     assert sorted(tiered.cli("consume", "t", "-s", "s", "-n", "2").split()) == ["now", "soon"]
 
 
+def test_a_subscription_without_consumers_does_not_keep_due_messages_on_disk(tiered: Node) -> None:
+    tiered.cli("subscription", "create", "t", "s")
+    for value in ("first", "second", "third"):
+        tiered.cli("produce", "t", "--deliver-at", "1s", stdin=f"{value}\n")
+        evict(tiered, "t")
+    assert tiered.cli("consume", "t", "-s", "s", "-n", "3").split() == ["first", "second", "third"]
+
+
 def test_retention_counts_the_disk_and_the_store_together(tiered: Node) -> None:
     values = fill(tiered, "t", 100)
     evict(tiered, "t")

@@ -309,6 +309,8 @@ void Subscription::log_start_advanced(Offset start, bool asked) {
 }
 
 void Subscription::delayed_counted() {
+  // Without consumers, nothing else would notice a new message, which would hold back tiering.
+  if (ready_ && streams_.empty()) arm();
   if (!started_ || core_.expired() == expired_reported_) return;
   report_expired(
       "retention deleted delayed messages before they were delivered",
