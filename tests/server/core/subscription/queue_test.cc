@@ -6,11 +6,11 @@ namespace andyx::server {
 namespace {
 
 constexpr TimeUs kSecond = 1'000'000;
-constexpr DeliveryPolicy kPolicy{.queue = true,
-                                 .ack_timeout_ms = 60'000,
-                                 .backoff_ms = 1'000,
-                                 .max_backoff_ms = 3'000,
-                                 .max_deliveries = 4};
+const DeliveryPolicy kPolicy{.queue = true,
+                             .ack_timeout_ms = 60'000,
+                             .backoff_ms = 1'000,
+                             .max_backoff_ms = 3'000,
+                             .max_deliveries = 4};
 
 StreamOptions worker(bool adaptive = false) {
   return {.attach_epoch = 1,
