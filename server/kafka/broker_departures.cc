@@ -7,8 +7,8 @@
 namespace andyx::server::kafka {
 namespace {
 
-// A broker completes its last requests immediately after it has been declared offline.
-constexpr std::uint64_t kBrokerLingerMs = 2'000;
+// While a leader is unreachable, librdkafka asks for metadata about once per second.
+constexpr std::uint64_t kBrokerLingerMs = 3'000;
 // By default, librdkafka forgets a coordinator that it has not used for 15 minutes.
 constexpr std::uint64_t kStaleCoordinatorMs = 1'200'000;
 
@@ -22,6 +22,9 @@ bool all_coordinators_online(const Image& image) {
 }  // namespace
 
 void BrokerDepartures::update(const Image& image, std::uint64_t now_ms) {
+  for (const auto& [id, known] : known_) {
+    if (known.listed_until_ms > now_ms_ && known.listed_until_ms <= now_ms) ++count_;
+  }
   now_ms_ = now_ms;
   // This node does not know which brokers left before it started.
   if (!position_) stale_until_ms_ = now_ms + kStaleCoordinatorMs;
@@ -35,11 +38,7 @@ void BrokerDepartures::update(const Image& image, std::uint64_t now_ms) {
 void BrokerDepartures::follow_brokers(const Image& image) {
   for (auto& [id, known] : known_) {
     if (known.listed_until_ms || find_listener(image, id, listener_) != nullptr) continue;
-    // Below feature level 3, the metadata does not distinguish a shutdown from a failure.
-    const auto node = image.find_node(id);
-    const bool is_shutting_down =
-        node && (node->announced_stop || image.feature_level < FeatureLevel::kSecondFailure);
-    known.listed_until_ms = now_ms_ + (is_shutting_down ? kBrokerLingerMs : 0);
+    known.listed_until_ms = now_ms_ + kBrokerLingerMs;
     ++count_;
     stale_until_ms_ = now_ms_ + kStaleCoordinatorMs;
   }

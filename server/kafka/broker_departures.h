@@ -1,9 +1,10 @@
 // Tracks the brokers that have gone offline, for the clients of one listener.
 //
 // When a broker disappears from a Metadata response, librdkafka abandons its requests to that
-// broker and sends them again, although a broker that is shutting down still responds to them. Such
-// a broker therefore stays listed for a moment, but only for librdkafka, because other clients keep
-// using a follower for as long as it is listed.
+// broker and sends them again, although a broker that is shutting down still responds to them. If
+// the same response moves that broker's partitions, a consumer that is validating its positions can
+// deadlock (librdkafka issue 5476). An offline broker therefore stays listed for a moment, but only
+// for librdkafka, because other clients keep using a follower for as long as it is listed.
 //
 // librdkafka also keeps a broker that has disappeared as the cached coordinator of a group, and
 // looks for another one only when one of its connections opens, closes or fails. Its admin
@@ -49,12 +50,12 @@ class BrokerDepartures {
   // Follows the metadata and the time. Call it regularly, and before the other methods.
   void update(const Image& image, std::uint64_t now_ms);
 
-  // Returns the offline brokers that librdkafka's producers should still see in Metadata responses.
+  // Returns the offline brokers that librdkafka should still see in Metadata responses.
   std::vector<Broker> lingering() const;
   // Returns whether a client may have cached a coordinator that has disappeared from Metadata
   // responses, and would find the new one if it asked now.
   bool may_have_stale_coordinators() const;
-  // Returns how often a broker has gone offline.
+  // Returns how often a broker has gone offline or has stopped lingering.
   std::uint64_t count() const { return count_; }
 
  private:

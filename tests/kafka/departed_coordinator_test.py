@@ -1,8 +1,12 @@
-"""librdkafka with default options keeps committing offsets in transactions after the group's coordinator has left."""
+"""librdkafka with default options keeps working after a broker has left, such as the coordinator of its group."""
 
+import os
+import signal
+import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
@@ -123,7 +127,7 @@ def test_an_idle_application_and_admin_clients_survive_a_coordinator_that_never_
 
     survivor = cluster.running()
     wait_for(lambda: lost.id not in listed_brokers(survivor), "the failover")
-    assert lost.id not in listed_brokers(survivor, topic)
+    wait_for(lambda: lost.id not in listed_brokers(survivor, topic), "the end of the lingering")
     assert committed_offsets(survivor, group) == {0: 1}
     with Process([*list_groups, "--bootstrap-server", survivor.kafka]) as java:
         assert (java.wait(), java.output().split()) == (0, [group])
@@ -153,13 +157,51 @@ def test_an_admin_client_reconnects_if_its_metadata_came_from_the_failed_broker(
 
 
 @pytest.mark.failover
-def test_only_librdkafka_sees_a_broker_that_is_shutting_down(start_cluster: Callable[..., Cluster], topic: str) -> None:
+def test_an_admin_client_reconnects_if_it_saw_a_lingering_broker(
+    start_cluster: Callable[..., Cluster], topic: str
+) -> None:
+    cluster = start_cluster()
+    cluster.create_topic(topic)
+    cluster[3].kill()
+    wait_for(lambda: cluster[3].id not in listed_brokers(cluster[1]), "the failover")
+    with cluster[1].connect() as connection:
+        connection.request(ApiVersionsRequest(client_software_name="librdkafka", client_software_version="1.0"), 3)
+        request = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name=topic)])
+        assert cluster[3].id in {broker.node_id for broker in connection.request(request, 12).brokers}
+        assert connection.is_closed_by_server()
+
+
+# librdkafka can deadlock if one response removes a broker and moves the partitions that it was validating there.
+@pytest.mark.failover
+def test_consumers_that_validate_their_positions_survive_the_leader(
+    start_cluster: Callable[..., Cluster], topic: str
+) -> None:
+    partitions, consumers = 90, 16
+    cluster = start_cluster("--failure-timeout-ms", "6000")
+    cluster.create_topic(topic, partitions)
+    with Producer({"bootstrap.servers": cluster.kafka}) as producer:
+        for partition in range(partitions):
+            producer.produce(topic, b"record", partition=partition)
+        assert producer.flush(PATIENCE_S) == 0
+    script = Path(__file__).parent / "support/validating_consumers.py"
+    os.kill(cluster[3].pid, signal.SIGSTOP)
+    with Process([sys.executable, script, cluster[1].kafka, topic, str(partitions), str(consumers)]) as application:
+        wait_for(lambda: "validating" in application.output(), "the validation")
+        cluster[3].kill()
+        assert application.wait() == 0
+
+
+@pytest.mark.failover
+@pytest.mark.parametrize("leave", [Node.stop, Node.kill])
+def test_only_librdkafka_sees_a_broker_that_has_just_left(
+    start_cluster: Callable[..., Cluster], topic: str, leave: Callable[[Node], None]
+) -> None:
     cluster = start_cluster()
     cluster.create_topic(topic)
     survivor, leaving = cluster[1], cluster[3]
     with ThreadPoolExecutor() as pool:
-        stopped = pool.submit(leaving.stop)
-        wait_for(lambda: leaving.id not in listed_brokers(survivor, topic, software="sarama"), "the shutdown")
+        stopped = pool.submit(leave, leaving)
+        wait_for(lambda: leaving.id not in listed_brokers(survivor, topic, software="sarama"), "the failover")
         assert leaving.id in listed_brokers(survivor, topic)
         stopped.result()
     wait_for(lambda: leaving.id not in listed_brokers(survivor, topic))

@@ -178,8 +178,8 @@ class MetadataCall : public std::enable_shared_from_this<MetadataCall> {
     exchange_->respond(response);
   }
 
-  // Producers name their topics. An admin client names none when it looks for the brokers to send
-  // ListGroups or ListTransactions to, and would wait for an offline one.
+  // Producers and consumers name their topics. An admin client names none when it looks for the
+  // brokers to send ListGroups or ListTransactions to, and would wait for an offline one.
   void list_departed_brokers(wire::MetadataResponse& response) const {
     for (const auto& broker : exchange_->departures().lingering()) {
       auto& listed = response.brokers.emplace_back();
