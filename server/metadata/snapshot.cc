@@ -176,7 +176,7 @@ Offset<wire::NodeSnapshot> write(FlatBufferBuilder& out, const NodeRecord& node)
   return wire::CreateNodeSnapshot(out, node.id, &disk_id, node.incarnation, host, node.port,
                                   node.registered_us, node.peer_port, node.roles, node.alive,
                                   node.draining, node.peer_life, zone, node.left_behind,
-                                  node.replaceable, listener_vector, node.announced_stop);
+                                  node.replaceable, listener_vector);
 }
 
 std::shared_ptr<const SubscriptionRecord> read(const wire::SubscriptionSnapshot& from) {
@@ -229,7 +229,6 @@ std::shared_ptr<const NodeRecord> read(const wire::NodeSnapshot& from) {
   if (from.zone() != nullptr) node.zone = from.zone()->str();
   node.left_behind = from.left_behind();
   node.replaceable = from.replaceable();
-  node.announced_stop = from.announced_stop();
   if (from.kafka_listeners() != nullptr) {
     for (const wire::KafkaListenerSnapshot* listener : *from.kafka_listeners())
       node.kafka_listeners.push_back(

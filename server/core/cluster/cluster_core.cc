@@ -244,10 +244,7 @@ void ClusterCore::expire_sessions(std::int64_t now_ms) {
     if (node == options_.self || (lasts && !leaves)) continue;
     if (!is_open(tag_of(NodeLostCommand{node, session.incarnation})))
       lead_by_whole_copies(now_ms, node);
-    propose(NodeLostCommand{.node_id = node,
-                            .incarnation = session.incarnation,
-                            .announced_stop = session.health.stopping},
-            now_ms);
+    propose(NodeLostCommand{node, session.incarnation}, now_ms);
   }
 }
 

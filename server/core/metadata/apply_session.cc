@@ -7,10 +7,9 @@
 namespace andyx::server {
 namespace {
 
-void put_alive(Image& image, const NodeRecord& node, bool alive, bool announced_stop) {
+void put_alive(Image& image, const NodeRecord& node, bool alive) {
   auto changed = std::make_shared<NodeRecord>(node);
   changed->alive = alive;
-  changed->announced_stop = announced_stop && image.feature_level >= FeatureLevel::kSecondFailure;
   if (alive) changed->left_behind = changed->replaceable = false;
   image.nodes.put(std::move(changed));
 }
@@ -39,7 +38,7 @@ Outcome NodeLostCommand::apply(Image& image, TimeUs) const {
     if (spreads_mains && record.main == node_id) successors.elect(record);
     session_lost(record, node_id);
   });
-  put_alive(image, **node, false, announced_stop);
+  put_alive(image, **node, false);
   return {};
 }
 
@@ -49,7 +48,7 @@ Outcome NodeFoundCommand::apply(Image& image, TimeUs) const {
   change_partitions(image, node_id, [&](const Topic&, ReplicationRecord& record) {
     session_found(record, node_id);
   });
-  put_alive(image, **node, true, false);
+  put_alive(image, **node, true);
   return {};
 }
 

@@ -94,7 +94,6 @@ struct NodeLostCommand {
   // Elects the in-sync replica that leads the fewest partitions instead of the first one. It is set
   // from FeatureLevel::kLongRunning.
   bool spreads_mains = false;
-  bool announced_stop = false;  // See NodeRecord. It has no effect below feature level 3.
   Outcome apply(Image& image, TimeUs time_us) const;
 };
 struct NodeFoundCommand {

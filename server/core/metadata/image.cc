@@ -32,7 +32,6 @@ enum HashedKind : std::uint64_t {
   kAcl,
   kGroupConfig,
   kSchemaRegistry,
-  kAnnouncedStop,
   kRemovedNode,
   kDeletedTopic
 };
@@ -137,7 +136,6 @@ std::uint64_t hash_content(const NodeRecord& node) {
     hash.text(node.zone).number(node.left_behind).number(node.replaceable);
   for (const KafkaListener& listener : node.kafka_listeners)
     hash.number(kKafkaListener).text(listener.name).text(listener.host).number(listener.port);
-  if (node.announced_stop) hash.number(kAnnouncedStop);
   return hash.finish();
 }
 

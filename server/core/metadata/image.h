@@ -106,7 +106,6 @@ struct NodeRecord {
   bool replaceable = false;  // an operator has accepted the loss of its disk
   // Empty until this incarnation has announced them, shortly after it has registered.
   std::vector<KafkaListener> kafka_listeners{};
-  bool announced_stop = false;  // It is offline after a graceful shutdown. From feature level 3.
 };
 
 // A data directory that can never register again. See removed_nodes.h.

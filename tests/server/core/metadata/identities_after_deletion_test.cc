@@ -86,9 +86,7 @@ TEST_CASE("below feature level 3, the metadata keeps nothing that older nodes wo
   AtLevel cluster(FeatureLevel::kLongRunning);
   cluster.create_and_delete("again");
   CHECK(cluster.create_and_delete("again") == 1);
-  REQUIRE(cluster.apply(NodeLostCommand{.node_id = 2, .incarnation = 1, .announced_stop = true})
-              .status);
-  CHECK_FALSE(cluster.image().find_node(2)->announced_stop);
+  REQUIRE(cluster.apply(NodeLostCommand{.node_id = 2, .incarnation = 1}).status);
   REQUIRE(cluster.apply(RemoveNodeCommand{2}).status);
   CHECK(cluster.image().removed_nodes.empty());
   CHECK(cluster.image().deleted_topics.empty());
