@@ -5,13 +5,13 @@
 #include <xxhash.h>
 
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <cstring>
 #include <utility>
 
 #include "protocol/base/try.h"
 #include "protocol/text/encodings.h"
+#include "protocol/text/numbers.h"
 #include "storage/files/page_cache.h"
 #include "storage/files/twin_place.h"
 #include "storage/files/twin_text.h"
@@ -30,11 +30,7 @@ std::string format_text(int version) {
 }
 
 int version_of(std::string_view text) {
-  int version = 0;
-  if (text.starts_with(kFormatWords)) {
-    std::from_chars(text.data() + kFormatWords.size(), text.data() + text.size(), version);
-  }
-  return version;
+  return text.starts_with(kFormatWords) ? leading_number<int>(text.substr(kFormatWords.size())) : 0;
 }
 
 // A newer version may have more to say.

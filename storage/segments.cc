@@ -1,12 +1,12 @@
 #include "storage/segments.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "protocol/text/numbers.h"
 #include "storage/holes.h"
 #include "storage/rocksdb_error.h"
 #include "storage/wal_file.h"
@@ -20,9 +20,7 @@ constexpr std::string_view kSuffix = ".log";
 FileNumber number_of(std::string_view name) {
   if (!name.ends_with(kSuffix)) return 0;
   name.remove_suffix(kSuffix.size());
-  FileNumber number = 0;
-  const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number);
-  return error == std::errc() && end == name.data() + name.size() ? number : 0;
+  return parse_number<FileNumber>(name).value_or(0);
 }
 
 }  // namespace

@@ -1,21 +1,15 @@
 #include "storage/truncation.h"
 
 #include <algorithm>
-#include <chrono>
 #include <mutex>
 
 #include "protocol/batch/batch_reader.h"
+#include "storage/steady_time.h"
 
 namespace andyx::storage {
 namespace {
 
 constexpr int kTruncateAttempts = 8;  // each after a generation was cut meanwhile
-
-std::int64_t unix_time_us() {
-  return std::chrono::duration_cast<std::chrono::microseconds>(
-             std::chrono::system_clock::now().time_since_epoch())
-      .count();
-}
 
 }  // namespace
 
@@ -80,7 +74,7 @@ Result<Truncation::Plan> Truncation::plan(LogId log, Offset from) {
   plan.version = layout->version;
   plan.head = {.start = before.start_offset, .end = from};
   plan.cut.saved_as = "log-" + std::to_string(log) + "-" + std::to_string(from) + "-" +
-                      std::to_string(plan.cut.to) + "-at-" + std::to_string(unix_time_us());
+                      std::to_string(plan.cut.to) + "-at-" + std::to_string(wall_time_us());
   auto file = directory_.create_cut_file(plan.cut.saved_as);
   if (!file) return std::unexpected(file.error());
   if (const auto lost = table_.next_lost(log, from > 0 ? from - 1 : 0); lost && lost->from < from) {

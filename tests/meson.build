@@ -21,7 +21,8 @@ test_doubles = declare_dependency(link_with: [
 # Compiled once, for all of them.
 doctest = declare_dependency(
   link_with: static_library('doctest',
-    files('doctest_implementation.cc', 'doctest_main.cc'),
+    files('doctest_implementation.cc', 'doctest_main.cc',
+      'integration/support/failure_watch.cc', 'integration/support/temp_dir.cc'),
     include_directories: root_inc,
     override_options: test_options + ['unity=off']),  # a suite may have its own main
   dependencies: test_doubles)

@@ -142,5 +142,5 @@ executable('compare-load',
     'measure/compare_load/redis.cc',
   ),
   implicit_include_directories: false,
-  dependencies: [bench_dep, cli11, json],
+  dependencies: [bench_dep, files_dep, cli11, json],
   build_by_default: false)

@@ -1,8 +1,7 @@
 #include "clients/text/choices.h"
 
-#include <charconv>
-
 #include "clients/text/time_text.h"
+#include "protocol/text/numbers.h"
 
 namespace andyx::tools {
 
@@ -60,10 +59,8 @@ Result<client::Start> parse_start(std::string_view text, TimeUs now_us) {
   if (text == "latest") return client::Start::latest();
   constexpr std::string_view kOffset = "offset:";
   if (text.starts_with(kOffset)) {
-    const std::string_view digits = text.substr(kOffset.size());
-    std::int64_t offset = 0;
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), offset);
-    if (error != std::errc{} || end != digits.data() + digits.size() || offset < 0) {
+    const auto offset = parse_number<std::int64_t>(text.substr(kOffset.size())).value_or(-1);
+    if (offset < 0) {
       return fail(ErrorCode::kBadArgument,
                   "'" + std::string(text) +
                       "' is not a position: 'offset:' must be followed by a non-negative integer");

@@ -1,13 +1,13 @@
 #include "clients/text/dead_letters.h"
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <string_view>
 #include <utility>
 
 #include "protocol/base/kafka_group_name.h"
 #include "protocol/net/loop.h"
+#include "protocol/text/numbers.h"
 
 namespace andyx::cli {
 namespace {
@@ -122,15 +122,11 @@ std::optional<std::string_view> origin_header(const client::Message& message,
 }
 
 Result<client::DeadLetterId> parse_dead_letter_id(std::string_view text) {
-  client::DeadLetterId id;
-  const auto parse = [](std::string_view digits, auto& number) {
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-    return error == std::errc{} && end == digits.data() + digits.size();
-  };
   const std::size_t colon = text.find(':');
-  if (colon != std::string_view::npos && parse(text.substr(0, colon), id.partition) &&
-      parse(text.substr(colon + 1), id.offset))
-    return id;
+  const auto partition = parse_number<std::uint32_t>(text.substr(0, colon));
+  const auto offset = parse_number<Offset>(text.substr(colon + 1));
+  if (colon != std::string_view::npos && partition && offset)
+    return client::DeadLetterId{.partition = *partition, .offset = *offset};
   return fail(ErrorCode::kBadArgument,
               "'" + std::string(text) + "' is not the position of a dead letter, such as 0:17");
 }

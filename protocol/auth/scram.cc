@@ -1,6 +1,5 @@
 #include "protocol/auth/scram.h"
 
-#include <charconv>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -8,6 +7,7 @@
 
 #include "protocol/auth/crypto.h"
 #include "protocol/text/encodings.h"
+#include "protocol/text/numbers.h"
 
 namespace andyx::auth {
 namespace {
@@ -136,10 +136,8 @@ Result<std::string> ScramClient::answer(std::string_view challenge) {
   if (nonce.size() <= nonce_.size() || !nonce.starts_with(nonce_))
     return not_scram("the server's nonce does not match the client's");
   auto salt = from_base64(fields.at('s'));
-  std::uint32_t iterations = 0;
-  const auto [end, error] = std::from_chars(count.data(), count.data() + count.size(), iterations);
-  if (!salt || error != std::errc{} || end != count.data() + count.size() ||
-      iterations < kIterations || iterations > kMostIterations)
+  const auto iterations = parse_number<std::uint32_t>(count).value_or(0);
+  if (!salt || iterations < kIterations || iterations > kMostIterations)
     return not_scram("the server sent an invalid salt or an iteration count outside the range " +
                      std::to_string(kIterations) + " to " + std::to_string(kMostIterations));
   std::string client_key;

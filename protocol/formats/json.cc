@@ -1,6 +1,5 @@
 #include "protocol/formats/json.h"
 
-#include <charconv>
 #include <cstdint>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -9,6 +8,7 @@
 #include <utility>
 #include <vector>
 #include "protocol/text/json_reader.h"
+#include "protocol/text/numbers.h"
 
 namespace andyx::formats {
 namespace {
@@ -35,9 +35,7 @@ Json object_of(OpenContainer& container) {
 
 template <typename Integer>
 Json integer_or_double(std::string_view number) {
-  Integer integer = 0;
-  const auto [end, error] = std::from_chars(number.begin(), number.end(), integer);
-  if (error == std::errc() && end == number.end()) return integer;
+  if (const auto integer = parse_number<Integer>(number)) return *integer;
   return json_double(number);
 }
 

@@ -51,8 +51,4 @@ Result<const protocol::Frame*> verify_frame(ByteSpan bytes) {
   return root;
 }
 
-std::uint64_t correlation_of(ByteSpan bytes) {
-  return is_valid(bytes) ? protocol::GetSizePrefixedFrame(bytes.data())->correlation_id() : 0;
-}
-
 }  // namespace andyx::frame

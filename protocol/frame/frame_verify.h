@@ -10,11 +10,7 @@
 namespace andyx::frame {
 
 // Verifies a whole size-prefixed frame (depth and tables bounded), then that the body's type is
-// known and the body not null. kBadFrame or kUnknownBody otherwise; for kUnknownBody the
-// correlation id can be read with `correlation_of`. The pointer is into `frame`.
+// known and the body not null. kBadFrame or kUnknownBody otherwise. The pointer is into `frame`.
 Result<const protocol::Frame*> verify_frame(ByteSpan frame);
-
-// The correlation id of a frame that was refused with kUnknownBody; 0 when it cannot be read.
-std::uint64_t correlation_of(ByteSpan frame);
 
 }  // namespace andyx::frame

@@ -1,9 +1,9 @@
 #include <arpa/inet.h>
 
-#include <charconv>
 #include <string_view>
 
 #include "protocol/net/tcp.h"
+#include "protocol/text/numbers.h"
 
 namespace andyx::net {
 namespace {
@@ -48,12 +48,9 @@ Result<Address> Address::parse(std::string_view text) {
   if (host.find_first_of(" \t\r\n/") != std::string_view::npos || host.size() > 255) {
     return bad(text, "the host name is too long or contains a space or a slash");
   }
-  Address address{.host = std::string(host)};
-  const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), address.port);
-  if (error != std::errc{} || end != port.data() + port.size()) {
-    return bad(text, "the port is not a number from 0 to 65535");
-  }
-  return address;
+  const auto number = parse_number<std::uint16_t>(port);
+  if (!number) return bad(text, "the port is not a number from 0 to 65535");
+  return Address{.host = std::string(host), .port = *number};
 }
 
 Result<Address> Address::parse_server(std::string_view text) {

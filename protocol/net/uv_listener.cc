@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "protocol/base/file_descriptor.h"
 #include "protocol/net/descriptor_reserve.h"
 #include "protocol/net/duplicate_descriptor.h"
 #include "protocol/net/system_environment.h"
@@ -18,21 +19,6 @@ namespace andyx::net {
 namespace {
 
 constexpr int kBacklog = 1'024;
-
-class Socket {
- public:
-  explicit Socket(int fd) : fd_(fd) {}
-  Socket(Socket&& other) noexcept : fd_(other.release()) {}
-  Socket& operator=(Socket&&) = delete;
-  ~Socket() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  int fd() const { return fd_; }
-  int release() { return std::exchange(fd_, -1); }
-
- private:
-  int fd_;
-};
 
 std::unexpected<Error> cannot_listen(const Address& address, int error) {
   const auto code = error == EADDRINUSE                         ? ErrorCode::kAddressInUse
@@ -46,13 +32,13 @@ std::unexpected<Error> cannot_listen(const Address& address, int error) {
 }
 
 // Binds a new socket; returns errno or 0.
-int bind_socket(const Socket& socket, const SocketAddress& address, bool share_port) {
+int bind_socket(const FileDescriptor& socket, const SocketAddress& address, bool share_port) {
   const int on = 1;
-  if (socket.fd() < 0) return errno;
-  if (setsockopt(socket.fd(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) return errno;
-  if (share_port && setsockopt(socket.fd(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) != 0)
+  if (socket.get() < 0) return errno;
+  if (setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) return errno;
+  if (share_port && setsockopt(socket.get(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) != 0)
     return errno;
-  if (bind(socket.fd(), reinterpret_cast<const sockaddr*>(&address), length_of(address)) != 0)
+  if (bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), length_of(address)) != 0)
     return errno;
   return 0;
 }
@@ -77,27 +63,27 @@ struct Probed {
 };
 
 Probed probe(const SocketAddress& address) {
-  const Socket alone(new_socket(address));
+  const FileDescriptor alone(new_socket(address));
   if (const int error = bind_socket(alone, address, false); error != 0) return {.error = error};
   // Sockets that are bound, but do not listen (yet), are only found by listening. Two probes at
   // once refuse each other.
-  if (::listen(alone.fd(), 1) != 0) {
+  if (::listen(alone.get(), 1) != 0) {
     const int error = errno;
     return {.error = error, .may_be_another_probe = error == EADDRINUSE};
   }
   // The claim takes its place before it goes: other probes meet one of the two at every instant.
   const int on = 1;
-  if (setsockopt(alone.fd(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) != 0)
+  if (setsockopt(alone.get(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) != 0)
     return {.error = errno};
   SocketAddress same{};
   socklen_t length = sizeof same;
-  if (getsockname(alone.fd(), reinterpret_cast<sockaddr*>(&same), &length) != 0)
+  if (getsockname(alone.get(), reinterpret_cast<sockaddr*>(&same), &length) != 0)
     return {.error = errno};
-  Socket claim(new_socket(same));
+  FileDescriptor claim(new_socket(same));
   if (const int error = bind_socket(claim, same, true); error != 0) return {.error = error};
   // With SO_REUSEADDR it would stand in nobody's way.
   const int off = 0;
-  if (setsockopt(claim.fd(), SOL_SOCKET, SO_REUSEADDR, &off, sizeof off) != 0)
+  if (setsockopt(claim.get(), SOL_SOCKET, SO_REUSEADDR, &off, sizeof off) != 0)
     return {.error = errno};
   return {.fd = claim.release()};
 }
@@ -112,8 +98,8 @@ class ListenerState final : public OwnedHandle<uv_tcp_t> {
   }
 
   // Takes the descriptor over; a libuv error or 0.
-  int listen(Socket& socket) {
-    const int rc = uv_tcp_open(&handle_, socket.fd());
+  int listen(FileDescriptor& socket) {
+    const int rc = uv_tcp_open(&handle_, socket.get());
     if (rc != 0) return rc;
     socket.release();
     return uv_listen(
@@ -133,11 +119,11 @@ class ListenerState final : public OwnedHandle<uv_tcp_t> {
 // in the socket's backlog for a while.
 class UvListener final : public Listener {
  public:
-  UvListener(UvLoop& loop, Socket socket, OnAccept on_accept)
+  UvListener(UvLoop& loop, FileDescriptor socket, OnAccept on_accept)
       : loop_(loop),
         socket_(std::move(socket)),
         on_accept_(std::move(on_accept)),
-        port_(bound_port(socket_.fd())),
+        port_(bound_port(socket_.get())),
         pause_(loop.timer()) {}
   UvListener(const UvListener&) = delete;
   UvListener& operator=(const UvListener&) = delete;
@@ -145,8 +131,8 @@ class UvListener final : public Listener {
   std::uint16_t port() const override { return port_; }
 
   int start() {
-    Socket own(duplicate_descriptor(socket_.fd()));
-    if (own.fd() < 0) return -errno;
+    FileDescriptor own(duplicate_descriptor(socket_.get()));
+    if (own.get() < 0) return -errno;
     state_ = new ListenerState(loop_, *this);
     const int rc = state_->listen(own);
     if (rc != 0) close();
@@ -170,7 +156,7 @@ class UvListener final : public Listener {
   }
 
   UvLoop& loop_;
-  Socket socket_;
+  FileDescriptor socket_;
   OnAccept on_accept_;
   std::uint16_t port_;
   std::unique_ptr<Loop::Timer> pause_;
@@ -235,7 +221,7 @@ Result<std::unique_ptr<Listener>> SystemEnvironment::listen(Loop& loop, const Ad
   if (uv_loop.closing()) return fail(ErrorCode::kShuttingDown, "the event loop has stopped");
   const auto target = resolve_to_bind(address);
   if (!target) return std::unexpected(target.error());
-  Socket socket(new_socket(*target));
+  FileDescriptor socket(new_socket(*target));
   if (const int error = bind_socket(socket, *target, true); error != 0)
     return cannot_listen(address, error);
   auto listener = std::make_unique<UvListener>(uv_loop, std::move(socket), std::move(on_accept));

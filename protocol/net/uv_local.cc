@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "protocol/base/file_descriptor.h"
 #include "protocol/net/descriptor_reserve.h"
 #include "protocol/net/local.h"
 #include "protocol/net/system_environment.h"
@@ -20,21 +21,6 @@ namespace {
 
 constexpr int kLocalBacklog = 64;
 
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Descriptor& operator=(Descriptor&&) = delete;
-  ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  int fd() const { return fd_; }
-  int release() { return std::exchange(fd_, -1); }
-
- private:
-  int fd_;
-};
-
 int new_socket() { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); }
 
 // `call` is bind() or connect(). An address has room for 108 bytes: the way goes by the open
@@ -42,10 +28,10 @@ int new_socket() { return ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NO
 template <typename Call>
 int at_path(const std::filesystem::path& path, Call call) {
   const std::string parent = path.has_parent_path() ? path.parent_path().string() : ".";
-  const Descriptor directory(::open(parent.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-  if (directory.fd() < 0) return errno;
+  const FileDescriptor directory(::open(parent.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  if (directory.get() < 0) return errno;
   const std::string way =
-      "/proc/self/fd/" + std::to_string(directory.fd()) + '/' + path.filename().string();
+      "/proc/self/fd/" + std::to_string(directory.get()) + '/' + path.filename().string();
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (way.size() >= sizeof address.sun_path) return ENAMETOOLONG;
@@ -79,12 +65,12 @@ class Watch final : public OwnedHandle<uv_poll_t> {
 
 class LocalListener final : public Listener {
  public:
-  LocalListener(UvLoop& loop, Descriptor socket, std::string path, OnAccept on_accept)
+  LocalListener(UvLoop& loop, FileDescriptor socket, std::string path, OnAccept on_accept)
       : loop_(loop),
         socket_(std::move(socket)),
         path_(std::move(path)),
         on_accept_(std::move(on_accept)),
-        watch_(new Watch(loop, socket_.fd(), *this)) {}
+        watch_(new Watch(loop, socket_.get(), *this)) {}
   LocalListener(const LocalListener&) = delete;
   LocalListener& operator=(const LocalListener&) = delete;
   ~LocalListener() override {
@@ -95,7 +81,7 @@ class LocalListener final : public Listener {
 
   // One at a time: others wait in the backlog, and are told of again.
   void accept() {
-    const int fd = ::accept4(socket_.fd(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    const int fd = ::accept4(socket_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0) return;
     LooseConnection loose(fd);
     if (!is_owner(fd)) return;
@@ -104,7 +90,7 @@ class LocalListener final : public Listener {
 
  private:
   UvLoop& loop_;
-  const Descriptor socket_;
+  const FileDescriptor socket_;
   const std::string path_;
   OnAccept on_accept_;
   Watch* watch_;
@@ -137,13 +123,13 @@ class LocalConnecting final : public Connecting {
 };
 
 Result<LooseConnection> open_at(const std::string& path) {
-  Descriptor socket(new_socket());
-  const int error = socket.fd() < 0 ? errno
-                                    : at_path(
-                                          path,
-                                          [&](const sockaddr* address, socklen_t size) {
-                                            return ::connect(socket.fd(), address, size);
-                                          });
+  FileDescriptor socket(new_socket());
+  const int error = socket.get() < 0 ? errno
+                                     : at_path(
+                                           path,
+                                           [&](const sockaddr* address, socklen_t size) {
+                                             return ::connect(socket.get(), address, size);
+                                           });
   if (error == 0) return LooseConnection(socket.release());
   return fail(ErrorCode::kUnreachable, "cannot connect to " + path + ": " + std::strerror(error),
               error == EACCES ? "Connect as the operating system user that runs the server."
@@ -162,13 +148,13 @@ Result<std::unique_ptr<Listener>> SystemEnvironment::listen_to_owner(Loop& loop,
   // Nobody finds it before only its owner may use it.
   const std::string made = path + ".new";
   ::unlink(made.c_str());
-  Descriptor socket(new_socket());
-  if (socket.fd() < 0) return failed(errno);
+  FileDescriptor socket(new_socket());
+  if (socket.get() < 0) return failed(errno);
   const int error = at_path(made, [&](const sockaddr* address, socklen_t size) {
-    return ::bind(socket.fd(), address, size);
+    return ::bind(socket.get(), address, size);
   });
   if (error != 0) return failed(error);
-  if (::chmod(made.c_str(), S_IRUSR | S_IWUSR) != 0 || ::listen(socket.fd(), kLocalBacklog) != 0 ||
+  if (::chmod(made.c_str(), S_IRUSR | S_IWUSR) != 0 || ::listen(socket.get(), kLocalBacklog) != 0 ||
       ::rename(made.c_str(), path.c_str()) != 0)
     return failed(errno);
   return std::make_unique<LocalListener>(UvLoop::of(loop), std::move(socket), path,

@@ -4,11 +4,11 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <vector>
 
 #include "protocol/text/encodings.h"
+#include "protocol/text/numbers.h"
 #include "raft/store/store_error.h"
 #include "raft/store/watermark.h"
 #include "storage/files/page_cache.h"
@@ -45,11 +45,7 @@ bool is_whole(std::string_view text) {
 }
 
 int version_of(std::string_view text) {
-  int version = 0;
-  if (text.starts_with(kFormatWords)) {
-    std::from_chars(text.data() + kFormatWords.size(), text.data() + text.size(), version);
-  }
-  return version;
+  return text.starts_with(kFormatWords) ? leading_number<int>(text.substr(kFormatWords.size())) : 0;
 }
 
 bool is_newer(std::string_view text) {

@@ -4,7 +4,7 @@
 #include <cassert>
 
 #include "server/broker/calls/ask_mains.h"
-#include "server/broker/first_error.h"
+#include "server/broker/join_outcomes.h"
 
 namespace andyx::server {
 
@@ -29,28 +29,26 @@ Result<std::vector<std::uint32_t>> named_partitions(const Topic& topic, std::int
 }
 
 void at_position_here(CoreLoop& here, const AtPosition& what, StatusDone done) {
-  auto outcome = std::make_shared<FirstError>();
   auto count = std::make_shared<std::atomic<std::size_t>>(0);
-  auto all_done = std::make_shared<OnLastRelease>(
-      here, [outcome, count, wanted = what.partitions.size(), done = std::move(done)]() mutable {
-        if (auto error = outcome->get()) return done(std::unexpected(*error));
-        if (count->load() == wanted) return done({});
-        done(fail(ErrorCode::kNotMain, "some of the partitions are not open on their main yet"));
-      });
+  auto all_done = join_outcomes(here, [count, wanted = what.partitions.size(),
+                                       done = std::move(done)](const Status& outcome) mutable {
+    if (!outcome) return done(outcome);
+    if (count->load() == wanted) return done({});
+    done(fail(ErrorCode::kNotMain, "some of the partitions are not open on their main yet"));
+  });
   const auto visit = [only = std::make_shared<const std::vector<std::uint32_t>>(what.partitions),
-                      at = what.position, work = what.work, outcome, count,
+                      at = what.position, work = what.work, count,
                       all_done](Partition& partition, std::uint32_t index) {
     if (std::ranges::find(*only, index) == only->end()) return;
-    partition.reader().resolve(at.kind(), at.value(),
-                               [keep = partition.shared_from_this(), work, outcome, count,
-                                all_done](Result<Offset> offset) {
-                                 if (!offset) return outcome->note(std::unexpected(offset.error()));
-                                 work(*keep, *offset,
-                                      [outcome, count, all_done](const Status& worked) {
-                                        outcome->note(worked);
-                                        if (worked) ++*count;
-                                      });
-                               });
+    partition.reader().resolve(
+        at.kind(), at.value(),
+        [keep = partition.shared_from_this(), work, count, all_done](Result<Offset> offset) {
+          if (!offset) return all_done->note(std::unexpected(offset.error()));
+          work(*keep, *offset, [count, all_done](const Status& worked) {
+            all_done->note(worked);
+            if (worked) ++*count;
+          });
+        });
   };
   for_each_partition(here, what.topic, visit, [all_done] {});
 }

@@ -2,9 +2,10 @@
 
 #include <utility>
 
+#include "server/api/released_calls.h"
 #include "server/base/storage_trouble.h"
+#include "server/broker/calls/ask.h"
 #include "server/broker/loop_load.h"
-#include "server/broker/over_mains.h"
 #include "server/broker/replication/replication_control.h"
 #include "server/broker/session.h"
 #include "server/core/metadata/metadata_peer.h"
@@ -97,56 +98,64 @@ ClusterOverview overview_of(CoreLoop& here, Members members, std::string silence
   return view;
 }
 
-// `locally` where this node is the one to answer: `silence` says why the controller does not, and
-// is empty where this is the controller.
-using Locally = std::move_only_function<void(std::string silence)>;
-void pass_to_controller(Session& session, ToController elsewhere, Locally locally) {
-  CoreLoop& here = session.loop();
-  const Node& node = here.node();
-  if (node.controller->leading()) return locally({});
+// Returns the controller, which can be this node, or why it cannot be asked.
+std::expected<NodeId, std::string> controller_to_ask(Session& session) {
+  const Node& node = session.loop().node();
+  if (node.controller->leading()) return node.config.node_id;
   // The controller's response would hide that this node does not serve clients.
   if (node.hold.reason())
-    return locally("node " + std::to_string(node.config.node_id) + " is not ready");
+    return std::unexpected("node " + std::to_string(node.config.node_id) + " is not ready");
   const NodeId to = node.controller->leader();
   if (to == 0 || to == node.config.node_id)
-    return locally("no controller has been elected, or the new one is not ready yet");
+    return std::unexpected("no controller has been elected, or the new one is not ready yet");
   if (session.node_id() != 0)
-    return locally("node " + std::to_string(to) + " is now the controller");
-  call_node(here, to, elsewhere.question, limits::kNodeGatherMs,
-            [to, answered = std::move(elsewhere.answered),
-             locally = std::move(locally)](const Result<NodeFrame>& answer) mutable {
-              if (answer) return answered(*answer);
-              locally("node " + std::to_string(to) + ": " + answer.error().message);
-            });
+    return std::unexpected("node " + std::to_string(to) + " is now the controller");
+  return to;
+}
+
+// Without the controller nobody knows who is alive: nothing is safe then.
+SafeToStop unsafe_without_controller(const std::string& silence) {
+  return {.safe = false, .why = "the controller did not respond: " + silence};
 }
 
 }  // namespace
 
-void look_at_cluster(Admitted<Action::kClusterStatus> admitted, ToController elsewhere,
+void look_at_cluster(Admitted<Action::kClusterStatus> admitted,
+                     std::move_only_function<void(const NodeFrame&)> relayed,
                      std::move_only_function<void(const ClusterOverview&)> here) {
   CoreLoop& loop = admitted.loop();
-  pass_to_controller(admitted.session(), std::move(elsewhere),
-                     [&loop, here = std::move(here)](std::string silence) mutable {
-                       with_members(loop, [&loop, silence = std::move(silence),
-                                           here = std::move(here)](Members members) mutable {
-                         here(overview_of(loop, std::move(members), std::move(silence)));
-                       });
+  // `silence` says why the controller does not respond, and is empty if this is the controller.
+  auto locally = [&loop, show = std::move(here)](std::string silence) mutable {
+    with_members(
+        loop, [&loop, why = std::move(silence), then = std::move(show)](Members members) mutable {
+          then(overview_of(loop, std::move(members), std::move(why)));
+        });
+  };
+  const auto to = controller_to_ask(admitted.session());
+  if (!to || *to == loop.node_id()) return locally(to ? std::string() : to.error());
+  ask_cluster_status(loop, *to,
+                     [node = *to, relay = std::move(relayed),
+                      otherwise = std::move(locally)](const Result<NodeFrame>& response) mutable {
+                       if (response) return relay(*response);
+                       otherwise("node " + std::to_string(node) + ": " + response.error().message);
                      });
 }
 
-// Without the controller nobody knows who is alive: nothing is safe then.
-void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, ToController elsewhere,
-                 std::move_only_function<void(const SafeToStop&)> here) {
-  CoreLoop& loop = admitted.loop();
-  pass_to_controller(
-      admitted.session(), std::move(elsewhere),
-      [&loop, node, here = std::move(here)](const std::string& silence) mutable {
-        if (!silence.empty())
-          return here({.safe = false, .why = "the controller did not respond: " + silence});
-        with_members(loop, [&loop, node, here = std::move(here)](const Members& members) mutable {
-          here(safe_to_stop(loop.image(), node, members.voters));
-        });
-      });
+void advise_stop_here(CoreLoop& here, const NodeId& node, Done<SafeToStop> done) {
+  with_members(here, [&here, node, respond = std::move(done)](const Members& members) mutable {
+    respond(safe_to_stop(here.image(), node, members.voters));
+  });
+}
+
+void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, Done<SafeToStop> done) {
+  if (!admitted.image().find_node(node))
+    return done(fail(ErrorCode::kUnknownNode, "the cluster has no node " + std::to_string(node)));
+  const auto to = controller_to_ask(admitted.session());
+  if (!to) return done(unsafe_without_controller(to.error()));
+  ask_node(admitted.loop(), kSafeToStopCall, *to, node,
+           [respond = std::move(done)](const Result<SafeToStop>& advice) mutable {
+             respond(advice ? *advice : unsafe_without_controller(advice.error().message));
+           });
 }
 
 }  // namespace andyx::server

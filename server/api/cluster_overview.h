@@ -15,13 +15,6 @@
 
 namespace andyx::server {
 
-// The same question, where the controller is on another node, and that one's answer. What comes
-// from a node is not passed on again.
-struct ToController {
-  NodeLinks::Fill question;
-  std::move_only_function<void(const NodeFrame&)> answered;
-};
-
 // As this node knows it.
 struct ClusterOverview {
   std::shared_ptr<const Image> image;
@@ -33,10 +26,13 @@ struct ClusterOverview {
   std::uint32_t moving = 0;    // copies
   std::string metadata_store;  // where they are, and what that is worth; empty: not known
 };
-// `here` where this node is the one to answer.
-void look_at_cluster(Admitted<Action::kClusterStatus> admitted, ToController elsewhere,
+
+// Calls `relayed` with the ClusterStatusReply of the controller if that is another node and
+// responds, and otherwise `here`. What comes from a node is not passed on again.
+void look_at_cluster(Admitted<Action::kClusterStatus> admitted,
+                     std::move_only_function<void(const NodeFrame&)> relayed,
                      std::move_only_function<void(const ClusterOverview&)> here);
-void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, ToController elsewhere,
-                 std::move_only_function<void(const SafeToStop&)> here);
+// The only error is kUnknownNode.
+void advise_stop(Admitted<Action::kSafeToStop> admitted, NodeId node, Done<SafeToStop> done);
 
 }  // namespace andyx::server

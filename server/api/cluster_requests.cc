@@ -3,11 +3,9 @@
 #include <limits>
 #include <utility>
 
-#include "server/broker/first_error.h"
 #include "server/broker/over_mains.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/session.h"
-#include "server/broker/subscription/subscription_start.h"
 #include "server/core/cluster/cluster_status.h"
 
 namespace andyx::server {
@@ -84,22 +82,6 @@ void take_heartbeat(FromNode admitted, NodeReport report, Done<NodeSessions::Ans
                               "node " + std::to_string((*node)->config.node_id) +
                                   " is not the controller and does not accept heartbeats"));
                   });
-}
-
-// ---- Subscriptions ----
-
-void revoke_partitions(FromNode admitted, TopicId topic, SubscriptionId subscription,
-                       const std::vector<RevokedPartition>& partitions, StatusDone done) {
-  CoreLoop& here = admitted.loop();
-  auto outcome = std::make_shared<FirstError>();
-  auto all = std::make_shared<OnLastRelease>(here, [outcome, done = std::move(done)]() mutable {
-    if (auto error = outcome->get()) return done(std::unexpected(*error));
-    done({});
-  });
-  for (const auto& [partition, epoch] : partitions) {
-    revoke_here(here, topic, partition, subscription, epoch,
-                [outcome, all](Status drained) { outcome->note(drained); });
-  }
 }
 
 // ---- Replicas ----

@@ -31,14 +31,6 @@ void take_in(FromNode admitted, NodeSpec node, const std::string& cluster_id,
 // The node of this session lives, and says how it is.
 void take_heartbeat(FromNode admitted, NodeReport report, Done<NodeSessions::Answer> done);
 
-// A coordinator takes partitions back from the streams up to these epochs: when they are drained.
-struct RevokedPartition {
-  std::uint32_t partition = 0;
-  std::uint64_t epoch = 0;
-};
-void revoke_partitions(FromNode admitted, TopicId topic, SubscriptionId subscription,
-                       const std::vector<RevokedPartition>& partitions, StatusDone done);
-
 // A pull of another node's replica, which is answered over `link` when there is something to tell.
 struct ReplicaPull {
   PartitionId partition = 0;

@@ -10,9 +10,9 @@
 #include "server/api/share_groups.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/first_error.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/group/group_listing.h"
+#include "server/broker/join_outcomes.h"
 #include "server/core/group/group_settings.h"
 #include "server/core/metadata/apply_commands.h"
 
@@ -96,16 +96,14 @@ struct GroupResetter : std::enable_shared_from_this<GroupResetter> {
     const std::size_t first = found.offsets.size();
     if (first == found.partitions.size()) return find_type();
     found.offsets.resize(std::min(first + kMaxConcurrentLookups, found.partitions.size()));
-    const auto outcome = std::make_shared<FirstError>();
-    const auto all = std::make_shared<OnLastRelease>(*here, [self = shared_from_this(), outcome] {
-      const auto error = outcome->get();
-      error ? self->finish(std::unexpected(*error)) : self->look_up();
+    const auto all = join_outcomes(*here, [self = shared_from_this()](const Status& outcome) {
+      outcome ? self->look_up() : self->finish(outcome);
     });
     for (std::size_t i = first; i < found.offsets.size(); ++i) {
       found.offsets[i] = kNoOffset;
       look_up_on_main(*here, topic->id, found.partitions[i], reset.to,
-                      [&offset = found.offsets[i], outcome, all](const Result<FoundOffset>& one) {
-                        if (!one) return outcome->note(std::unexpected(one.error()));
+                      [&offset = found.offsets[i], all](const Result<FoundOffset>& one) {
+                        if (!one) return all->note(std::unexpected(one.error()));
                         offset = one->offset;
                       });
     }

@@ -1,4 +1,4 @@
-// Defines the calls of released_calls.h that collect the state of each node.
+// Defines the calls of released_calls.h that collect the state of nodes and of the cluster.
 #include "protocol/frame/abilities.h"
 #include "server/api/released_calls.h"
 #include "server/broker/activity/activity_survey.h"
@@ -138,5 +138,24 @@ constexpr CallType<Nothing, AppliedDeletions> kDeletionsCall{
       return node_body(protocol::Body::ReplicaStarts, protocol::CreateReplicaStarts(builder));
     },
     read_deletions};
+
+void ask_cluster_status(CoreLoop& here, NodeId controller, NodeLinks::Done done) {
+  const auto write = [](flatbuffers::FlatBufferBuilder& builder) {
+    return node_body(protocol::Body::ClusterStatus, protocol::CreateClusterStatus(builder));
+  };
+  call_node(here, controller, write, limits::kNodeGatherMs, std::move(done));
+}
+
+constexpr CallType<NodeId, SafeToStop> kSafeToStopCall{
+    {.response = protocol::Body::SafeToStopReply},
+    advise_stop_here,
+    [](flatbuffers::FlatBufferBuilder& builder, const NodeId& node) {
+      return node_body(protocol::Body::SafeToStop, protocol::CreateSafeToStop(builder, node));
+    },
+    [](const protocol::Frame& frame, const NodeId&) -> Result<SafeToStop> {
+      const auto& in = *frame.body_as_SafeToStopReply();
+      return SafeToStop{
+          .safe = in.safe(), .why = flatbuffers::GetString(in.why()), .permanent = in.permanent()};
+    }};
 
 }  // namespace andyx::server

@@ -1,14 +1,15 @@
 #include "server/api/redrive.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <utility>
 
 #include "protocol/batch/batch_builder.h"
 #include "protocol/batch/partitioner.h"
+#include "protocol/text/numbers.h"
 #include "server/api/released_calls.h"
 #include "server/broker/calls/ask.h"
+#include "server/broker/calls/broker_calls.h"
 #include "server/broker/routing.h"
 #include "server/core/base/redrive_producer.h"
 
@@ -46,10 +47,7 @@ std::vector<batch::RecordHeader> original_headers(const batch::Record& record) {
 }
 
 std::uint64_t earlier_redrives(const batch::Record& record) {
-  const std::string_view text = last_header(record, kCountHeader);
-  std::uint32_t count = 0;
-  std::from_chars(text.data(), text.data() + text.size(), count);  // unchanged if it is no number
-  return count;
+  return leading_number<std::uint32_t>(last_header(record, kCountHeader));
 }
 
 // Adds the message with its marks, or without them if they would make it too large.
@@ -230,7 +228,7 @@ void Resolving::append_groups() {
   appending_ = groups_.size();
   for (auto& [target, group] : groups_) {
     const PartitionRecord& record = source_->partitions()[target.first];
-    ask_main(dead_->loop(), kRedriveCall, source_->id, record.index,
+    ask_main(dead_->loop(), kAppendCall, source_->id, record.index,
              {source_->id, record.index, record.main_epoch,
               group.builder.build({.producer_id = redrive_producer(target.second)})},
              [self = shared_from_this(), letters = &group.letters](const Status& stored) {

@@ -20,6 +20,8 @@
 #include "server/api/topics.h"
 #include "server/broker/activity/activity_report.h"
 #include "server/broker/calls/call_type.h"
+#include "server/cluster/node_links.h"
+#include "server/core/cluster/safe_to_stop.h"
 
 namespace andyx::server {
 
@@ -46,6 +48,13 @@ NodeErasureState erasure_here(const Node& node, bool start);
 extern const CallType<bool, NodeErasureState> kErasureCall;
 extern const CallType<Nothing, AppliedDeletions> kDeletionsCall;
 
+// This is not a typed call, because a client gets the controller's frame as it is, with any fields
+// that this version does not know.
+void ask_cluster_status(CoreLoop& here, NodeId controller, NodeLinks::Done done);
+
+void advise_stop_here(CoreLoop& here, const NodeId& node, Done<SafeToStop> done);
+extern const CallType<NodeId, SafeToStop> kSafeToStopCall;
+
 // ---- topic_frames.cc ----
 
 // The response of a main is stored in the entries of `into` for its partitions.
@@ -68,15 +77,6 @@ struct LookupRequest {
 };
 void look_up_here(CoreLoop& here, const LookupRequest& request, Done<FoundOffset> done);
 extern const CallType<LookupRequest, FoundOffset> kLookupCall;
-
-// Appends redriven messages to their source at acks quorum.
-struct RedriveBatch {
-  TopicId topic = 0;
-  std::uint32_t partition = 0;
-  MainEpoch epoch = 0;
-  SharedBytes batch;
-};
-extern const CallType<RedriveBatch, void> kRedriveCall;
 
 // These are served by the main of the topic's first partition.
 struct ProducerRequest {

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "server/broker/first_error.h"
 #include "server/broker/follow.h"
+#include "server/broker/join_outcomes.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/group/group_settings.h"
 #include "server/core/metadata/share_subscription.h"
@@ -30,17 +30,6 @@ SubscriptionSpec share_spec(const Image& image, const GroupKey& group, const Top
     spec.start_value = (now_ms - std::min<TimeUs>(now_ms, start.ago_ms)) * 1'000;
   }
   return spec;
-}
-
-// Returns a token. When its last copy is dropped, `done` gets the first error, on `here`.
-std::shared_ptr<FirstError> join_outcomes(CoreLoop& here, StatusDone done) {
-  const auto outcome = std::make_shared<FirstError>();
-  const auto all =
-      std::make_shared<OnLastRelease>(here, [outcome, done = std::move(done)]() mutable {
-        const auto error = outcome->get();
-        done(error ? Status(std::unexpected(*error)) : Status{});
-      });
-  return {all, outcome.get()};
 }
 
 void reset_share_partitions(CoreLoop& here, const std::shared_ptr<const Topic>& topic,

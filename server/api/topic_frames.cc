@@ -1,5 +1,4 @@
 // Defines the calls of released_calls.h that concern topics, their messages and their producers.
-#include "protocol/base/try_done.h"
 #include "server/api/released_calls.h"
 #include "server/broker/calls/broker_calls.h"
 #include "server/broker/over_mains.h"
@@ -88,24 +87,6 @@ constexpr CallType<LookupRequest, FoundOffset> kLookupCall{
       const auto& found = *frame.body_as_LookupOffsetReply();
       return FoundOffset{found.offset(), found.start_offset(), found.committed_offset(),
                          found.blocking_producer_id()};
-    }};
-
-// The timeout is shorter than that of the forwarded request which causes the call.
-constexpr CallType<RedriveBatch, void> kRedriveCall{
-    {.timeout_ms = 8'000, .is_repeatable = false, .yields = true},
-    [](CoreLoop& here, const RedriveBatch& request, StatusDone done) {
-      with_partition(
-          here, request.topic, request.partition,
-          [batch = request.batch, stored = std::move(done)](Result<Partition*> found) mutable {
-            ANDYX_TRY_DONE(stored, found);
-            (*found)->produce_queue().append_internal(std::move(batch), std::move(stored));
-          });
-    },
-    [](flatbuffers::FlatBufferBuilder& builder, const RedriveBatch& request) {
-      const auto bytes = builder.CreateVector(request.batch.data(), request.batch.size());
-      return node_body(protocol::Body::Produce,
-                       protocol::CreateProduce(builder, request.topic, request.partition,
-                                               request.epoch, protocol::Acks::quorum, bytes));
     }};
 
 constexpr CallType<ProducerRequest, NamedProducers> kProducerCreateCall{

@@ -73,7 +73,7 @@ void ClusterParts::set_controller(Controller& controller) {
   std::vector<KafkaListener> listeners;
   for (const KafkaListenerConfig& listener : node_.config.kafka.listeners)
     listeners.push_back({listener.name, listener.advertise.host, listener.advertise.port});
-  if ((node_.config.roles & kBrokerRole) != 0) kafka_announcer_.set_listeners(std::move(listeners));
+  if ((node_.config.roles & kBrokerRole) != 0) announcer_.set_listeners(std::move(listeners));
   const FailureTimeout timeout = node_.config.failure_timeout;
   if (node_.raft != nullptr) group_ = std::make_unique<Group>(*node_.raft);
   cluster_ = std::make_unique<ClusterController>(
@@ -102,9 +102,7 @@ void ClusterParts::set_controller(Controller& controller) {
                           "node " + std::to_string(node_.config.node_id) + ' ' + answer.astray +
                               "; it no longer acts as a main or controller. " + kRejoinAdvice});
     }
-    zone_announcer_.announce(controller, node_.config.node_id, node_.incarnation,
-                             node_.config.zone);
-    announce_kafka_listeners();
+    announce();
     if (remote_ != nullptr) {
       remote_->tail_is(answer.tail);
       remote_->leader_is(answer.controller);
@@ -278,12 +276,13 @@ void ClusterParts::image(const std::shared_ptr<const Image>& image) {
   others_ = other_nodes(*image, node_.config.node_id);
   keep_others();
   // The controller is in the middle of applying its log.
-  if (!node_.config.kafka.listeners.empty()) loop_.post([this] { announce_kafka_listeners(); });
+  if (!node_.config.kafka.listeners.empty()) loop_.post([this] { announce(); });
 }
 
-void ClusterParts::announce_kafka_listeners() {
+void ClusterParts::announce() {
   if (heartbeats_)
-    kafka_announcer_.announce(*node_.controller, node_.config.node_id, node_.incarnation);
+    announcer_.announce(*node_.controller, node_.config.node_id, node_.incarnation,
+                        node_.config.zone);
 }
 
 void ClusterParts::use_addresses() {

@@ -17,11 +17,10 @@
 #include "server/cluster/cluster_controller.h"
 #include "server/cluster/controller_link.h"
 #include "server/cluster/heartbeats.h"
-#include "server/cluster/kafka_announcer.h"
 #include "server/cluster/member_watch.h"
 #include "server/cluster/membership.h"
+#include "server/cluster/node_announcer.h"
 #include "server/cluster/node_links.h"
-#include "server/cluster/zone_announcer.h"
 #include "server/core/cluster/isolation.h"
 #include "server/core/cluster/metadata_progress.h"
 
@@ -72,7 +71,7 @@ class ClusterParts final : private NodeLinks::Events {
   void suspend_or_resume();
   bool has_controller() const;
   void check_isolation(const std::vector<Sighting>& sightings);
-  void announce_kafka_listeners();
+  void announce();
   void use_addresses();
   void keep_others();
   void leave();
@@ -90,8 +89,7 @@ class ClusterParts final : private NodeLinks::Events {
   std::unique_ptr<MemberWatch> watch_;
   std::unique_ptr<ClockWatch> clock_;
   std::unique_ptr<NodeReplication> replication_;
-  ZoneAnnouncer zone_announcer_;
-  KafkaAnnouncer kafka_announcer_;
+  NodeAnnouncer announcer_;
   RemoteMetadataLog* remote_ = nullptr;   // the controller's, where it has that one
   std::vector<KnownNode> others_, kept_;  // as the image has them; as the disk has them
   bool keeping_ = false;

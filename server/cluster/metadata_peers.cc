@@ -3,27 +3,13 @@
 #include <string>
 #include <utility>
 
+#include "server/metadata/controller_core.h"
+
 namespace andyx::server {
 namespace {
 
 // Of one question: from a node that was the controller to the one that has become it, and on.
 constexpr int kMaxRedirects = 3;
-
-// Says nothing of the question itself: gives way to any other error.
-bool is_weak(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::kUnreachable:
-    case ErrorCode::kConnectionLost:
-    case ErrorCode::kTimedOut:
-    case ErrorCode::kNotController:
-    case ErrorCode::kNoController:
-    case ErrorCode::kShuttingDown:
-    case ErrorCode::kOverloaded:
-      return true;
-    default:
-      return false;
-  }
-}
 
 }  // namespace
 
@@ -140,7 +126,8 @@ void MetadataPeers::answered(std::shared_ptr<Asking> asking, Result<NodeFrame> a
     ++asking->redirects;
     asking->next_node = error.node;
   }
-  if (is_weak(asking->last.code)) asking->last = std::move(error);
+  // A transient error gives way to any other.
+  if (is_transient(asking->last.code)) asking->last = std::move(error);
   try_one(std::move(asking));
 }
 

@@ -1,7 +1,6 @@
 #include "server/http/input.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <ranges>
 
@@ -9,6 +8,7 @@
 #include "protocol/formats/json.h"
 #include "protocol/net/loop.h"
 #include "protocol/text/encodings.h"
+#include "protocol/text/numbers.h"
 #include "server/http/json_stream.h"
 
 namespace andyx::server::http {
@@ -105,10 +105,7 @@ std::optional<std::uint64_t> Input::number(const std::string& name, std::uint64_
   if (is_whole(*value)) {
     number = value->get<std::uint64_t>();
   } else if (value->is_string()) {
-    const auto& digits = value->get_ref<const std::string&>();
-    std::uint64_t parsed = 0;
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), parsed);
-    if (error == std::errc{} && end == digits.data() + digits.size()) number = parsed;
+    number = parse_number<std::uint64_t>(value->get_ref<const std::string&>());
   }
   if (number && *number >= least && *number <= most) return number;
   refuse(name,

@@ -352,22 +352,6 @@ void ControllerCore::fail_for_good(Error error) {
 
 namespace {
 
-// The log cannot do it now; later it may.
-bool passes(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::kNotController:
-    case ErrorCode::kNoController:
-    case ErrorCode::kTimedOut:
-    case ErrorCode::kOverloaded:
-    case ErrorCode::kUnreachable:
-    case ErrorCode::kConnectionLost:
-    case ErrorCode::kShuttingDown:
-      return true;
-    default:
-      return false;
-  }
-}
-
 Error went_back(std::string what) {
   return {ErrorCode::kDataLoss, std::move(what) + "; the log has lost committed entries"};
 }
@@ -443,7 +427,7 @@ void ControllerCore::step_down() {
 
 // False: the error is for good, and the controller has failed.
 bool ControllerCore::ask_again(const Error& error) {
-  if (!passes(error.code)) {
+  if (!is_transient(error.code)) {
     fail_for_good(error);
     return false;
   }
@@ -573,6 +557,21 @@ void ControllerCore::apply_all(const std::vector<LogEntry>& entries) {
     bytes_since_snapshot_ += entry.bytes.size();
   }
   publish(std::move(image));
+}
+
+bool is_transient(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::kNotController:
+    case ErrorCode::kNoController:
+    case ErrorCode::kTimedOut:
+    case ErrorCode::kOverloaded:
+    case ErrorCode::kUnreachable:
+    case ErrorCode::kConnectionLost:
+    case ErrorCode::kShuttingDown:
+      return true;
+    default:
+      return false;
+  }
 }
 
 }  // namespace andyx::server

@@ -23,6 +23,9 @@
 
 namespace andyx::server {
 
+// Returns whether the error says nothing about the request, which may succeed later or elsewhere.
+bool is_transient(ErrorCode code);
+
 // What a proposal came to. `image` is the one right after it, in which its result stands.
 struct ControllerCompletion {
   std::uint64_t ticket = 0;

@@ -17,12 +17,6 @@ bool worth_another_try(const Error& error) {
   switch (error.code) {
     case ErrorCode::kNoController:
       return !error.in_vain;
-    case ErrorCode::kNotController:
-    case ErrorCode::kUnreachable:
-    case ErrorCode::kConnectionLost:
-    case ErrorCode::kTimedOut:
-    case ErrorCode::kShuttingDown:
-    case ErrorCode::kOverloaded:
     case ErrorCode::kStorageFailed:
     case ErrorCode::kIo:
     case ErrorCode::kCorrupt:
@@ -30,7 +24,7 @@ bool worth_another_try(const Error& error) {
     case ErrorCode::kDataLoss:  // with a node, it is the rejection of that node's data directory
       return error.node == 0;
     default:
-      return false;
+      return is_transient(error.code);
   }
 }
 

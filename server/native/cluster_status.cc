@@ -20,37 +20,19 @@ void send_advice(const SafeToStop& advice, Reply reply) {
   });
 }
 
-// What the controller's node says goes on to the asker as it is.
-ToController to_controller(NodeLinks::Fill question, const std::shared_ptr<Reply>& owed) {
-  return {.question = std::move(question), .answered = [owed](const NodeFrame& answer) {
-            owed->send(renumbered(answer, owed->correlation_id()));
-          }};
-}
-
 }  // namespace
 
 void handle(Admitted<Action::kClusterStatus> admitted, const protocol::ClusterStatus&,
             Reply reply) {
-  const auto question = [](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(protocol::Body::ClusterStatus, protocol::CreateClusterStatus(builder));
-  };
   const auto owed = std::make_shared<Reply>(std::move(reply));
-  look_at_cluster(std::move(admitted), to_controller(question, owed),
-                  [owed](const ClusterOverview& view) { send_status(view, std::move(*owed)); });
+  look_at_cluster(
+      std::move(admitted),
+      [owed](const NodeFrame& status) { owed->send(renumbered(status, owed->correlation_id())); },
+      [owed](const ClusterOverview& view) { send_status(view, std::move(*owed)); });
 }
 
 void handle(Admitted<Action::kSafeToStop> admitted, const protocol::SafeToStop& body, Reply reply) {
-  const NodeId node = body.node_id();
-  if (!admitted.image().find_node(node)) {
-    return reply.error(
-        {ErrorCode::kUnknownNode, "the cluster has no node " + std::to_string(node)});
-  }
-  const auto question = [node](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(protocol::Body::SafeToStop, protocol::CreateSafeToStop(builder, node));
-  };
-  const auto owed = std::make_shared<Reply>(std::move(reply));
-  advise_stop(std::move(admitted), node, to_controller(question, owed),
-              [owed](const SafeToStop& advice) { send_advice(advice, std::move(*owed)); });
+  advise_stop(std::move(admitted), body.node_id(), then<SafeToStop>(std::move(reply), send_advice));
 }
 
 }  // namespace andyx::server

@@ -12,10 +12,11 @@ void handle(FromNode admitted, const protocol::SubscriptionRevoke& body, Reply r
         {.code = ErrorCode::kBadArgument,
          .message = "the lists of partitions and epochs are missing or differ in length",
          .specific_remedy = "Specify one epoch for each partition to revoke."});
-  std::vector<RevokedPartition> revoked;
-  for (std::uint32_t i = 0; i < body.partitions()->size(); ++i)
-    revoked.push_back({body.partitions()->Get(i), body.epochs()->Get(i)});
-  revoke_partitions(std::move(admitted), body.topic_id(), body.subscription_id(), revoked,
+  kRevokeCall.serve(admitted.loop(),
+                    {body.topic_id(),
+                     body.subscription_id(),
+                     {body.partitions()->begin(), body.partitions()->end()},
+                     {body.epochs()->begin(), body.epochs()->end()}},
                     then_done(std::move(reply)));
 }
 

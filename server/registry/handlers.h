@@ -3,7 +3,6 @@
 
 #include <cstdint>
 #include <nlohmann/json.hpp>
-#include <optional>
 #include <string>
 #include <string_view>
 #include "protocol/formats/json.h"
@@ -25,7 +24,6 @@ Handler delete_subject, delete_version;
 Handler get_config, put_config, delete_config, get_mode, put_mode, delete_mode;
 
 std::string upper_case(std::string_view text);
-std::optional<std::int32_t> parse_number(std::string_view text);
 // Removes the prefix of the default context, and rejects other contexts.
 Checked<std::string> parse_subject(std::string_view text);
 // Returns the object in the request's body, without its null members.

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 #include "protocol/base/try.h"
+#include "protocol/text/numbers.h"
 #include "server/registry/guid.h"
 #include "server/registry/handlers.h"
 
@@ -100,7 +101,7 @@ Checked<const VersionRecord*> selected_schema(const Context& context) {
   const Request& request = context.request;
   const std::string_view subject = request.parameter("subject");
   const VersionRecord* found = nullptr;
-  if (const auto id = parse_number(request.selector))
+  if (const auto id = parse_number<std::int32_t>(request.selector))
     found = context.registry.find_use(request.name_space, static_cast<SchemaId>(*id), subject);
   else if (const auto guid = parse_guid(request.selector))
     found = context.registry.find_use(request.name_space, *guid, subject);
@@ -131,8 +132,9 @@ std::unexpected<Rejection> unknown_subject(const Request& request) {
 
 Checked<const VersionRecord*> selected_version(const Context& context, bool with_deleted) {
   const Request& request = context.request;
-  const SchemaVersion number =
-      upper_case(request.selector) == "LATEST" ? -1 : parse_number(request.selector).value_or(0);
+  const SchemaVersion number = upper_case(request.selector) == "LATEST"
+                                   ? -1
+                                   : parse_number<std::int32_t>(request.selector).value_or(0);
   if (number == 0 || number < -1)
     return reject(
         Code::kInvalidVersion,

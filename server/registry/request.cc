@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -12,6 +11,7 @@
 #include <utility>
 #include "protocol/base/try.h"
 #include "protocol/text/encodings.h"
+#include "protocol/text/numbers.h"
 #include "protocol/text/utf8.h"
 #include "server/registry/handlers.h"
 
@@ -95,7 +95,7 @@ Checked<void> parse_query(std::string query, Request& request) {
       value.erase(0, 3);
     if (name == "subject" && value.starts_with(":.")) ANDYX_TRY(parse_subject(value));
     if (name != "offset" && name != "limit") continue;
-    const auto number = parse_number(value);
+    const auto number = parse_number<std::int32_t>(value);
     if (!number)
       return reject(Code::kMalformed, fmt::format("The parameter {} must be a number.", name));
     if (*number > 0) (name == "offset" ? request.offset : request.limit) = *number;
@@ -182,13 +182,6 @@ std::string upper_case(std::string_view text) {
     if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
   }
   return upper;
-}
-
-std::optional<std::int32_t> parse_number(std::string_view text) {
-  std::int32_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  if (error != std::errc{} || end != text.end()) return std::nullopt;
-  return number;
 }
 
 Checked<std::string> parse_subject(std::string_view text) {

@@ -9,6 +9,7 @@
 #include <utility>
 #include "protocol/auth/crypto.h"
 #include "protocol/base/try.h"
+#include "protocol/text/numbers.h"
 #include "server/registry/guid.h"
 
 namespace andyx::server::registry {
@@ -25,7 +26,8 @@ std::unexpected<Rejection> invalid(std::string_view why) {
 Checked<std::int32_t> read_number(Json& object, const char* name) {
   const Json& value = object[name];
   if (value.is_null()) return 0;
-  const auto number = parse_number(value.is_string() ? value.get<std::string>() : value.dump());
+  const auto number =
+      parse_number<std::int32_t>(value.is_string() ? value.get<std::string>() : value.dump());
   if (!number || *number < -1)
     return invalid(fmt::format("the member {} must be a positive 32-bit number", name));
   return std::max(*number, 0);

@@ -1,11 +1,11 @@
 #include "server/stores/odbc_store.h"
 
-#include <charconv>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "protocol/base/limits.h"
+#include "protocol/text/numbers.h"
 #include "server/core/metadata/uuid.h"
 #include "server/stores/snapshot_upload.h"
 
@@ -17,11 +17,7 @@ constexpr std::size_t kRowsAtOnce = 100;  // that one statement inserts
 // SQL Server accepts 2,100 parameters in a batch, of which its drivers need a few.
 static_assert(limits::kMaxMetadataAppendEntries < 2'000);
 
-std::uint64_t number(const std::string& text) {
-  std::uint64_t value = 0;
-  std::from_chars(text.data(), text.data() + text.size(), value);
-  return value;
-}
+std::uint64_t number(const std::string& text) { return leading_number<std::uint64_t>(text); }
 
 class OdbcStore final : public MetadataStore {
  public:

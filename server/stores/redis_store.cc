@@ -3,7 +3,6 @@
 #include <hiredis/hiredis.h>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <functional>
 #include <future>
@@ -15,6 +14,7 @@
 #include <vector>
 
 #include "protocol/base/try.h"
+#include "protocol/text/numbers.h"
 #include "server/base/log.h"
 #include "server/core/metadata/uuid.h"
 #include "server/stores/connect_pause.h"
@@ -39,10 +39,7 @@ constexpr const char* kWaitMs = "1000";  // less than a connection waits for a r
 using Words = std::vector<std::string>;
 
 std::uint64_t number_of(const redisReply& reply) {
-  std::uint64_t number = 0;
-  const std::string_view text = text_of(reply);
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  return leading_number<std::uint64_t>(text_of(reply));
 }
 
 class RedisStore final : public MetadataStore {

@@ -15,6 +15,8 @@
 #include <memory>
 #include <vector>
 
+#include "protocol/base/file_descriptor.h"
+
 namespace andyx::files {
 namespace {
 
@@ -22,20 +24,9 @@ constexpr std::size_t kMappedBytes = 256 << 20;  // at once, to ask which pages 
 constexpr std::size_t kDirectBytes = 1 << 20;    // a multiple of any disk's blocks
 constexpr int kDropTries = 3;                    // pages on their way to a list stay once
 
-class File {
- public:
-  File(const std::string& path, int flags) : fd_(::open(path.c_str(), flags | O_CLOEXEC, 0644)) {}
-  ~File() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  File(const File&) = delete;
-  File& operator=(const File&) = delete;
-  int fd() const { return fd_; }
-  bool open() const { return fd_ >= 0; }
-
- private:
-  const int fd_;
-};
+FileDescriptor open_file(const std::string& path, int flags) {
+  return FileDescriptor(::open(path.c_str(), flags | O_CLOEXEC, 0644));
+}
 
 std::unexpected<Error> io_error(const std::string& what, const std::string& path) {
   const ErrorCode code = errno == ENOSPC ? ErrorCode::kDiskFull : ErrorCode::kIo;
@@ -68,45 +59,45 @@ bool remembered(int fd, std::uint64_t size) {
 // by that: either way the new file is what the disk has.
 Status replace_by_disk(const std::string& path, std::uint64_t size) {
   const std::string fresh = path + ".fresh";
-  const File direct(path, O_RDONLY | O_DIRECT), cached(path, O_RDONLY);
-  const File& from = direct.open() ? direct : cached;
-  const File to(fresh, O_WRONLY | O_CREAT | O_TRUNC);
-  if (!from.open()) return io_error("open", path);
-  if (!to.open()) return io_error("make", fresh);
+  const auto direct = open_file(path, O_RDONLY | O_DIRECT), cached = open_file(path, O_RDONLY);
+  const FileDescriptor& from = direct ? direct : cached;
+  const auto to = open_file(fresh, O_WRONLY | O_CREAT | O_TRUNC);
+  if (!from) return io_error("open", path);
+  if (!to) return io_error("make", fresh);
   const std::unique_ptr<void, void (*)(void*)> buffer(std::aligned_alloc(4096, kDirectBytes),
                                                       std::free);
   for (std::uint64_t at = 0; at < size;) {
-    const ssize_t read = ::pread(from.fd(), buffer.get(), kDirectBytes, static_cast<off_t>(at));
+    const ssize_t read = ::pread(from.get(), buffer.get(), kDirectBytes, static_cast<off_t>(at));
     if (read < 0) return io_error("read", path);
     if (read == 0) break;
     const ssize_t written =
-        ::pwrite(to.fd(), buffer.get(), static_cast<std::size_t>(read), static_cast<off_t>(at));
+        ::pwrite(to.get(), buffer.get(), static_cast<std::size_t>(read), static_cast<off_t>(at));
     if (written != read) return io_error("write", fresh);
     at += static_cast<std::uint64_t>(read);
   }
-  if (::fsync(to.fd()) != 0) return io_error("sync", fresh);
+  if (::fsync(to.get()) != 0) return io_error("sync", fresh);
   if (::rename(fresh.c_str(), path.c_str()) != 0) return io_error("replace", path);
   const std::string folder = std::filesystem::path(path).parent_path().string();
-  const File directory(folder.empty() ? "." : folder, O_RDONLY | O_DIRECTORY);
-  if (!directory.open() || ::fsync(directory.fd()) != 0) return io_error("sync", folder);
+  const auto directory = open_file(folder.empty() ? "." : folder, O_RDONLY | O_DIRECTORY);
+  if (!directory || ::fsync(directory.get()) != 0) return io_error("sync", folder);
   return {};
 }
 
 }  // namespace
 
 Status read_from_disk(const std::string& path) {
-  const File file(path, O_RDWR);
-  if (!file.open() && errno == ENOENT) return {};
-  if (!file.open()) return io_error("open", path);
-  if (in_memory(file.fd())) return {};
+  const auto file = open_file(path, O_RDWR);
+  if (!file && errno == ENOENT) return {};
+  if (!file) return io_error("open", path);
+  if (in_memory(file.get())) return {};
   struct stat found;
-  if (::fstat(file.fd(), &found) != 0) return io_error("stat", path);
+  if (::fstat(file.get(), &found) != 0) return io_error("stat", path);
   const auto size = static_cast<std::uint64_t>(found.st_size);
   // Its answer does not matter: what could not be written is not on the disk, which is read next.
-  (void)::fsync(file.fd());
+  (void)::fsync(file.get());
   for (int i = 0; i < kDropTries; ++i) {
-    (void)::posix_fadvise(file.fd(), 0, 0, POSIX_FADV_DONTNEED);
-    if (!remembered(file.fd(), size)) return {};
+    (void)::posix_fadvise(file.get(), 0, 0, POSIX_FADV_DONTNEED);
+    if (!remembered(file.get(), size)) return {};
   }
   return replace_by_disk(path, size);
 }

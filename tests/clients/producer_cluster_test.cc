@@ -36,6 +36,11 @@ void check_once_in_order(FakeCluster& cluster, std::uint32_t partitions, int mes
   CHECK(static_cast<int>(all.size()) == messages);
 }
 
+// Sends the numbers from 1 on.
+void send_numbers_below(Producer& producer, int end) {
+  for (int i = 1; i < end; ++i) REQUIRE(producer.send({.payload = std::to_string(i)}));
+}
+
 void count_produces(FakeServer& node, std::atomic<int>& count) {
   node.intercept([&](FakeServer::Session&, const protocol::Frame& frame) {
     count += frame.body_type() == Body::Produce;
@@ -93,10 +98,7 @@ TEST_CASE("the main hangs: what it was sent goes to the next one, as the same by
   auto producer = client.producer({.topic = "t", .linger_ms = 0, .batch_bytes = 1}).value();
   REQUIRE(producer.send_and_wait({.payload = "0"}).has_value());
   cluster.node(1).hang();
-  for (int i = 1; i < 8; ++i) {
-    const auto text = std::to_string(i);
-    REQUIRE(producer.send({.payload = text}));
-  }
+  send_numbers_below(producer, 8);
   cluster.move_main(0, 2);
   REQUIRE(producer.flush());
   CHECK(producer.stats().batches_resent > 0);
@@ -114,10 +116,7 @@ TEST_CASE("a main that hangs and has been replaced is left before its connection
     auto producer = client.producer({.topic = "t", .linger_ms = 0, .batch_bytes = 1}).value();
     REQUIRE(producer.send_and_wait({.payload = "0"}).has_value());
     cluster.node(main).hang();
-    for (int i = 1; i < 8; ++i) {
-      const auto text = std::to_string(i);
-      REQUIRE(producer.send({.payload = text}));
-    }
+    send_numbers_below(producer, 8);
     cluster.move_main(0, 3);
     REQUIRE(producer.flush());
     CHECK(cluster.world().on([&] { return cluster.node(main).lost_connections; }) == 0);
@@ -132,10 +131,7 @@ TEST_CASE("a main that hangs and has not been replaced keeps what it was sent") 
   auto producer = client.producer({.topic = "t", .linger_ms = 0, .batch_bytes = 1}).value();
   REQUIRE(producer.send_and_wait({.payload = "0"}).has_value());
   cluster.node(1).hang();
-  for (int i = 1; i < 8; ++i) {
-    const auto text = std::to_string(i);
-    REQUIRE(producer.send({.payload = text}));
-  }
+  send_numbers_below(producer, 8);
   // Until others have been asked, more than once.
   const auto asked = [&] {
     return cluster.world().on(
@@ -158,10 +154,7 @@ TEST_CASE("a main that is heard and stores nothing any more is left for the one 
   cluster.node(1).intercept([&](FakeServer::Session&, const protocol::Frame& frame) {
     return frame.body_type() == Body::Produce;
   });
-  for (int i = 1; i < 8; ++i) {
-    const auto text = std::to_string(i);
-    REQUIRE(producer.send({.payload = text}));
-  }
+  send_numbers_below(producer, 8);
   cluster.move_main(0, 2, {1});
   REQUIRE(producer.flush());
   CHECK(cluster.world().on([&] { return cluster.node(1).lost_connections; }) == 0);
@@ -256,10 +249,7 @@ TEST_CASE("without idempotence nothing is sent twice, and a main that moved cost
           .value();
   REQUIRE(producer.send_and_wait({.payload = "0"}).has_value());
   cluster.move_main(0, 2);
-  for (int i = 1; i < 6; ++i) {
-    const auto text = std::to_string(i);
-    REQUIRE(producer.send({.payload = text}));
-  }
+  send_numbers_below(producer, 6);
   REQUIRE(producer.flush());
   check_once_in_order(cluster, 1, 6);
 }

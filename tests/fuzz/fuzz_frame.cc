@@ -41,10 +41,7 @@ void check_frame(const SharedBytes& frame, ByteSpan expected) {
   const auto verified = frame::verify_frame(frame.span());
   if (verified) {
     FUZZ_CHECK((*verified)->body() != nullptr);
-    FUZZ_CHECK(frame::correlation_of(frame.span()) == (*verified)->correlation_id());
-  } else if (verified.error().code == ErrorCode::kUnknownBody) {
-    frame::correlation_of(frame.span());
-  } else {
+  } else if (verified.error().code != ErrorCode::kUnknownBody) {
     FUZZ_CHECK(verified.error().code == ErrorCode::kBadFrame);
   }
 }

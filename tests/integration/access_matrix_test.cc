@@ -175,7 +175,7 @@ ErrorCode ask_http(std::uint16_t port, const Identity& who, std::string_view req
 }
 
 ErrorCode ask_line(std::uint16_t port, const Identity& who, std::string_view request) {
-  server::test::LineClient client({"127.0.0.1", port});
+  server::test::LineClient client(port);
   if (!who.name.empty()) {
     auth::ScramClient scram(who.name, who.secret);
     const std::string challenge = client.ask("AUTH SCRAM-SHA-256 " + scram.first()).substr(5);

@@ -54,8 +54,7 @@ struct TwoReplicas {
     batch::BatchBuilder builder;
     REQUIRE(builder.add({.key = {}, .payload = "message", .headers = {}}));
     const SharedBytes batch = builder.build(stamp);
-    RawConnection connection(nodes.node(node).port());
-    connection.hello();
+    RawConnection connection = greeted_connection(nodes.node(node).port());
     return connection.request<protocol::Produce>([&](Builder& b) {
       return protocol::CreateProduce(b, topic_id, 0, 0, acks,
                                      b.CreateVector(batch.data(), batch.size()));

@@ -120,15 +120,13 @@ enum class Afterwards { kClosed, kOpen };
 void require_all_refused(const std::vector<Fault>& faults, Afterwards afterwards) {
   ServerProcess server;
   server.start();
-  RawConnection bystander(server.port());
-  bystander.hello();
+  RawConnection bystander = greeted_connection(server.port());
   const RawConnection::Partition partition{.topic_id = bystander.create_topic("faults"),
                                            .index = 0};
   Offset stored = 0;
   for (const Fault& fault : faults) {
     INFO("fault: ", fault.name);
-    RawConnection connection(server.port());
-    connection.hello();
+    RawConnection connection = greeted_connection(server.port());
     require_error(connection.produce(partition, fault.batch), fault.code);
     if (afterwards == Afterwards::kClosed) {
       CHECK_MESSAGE(connection.wait_closed(), "the connection stays open after a batch that lies");
@@ -155,8 +153,7 @@ TEST_CASE("a message over the limit is refused with its own code") {
 TEST_CASE("the largest message allowed is stored and comes back") {
   ServerProcess server;
   server.start();
-  RawConnection connection(server.port());
-  connection.hello();
+  RawConnection connection = greeted_connection(server.port());
   const RawConnection::Partition partition{.topic_id = connection.create_topic("large"),
                                            .index = 0};
   const Bytes body = one_record_body(limits::kMaxMessageBytes);

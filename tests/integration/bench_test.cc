@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
-#include <cstdlib>
 #include <string>
 #include <thread>
 #include <vector>
@@ -28,9 +27,7 @@ warmupDurationMinutes: 0.005
 class Bench {
  public:
   explicit Bench(const ServerProcess& server) : address_(server.address()) {
-    const char* path = std::getenv("ANDYX_BENCH_BIN");
-    REQUIRE(path != nullptr);
-    program_ = path;
+    program_ = required_variable("ANDYX_BENCH_BIN");
   }
 
   Launch launch(std::vector<std::string> arguments) const {

@@ -307,35 +307,29 @@ CommandResult pipe_into(const std::string& reader, const std::string& arguments)
   return run_command({.argv = {"bash", "-c", script}});
 }
 
-std::string numbers(int first, int last) {
-  std::string text;
-  for (int i = first; i <= last; ++i) text += std::to_string(i) + "\n";
-  return text;
-}
-
 TEST_CASE("consume | head ends without another message; what head did not take comes again") {
   const Cli cli(shared_server());
   for (const std::string mode : {"resilient", "nonresilient"}) {
     INFO("mode: ", mode);
     const std::string topic = "head-" + mode;
-    cli.ok({"produce", topic}, numbers(1, 1'000));
+    cli.ok({"produce", topic}, numbered_lines(1, 1'000));
     const std::string arguments =
         "consume " + topic + " --subscription s --from earliest --mode " + mode;
-    CHECK(pipe_into("head -n 5", arguments).out == numbers(1, 5) + "status 0\n");
+    CHECK(pipe_into("head -n 5", arguments).out == numbered_lines(1, 5) + "status 0\n");
     CHECK(partition_of(cli, topic).at("floor") == 5);
     CHECK(pipe_into("head -n 1", arguments).out == "6\nstatus 0\n");
     CHECK(partition_of(cli, topic).at("floor") == 6);
-    CHECK(cli.ok(drain(topic)) == numbers(7, 1'000));
+    CHECK(cli.ok(drain(topic)) == numbered_lines(7, 1'000));
   }
 }
 
 TEST_CASE("jobs that wait for a slow reader of the output are not late") {
   const Cli cli(shared_server());
-  cli.ok({"produce", "jobs"}, numbers(1, 50));
+  cli.ok({"produce", "jobs"}, numbered_lines(1, 50));
   CHECK(pipe_into("while read -r job; do sleep 0.1; echo $job; done",
                   "consume jobs --subscription s --from earliest --mode nonresilient "
                   "--ack-timeout 1500 --max-deliveries 1 --count 50")
-            .out == numbers(1, 50) + "status 0\n");
+            .out == numbered_lines(1, 50) + "status 0\n");
   CHECK(partition_of(cli, "jobs").at("floor") == 50);
   CHECK(partition_of(cli, "jobs").at("dead_lettered") == 0);
 }
@@ -348,24 +342,24 @@ TEST_CASE("jobs larger than a pipe are not late either, and each runs once") {
   CHECK(pipe_into("while read -r job rest; do sleep 0.1; echo $job; done",
                   "consume large-jobs --subscription s --from earliest --mode nonresilient "
                   "--ack-timeout 1500 --max-deliveries 1 --idle-exit 1000")
-            .out == numbers(1, 30) + "status 0\n");
+            .out == numbered_lines(1, 30) + "status 0\n");
   CHECK(partition_of(cli, "large-jobs").at("floor") == 30);
   CHECK(partition_of(cli, "large-jobs").at("dead_lettered") == 0);
 }
 
 TEST_CASE("a job that takes longer than the ack timeout makes none come again") {
   const Cli cli(shared_server());
-  cli.ok({"produce", "long-job"}, numbers(1, 20));
+  cli.ok({"produce", "long-job"}, numbered_lines(1, 20));
   CHECK(pipe_into("while read -r job; do [ $job != 5 ] || sleep 3; echo $job; done",
                   "consume long-job --subscription s --from earliest --mode nonresilient "
                   "--ack-timeout 1500 --max-deliveries 1 --count 20")
-            .out == numbers(1, 20) + "status 0\n");
+            .out == numbered_lines(1, 20) + "status 0\n");
   CHECK(partition_of(cli, "long-job").at("dead_lettered") == 0);
 }
 
 TEST_CASE("consume ends with an error where its output cannot be written, and answers nothing") {
   const Cli cli(shared_server());
-  cli.ok({"produce", "full"}, numbers(1, 10));
+  cli.ok({"produce", "full"}, numbered_lines(1, 10));
   const std::string script = "'" + cli_binary() + "' --server " + shared_server().address() +
                              " consume full --subscription s --from earliest --idle-exit 500" +
                              " > /dev/full";
@@ -385,17 +379,17 @@ TEST_CASE("consume | head ends when there is nothing more to print") {
 
 TEST_CASE("a reader that goes before it took anything: nothing is answered") {
   const Cli cli(shared_server());
-  cli.ok({"produce", "unread"}, numbers(1, 10));
+  cli.ok({"produce", "unread"}, numbered_lines(1, 10));
   cli.ok({"subscription", "create", "unread", "s", "--from", "earliest", "--mode", "nonresilient"});
   for (const std::string more : {"", " --count 3"})
     CHECK(pipe_into("true", "consume unread --subscription s" + more).out == "status 0\n");
   CHECK(partition_of(cli, "unread").at("floor") == 0);
-  CHECK(cli.ok(drain("unread")) == numbers(1, 10));
+  CHECK(cli.ok(drain("unread")) == numbered_lines(1, 10));
 }
 
 TEST_CASE("what a reader never took, or could not be written, does not become a dead letter") {
   const Cli cli(shared_server());
-  cli.ok({"produce", "blameless"}, numbers(1, 10));
+  cli.ok({"produce", "blameless"}, numbered_lines(1, 10));
   cli.ok({"subscription", "create", "blameless", "s", "--from", "earliest"});
   const std::string arguments = "consume blameless --subscription s --max-deliveries 1";
   for (int run = 0; run < 3; ++run) {
@@ -403,18 +397,18 @@ TEST_CASE("what a reader never took, or could not be written, does not become a 
     CHECK(pipe_into("until read -r -t 0; do sleep 0.01; done", arguments).out == "status 0\n");
     CHECK(pipe_into("cat", arguments + " > /dev/full").err.contains("No space left"));
   }
-  CHECK(cli.ok(drain("blameless")) == numbers(1, 10));
+  CHECK(cli.ok(drain("blameless")) == numbered_lines(1, 10));
 }
 
 TEST_CASE("a reader that takes its time gets all, and all is answered") {
   const Cli cli(shared_server());
-  cli.ok({"produce", "slow-reader"}, numbers(1, 30'000));
+  cli.ok({"produce", "slow-reader"}, numbered_lines(1, 30'000));
   const std::string arguments =
       "consume slow-reader --subscription s --mode nonresilient --from earliest";
   // The reader begins only after the silence that ends consume.
   const CommandResult result =
       pipe_into("{ sleep 0.5; cat; }", arguments + " --count 30000 --idle-exit 200");
-  CHECK(result.out == numbers(1, 30'000) + "status 0\n");
+  CHECK(result.out == numbered_lines(1, 30'000) + "status 0\n");
   CHECK(partition_of(cli, "slow-reader").at("floor") == 30'000);
 }
 

@@ -23,11 +23,7 @@ std::vector<std::string> payloads(const std::vector<Json>& messages) {
 
 using Strings = std::vector<std::string>;
 
-std::string numbered_lines(int count) {
-  std::string text;
-  for (int i = 0; i < count; ++i) text += "line " + std::to_string(i) + "\n";
-  return text;
-}
+std::string lines_of_text(int count) { return numbered_lines(0, count - 1, "line "); }
 
 TEST_CASE("a line is the bytes up to LF, empty ones included, the last one without LF too") {
   const Cli cli(shared_server());
@@ -73,7 +69,7 @@ TEST_CASE("keys: one for all, or before the separator; a line without it is unke
 TEST_CASE("equal keys stay in one partition, in order; keyless lines use all partitions") {
   const Cli cli(shared_server());
   cli.ok({"topic", "create", "spread", "--partitions", "4"});
-  cli.ok({"produce", "spread", "--key", "same"}, numbered_lines(100));
+  cli.ok({"produce", "spread", "--key", "same"}, lines_of_text(100));
   std::set<int> partitions;
   int next = 0;
   for (const Json& message : cli.json_lines({"read", "spread"})) {
@@ -112,7 +108,7 @@ TEST_CASE("headers, compressions and acks: the same messages come back") {
       cli.ok({"topic", "create", topic});
       cli.ok({"produce", topic, "--compression", compression, "--acks", acks, "--header", "a=1",
               "--header", "b=x=y"},
-             numbered_lines(500));
+             lines_of_text(500));
       INFO("topic: ", topic);
       std::vector<Json> messages;
       // With acks none the end of produce promises nothing yet.
@@ -129,7 +125,7 @@ TEST_CASE("headers, compressions and acks: the same messages come back") {
 
 TEST_CASE("produce says how many were acknowledged") {
   const Cli cli(shared_server());
-  CHECK(cli.json({"produce", "counted"}, numbered_lines(10'000)).at("messages_acked") == 10'000);
+  CHECK(cli.json({"produce", "counted"}, lines_of_text(10'000)).at("messages_acked") == 10'000);
   const Json topic = cli.json({"topic", "describe", "counted"});
   CHECK(topic.at("partitions")[0].at("committed_offset") == 10'000);
 }
@@ -154,13 +150,13 @@ TEST_CASE("a smaller limit of the server is told by the server") {
 TEST_CASE("read begins at an offset, in a partition, and ends after a count") {
   const Cli cli(shared_server());
   cli.ok({"topic", "create", "ranges", "--partitions", "2"});
-  cli.ok({"produce", "ranges", "--key", "k"}, numbered_lines(5));
+  cli.ok({"produce", "ranges", "--key", "k"}, lines_of_text(5));
   const int partition = cli.json_lines({"read", "ranges"}).at(0).at("partition");
   const std::string p = std::to_string(partition), other = std::to_string(1 - partition);
   CHECK(cli.ok({"read", "ranges", "--partition", p, "--offset", "3"}) == "line 3\nline 4\n");
   CHECK(cli.ok({"read", "ranges", "--partition", p, "--offset", "1", "--count", "2"}) ==
         "line 1\nline 2\n");
-  CHECK(cli.ok({"read", "ranges", "--partition", p, "--count", "99"}) == numbered_lines(5));
+  CHECK(cli.ok({"read", "ranges", "--partition", p, "--count", "99"}) == lines_of_text(5));
   CHECK(cli.ok({"read", "ranges", "--partition", p, "--offset", "5"}).empty());
   CHECK(cli.ok({"read", "ranges", "--partition", other}).empty());
   CHECK(cli.ok({"read", "ranges", "--count", "0"}).empty());
@@ -200,7 +196,7 @@ TEST_CASE("read --follow goes on with what is produced later") {
 
 TEST_CASE("a reader that goes away ends the command quietly") {
   ServerProcess& server = shared_server();
-  Cli(server).ok({"produce", "piped"}, numbered_lines(50'000));
+  Cli(server).ok({"produce", "piped"}, lines_of_text(50'000));
   const std::string script = "'" + cli_binary() + "' --server " + server.address() +
                              " read piped | head -n 1; echo \"status ${PIPESTATUS[0]}\"";
   const CommandResult result = run_command({.argv = {"bash", "-c", script}});
@@ -220,11 +216,11 @@ TEST_CASE("read --follow | head ends without another message") {
 TEST_CASE("nothing but messages is on stdout, and nothing on stderr, when stdout is no terminal") {
   const Cli cli(shared_server());
   cli.ok({"topic", "create", "quiet"});
-  const CommandResult produced = cli.run({"produce", "quiet"}, numbered_lines(20'000));
+  const CommandResult produced = cli.run({"produce", "quiet"}, lines_of_text(20'000));
   CHECK(produced.exit_code == kDone);
   CHECK(produced.err.empty());
   const CommandResult read = cli.run({"read", "quiet"});
-  CHECK(read.out == numbered_lines(20'000));
+  CHECK(read.out == lines_of_text(20'000));
   CHECK(read.err.empty());
 }
 

@@ -13,6 +13,7 @@
 #include "andyx/client.h"
 #include "protocol/net/loop.h"
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/message_reader.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/tls/certificate_files.h"
 
@@ -20,12 +21,6 @@ namespace andyx::test::clock_test {
 namespace {
 
 constexpr TimeUs kSecond = 1'000'000, kMinute = 60 * kSecond, kHour = 60 * kMinute;
-
-std::string shim() {
-  const char* path = std::getenv("ANDYX_CLOCK_SHIM");
-  REQUIRE_MESSAGE(path != nullptr, "ANDYX_CLOCK_SHIM is not set: run the suite through meson test");
-  return path;
-}
 
 // The wall clock of a server that has `environment`.
 class WallClock {
@@ -44,7 +39,7 @@ class WallClock {
   WallClock& operator=(const WallClock&) = delete;
 
   std::vector<std::string> environment() const {
-    return {"LD_PRELOAD=" + shim(), "CLOCK_SHIM_FILE=" + path_};
+    return {"LD_PRELOAD=" + required_variable("ANDYX_CLOCK_SHIM"), "CLOCK_SHIM_FILE=" + path_};
   }
   void jump(TimeUs by_us) { shift_us_->fetch_add(by_us); }
   TimeUs now_us() const { return net::wall_time_us() + shift_us_->load(); }
@@ -55,34 +50,11 @@ class WallClock {
   std::atomic<std::int64_t>* shift_us_ = nullptr;
 };
 
-struct Got {
-  std::string payload;
-  Offset offset = 0;
-  TimeUs append_time_us = 0;
-  std::uint32_t delivery_count = 0;
-};
-
-class Reader {
+class Reader : public MessageReader {
  public:
   Reader(client::Client& client, client::ConsumerOptions options)
-      : consumer_(attach(client, std::move(options))) {}
-  client::Consumer* operator->() { return &consumer_; }
+      : MessageReader(client, on_topic(std::move(options))) {}
 
-  std::optional<Got> next(Millis deadline = kGenerous) {
-    client::Message message;
-    const bool found = wait_until(
-        [&] {
-          if (rest_.next(message)) return true;
-          auto batch = consumer_.poll(20);
-          REQUIRE_MESSAGE(batch.has_value(), batch.error().message);
-          rest_ = std::move(*batch);
-          return rest_.next(message);
-        },
-        deadline);
-    if (!found) return std::nullopt;
-    return Got{std::string(message.payload), message.offset, message.append_time_us,
-               message.delivery_count};
-  }
   // Takes and acknowledges.
   std::string take() {
     const auto got = next();
@@ -91,23 +63,17 @@ class Reader {
     return got->payload;
   }
   void acknowledge(const Got& got) {
-    consumer_.answer(client::AnswerKind::kAcknowledge, 0, {got.offset, got.offset});
-    REQUIRE(consumer_.flush_answers());
+    answer(client::AnswerKind::kAcknowledge, got);
+    REQUIRE((*this)->flush_answers());
   }
   bool nothing_comes() { return !next(Millis(300)).has_value(); }
 
  private:
-  static client::Consumer attach(client::Client& client, client::ConsumerOptions options) {
+  static client::ConsumerOptions on_topic(client::ConsumerOptions options) {
     options.topic = "t";
-    options.subscription = "s";
     options.mode = client::SubscriptionMode::kNonresilient;
-    options.start = client::Start::earliest();
-    auto consumer = client.subscribe(std::move(options));
-    REQUIRE_MESSAGE(consumer.has_value(), consumer.error().message);
-    return std::move(*consumer);
+    return options;
   }
-  client::Consumer consumer_;
-  client::MessageBatch rest_;
 };
 
 struct Running {

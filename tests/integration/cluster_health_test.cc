@@ -71,12 +71,6 @@ struct HealthyCluster {
   std::map<int, std::string> keys;  // by partition
 };
 
-std::vector<std::string> sorted_lines(const std::string& text) {
-  std::vector<std::string> lines = split_lines(text);
-  std::ranges::sort(lines);
-  return lines;
-}
-
 std::vector<std::string> payloads(const Json& response) {
   std::vector<std::string> found;
   for (const Json& message : response.at("messages")) found.push_back(message.at("payload"));

@@ -2,7 +2,6 @@
 // clients that end their side while they still wait for answers.
 #include <doctest/doctest.h>
 
-#include <cstdlib>
 #include <set>
 #include <string>
 
@@ -15,9 +14,7 @@ namespace {
 
 // For programs that are to know the names of FakeNames.
 std::vector<std::string> with_names() {
-  const char* shim = std::getenv("ANDYX_NAMES_SHIM");
-  REQUIRE(shim != nullptr);
-  return {std::string("LD_PRELOAD=") + shim};
+  return {"LD_PRELOAD=" + required_variable("ANDYX_NAMES_SHIM")};
 }
 
 // Servers whose names are never found, and one that is there.
@@ -94,8 +91,7 @@ void check_half_closed(std::uint16_t port, TopicId topic) {
 
 TEST_CASE("a client that has ended its side still gets the answers to what it sent") {
   ServerProcess& broker = shared_server();
-  RawConnection setup(broker.port());
-  setup.hello();
+  RawConnection setup = greeted_connection(broker.port());
   const TopicId topic = setup.create_topic("half-closed");
   check_half_closed(broker.port(), topic);
   ServerProcess balancer(

@@ -171,8 +171,7 @@ Received subscribe_failover(RawConnection& connection, const char* topic, std::i
 TEST_CASE("failover: a stream without messages ends when its partition goes, behind its answers") {
   const Cli cli(shared_server());
   create(cli, "taken", "failover");
-  RawConnection first(shared_server().port()), second(shared_server().port());
-  first.hello();
+  RawConnection first = greeted_connection(shared_server().port()), second(shared_server().port());
   second.hello();
   const TopicId topic = cli.json({"topic", "describe", "taken"}).at("topic_id");
   const Received lower = subscribe_failover(first, "taken", 0);

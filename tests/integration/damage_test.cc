@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/curl.h"
+#include "tests/integration/support/node_group.h"
 #include "tests/integration/support/settle.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/storage/files/support/damage.h"
@@ -50,67 +50,53 @@ void produce_batches(const Cli& cli, const std::string& topic) {
     cli.ok({"produce", topic, "--acks", "quorum"}, lines(batch * kInBatch, (batch + 1) * kInBatch));
 }
 
-struct ThreeNodes {
-  std::vector<std::unique_ptr<ServerProcess>> nodes;
-
-  ThreeNodes() {
-    nodes.push_back(std::make_unique<ServerProcess>());
-    nodes.front()->start();
-    for (const char* id : {"2", "3"}) {
-      nodes.push_back(std::make_unique<ServerProcess>(
-          ServerOptions{.flags = {"--node-id", id, "--join", nodes.front()->address()},
-                        .environment = {},
-                        .data_dir = {}}));
-      nodes.back()->start();
-    }
+struct LedgerCluster : NodeGroup {
+  LedgerCluster() : NodeGroup(3) {
     wait_online();
-    const Cli cli(*nodes.front());
+    const Cli cli(node(1));
     cli.ok({"topic", "create", "ledger", "--partitions", "1", "--replication-factor", "3"});
     settle(cli);
     produce_batches(cli, "ledger");
   }
 
-  static Json partition(const Cli& cli) {
-    return cli.json({"topic", "describe", "ledger"}).at("partitions").at(0);
-  }
-  void wait_online() { settle(Cli(*nodes.back())); }
-  void damage_node(std::size_t node, int message) {
-    REQUIRE(nodes[node]->terminate() == 0);
-    damage(*nodes[node], message);
-    nodes[node]->start();
+  void wait_online() { settle(Cli(node(3))); }
+  void damage_node(NodeId id, int message) {
+    REQUIRE(node(id).terminate() == 0);
+    damage(node(id), message);
+    node(id).start();
     wait_online();
   }
   // All messages, from each copy, through each node.
   void check_whole() {
-    for (std::size_t main = 1; main <= nodes.size(); ++main) {
-      const Cli cli(*nodes.front());
+    for (std::size_t main = 1; main <= 3; ++main) {
+      const Cli cli(node(1));
       REQUIRE(wait_until([&] {
         (void)cli.run({"cluster", "elect", "ledger", "0", "--to", std::to_string(main)});
-        return partition(cli).at("main") == main;
+        return cli.first_partition("ledger").at("main") == main;
       }));
-      for (const auto& node : nodes)
-        CHECK(Cli(*node).ok({"read", "ledger"}) == lines(0, kBatches * kInBatch));
+      for (const NodeId id : {1, 2, 3})
+        CHECK(Cli(node(id)).ok({"read", "ledger"}) == lines(0, kBatches * kInBatch));
     }
-    const Json found = partition(Cli(*nodes.front()));
+    const Json found = Cli(node(1)).first_partition("ledger");
     CHECK(found.at("lost") == 0);
-    CHECK(wait_until([&] { return partition(Cli(*nodes.front())).at("damaged").empty(); }));
+    CHECK(wait_until([&] { return Cli(node(1)).first_partition("ledger").at("damaged").empty(); }));
   }
 };
 
 TEST_CASE("of three copies one is damaged while its node is down: the cluster heals by itself") {
-  ThreeNodes cluster;
-  cluster.damage_node(1, 25);
+  LedgerCluster cluster;
+  cluster.damage_node(2, 25);
   cluster.check_whole();
-  CHECK(cluster.nodes[1]->log().find("repaired corrupt data") != std::string::npos);
+  CHECK(cluster.node(2).log().find("repaired corrupt data") != std::string::npos);
 }
 
 TEST_CASE("two copies are damaged in different places: everything is there all the same") {
-  ThreeNodes cluster;
-  for (const std::size_t node : {1, 2}) REQUIRE(cluster.nodes[node]->terminate() == 0);
-  damage(*cluster.nodes[1], 5);
-  damage(*cluster.nodes[1], 35);
-  damage(*cluster.nodes[2], 15);
-  for (const std::size_t node : {1, 2}) cluster.nodes[node]->start();
+  LedgerCluster cluster;
+  for (const NodeId id : {2, 3}) REQUIRE(cluster.node(id).terminate() == 0);
+  damage(cluster.node(2), 5);
+  damage(cluster.node(2), 35);
+  damage(cluster.node(3), 15);
+  for (const NodeId id : {2, 3}) cluster.node(id).start();
   cluster.wait_online();
   cluster.check_whole();
 }
@@ -127,8 +113,8 @@ void damage_table(const ServerProcess& server, const std::string& name) {
 }
 
 TEST_CASE("a table is damaged in both copies: the others have what the node lacks") {
-  ThreeNodes cluster;
-  ServerProcess& victim = *cluster.nodes[2];
+  LedgerCluster cluster;
+  ServerProcess& victim = cluster.node(3);
   REQUIRE(victim.terminate() == 0);
   std::vector<std::string> tables;
   for (const auto& entry : std::filesystem::directory_iterator(victim.data_dir() + "/db"))

@@ -17,12 +17,8 @@ namespace {
 
 const std::string component = "shop/p/c/", pay = component + "pay", pay_dead = pay + ".dead";
 
-Json first_partition(const Cli& cli, const std::string& topic) {
-  return cli.json({"topic", "describe", topic}).at("partitions").at(0);
-}
-
 bool starts_at(const Cli& cli, const std::string& topic, int offset) {
-  return first_partition(cli, topic).at("start_offset") == offset;
+  return cli.first_partition(topic).at("start_offset") == offset;
 }
 
 std::size_t count_dead_letters(const Cli& cli, const std::string& topic) {
@@ -47,7 +43,7 @@ void wait_for_retention(const Cli& cli) {
   const std::string witness = component + "witness";
   for (int pass = 0; pass < 2; ++pass) {
     cli.ok({"produce", witness}, "x\n");
-    const int end = first_partition(cli, witness).at("committed_offset");
+    const int end = cli.first_partition(witness).at("committed_offset");
     REQUIRE(wait_until([&] { return starts_at(cli, witness, end); }));
   }
 }
@@ -105,7 +101,7 @@ TEST_CASE("soft retention keeps a dead letter until it is redriven or acknowledg
         "b\n");
   CHECK(wait_until([&] { return starts_at(cli, pay_dead, 2); }));
   CHECK(cli.ok({"read", pay_dead}) == "c\n");
-  CHECK(first_partition(cli, pay_dead).at("expired_dead_letters") == 0);
+  CHECK(cli.first_partition(pay_dead).at("expired_dead_letters") == 0);
 }
 
 TEST_CASE("a subscription that never saw a dead letter does not release it to soft retention") {
@@ -130,8 +126,8 @@ TEST_CASE("hard retention reports the unhandled dead letters that it deletes") {
   cli.ok({"dead", "redrive", pay, "--count", "1"});
   cli.ok({"retention", "set", "shop", "--hard", "1"});
   REQUIRE(wait_until([&] { return starts_at(cli, pay_dead, 5); }));
-  CHECK(first_partition(cli, pay_dead).at("expired_dead_letters") == 3);
-  CHECK(first_partition(cli, pay).at("expired_dead_letters") == 0);
+  CHECK(cli.first_partition(pay_dead).at("expired_dead_letters") == 3);
+  CHECK(cli.first_partition(pay).at("expired_dead_letters") == 0);
   CHECK(wait_until([&] { return server.log().contains("expired_dead_letters=3"); }));
   CHECK(
       served.ask("/metrics")
@@ -139,7 +135,7 @@ TEST_CASE("hard retention reports the unhandled dead letters that it deletes") {
 
   REQUIRE(server.terminate() == 0);
   server.start();
-  CHECK(first_partition(cli, pay_dead).at("expired_dead_letters") == 3);
+  CHECK(cli.first_partition(pay_dead).at("expired_dead_letters") == 3);
 }
 
 TEST_CASE("size retention reports deleted dead letters, and the count survives a failover") {
@@ -148,11 +144,11 @@ TEST_CASE("size retention reports deleted dead letters, and the count survives a
   const Cli first(nodes.node(1));
   settle(first);
   make_dead_letters(first, pay, "a\nb\nc\n");
-  const int main = first_partition(first, pay_dead).at("main");
+  const int main = first.first_partition(pay_dead).at("main");
   const Cli cli(nodes.node(main % 3 + 1));
   cli.ok({"retention", "set", pay_dead, "--size", "1"});  // The newest batch always stays.
   REQUIRE(wait_until([&] { return starts_at(cli, pay_dead, 2); }));
-  CHECK(first_partition(cli, pay_dead).at("expired_dead_letters") == 2);
+  CHECK(cli.first_partition(pay_dead).at("expired_dead_letters") == 2);
   CHECK(wait_until([&] { return !cli.json({"cluster", "status"}).value("note", "").empty(); }));
 
   // This returns once the internal log, which also carries the count, is replicated.
@@ -213,7 +209,7 @@ TEST_CASE("partitions added to a topic do not lose their dead letters as duplica
   make_dead_letters(cli, pay, "first\n");
   cli.ok({"topic", "alter", pay, "--partitions", "2"});
   cli.ok({"produce", pay, "--key", "a"}, "second\n");
-  REQUIRE(first_partition(cli, pay).at("committed_offset") == 1);  // It went to the new partition.
+  REQUIRE(cli.first_partition(pay).at("committed_offset") == 1);  // It went to the new partition.
   reject(cli, pay, 1);
   CHECK(cli.ok({"read", pay_dead}) == "first\nsecond\n");
 }

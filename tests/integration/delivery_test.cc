@@ -12,6 +12,7 @@
 #include "andyx/client.h"
 #include "protocol/net/loop.h"
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/message_reader.h"
 #include "tests/integration/support/wait_until.h"
 
 namespace andyx::test::delivery_test {
@@ -32,16 +33,7 @@ Strings consume(const std::string& topic, Strings more) {
   return arguments;
 }
 
-std::string messages(int count) {
-  std::string lines;
-  for (int i = 0; i < count; ++i) lines += "m" + std::to_string(i) + '\n';
-  return lines;
-}
-
-std::multiset<std::string> lines_of(const std::string& text) {
-  const auto lines = split_lines(text);
-  return {lines.begin(), lines.end()};
-}
+std::string messages(int count) { return numbered_lines(0, count - 1, "m"); }
 
 Json partition_of(const Cli& cli, const std::string& topic, std::size_t partition = 0) {
   return cli.json({"subscription", "describe", topic, "s"}).at("partitions").at(partition);
@@ -56,51 +48,6 @@ client::Client connect() {
   REQUIRE_MESSAGE(client.has_value(), client.error().message);
   return std::move(*client);
 }
-
-struct Got {
-  std::string payload;
-  Offset offset;
-  std::uint32_t delivery_count;
-};
-
-// A consumer that is read message by message.
-class Reader {
- public:
-  Reader(client::Client& client, client::ConsumerOptions options)
-      : consumer_(attach(client, std::move(options))) {}
-
-  client::Consumer* operator->() { return &consumer_; }
-
-  // Nothing when none comes for a long time.
-  std::optional<Got> next() {
-    client::Message message;
-    const bool found = wait_until([&] {
-      if (rest_.next(message)) return true;
-      auto batch = consumer_.poll(50);
-      REQUIRE_MESSAGE(batch.has_value(), batch.error().message);
-      rest_ = std::move(*batch);
-      return rest_.next(message);
-    });
-    if (!found) return std::nullopt;
-    return Got{std::string(message.payload), message.offset, message.delivery_count};
-  }
-
-  void answer(client::AnswerKind kind, const Got& got, std::uint32_t delay_ms = 0) {
-    consumer_.answer(kind, 0, {got.offset, got.offset}, delay_ms);
-  }
-
- private:
-  static client::Consumer attach(client::Client& client, client::ConsumerOptions options) {
-    options.subscription = "s";
-    options.start = client::Start::earliest();
-    auto consumer = client.subscribe(std::move(options));
-    REQUIRE_MESSAGE(consumer.has_value(), consumer.error().message);
-    return std::move(*consumer);
-  }
-
-  client::Consumer consumer_;
-  client::MessageBatch rest_;
-};
 
 TEST_CASE("every type and mode: acknowledged and skipped never again, unacknowledged again") {
   const Cli cli(shared_server());
@@ -125,7 +72,7 @@ TEST_CASE("every type and mode: acknowledged and skipped never again, unacknowle
           continue;
         }
         CHECK(lag(cli, topic) == 6);
-        CHECK(lines_of(cli.ok(consume(topic, {"--count", "6"}))) == lines_of(messages(6)));
+        CHECK(sorted_lines(cli.ok(consume(topic, {"--count", "6"}))) == sorted_lines(messages(6)));
         CHECK(lag(cli, topic) == 0);
       }
     }
@@ -139,10 +86,10 @@ TEST_CASE("a message that comes again is worked on before later ones of its key"
   for (int i = 0; i < 50; ++i) lines += "key\tm" + std::to_string(i) + '\n';
   cli.ok({"produce", "one-key", "--key-separator", "\t"}, lines);
   auto client = connect();
-  Reader reader(client, {.topic = "one-key",
-                         .type = client::SubscriptionType::kShared,
-                         .mode = client::SubscriptionMode::kNonresilient,
-                         .key_ordered = true});
+  MessageReader reader(client, {.topic = "one-key",
+                                .type = client::SubscriptionType::kShared,
+                                .mode = client::SubscriptionMode::kNonresilient,
+                                .key_ordered = true});
   const auto first = reader.next(), second = reader.next();
   REQUIRE(second.has_value());
   REQUIRE(wait_until([&] { return reader->stats().messages_received == 50; }));
@@ -170,10 +117,10 @@ TEST_CASE("work that takes longer than the ack timeout is done once, and its ans
   create(cli, "long-work");
   cli.ok({"produce", "long-work"}, messages(2));
   auto client = connect();
-  Reader reader(client, {.topic = "long-work",
-                         .mode = client::SubscriptionMode::kNonresilient,
-                         .ack_timeout_ms = 1'000,
-                         .max_deliveries = 3});
+  MessageReader reader(client, {.topic = "long-work",
+                                .mode = client::SubscriptionMode::kNonresilient,
+                                .ack_timeout_ms = 1'000,
+                                .max_deliveries = 3});
   for (int i = 0; i < 2; ++i) {
     const auto got = reader.next();
     REQUIRE(got.has_value());
@@ -195,7 +142,8 @@ TEST_CASE("after a restart of the server nothing comes again that was answered")
   cli.ok({"produce", "restart"}, messages(100));
   auto client = client::Client::connect({.servers = {server.address()}});
   REQUIRE(client.has_value());
-  Reader reader(*client, {.topic = "restart", .mode = client::SubscriptionMode::kNonresilient});
+  MessageReader reader(*client,
+                       {.topic = "restart", .mode = client::SubscriptionMode::kNonresilient});
   const auto work = [&](int from, int to) {
     for (int i = from; i < to; ++i) {
       const auto got = reader.next();
@@ -222,12 +170,12 @@ TEST_CASE("what is not answered in time goes to another consumer; the late answe
                                         .type = client::SubscriptionType::kShared,
                                         .mode = client::SubscriptionMode::kNonresilient,
                                         .ack_timeout_ms = 100};
-  Reader slow(client, options);
+  MessageReader slow(client, options);
   cli.ok({"produce", "timeout"}, "one\n");
   const auto first = slow.next();
   REQUIRE(first);
   CHECK(first->delivery_count == 1);
-  Reader other(client, options);
+  MessageReader other(client, options);
   const auto again = other.next();
   REQUIRE(again);
   CHECK(again->payload == "one");
@@ -244,10 +192,10 @@ TEST_CASE("messages that wait behind others are not late, however long that take
   create(cli, "queue");
   cli.ok({"produce", "queue"}, messages(15));
   auto client = connect();
-  Reader consumer(client, {.topic = "queue",
-                           .mode = client::SubscriptionMode::kNonresilient,
-                           .ack_timeout_ms = 1'200,
-                           .max_deliveries = 1});
+  MessageReader consumer(client, {.topic = "queue",
+                                  .mode = client::SubscriptionMode::kNonresilient,
+                                  .ack_timeout_ms = 1'200,
+                                  .max_deliveries = 1});
   for (int i = 0; i < 15; ++i) {
     const auto got = consumer.next();
     REQUIRE(got);
@@ -271,9 +219,9 @@ TEST_CASE("a consumer that stands still gives back what it has not looked at") {
                                         .mode = client::SubscriptionMode::kNonresilient,
                                         .ack_timeout_ms = 300,
                                         .max_deliveries = 3};
-  Reader still(client, options);
+  MessageReader still(client, options);
   REQUIRE(still.next());
-  Reader other(client, options);
+  MessageReader other(client, options);
   std::map<std::string, std::uint32_t> counts;
   while (counts.size() < 10) {
     const auto got = other.next();
@@ -292,7 +240,7 @@ TEST_CASE("messages that were only fetched ahead do not count as failed when the
   cli.ok({"produce", "cron"}, messages(40));
   auto client = connect();
   for (int run = 0; run < 10; ++run) {
-    Reader consumer(
+    MessageReader consumer(
         client,
         {.topic = "cron", .mode = client::SubscriptionMode::kNonresilient, .max_deliveries = 1});
     for (int i = 0; i < 4; ++i) {
@@ -336,9 +284,9 @@ TEST_CASE("a message that is extended stays with its consumer") {
   const Cli cli(shared_server());
   create(cli, "extend");
   auto client = connect();
-  Reader consumer(client, {.topic = "extend",
-                           .mode = client::SubscriptionMode::kNonresilient,
-                           .ack_timeout_ms = 1'200});
+  MessageReader consumer(client, {.topic = "extend",
+                                  .mode = client::SubscriptionMode::kNonresilient,
+                                  .ack_timeout_ms = 1'200});
   cli.ok({"produce", "extend"}, "work\n");
   const auto got = consumer.next();
   REQUIRE(got);
@@ -359,7 +307,8 @@ TEST_CASE("an unacknowledged message comes again after its delay, later ones pas
   create(cli, "delay");
   cli.ok({"produce", "delay"}, messages(3));
   auto client = connect();
-  Reader consumer(client, {.topic = "delay", .mode = client::SubscriptionMode::kNonresilient});
+  MessageReader consumer(client,
+                         {.topic = "delay", .mode = client::SubscriptionMode::kNonresilient});
   const auto first = consumer.next();
   REQUIRE(first);
   const TimeUs asked_us = net::wall_time_us();
@@ -430,11 +379,11 @@ TEST_CASE("key order: messages of one key come in order, a failing one blocks on
   create(cli, "keys");
   cli.ok({"produce", "keys", "--key-separator", ":"}, "a:a0\nb:b0\na:a1\nb:b1\na:a2\n");
   auto client = connect();
-  Reader consumer(client, {.topic = "keys",
-                           .type = client::SubscriptionType::kShared,
-                           .mode = client::SubscriptionMode::kNonresilient,
-                           .key_ordered = true,
-                           .credit_messages = 1});
+  MessageReader consumer(client, {.topic = "keys",
+                                  .type = client::SubscriptionType::kShared,
+                                  .mode = client::SubscriptionMode::kNonresilient,
+                                  .key_ordered = true,
+                                  .credit_messages = 1});
   Strings order;
   bool failed = false;
   while (order.size() < 5) {
@@ -461,12 +410,12 @@ TEST_CASE("one batch is divided among the consumers of a shared subscription") {
   const client::ConsumerOptions options{.topic = "divided",
                                         .type = client::SubscriptionType::kShared,
                                         .mode = client::SubscriptionMode::kNonresilient};
-  Reader a(client, options), b(client, options);
+  MessageReader a(client, options), b(client, options);
   auto producer = client.producer({.topic = "divided", .linger_ms = 200});
   REQUIRE(producer.has_value());
   for (int i = 0; i < 4; ++i) REQUIRE(producer->send({.payload = "m"}));
   REQUIRE(producer->flush());
-  for (Reader* consumer : {&a, &b}) {
+  for (MessageReader* consumer : {&a, &b}) {
     for (int i = 0; i < 2; ++i) CHECK(consumer->next());
     const auto more = (*consumer)->poll(100);
     REQUIRE(more.has_value());

@@ -16,7 +16,6 @@
 #include "tests/integration/support/server_process.h"
 #include "tests/integration/support/small_disk.h"
 #include "tests/integration/support/topic_reader.h"
-#include "tests/skip.h"
 
 namespace andyx::test::disk_full_test {
 namespace {
@@ -43,17 +42,13 @@ void wait_for_reserve(const SmallDisk& disk) {
 
 TEST_CASE("a full disk refuses produce, serves the rest, and recovers by itself") {
   SmallDisk disk("size=400m");
-  if (!disk.mounted()) {
-    skip_case("cannot mount a small file system: " + disk.reason());
-    return;
-  }
+  if (disk.skips_case()) return;
   ServerProcess server({.flags = {"--min-free-bytes", "67108864", "--generation-bytes", "4194304"},
                         .environment = {},
                         .data_dir = disk.data_dir()});
   server.start();
   const Cli cli(server);
-  RawConnection connection(server.port());
-  connection.hello();
+  RawConnection connection = greeted_connection(server.port());
   const RawConnection::Partition partition{.topic_id = connection.create_topic("t"), .index = 0};
   const Bytes batch = good_batch(10, 1'000);
   Offset stored = 0;
@@ -97,17 +92,13 @@ TEST_CASE("a full disk refuses produce, serves the rest, and recovers by itself"
   // Nothing of it hangs on this process.
   server.kill_now();
   server.start();
-  RawConnection again(server.port());
-  again.hello();
+  RawConnection again = greeted_connection(server.port());
   CHECK(again.committed_offset(partition) == before + 10);
 }
 
 TEST_CASE("a node with a full disk leads nothing and is waited for no more, until there is room") {
   SmallDisk disk("size=400m");
-  if (!disk.mounted()) {
-    skip_case("cannot mount a small file system: " + disk.reason());
-    return;
-  }
+  if (disk.skips_case()) return;
   std::vector<std::unique_ptr<ServerProcess>> nodes;
   for (int id = 1; id <= 3; ++id) {
     std::vector<std::string> flags = {"--node-id", std::to_string(id),   "--min-free-bytes",
@@ -170,8 +161,7 @@ struct FullServer {
   }
   // Until it is refused.
   void fill(const std::string& topic) {
-    RawConnection connection(server->port());
-    connection.hello();
+    RawConnection connection = greeted_connection(server->port());
     const RawConnection::Partition partition{.topic_id = connection.create_topic(topic),
                                              .index = 0};
     const Bytes batch = good_batch(10, 100'000);
@@ -188,10 +178,7 @@ struct FullServer {
 
 TEST_CASE("with 0 bytes free all goes on but producing, and a deleted topic makes room") {
   FullServer full;
-  if (!full.disk.mounted()) {
-    skip_case("cannot mount a small file system: " + full.disk.reason());
-    return;
-  }
+  if (full.disk.skips_case()) return;
   const Cli cli(*full.server);
   CHECK(full.batches > 50);
   cli.refused(ErrorCode::kDiskFull, {"produce", "kept"}, "more\n");
@@ -220,10 +207,7 @@ TEST_CASE("with 0 bytes free all goes on but producing, and a deleted topic make
 
 TEST_CASE("with 0 bytes free a shorter retention makes room, also in the middle of segments") {
   FullServer full;
-  if (!full.disk.mounted()) {
-    skip_case("cannot mount a small file system: " + full.disk.reason());
-    return;
-  }
+  if (full.disk.skips_case()) return;
   const Cli cli(*full.server);
   cli.ok({"retention", "set", "default/default/default/large", "--size", "10MB"});
   CHECK(wait_until([&] { return full.producing_again(); }));
@@ -233,10 +217,7 @@ TEST_CASE("with 0 bytes free a shorter retention makes room, also in the middle 
 TEST_CASE("a producer with many batches in flight hears that the disk is full, and nothing else") {
   for (int i = 0; i < 3; ++i) {
     SmallDisk disk("size=96m");
-    if (!disk.mounted()) {
-      skip_case("cannot mount a small file system: " + disk.reason());
-      return;
-    }
+    if (disk.skips_case()) return;
     ServerProcess server(
         {.flags = {"--min-free-bytes", "16777216", "--generation-bytes", "4194304"},
          .environment = {},

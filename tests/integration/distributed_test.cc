@@ -12,16 +12,6 @@
 namespace andyx::test::distributed_test {
 namespace {
 
-std::set<std::string> lines_of(const std::string& text) {
-  std::set<std::string> lines;
-  for (std::size_t at = 0; at < text.size();) {
-    const std::size_t end = text.find('\n', at);
-    lines.insert(text.substr(at, end - at));
-    at = end + 1;
-  }
-  return lines;
-}
-
 TEST_CASE("two distributed nodes get two each of four messages without a key") {
   ServerProcess first({.flags = {kLongFailureTimeout}, .environment = {}, .data_dir = {}});
   first.start();
@@ -46,7 +36,7 @@ TEST_CASE("two distributed nodes get two each of four messages without a key") {
       CHECK(partition.at("committed_offset") == 2);
       mains.insert(partition.at("main").get<NodeId>());
       const std::string index = std::to_string(partition.at("partition").get<int>());
-      const auto read = lines_of(reader.ok({"read", "example", "--partition", index}));
+      const auto read = sorted_lines(reader.ok({"read", "example", "--partition", index}));
       CHECK(read.size() == 2);
       all.insert(read.begin(), read.end());
     }

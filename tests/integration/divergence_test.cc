@@ -2,12 +2,11 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
-#include <memory>
 #include <string>
-#include <vector>
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/divert_image.h"
+#include "tests/integration/support/node_group.h"
 #include "tests/integration/support/settle.h"
 #include "tests/integration/support/wait_until.h"
 
@@ -16,25 +15,8 @@ namespace {
 
 constexpr const char* kAstray = "has metadata that diverges";
 
-class Cluster {
- public:
-  Cluster() {
-    for (NodeId id = 1; id <= 3; ++id) {
-      std::vector<std::string> flags{"--node-id", std::to_string(id)};
-      if (id > 1) flags.insert(flags.end(), {"--join", nodes_.front()->address()});
-      nodes_.push_back(std::make_unique<ServerProcess>(
-          ServerOptions{.flags = std::move(flags), .environment = {}, .data_dir = {}}));
-      nodes_.back()->start();
-    }
-  }
-  ServerProcess& node(NodeId id) { return *nodes_.at(id - 1); }
-
- private:
-  std::vector<std::unique_ptr<ServerProcess>> nodes_;
-};
-
 struct Fixture {
-  Cluster cluster;
+  NodeGroup cluster{3};
   Cli cli{cluster.node(1)};
 
   Fixture() {

@@ -12,7 +12,6 @@
 #include "tests/integration/support/settle.h"
 #include "tests/integration/support/small_disk.h"
 #include "tests/integration/support/wait_until.h"
-#include "tests/skip.h"
 
 namespace andyx::test::failed_disk_test {
 namespace {
@@ -20,9 +19,8 @@ namespace {
 class FailingDisk {
  public:
   std::vector<std::string> environment() const {
-    const char* shim = std::getenv("ANDYX_FAILING_DISK_SHIM");
-    REQUIRE(shim != nullptr);
-    return {std::string("LD_PRELOAD=") + shim, "FAILING_DISK_FILE=" + file()};
+    return {"LD_PRELOAD=" + required_variable("ANDYX_FAILING_DISK_SHIM"),
+            "FAILING_DISK_FILE=" + file()};
   }
   void fail() { std::ofstream(file()) << "fails"; }
   void work() { std::filesystem::remove(file()); }
@@ -31,10 +29,6 @@ class FailingDisk {
   std::string file() const { return directory_.file("fails"); }
   TempDir directory_;
 };
-
-bool says(const std::string& text, const std::string& part) {
-  return text.find(part) != std::string::npos;
-}
 
 // How often it has begun.
 std::size_t starts(const ServerProcess& server) {
@@ -55,15 +49,15 @@ TEST_CASE("a failed sync is said with its remedy, and the node begins anew when 
   disk.fail();
   CHECK(cli.run({"--timeout", "2000", "produce", "t"}, "maybe\n").exit_code != kDone);
   const std::string named = "the storage in " + server.data_dir() + " has stopped";
-  CHECK(wait_until([&] { return says(server.log(), named); }));
-  CHECK(says(server.log(), "check the disk"));
+  CHECK(wait_until([&] { return server.log().contains(named); }));
+  CHECK(server.log().contains("check the disk"));
   const Json storage = cli.json({"node", "status"}).at("storage")[0];
-  CHECK(says(storage.at("problem"), named));
-  CHECK(says(storage.at("remedy"), "check the disk"));
+  CHECK(storage.at("problem").contains(named));
+  CHECK(storage.at("remedy").contains("check the disk"));
   const Json cluster = cli.json({"cluster", "status"});
   CHECK(cluster.at("status") != "online");
-  CHECK(says(cluster.at("note"), named));
-  CHECK(says(cli.ok({"cluster", "nodes"}), named));
+  CHECK(cluster.at("note").contains(named));
+  CHECK(cli.ok({"cluster", "nodes"}).contains(named));
 
   const pid_t process = server.process().pid();
   disk.work();
@@ -74,7 +68,7 @@ TEST_CASE("a failed sync is said with its remedy, and the node begins anew when 
   CHECK(server.process().pid() == process);
   const std::string read = cli.ok({"read", "t"});
   CHECK(read.starts_with("before\n"));
-  CHECK(says(read, "after\n"));
+  CHECK(read.contains("after\n"));
   CHECK(server.terminate() == 0);
 }
 
@@ -112,33 +106,31 @@ TEST_CASE("of three nodes one cannot sync: others lead, and it is back by itself
   cli.ok({"produce", "t", "--acks", "quorum"}, "a\nb\nc\nd\ne\nf\n");
   CHECK(wait_until([&] {
     const std::string note = cli.json({"cluster", "status"}).at("note");
-    return says(note, "node 3 cannot store") || says(note, "node 3 no longer receives");
+    return note.contains("node 3 cannot store") || note.contains("node 3 no longer receives");
   }));
   // It does not know who leads now, and keeps nobody from asking others.
   const Cli sick_first(nodes.back()->address() + ',' + nodes.front()->address());
-  CHECK(says(sick_first.ok({"read", "t"}), "f\n"));
+  CHECK(sick_first.ok({"read", "t"}).contains("f\n"));
   sick_first.ok({"produce", "t", "--acks", "quorum"}, "g\n");
   disk.work();
   CHECK(wait_until([&] { return online() && led_by_it() > 0; }));
   CHECK(starts(*nodes.back()) == 2);
   const std::string read = cli.ok({"read", "t"});
-  for (const char letter : {'a', 'b', 'c', 'd', 'e', 'f'}) CHECK(says(read, {letter, '\n'}));
+  for (const char letter : {'a', 'b', 'c', 'd', 'e', 'f'})
+    CHECK(read.contains(std::string{letter, '\n'}));
 }
 
 TEST_CASE("a directory that cannot be written is not taken for one that is in use") {
   SmallDisk disk("size=64m");
-  if (!disk.mounted()) {
-    skip_case("cannot mount a small file system: " + disk.reason());
-    return;
-  }
+  if (disk.skips_case()) return;
   ServerProcess server({.flags = {}, .environment = {}, .data_dir = disk.data_dir()});
   server.start();
   REQUIRE(server.terminate() == 0);
   REQUIRE(disk.make_read_only());
   server.launch();
   REQUIRE(wait_until([&] { return !server.running(); }));
-  CHECK(says(server.log(), "cannot write to the data directory"));
-  CHECK(says(server.log(), "Read-only file system"));
+  CHECK(server.log().contains("cannot write to the data directory"));
+  CHECK(server.log().contains("Read-only file system"));
 }
 
 }  // namespace

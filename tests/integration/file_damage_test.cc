@@ -62,7 +62,7 @@ void produce_all(const Cli& cli) {
 // One file of each kind, below the directory: the newest of those whose names are numbers.
 std::vector<std::string> kinds_of_files(const std::string& directory) {
   std::map<std::string, std::string> by_kind;
-  for (const std::string& path : files::test::files_below(directory)) {
+  for (const std::string& path : files_in(directory)) {
     if (std::filesystem::file_size(path) == 0) continue;
     const std::string name = path.substr(directory.size() + 1);
     std::string kind = name;

@@ -35,10 +35,6 @@ struct Http {
   double metric(const std::string& series) const { return value_in(get("/metrics").body, series); }
 };
 
-Json first_partition(const Cli& cli) {
-  return cli.json({"topic", "describe", "orders"}).at("partitions").at(0);
-}
-
 // Nothing is prefetched, so that each message is sent exactly once.
 void reject_messages(const Cli& cli, int count) {
   cli.ok({"consume", "orders", "-s", "billing", "--from", "earliest", "--answer", "unack",
@@ -142,7 +138,7 @@ TEST_CASE("a restarted node is not in sync while its main is offline, and the me
     CHECK(wait_until([&] { return node.get("/readyz/in-sync").status == 200; }));
   CHECK(http[0].metric("andyx_partitions_without_main") == 0);
 
-  const int main = first_partition(cli).at("main"), follower = 5 - main;
+  const int main = cli.first_partition("orders").at("main"), follower = 5 - main;
   const Http& restarted = http[follower - 1];
   REQUIRE(nodes.node(follower).terminate() == 0);
   cli.ok({"produce", "orders"}, "missed by the follower\n");

@@ -33,11 +33,6 @@ Words payloads(const Answer& answer) {
   return all;
 }
 
-void send_text(const RawConnection& connection, const std::string& text) {
-  const_cast<RawConnection&>(connection)
-      .send({reinterpret_cast<const std::uint8_t*>(text.data()), text.size()});
-}
-
 // ---- Administration ----
 
 TEST_CASE("a new server lists no topics, and a missing component is not found") {
@@ -231,9 +226,8 @@ TEST_CASE("what a client has asked for and does not take is given to the next") 
   served.ask(orders_path, put(""));
   served.ask(billing, put(""));
   {
-    const RawConnection leaves(served.port());
-    send_text(leaves,
-              "POST " + billing + "/take?wait_ms=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    RawConnection leaves(served.port());
+    leaves.send_text("POST " + billing + "/take?wait_ms=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n");
     CHECK(wait_until([&] { return !served.ask(billing).json().at("consumers").empty(); }));
   }
   served.ask(orders_path + "/messages", post("one"));
@@ -258,7 +252,7 @@ TEST_CASE("requests as the standard has them, and as it forbids them") {
   const auto told = [&](const std::vector<std::string>& pieces) {
     RawConnection connection(served.port());
     for (const std::string& piece : pieces) {
-      send_text(connection, piece);
+      connection.send_text(piece);
       std::this_thread::sleep_for(std::chrono::milliseconds(20));  // so that each comes alone
     }
     return connection.receive_text();
@@ -364,7 +358,7 @@ TEST_CASE("hundreds who wait keep nobody else from an answer") {
     std::string request = "GET " + orders_path;
     request += i % 8 == 0 ? "/messages/stream" : "/messages?next=0&wait_ms=60000";
     request += " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
-    send_text(*waiting.back(), request);
+    waiting.back()->send_text(request);
     // Of strangers, who have not been heard yet, a server takes a thousand.
     if (i % 200 == 0) CHECK(served.ask("/healthz").status == 200);
   }

@@ -36,8 +36,7 @@ void create_user(ServerProcess& server, const std::string& name, const std::stri
 void create_slow_user(const ServerProcess& server, const std::string& name,
                       const std::string& password) {
   const auth::Verifier verifier = auth::make_verifier(password, auth::kMostIterations);
-  RawConnection connection(server.port());
-  connection.hello();
+  RawConnection connection = greeted_connection(server.port());
   const Received reply = connection.request<protocol::IdentityCreate>([&](Builder& builder) {
     const auto bytes = [&](const std::string& text) {
       return builder.CreateVector(reinterpret_cast<const std::uint8_t*>(text.data()), text.size());

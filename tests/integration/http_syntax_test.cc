@@ -13,7 +13,7 @@ namespace {
 // Sends `request` on a new connection, and returns everything that arrives until it is closed.
 std::string exchange_text(const Served& served, const std::string& request) {
   RawConnection connection(served.port());
-  connection.send({reinterpret_cast<const std::uint8_t*>(request.data()), request.size()});
+  connection.send_text(request);
   return connection.receive_text();
 }
 

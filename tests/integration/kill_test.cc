@@ -159,8 +159,7 @@ class KillRun {
   };
 
   RawConnection open() {
-    RawConnection connection(server_.port());
-    connection.hello();
+    RawConnection connection = greeted_connection(server_.port());
     return connection;
   }
 

@@ -57,8 +57,7 @@ TEST_CASE("25,000 partitions: topic list and metadata come in several answers") 
   CHECK(partitions == 25'000);
   CHECK(cli.json({"topic", "list"}).at("topics").size() >= 3);
 
-  RawConnection connection(shared_server().port());
-  connection.hello();
+  RawConnection connection = greeted_connection(shared_server().port());
   const Received first = connection.request<protocol::TopicList>(
       [](Builder& builder) { return protocol::CreateTopicList(builder); });
   REQUIRE(first.as<protocol::TopicReply>() != nullptr);
@@ -91,8 +90,7 @@ TEST_CASE("12,000 tenants, and producers of a topic over 15,000, are listed in s
   constexpr std::uint32_t kTenants = 12'000, kProducers = 16'000;
   const Cli cli(shared_server());
   cli.ok({"topic", "create", "named"});
-  RawConnection connection(shared_server().port());
-  connection.hello();
+  RawConnection connection = greeted_connection(shared_server().port());
   const std::string description(900, 'd');  // the bytes are too many, before the tables are
   request_all<protocol::ScopeCreate>(connection, kTenants, [&](Builder& builder, std::uint32_t i) {
     return protocol::CreateScopeCreateDirect(builder, ("many-" + std::to_string(i)).c_str(),

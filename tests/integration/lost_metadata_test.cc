@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/node_group.h"
 #include "tests/integration/support/settle.h"
 
 namespace andyx::test::lost_metadata_test {
@@ -201,24 +201,8 @@ TEST_CASE("a node goes on with its copy of lost metadata where a loss is accepte
   CHECK(Cli(again).ok({"read", "a"}) == "one\n");
 }
 
-struct Cluster {
-  std::vector<std::unique_ptr<ServerProcess>> nodes;
-
-  explicit Cluster(std::size_t size) {
-    for (std::size_t i = 1; i <= size; ++i) {
-      std::vector<std::string> flags{"--node-id", std::to_string(i)};
-      if (i > 1) flags.insert(flags.end(), {"--join", nodes.front()->address()});
-      nodes.push_back(std::make_unique<ServerProcess>(
-          ServerOptions{.flags = std::move(flags), .environment = {}, .data_dir = {}}));
-      nodes.back()->start();
-    }
-  }
-  ServerProcess& node(std::size_t id) { return *nodes.at(id - 1); }
-  Json status(std::size_t asked) { return Cli(node(asked)).json({"cluster", "status"}); }
-};
-
 TEST_CASE("acknowledged metadata outlive that each voter, one after the other, loses its store") {
-  Cluster cluster(3);
+  NodeGroup cluster(3);
   settle(Cli(cluster.node(1)));
   Cli(cluster.node(1)).ok({"topic", "create", "t", "--replication-factor", "3"});
   Cli(cluster.node(1)).ok({"produce", "t", "--acks", "quorum"}, "one\n");
@@ -250,11 +234,11 @@ TEST_CASE("acknowledged metadata outlive that each voter, one after the other, l
 }
 
 TEST_CASE("where the only voter lost its store, another node goes on, and takes it in") {
-  Cluster cluster(2);
+  NodeGroup cluster(2);
   const Cli second(cluster.node(2));
   second.ok({"topic", "create", "t", "--replication-factor", "2"});
   second.ok({"produce", "t", "--acks", "quorum"}, "one\n");
-  REQUIRE(cluster.status(1).at("voters") == Json{1});
+  REQUIRE(Cli(cluster.node(1)).json({"cluster", "status"}).at("voters") == Json{1});
   cluster.node(1).kill_now();
   lose_store(cluster.node(1).data_dir());
   cluster.node(1).launch();
@@ -284,7 +268,7 @@ void lose_watermark(const std::string& data_dir) {
 }
 
 TEST_CASE("a copy whose end cannot be proved leads nothing, unless it is the only one by wish") {
-  Cluster cluster(3);
+  NodeGroup cluster(3);
   const Cli cli(cluster.node(2));
   settle(Cli(cluster.node(2)));
   cli.ok({"cluster", "balance", "--pause"});

@@ -19,12 +19,6 @@ namespace {
 
 constexpr std::array kSiteNodes{1, 2, 3};
 
-std::string numbered_lines(int first, int last) {
-  std::string lines;
-  for (int number = first; number <= last; ++number) lines += std::to_string(number) + '\n';
-  return lines;
-}
-
 // Three addresses, each with a data directory. By default, every node lists all three in --join.
 class Site {
  public:

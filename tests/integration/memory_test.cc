@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
-#include <random>
 #include <string>
 #include <vector>
 
@@ -19,13 +18,6 @@ using limits::kMiB;
 
 constexpr std::size_t kLimitBytes = 200 * kMiB;
 const std::string kTopic = "default/default/default/t";
-
-Bytes incompressible_batch(std::size_t bytes) {
-  std::mt19937_64 random(1);
-  std::string payload(bytes, '\0');
-  for (char& byte : payload) byte = static_cast<char>(random());
-  return text_batch(payload);
-}
 
 enum class Route : std::uint8_t { kDirect, kProxy };
 

@@ -31,12 +31,6 @@ constexpr int kKilled = 128 + 9;
 constexpr std::uint64_t kSampledPoints = 6;
 constexpr std::size_t kLastRenames = 4;  // with those that put the new store in its place
 
-std::string shim() {
-  const char* path = std::getenv("ANDYX_CRASH_SHIM");
-  REQUIRE_MESSAGE(path != nullptr, "ANDYX_CRASH_SHIM is not set: run the suite through meson test");
-  return path;
-}
-
 // What happens to one process that has `environment`.
 class Crash {
  public:
@@ -55,8 +49,9 @@ class Crash {
   Crash& operator=(const Crash&) = delete;
 
   CommandResult run(const std::vector<std::string>& words) const {
-    return run_command(
-        {.argv = words, .environment = {"LD_PRELOAD=" + shim(), "CRASH_SHIM_FILE=" + path_}});
+    return run_command({.argv = words,
+                        .environment = {"LD_PRELOAD=" + required_variable("ANDYX_CRASH_SHIM"),
+                                        "CRASH_SHIM_FILE=" + path_}});
   }
   const CrashPlan& plan() const { return *plan_; }
 
@@ -180,11 +175,7 @@ struct Source {
   }
 };
 
-std::vector<std::string> messages(const Cli& cli) {
-  auto lines = split_lines(cli.ok({"read", "t"}));
-  std::ranges::sort(lines);
-  return lines;
-}
+std::vector<std::string> messages(const Cli& cli) { return sorted_lines(cli.ok({"read", "t"})); }
 
 void check_subscription(const Cli& cli) {
   CHECK(cli.json({"subscription", "list", "t"}).at("subscriptions").size() == 1);

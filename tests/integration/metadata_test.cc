@@ -8,35 +8,16 @@
 
 #include "andyx/client.h"
 #include "tests/integration/support/cli.h"
+#include "tests/integration/support/node_group.h"
 #include "tests/integration/support/settle.h"
 
 namespace andyx::test::metadata_test {
 namespace {
 
-struct Node {
-  ServerProcess server;
-  Node(int id, const std::vector<const Node*>& others = {})
-      : server({.flags = flags(id, others), .environment = {}, .data_dir = {}}) {}
-
-  static std::vector<std::string> flags(int id, const std::vector<const Node*>& others) {
-    std::vector<std::string> words{"--node-id", std::to_string(id)};
-    std::string join;
-    for (const Node* node : others) join += (join.empty() ? "" : ",") + node->server.address();
-    if (!join.empty()) words.insert(words.end(), {"--join", join});
-    return words;
-  }
-};
-
 bool is_in_sync_on(const Cli& cli, const std::string& topic, std::size_t copies) {
   const Json partitions = cli.json({"topic", "describe", topic}).at("partitions");
   return std::ranges::all_of(partitions,
                              [&](const Json& p) { return p.at("in_sync").size() == copies; });
-}
-
-std::vector<std::string> sorted_lines(const std::string& text) {
-  auto lines = split_lines(text);
-  std::ranges::sort(lines);
-  return lines;
 }
 
 std::vector<std::string> recover(const std::string& dir, bool accept) {
@@ -53,29 +34,28 @@ std::vector<std::string> restore(const std::string& file, const std::string& dir
 }
 
 TEST_CASE("the survivor of a lost majority goes on alone, and the others join it anew") {
-  Node first(1);
-  first.server.start();
-  const Cli cli(first.server);
+  NodeGroup nodes;
+  ServerProcess& first = nodes.add("");
+  const Cli cli(first);
   cli.ok({"topic", "create", "here", "--replication-factor", "1"});
   cli.ok({"cluster", "balance", "--pause"});
   // One that runs needs no decision.
-  auto client = client::Client::connect({.servers = {first.server.address()}});
+  auto client = client::Client::connect({.servers = {first.address()}});
   REQUIRE(client.has_value());
   auto producer = client->producer({.topic = "here"});
   REQUIRE(producer.has_value());
   REQUIRE(producer->send({.payload = "first"}).has_value());
   REQUIRE(producer->flush().has_value());
-  Node second(2, {&first}), third(3, {&first});
-  second.server.start();
-  third.server.start();
+  ServerProcess& second = nodes.add("");
+  ServerProcess& third = nodes.add("");
   cli.ok({"topic", "create", "t", "--partitions", "3", "--replication-factor", "3"});
   cli.ok({"subscription", "create", "t", "s", "--from", "earliest"});
   cli.ok({"produce", "t"}, "one\ntwo\nthree\nfour\n");
   settle(cli);
-  cli.refused(ErrorCode::kDataDirLocked, recover(first.server.data_dir(), true));
+  cli.refused(ErrorCode::kDataDirLocked, recover(first.data_dir(), true));
 
-  second.server.kill_now();
-  third.server.kill_now();
+  second.kill_now();
+  third.kill_now();
   // The majority is lost: nothing is decided any more, and what needs no decision goes on.
   const CommandResult undecided = cli.run({"--timeout", "25000", "topic", "create", "never"});
   CHECK(undecided.exit_code != kDone);
@@ -84,12 +64,12 @@ TEST_CASE("the survivor of a lost majority goes on alone, and the others join it
   REQUIRE(producer->send({.payload = "still"}).has_value());
   REQUIRE(producer->flush().has_value());
   CHECK(cli.ok({"read", "here"}) == "first\nstill\n");
-  first.server.kill_now();
+  first.kill_now();
 
-  cli.refused(ErrorCode::kDataLoss, recover(first.server.data_dir(), false));
-  const std::string said = cli.ok(recover(first.server.data_dir(), true));
+  cli.refused(ErrorCode::kDataLoss, recover(first.data_dir(), false));
+  const std::string said = cli.ok(recover(first.data_dir(), true));
   CHECK(said.find("node 1 is now the only voter") != std::string::npos);
-  first.server.start();
+  first.start();
   CHECK(cli.json({"cluster", "status"}).at("voters") == Json{1});
   CHECK(cli.ok({"read", "here"}) == "first\nstill\n");
   REQUIRE(wait_until([&] {
@@ -102,15 +82,15 @@ TEST_CASE("the survivor of a lost majority goes on alone, and the others join it
   cli.ok({"topic", "create", "again", "--replication-factor", "1"});
 
   // With its disk: of a group that is over. Without: it replaces its lost disk.
-  second.server.start();
-  CHECK(second.server.log().find("rejoining the cluster") != std::string::npos);
+  second.start();
+  CHECK(second.log().find("rejoining the cluster") != std::string::npos);
   REQUIRE(wait_until([&] {
-    const Json status = Cli(second.server).json({"cluster", "status"});
+    const Json status = Cli(second).json({"cluster", "status"});
     return status.at("controller") == 1 && status.at("nodes")[1].at("status") == "online";
   }));
-  CHECK(sorted_lines(Cli(second.server).ok({"read", "t"})).size() == 4);
-  std::filesystem::remove_all(third.server.data_dir());
-  third.server.start();
+  CHECK(sorted_lines(Cli(second).ok({"read", "t"})).size() == 4);
+  std::filesystem::remove_all(third.data_dir());
+  third.start();
   CHECK(wait_until([&] { return is_in_sync_on(cli, "t", 3); }));
 }
 

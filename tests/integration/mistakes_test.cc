@@ -1,24 +1,19 @@
 // What people do to a server by mistake: it goes on, and says what is wrong and what to do.
-#include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <string>
 #include <string_view>
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/raw_connection.h"
+#include "tests/plain_socket.h"
 
 namespace andyx::test::mistakes_test {
 namespace {
 
 constexpr std::uint16_t kPeerPortAbove = 1'000;
-
-bool has(const std::string& text, std::string_view part) {
-  return text.find(part) != std::string::npos;
-}
 
 std::size_t count(const std::string& text, std::string_view part) {
   std::size_t found = 0;
@@ -28,23 +23,16 @@ std::size_t count(const std::string& text, std::string_view part) {
 
 // Sends bytes that are no frames, and reads what comes until the server closes.
 std::string say(std::uint16_t port, const std::string& bytes) {
-  const int fd = ::socket(AF_INET, SOCK_STREAM, 0);
+  const PlainSocket socket;
   const timeval patience{.tv_sec = kGenerous.count() / 1'000, .tv_usec = 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(port);
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  REQUIRE(::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0);
-  REQUIRE(::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL) ==
-          static_cast<ssize_t>(bytes.size()));
+  ::setsockopt(socket.fd(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  REQUIRE((socket.connect(port) && socket.send(bytes)));
   std::string answer;
   char part[4'096];
   ssize_t n;
-  while ((n = ::recv(fd, part, sizeof part, 0)) > 0)
+  while ((n = ::recv(socket.fd(), part, sizeof part, 0)) > 0)
     answer.append(part, static_cast<std::size_t>(n));
   CHECK(n == 0);  // not cut off
-  ::close(fd);
   return answer;
 }
 
@@ -57,7 +45,7 @@ TEST_CASE("HTTP on the port of clients is answered so that curl shows what is wr
   server.start();
   const std::string get = say(server.port(), "GET /topics HTTP/1.1\r\nHost: localhost\r\n\r\n");
   CHECK(get.starts_with("HTTP/1.1 400 "));
-  CHECK(has(get, "\r\n\r\nthis port uses the Andy X protocol, not HTTP"));
+  CHECK(get.contains("\r\n\r\nthis port uses the Andy X protocol, not HTTP"));
   const std::string body(100'000, 'x');
   CHECK(say(server.port(), "POST / HTTP/1.1\r\nContent-Length: 100000\r\n\r\n" + body) == get);
   CHECK(count(server.log(), "not HTTP") == 1);  // a minute has not passed
@@ -68,8 +56,8 @@ TEST_CASE("TLS and Kafka on the port of clients are named, in the log once") {
   ServerProcess server;
   server.start();
   for (int round = 0; round < 2; ++round) {
-    CHECK(has(say(server.port(), kTlsHello), "does not accept TLS"));
-    CHECK(has(say(server.port(), kKafkaRequest), "not the Kafka protocol"));
+    CHECK(say(server.port(), kTlsHello).contains("does not accept TLS"));
+    CHECK(say(server.port(), kKafkaRequest).contains("not the Kafka protocol"));
   }
   CHECK(count(server.log(), "does not accept TLS") == 1);
   CHECK(count(server.log(), "not the Kafka protocol") == 1);
@@ -84,11 +72,11 @@ TEST_CASE("who takes the port of the metadata peers for that of clients is told"
       run_command({.argv = {cli_binary(), "--server", "127.0.0.1:" + std::to_string(peer_port),
                             "topic", "list"}});
   CHECK(client.exit_code > 0);
-  CHECK(has(client.err, "use the --listen port"));
+  CHECK(client.err.contains("use the --listen port"));
   const std::string http = say(peer_port, "GET / HTTP/1.1\r\n\r\n");
   CHECK(http.starts_with("HTTP/1.1 400 "));
-  CHECK(has(http, "--listen"));
-  CHECK(has(say(peer_port, kTlsHello), "--listen"));
+  CHECK(http.contains("--listen"));
+  CHECK(say(peer_port, kTlsHello).contains("--listen"));
   CHECK(count(server.log(), "is not a Raft peer") == 1);
 }
 
@@ -102,15 +90,15 @@ TEST_CASE("a port of the metadata peers that is in use is named with its setting
                             "--data-dir", directory.file("data")}});
   CHECK(second.exit_code > 0);
   check_error_text(second.err, ErrorCode::kAddressInUse);
-  CHECK(has(second.err, "--peer-listen: "));
-  CHECK(has(second.err, taken));
+  CHECK(second.err.contains("--peer-listen: "));
+  CHECK(second.err.contains(taken));
 }
 
 TEST_CASE("SIGHUP does not end a server, and is logged") {
   ServerProcess server;
   server.start();
   server.process().send_signal(SIGHUP);
-  REQUIRE(wait_until([&] { return has(server.log(), "SIGHUP"); }));
+  REQUIRE(wait_until([&] { return server.log().contains("SIGHUP"); }));
   Cli(server).ok({"topic", "list"});
   CHECK(server.terminate().value_or(-1) == 0);
 }

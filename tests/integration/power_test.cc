@@ -46,13 +46,7 @@ struct Promises {
   std::map<std::uint32_t, std::set<Offset>> confirmed;  // by partition
 };
 
-Bytes id_batch(MessageId id) {
-  batch::BatchBuilder builder;
-  const std::string payload = payload_of(id, kPayloadBytes);
-  REQUIRE(builder.add({.key = std::nullopt, .payload = payload, .headers = {}}).has_value());
-  const SharedBytes built = builder.build({});
-  return {built.data(), built.data() + built.size()};
-}
+Bytes id_batch(MessageId id) { return text_batch(payload_of(id, kPayloadBytes)); }
 
 // Creates, subscribes, produces and answers until it is done or the first refusal.
 void run_workload(RawConnection& connection, Promises& promises) {

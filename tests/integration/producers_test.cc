@@ -92,11 +92,6 @@ void close_raw(RawConnection& connection, Opened who) {
       [&](Builder& builder) { return protocol::CreateProducerClose(builder, who.id, who.epoch); });
   CHECK(answer.as<protocol::Done>() != nullptr);
 }
-RawConnection open_connection(const ServerProcess& server) {
-  RawConnection connection(server.port());
-  connection.hello();
-  return connection;
-}
 
 TEST_CASE("four unkeyed messages on two partitions are two and two, from one command") {
   const Cli cli(shared_server());
@@ -175,7 +170,8 @@ TEST_CASE("a single producer that stood still is replaced after ten seconds, and
 
 TEST_CASE("every partition refuses the earlier epoch once the next open is answered") {
   ServerProcess& server = shared_server();
-  RawConnection first = open_connection(server), second = open_connection(server);
+  RawConnection first = greeted_connection(server.port()),
+                second = greeted_connection(server.port());
   const TopicId topic = first.create_topic("fenced", 8);
   const Opened early = opened_of(open_raw(first, "fenced", 1));
   require_error(open_raw(second, "fenced", 2), ErrorCode::kProducerBusy);
@@ -204,7 +200,8 @@ TEST_CASE("every partition refuses the earlier epoch once the next open is answe
 
 TEST_CASE("the same session is a reconnect: the same epoch, also while its old connection stands") {
   ServerProcess& server = shared_server();
-  RawConnection first = open_connection(server), second = open_connection(server);
+  RawConnection first = greeted_connection(server.port()),
+                second = greeted_connection(server.port());
   const TopicId topic = first.create_topic("reconnected");
   const Opened who = opened_of(open_raw(first, "reconnected", 5));
   const Bytes batch = stamped("once", who, 0);
@@ -217,7 +214,7 @@ TEST_CASE("the same session is a reconnect: the same epoch, also while its old c
   CHECK(resume(second).epoch == who.epoch);
   first.end_sending();
   REQUIRE(first.wait_closed());
-  RawConnection third = open_connection(server);
+  RawConnection third = greeted_connection(server.port());
   require_error(open_raw(third, "reconnected", 6), ErrorCode::kProducerBusy);
   const Received again = second.produce({topic, 0}, batch);
   REQUIRE(again.as<protocol::ProduceReply>() != nullptr);
@@ -244,8 +241,8 @@ struct TwoMains {
 };
 
 TEST_CASE_FIXTURE(TwoMains, "a repeated open request does not fence a single producer") {
-  RawConnection first = open_connection(cluster.node(home));
-  RawConnection second = open_connection(cluster.node(home));
+  RawConnection first = greeted_connection(cluster.node(home).port());
+  RawConnection second = greeted_connection(cluster.node(home).port());
   cluster.node(other).process().send_signal(SIGSTOP);  // Both requests wait for this main.
   for (RawConnection* connection : {&first, &second}) {
     const auto open = [](Builder& builder) {
@@ -261,12 +258,12 @@ TEST_CASE_FIXTURE(TwoMains, "a repeated open request does not fence a single pro
 }
 
 TEST_CASE_FIXTURE(TwoMains, "a single producer reconnects while another main is down") {
-  RawConnection first = open_connection(cluster.node(home));
+  RawConnection first = greeted_connection(cluster.node(home).port());
   const Opened who = opened_of(open_raw(first, "tills", 5));
 
   cluster.node(1).kill_now();  // Without a controller, the other node remains a main.
   cluster.node(other).kill_now();
-  RawConnection second = open_connection(cluster.node(home));
+  RawConnection second = greeted_connection(cluster.node(home).port());
   CHECK(opened_of(open_raw(second, "tills", 5, protocol::ProducerInstance::single, who)).epoch ==
         who.epoch);
 }
@@ -298,7 +295,8 @@ TEST_CASE("a deleted producer is fenced, single or one of many") {
        {protocol::ProducerInstance::single, protocol::ProducerInstance::multiple}) {
     const std::string name = protocol::EnumNameProducerInstance(instance);
     INFO("instance ", name);
-    RawConnection connection = open_connection(server), other = open_connection(server);
+    RawConnection connection = greeted_connection(server.port()),
+                  other = greeted_connection(server.port());
     const TopicId topic = connection.create_topic("deleted-" + name);
     const Opened who = opened_of(open_raw(connection, "deleted-" + name, 5, instance));
     REQUIRE(connection.produce({topic, 0}, stamped("x", who, 0)).as<protocol::ProduceReply>());
@@ -320,7 +318,7 @@ TEST_CASE("a restart keeps records, epochs and fences; who has the place goes on
   cli.ok({"topic", "create", "kept", "--partitions", "2"});
   cli.ok({"producer", "create", "kept", "idle", "--instance", "multiple"});
   const Opened early = [&] {
-    RawConnection connection = open_connection(server);
+    RawConnection connection = greeted_connection(server.port());
     return opened_of(open_raw(connection, "kept", 1));
   }();
 
@@ -341,7 +339,7 @@ TEST_CASE("a restart keeps records, epochs and fences; who has the place goes on
     server.start();
     REQUIRE(producer->send_and_wait({.payload = "after"}).has_value());
     CHECK(cli.json({"producer", "list", "kept"}).at("producers") == before);
-    RawConnection connection = open_connection(server);
+    RawConnection connection = greeted_connection(server.port());
     const auto topic = cli.json({"topic", "describe", "kept"}).at("topic_id").get<TopicId>();
     for (std::uint32_t partition = 0; partition < 2; ++partition) {
       require_error(connection.produce({topic, partition}, stamped("late", early, 0)),

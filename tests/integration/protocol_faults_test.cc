@@ -26,8 +26,7 @@ class Witness {
   void require_untouched() {
     REQUIRE(server_.running());
     REQUIRE(connection_.produce_text(partition_, "untouched") == stored_++);
-    RawConnection fresh(server_.port());
-    fresh.hello();
+    RawConnection fresh = greeted_connection(server_.port());
     REQUIRE(fresh.committed_offset(partition_) == stored_);
   }
 
@@ -44,11 +43,7 @@ struct Fixture {
   ServerProcess server;
   Fixture() { server.start(); }
 
-  RawConnection connect_and_hello() {
-    RawConnection connection(server.port());
-    connection.hello();
-    return connection;
-  }
+  RawConnection connect_and_hello() { return greeted_connection(server.port()); }
 };
 
 Bytes ping_frame(std::uint64_t id) {
@@ -269,8 +264,7 @@ TEST_CASE("one connection too many is told so, and there is room again after one
 TEST_CASE("who connects and says nothing takes nobody's place") {
   ServerProcess server({.flags = {"--max-connections", "4"}, .environment = {}, .data_dir = {}});
   server.start();
-  RawConnection known(server.port());
-  known.hello();
+  RawConnection known = greeted_connection(server.port());
   std::vector<RawConnection> silent;
   for (int i = 0; i < 3; ++i) silent.emplace_back(server.port());
   CHECK(wait_until([&] { return is_greeted(server); }));
@@ -280,8 +274,7 @@ TEST_CASE("who connects and says nothing takes nobody's place") {
 TEST_CASE("of too many who say nothing the first is refused, and others are served") {
   ServerProcess server({.flags = {"--cores", "1"}, .environment = {}, .data_dir = {}});
   server.start();
-  RawConnection known(server.port());
-  known.hello();
+  RawConnection known = greeted_connection(server.port());
   std::vector<RawConnection> silent;
   for (std::size_t i = 0; i < limits::kMaxStrangersPerLoop + 1; ++i)
     silent.emplace_back(server.port());

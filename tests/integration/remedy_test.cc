@@ -43,10 +43,6 @@ std::string remedy_before_close(RawConnection& connection, ErrorCode code) {
   return error->remedy()->str();
 }
 
-void send_text(RawConnection& connection, std::string_view text) {
-  REQUIRE(connection.send(Bytes(text.begin(), text.end())));
-}
-
 TEST_CASE("each cause of a failed authentication has its own remedy") {
   ServerProcess server({.flags = {"--require-auth"}, .environment = {}, .data_dir = {}});
   server.start();
@@ -97,12 +93,12 @@ TEST_CASE("the remedy of an invalid argument says what to specify instead") {
 
 TEST_CASE("HTTP and Kafka on the native port are told which protocol to use") {
   RawConnection http(shared_server().port());
-  send_text(http, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  REQUIRE(http.send_text("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"));
   CHECK(http.receive_text().contains("HTTP port"));
 
   using namespace std::string_view_literals;
   RawConnection kafka(shared_server().port());
-  send_text(kafka, "\x00\x00\x00\x14\x00\x12\x00\x03\x00\x00\x00\x01\x00\x05rdkaf"sv);
+  REQUIRE(kafka.send_text("\x00\x00\x00\x14\x00\x12\x00\x03\x00\x00\x00\x01\x00\x05rdkaf"sv));
   CHECK(remedy_before_close(kafka, ErrorCode::kBadFrame).contains("Kafka"));
 }
 
@@ -115,8 +111,7 @@ TEST_CASE("a client that connects to the HTTP port is sent to the native port") 
 TEST_CASE("a full server says that it is full, and which option raises its limit") {
   ServerProcess server({.flags = {"--max-connections", "1"}, .environment = {}, .data_dir = {}});
   server.start();
-  RawConnection first(server.port());
-  first.hello();
+  RawConnection first = greeted_connection(server.port());
 
   RawConnection second(server.port());
   CHECK(remedy_before_close(second, ErrorCode::kTooManyConnections).contains("max-connections"));

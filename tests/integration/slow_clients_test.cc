@@ -2,7 +2,6 @@
 // and nobody else notices.
 #include <doctest/doctest.h>
 
-#include <random>
 #include <string>
 #include <vector>
 
@@ -17,13 +16,6 @@ namespace {
 
 using limits::kMiB;
 
-Bytes megabyte_batch() {
-  std::mt19937_64 random(1);
-  std::string payload(kMiB, '\0');
-  for (char& byte : payload) byte = static_cast<char>(random());
-  return text_batch(payload);
-}
-
 struct Backlog {
   ServerProcess server;
   RawConnection::Partition partition;
@@ -31,10 +23,9 @@ struct Backlog {
   // `megabytes` of messages that do not compress.
   explicit Backlog(int megabytes) {
     server.start();
-    RawConnection connection(server.port());
-    connection.hello();
+    RawConnection connection = greeted_connection(server.port());
     partition.topic_id = connection.create_topic("backlog");
-    const Bytes batch = megabyte_batch();
+    const Bytes batch = incompressible_batch(kMiB);
     for (int i = 0; i < megabytes; ++i) {
       REQUIRE(connection.produce(partition, batch).as<protocol::ProduceReply>() != nullptr);
     }
@@ -42,8 +33,7 @@ struct Backlog {
 
   // Somebody else produces and reads, in small pieces.
   void require_served() {
-    RawConnection other(server.port());
-    other.hello();
+    RawConnection other = greeted_connection(server.port());
     const Offset before = other.committed_offset(partition);
     REQUIRE(other.produce_text(partition, "small") == before);
     const Received answer = other.request<protocol::Read>([&](Builder& builder) {
@@ -84,8 +74,7 @@ TEST_CASE("a client that asks for much and stops reading is bounded, and served 
   constexpr int kRequests = 400;
   Backlog backlog(2);
   const std::size_t before = backlog.server.rss_bytes();
-  RawConnection greedy(backlog.server.port());
-  greedy.hello();
+  RawConnection greedy = greeted_connection(backlog.server.port());
   for (int i = 0; i < kRequests; ++i) {
     REQUIRE(greedy.send(make_frame<protocol::Read>(1'000 + i, [&](Builder& builder) {
       return protocol::CreateRead(builder, backlog.partition.topic_id, 0, 0, 0, kMiB);
@@ -110,8 +99,7 @@ TEST_CASE("a client that asks for much and stops reading is bounded, and served 
 TEST_CASE("a consumer with all the credit that stops reading is bounded, and loses its place") {
   Backlog backlog(200);
   const std::size_t before = backlog.server.rss_bytes();
-  RawConnection greedy(backlog.server.port());
-  greedy.hello();
+  RawConnection greedy = greeted_connection(backlog.server.port());
   const auto subscribe = [](RawConnection& connection, std::uint64_t session) {
     return connection.request<protocol::Subscribe>([session](Builder& builder) {
       const protocol::Start earliest(protocol::StartKind::earliest, 0);
@@ -139,16 +127,14 @@ TEST_CASE("a consumer with all the credit that stops reading is bounded, and los
                   " MiB");
   }
   // The server does not read from it now; still it cannot keep others away for ever.
-  RawConnection next(backlog.server.port());
-  next.hello();
+  RawConnection next = greeted_connection(backlog.server.port());
   CHECK(wait_until([&] { return subscribe(next, 4'712).as<protocol::SubscribeReply>() != nullptr; },
                    Millis(4 * limits::kConsumerSessionMs)));
 }
 
 TEST_CASE("requests in flight beyond the bound are refused, or wait for room") {
   Backlog backlog(1);
-  RawConnection greedy(backlog.server.port());
-  greedy.hello();
+  RawConnection greedy = greeted_connection(backlog.server.port());
   const Offset end = greedy.committed_offset(backlog.partition);
   for (std::uint32_t i = 0; i < 2 * limits::kMaxInFlightRequestsPerConnection; ++i) {
     const bool sent = greedy.send(make_frame<protocol::Read>(1'000 + i, [&](Builder& builder) {
@@ -170,8 +156,7 @@ TEST_CASE("requests in flight beyond the bound are refused, or wait for room") {
 TEST_CASE("a connection that never says hello is closed, and those that say hello stay") {
   Backlog backlog(1);
   RawConnection silent(backlog.server.port());
-  RawConnection polite(backlog.server.port());
-  polite.hello();
+  RawConnection polite = greeted_connection(backlog.server.port());
   CHECK(silent.wait_closed(Millis(3 * limits::kHandshakeTimeoutMs)));
   polite.ping();
 }
@@ -179,10 +164,8 @@ TEST_CASE("a connection that never says hello is closed, and those that say hell
 TEST_CASE("a silent client is closed after the idle timeout, one that pings stays") {
   ServerProcess server({.flags = {"--idle-timeout-ms", "1000"}});
   server.start();
-  RawConnection silent(server.port());
-  silent.hello();
-  RawConnection polite(server.port());
-  polite.hello();
+  RawConnection silent = greeted_connection(server.port());
+  RawConnection polite = greeted_connection(server.port());
   std::optional<Received> farewell;
   CHECK(wait_until([&] {
     polite.ping();

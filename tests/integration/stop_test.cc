@@ -24,14 +24,8 @@ Millis::rep millis_since(Clock::time_point start) {
   return std::chrono::duration_cast<Millis>(Clock::now() - start).count();
 }
 
-RawConnection open(const ServerProcess& server) {
-  RawConnection connection(server.port());
-  connection.hello();
-  return connection;
-}
-
 void read_back(ServerProcess& server, Book& book, TopicId topic, std::uint32_t partitions) {
-  RawConnection connection = open(server);
+  RawConnection connection = greeted_connection(server.port());
   for (std::uint32_t partition = 0; partition < partitions; ++partition) {
     const Offset from = book.messages.stored_end(partition);
     read_partition(connection, {topic, partition}, from, [&](const batch::Record& record) {
@@ -46,7 +40,7 @@ TEST_CASE("SIGTERM under load: exit 0, nothing acknowledged is lost, the load go
   const std::uint64_t seed = printed_seed();
   ServerProcess server;
   server.start();
-  const TopicId topic = open(server).create_topic("stopped", kPartitions);
+  const TopicId topic = greeted_connection(server.port()).create_topic("stopped", kPartitions);
   Book book;
   std::deque<ProducerLoad> producers;
   for (std::uint32_t id = 0; id < 4; ++id) {
@@ -109,14 +103,14 @@ TEST_CASE("SIGTERM under load: exit 0, nothing acknowledged is lost, the load go
 TEST_CASE("clients that wait for nothing in particular do not hold up a stop") {
   ServerProcess server;
   server.start();
-  RawConnection waiting = open(server);
+  RawConnection waiting = greeted_connection(server.port());
   const TopicId topic = waiting.create_topic("empty");
   waiting.send(make_frame<protocol::Read>(77, [&](Builder& builder) {
     return protocol::CreateRead(builder, topic, 0, 0, 0, 1'000, 60'000);
   }));
   waiting.ping();  // the read is in the server's hands
   RawConnection silent(server.port());
-  const RawConnection idle = open(server);
+  const RawConnection idle = greeted_connection(server.port());
   int signal = SIGTERM;
   SUBCASE("SIGTERM") { signal = SIGTERM; }
   SUBCASE("SIGINT") { signal = SIGINT; }
@@ -139,7 +133,7 @@ TEST_CASE("a kill is not taken for a clean stop, nor is a new directory for one 
   server.start();
   CHECK(server.log().find(" new=yes") != std::string::npos);
   CHECK(server.log().find("clean_stop") == std::string::npos);
-  open(server).create_topic("t");
+  greeted_connection(server.port()).create_topic("t");
   server.kill_now();
   server.start();
   CHECK(server.log().find("clean_stop=yes") == std::string::npos);
@@ -151,7 +145,7 @@ TEST_CASE("a large directory is served again after a kill") {
   constexpr std::uint32_t kPartitions = 4, kInFlight = 16;
   ServerProcess server({.flags = {"--generation-bytes", "67108864"}});
   server.start();
-  RawConnection connection = open(server);
+  RawConnection connection = greeted_connection(server.port());
   const TopicId topic = connection.create_topic("large", kPartitions);
   const Bytes batch = good_batch(1'000, 1'000);
   const std::uint64_t batches = megabytes * limits::kMiB / batch.size();
@@ -174,7 +168,7 @@ TEST_CASE("a large directory is served again after a kill") {
   server.start();
   std::cout << megabytes << " MB served again " << millis_since(start) << " ms after kill -9"
             << std::endl;
-  RawConnection again = open(server);
+  RawConnection again = greeted_connection(server.port());
   std::uint64_t messages = 0;
   for (std::uint32_t partition = 0; partition < kPartitions; ++partition) {
     const Offset end =

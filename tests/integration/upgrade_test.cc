@@ -5,12 +5,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
-#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <map>
@@ -23,6 +21,7 @@
 #include "andyx/client.h"
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/settle.h"
+#include "tests/integration/support/three_nodes.h"
 
 namespace andyx::test::upgrade_test {
 namespace {
@@ -33,9 +32,8 @@ constexpr int kSkipped = 77;  // the exit status that meson reports as a skip
 // without them the suite is skipped.
 std::string unpack_released(const std::string& commit, const std::string& name,
                             const TempDir& directory) {
-  const char* const folder = secure_getenv("ANDYX_RELEASED_PROGRAMS");
-  REQUIRE(folder != nullptr);
-  const std::string archive = std::string(folder) + "/" + commit + "/" + name + ".xz";
+  const std::string archive =
+      required_variable("ANDYX_RELEASED_PROGRAMS") + "/" + commit + "/" + name + ".xz";
   if (!std::filesystem::exists(archive)) {
     static_cast<void>(std::fputs(
         "skipped: the released programs are missing; run tools/support/released-programs\n",
@@ -55,31 +53,25 @@ class MixedCluster {
  public:
   enum class Version : std::uint8_t { kReleased, kCurrent };
 
-  MixedCluster() {
-    for (std::uint16_t& port : ports_) port = free_port();
-  }
-
   void start_released(const std::string& commit) {
     released_ = unpack_released(commit, "andyx-server", directory_);
-    for (const std::size_t id : {1U, 2U, 3U}) prepare(id, Version::kReleased).start();
+    for (const int id : {1, 2, 3}) prepare(id, Version::kReleased).start();
     wait_online();
   }
 
   // Replaces node `id`, on the same data directory and port, with one that is not started yet.
-  ServerProcess& prepare(std::size_t id, Version version) {
-    std::vector<std::string> flags{"--node-id", std::to_string(id)};
-    if (id > 1) flags.insert(flags.end(), {"--join", "127.0.0.1:" + std::to_string(ports_[0])});
-    auto& node = nodes_.at(id - 1);
-    if (node && node->running()) REQUIRE(node->terminate() == 0);
-    node = std::make_unique<ServerProcess>(
-        ServerOptions{.flags = flags,
-                      .environment = {},
-                      .data_dir = directory_.file(std::to_string(id)),
-                      .port = ports_.at(id - 1),
-                      .program = version == Version::kReleased ? released_ : ""});
-    return *node;
+  ServerProcess& prepare(int id, Version version) {
+    nodes_.stop(id);
+    return nodes_.prepare(id, {}, version == Version::kReleased ? released_ : "");
   }
-  ServerProcess& node(std::size_t id) { return *nodes_.at(id - 1); }
+  void check_released_node_cannot_join() {
+    ServerProcess too_old(
+        {.flags = {"--node-id", "4", "--join", node(1).address()}, .program = released_});
+    too_old.launch();
+    CHECK(too_old.process().wait().value_or(0) != 0);
+    CHECK(too_old.log().contains("unsupported_version"));
+  }
+  ServerProcess& node(int id) { return nodes_.node(id); }
   std::string addresses() {
     return node(1).address() + ',' + node(2).address() + ',' + node(3).address();
   }
@@ -90,8 +82,7 @@ class MixedCluster {
  private:
   TempDir directory_;
   std::string released_;
-  std::array<std::uint16_t, 4> ports_{};
-  std::array<std::unique_ptr<ServerProcess>, 4> nodes_;
+  ThreeNodes nodes_;
 };
 
 TEST_CASE_FIXTURE(MixedCluster, "new features are used only after the last node is upgraded") {
@@ -104,7 +95,7 @@ TEST_CASE_FIXTURE(MixedCluster, "new features are used only after the last node 
   const std::vector<std::string> new_setting{"topic", "settings", "t", "--set", "min-acks=quorum"};
   write("before");
 
-  for (const std::size_t id : {1U, 2U}) {
+  for (const int id : {1, 2}) {
     prepare(id, Version::kCurrent).start();
     wait_online();
     write("after node " + std::to_string(id));
@@ -127,10 +118,7 @@ TEST_CASE_FIXTURE(MixedCluster, "new features are used only after the last node 
   write("after");
   CHECK(cli().ok({"read", "t"}) == written);
 
-  ServerProcess& too_old = prepare(4, Version::kReleased);
-  too_old.launch();
-  CHECK(too_old.process().wait().value_or(0) != 0);
-  CHECK(too_old.log().contains("unsupported_version"));
+  check_released_node_cannot_join();
   CHECK(status().at("nodes").size() == 3);
 }
 
@@ -148,7 +136,7 @@ TEST_CASE_FIXTURE(MixedCluster, "a node can be downgraded until the feature leve
   start_released(commit);
   REQUIRE(wait_until([&] { return status().at("feature_level") == level; }));
   cli().ok({"produce", "t"}, "before\n");
-  for (const std::size_t id : {1U, 2U}) {
+  for (const int id : {1, 2}) {
     prepare(id, Version::kCurrent).start();
     wait_online();
   }
@@ -160,15 +148,12 @@ TEST_CASE_FIXTURE(MixedCluster, "a node can be downgraded until the feature leve
   wait_online();
   CHECK(cli().ok({"read", "t"}) == "before\nmixed\n");
 
-  for (const std::size_t id : {1U, 3U}) {
+  for (const int id : {1, 3}) {
     prepare(id, Version::kCurrent).start();
     wait_online();
   }
   REQUIRE(wait_until([&] { return status().at("feature_level") == 3; }));
-  ServerProcess& too_old = prepare(4, Version::kReleased);
-  too_old.launch();
-  CHECK(too_old.process().wait().value_or(0) != 0);
-  CHECK(too_old.log().contains("unsupported_version"));
+  check_released_node_cannot_join();
 }
 
 // The longest wait since it was last taken. Any thread.
@@ -318,7 +303,7 @@ TEST_CASE_FIXTURE(MixedCluster, "a rolling upgrade under load loses and duplicat
   UpgradeLoad load(commit, addresses());
   load.report("before the upgrade");
 
-  for (const std::size_t id : {1U, 2U, 3U}) {
+  for (const int id : {1, 2, 3}) {
     const std::string name = "node " + std::to_string(id);
     admin.ok({"cluster", "safe-to-stop", std::to_string(id), "--wait"});
     ServerProcess& upgraded = prepare(id, Version::kCurrent);

@@ -24,12 +24,6 @@ constexpr std::uint64_t kMessages = 1'000'000;
 // it.
 constexpr std::size_t kMaxGrowthBytes = 64 * limits::kMiB;
 
-std::string holder_binary() {
-  const char* path = std::getenv("ANDYX_HOLDER_BIN");
-  REQUIRE_MESSAGE(path != nullptr, "ANDYX_HOLDER_BIN is not set: run the suite through meson test");
-  return path;
-}
-
 struct State {
   std::uint64_t in_flight = 0, lag = 0, waiting = 0;
   bool idle = true;  // there is nothing to deliver, in any partition
@@ -141,8 +135,8 @@ void vanish(const std::string& type_name, End how) {
   produce(*client, "t", kMessages);
   const std::size_t rss_before = server.rss_bytes();
 
-  Process holder({.argv = {holder_binary(), server.address(), "t", "s", type_name,
-                           std::to_string(kMessages)}});
+  Process holder({.argv = {required_variable("ANDYX_HOLDER_BIN"), server.address(), "t", "s",
+                           type_name, std::to_string(kMessages)}});
   REQUIRE_MESSAGE(wait_until([&] { return !holder.out().empty() || !holder.running(); }),
                   "the holder never had all messages");
   REQUIRE(holder.out() == "holds " + std::to_string(kMessages) + "\n");

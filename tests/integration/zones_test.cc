@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <string>
-#include <vector>
 
 #include "tests/integration/support/cli.h"
 #include "tests/integration/support/node_group.h"
@@ -22,12 +21,6 @@ bool all_partitions(const Cli& cli, const std::string& topic, Condition conditio
   const CommandResult result = cli.run({"--output", "json", "topic", "describe", topic});
   return result.exit_code == kDone &&
          std::ranges::all_of(Json::parse(result.out).at("partitions"), condition);
-}
-
-std::vector<std::string> sorted_lines(const std::string& text) {
-  std::vector<std::string> lines = split_lines(text);
-  std::ranges::sort(lines);
-  return lines;
 }
 
 // Sends one message to each partition with acks quorum, and returns the messages. Messages without

@@ -1,6 +1,5 @@
 """Namespaces, permissions and ACLs. Each test has a tenant of its own on one node that requires authentication."""
 
-import base64
 import json
 import subprocess
 import urllib.error
@@ -23,7 +22,7 @@ from confluent_kafka.admin import (
 from kafka.protocol.admin import DescribeAclsRequest, DescribeLogDirsRequest, ListGroupsRequest
 from kafka.protocol.metadata import MetadataRequest
 
-from support.nodes import Node
+from support.nodes import Node, basic_auth
 from support.operating import log_in
 from support.packages import BUILD
 from support.servers import Servers
@@ -114,9 +113,8 @@ class User:
     def post(self, path: str) -> int:
         """Produces over HTTP, and returns 0 or the error status."""
         route = "/api/v3/tenants/{}/products/{}/components/{}/topics/{}/messages".format(*path.split("/"))
-        credentials = base64.b64encode(f"{self.name}:{PASSWORD}".encode()).decode()
         try:
-            self._node.http("POST", route, b"value", {"Authorization": f"Basic {credentials}"})
+            self._node.http("POST", route, b"value", basic_auth(self.name, PASSWORD))
         except urllib.error.HTTPError as error:
             return error.code
         return 0

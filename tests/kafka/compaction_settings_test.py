@@ -4,15 +4,13 @@ import json
 import os
 import re
 import subprocess
-import urllib.error
-from collections.abc import Callable
-from typing import Any
 
 import andyx
 import pytest
 from confluent_kafka import KafkaError
 
 from admin_test import DEFAULT, INHERITED, OWN, Admin, setting
+from support.aging import metrics
 from support.nodes import ENVIRONMENT, Cluster, Node
 from support.packages import CLI
 from support.raw import record_batch
@@ -30,21 +28,6 @@ def admin(node: Node) -> Admin:
 
 def http_path(topic: str) -> str:
     return f"/api/v3/topics/{topic}"
-
-
-def http_error(call: Callable[[], Any]) -> int:
-    with pytest.raises(urllib.error.HTTPError) as caught:
-        call()
-    with caught.value as error:
-        return error.code
-
-
-def http_problem(node: Node, method: str, path: str, body: Any) -> tuple[int, str]:
-    """Returns the status and the body of a request that must fail."""
-    with pytest.raises(urllib.error.HTTPError) as caught:
-        node.http(method, path, body)
-    with caught.value as error:
-        return error.code, error.read().decode()
 
 
 def cli_error(node: Node, *words: str, stdin: str = "") -> str:
@@ -66,10 +49,8 @@ def stored(node: Node, topic: str, *options: str) -> list[tuple[int, str | None,
 
 
 def metric(node: Node, name: str, topic: str | None = None) -> float:
-    labels = f'{{topic="default/default/default/{topic}"}}' if topic else ""
-    found = re.search(rf"^{re.escape(name + labels)} (\S+)$", node.http("GET", "/metrics"), re.MULTILINE)
-    assert found, name
-    return float(found[1])
+    (value,) = metrics(node, name, f'{{topic="default/default/default/{topic}"}}' if topic else f"{name} ")
+    return value
 
 
 @pytest.mark.parametrize(
@@ -165,7 +146,7 @@ def test_every_protocol_rejects_keyless_and_delayed_messages(node: Node, topic: 
     messages = f"{http_path(topic)}/messages?format=json"
     for bad in ({"payload": "v"}, {"key": "k", "payload": "v", "deliver_at": "+1h"}):
         body = [{"key": "k", "payload": "v"}, bad]
-        assert http_error(lambda body=body: node.http("POST", messages, body)) == 400  # type: ignore[misc]
+        assert node.http_error("POST", messages, body).status == 400
     with node.client() as client, client.producer(topic) as producer:
         with pytest.raises(andyx.Error) as caught:
             producer.send(b"v")
@@ -224,7 +205,7 @@ def test_creating_several_compacted_partitions_points_to_the_partitioner(node: N
 def test_http_does_not_pretend_to_compact_an_existing_topic(node: Node, topic: str) -> None:
     node.create_topic(topic)
     wanted = {"compacted": True, "partitions": 2}
-    status, body = http_problem(node, "PUT", http_path(topic), wanted)
+    status, body = node.http_error("PUT", http_path(topic), wanted)
     assert (status, "/settings" in body) == (409, True), body
     assert len(node.partitions(topic)) == 1
     node.http("PUT", f"{http_path(topic)}/settings", {"cleanup-policy": "compact"})
@@ -235,9 +216,9 @@ def test_http_does_not_pretend_to_compact_an_existing_topic(node: Node, topic: s
 def test_http_errors_show_how_to_send_a_tombstone(node: Node, topic: str) -> None:
     node.create_topic(topic, 1, "--compacted")
     messages = f"{http_path(topic)}/messages"
-    status, body = http_problem(node, "POST", messages, [{"key": "a", "payload": None}])
+    status, body = node.http_error("POST", messages, [{"key": "a", "payload": None}])
     assert (status, "Andyx-Key" in body, "?format=json" in body) == (400, True, True), body
-    status, body = http_problem(node, "POST", f"{messages}?format=json", [{"key": "a", "payload_base64": 1}])
+    status, body = node.http_error("POST", f"{messages}?format=json", [{"key": "a", "payload_base64": 1}])
     assert (status, "or null" in body) == (400, True), body
 
 

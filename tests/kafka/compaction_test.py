@@ -57,21 +57,12 @@ def compact(node: Node, topic: str) -> None:
     wait_for(are_clean, "the compaction")
 
 
-def elect(cluster: Cluster, node: Node, topic: str) -> Node:
-    def is_main() -> bool:
-        node.try_cli("cluster", "elect", topic, "0", "--to", str(node.id))
-        return cluster.main_of(topic) is node
-
-    wait_for(is_main, f"node {node.id} to be the main")
-    return node
-
-
 def wait_until_each_holds(cluster: Cluster, topic: str, expected: list[Change]) -> None:
     def wait_until_it_holds(node: Node) -> None:
         wait_for(lambda: stored(node, topic) == expected, f"node {node.id} to hold the {len(expected)} live keys")
 
     for node in cluster:
-        wait_until_it_holds(elect(cluster, node, topic))
+        wait_until_it_holds(cluster.elect(topic, node))
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -106,7 +97,7 @@ def test_aborted_records_are_removed_and_an_open_transaction_supersedes_nothing(
 @pytest.mark.failover
 def test_a_deleted_key_does_not_come_back_with_a_replica_that_was_killed(cluster: Cluster, topic: str) -> None:
     create_compacted(cluster, topic, "tombstone-retention-ms=0", OFTEN)
-    main, absent = elect(cluster, cluster[1], topic), cluster[3]
+    main, absent = cluster.elect(topic, cluster[1]), cluster[3]
     send(main.kafka, topic, [("deleted", "old"), ("kept", "old"), ("early", None)], [("busy", "0")])
     compact(main, topic)
     wait_for(lambda: ("early", None) not in stored(main, topic), "a tombstone to expire while all are online")
@@ -130,7 +121,7 @@ def test_a_deleted_key_does_not_come_back_with_a_replica_that_was_killed(cluster
 @pytest.mark.failover
 def test_a_repair_from_a_less_compacted_replica_does_not_bring_a_key_back(cluster: Cluster, topic: str) -> None:
     create_compacted(cluster, topic, "tombstone-retention-ms=0", "min-dirty-ratio=1")
-    victim, other, donor = elect(cluster, cluster[1], topic), cluster[2], cluster[3]
+    victim, other, donor = cluster.elect(topic, cluster[1]), cluster[2], cluster[3]
     send(victim.kafka, topic, [("first", "1")])
     compact(victim, topic)
     kept = uuid.uuid4().hex

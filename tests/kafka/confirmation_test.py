@@ -2,7 +2,6 @@
 
 import contextlib
 import subprocess
-import urllib.error
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -10,11 +9,11 @@ from typing import Any
 import andyx
 import andyx.blocking
 import pytest
-from kafka.protocol.admin import DeleteRecordsRequest
 
+from native_readers_test import receive
 from support.nodes import ENVIRONMENT, Cluster, Node
 from support.packages import CLI
-from support.records import topic_metadata
+from support.records import delete_records, topic_metadata
 from support.share import ACCEPT, RELEASE, Member, configure_group
 from support.waiting import PATIENCE_S, wait_for
 
@@ -48,12 +47,6 @@ def state(node: Node, topic: str, subscription: str = "s") -> Any:
     return node.cli_json("subscription", "describe", topic, subscription)["partitions"][0]
 
 
-def receive(consumer: andyx.blocking.Consumer) -> andyx.Message:
-    message = consumer.receive(PATIENCE_S * 1_000)
-    assert message is not None
-    return message
-
-
 def flush_error(consumer: andyx.blocking.Consumer) -> str:
     try:
         consumer.flush_answers()
@@ -85,14 +78,9 @@ def waiting_cli_consumer(node: Node, topic: str, directory: Path, reason: str = 
 def test_deletions_and_seeks_are_rejected_below_min_in_sync(nodes: Cluster, topic: str) -> None:
     main = nodes[1]
     stop_follower(nodes, topic)
-    wanted = DeleteRecordsRequest.DeleteRecordsTopic
-    partitions = [wanted.DeleteRecordsPartition(partition_index=0, offset=2)]
-    request = DeleteRecordsRequest(topics=[wanted(name=topic, partitions=partitions)], timeout_ms=30_000)
-    assert main.request(request, 2).topics[0].partitions[0].error_code == NOT_ENOUGH_REPLICAS
+    assert delete_records(main, topic, 2).error_code == NOT_ENOUGH_REPLICAS
     for path, body in (("purge", {"before": "latest"}), ("subscriptions/s/reset", {"to": "latest"})):
-        with pytest.raises(urllib.error.HTTPError) as rejected:
-            main.http("POST", f"{TOPICS}/{topic}/{path}", body)
-        assert "not_in_sync" in rejected.value.read().decode()
+        assert "not_in_sync" in main.http_error("POST", f"{TOPICS}/{topic}/{path}", body).text
     assert (main.partitions(topic)[0]["start_offset"], state(main, topic)["floor"]) == (0, 0)
 
     nodes.start()
@@ -113,9 +101,7 @@ def test_share_and_http_acknowledgements_fail_below_min_in_sync(nodes: Cluster, 
         member.poll_for(MESSAGES)
         stop_follower(nodes, topic)
         assert member.acknowledge((0, MESSAGES - 1, [ACCEPT])) == KAFKA_STORAGE_ERROR
-        with pytest.raises(urllib.error.HTTPError) as rejected:
-            main.http("POST", f"{subscription}/answers", acknowledgement)
-        assert rejected.value.code == 503
+        assert main.http_error("POST", f"{subscription}/answers", acknowledgement).status == 503
 
         nodes.start()
         main.cli("produce", topic, stdin="job\n")

@@ -58,8 +58,7 @@ def test_nothing_is_lost_or_duplicated_if_the_main_and_coordinator_is_killed(
         cluster.settle()
         victim = cluster[find_coordinator(cluster[1], group).node_id]
         if victim.id not in {each["main"] for each in victim.partitions(topic)}:
-            elect = ("cluster", "elect", topic, "0", "--to", str(victim.id))
-            wait_for(lambda: victim.try_cli(*elect).returncode == 0, "the coordinator to be in sync and elected")
+            cluster.elect(topic, victim)
             send_until_every_partition_delivers(ledger, producer, consumer)
 
         members = member_ids(cluster, group)

@@ -11,7 +11,7 @@ from typing import Any
 import confluent_kafka
 import pytest
 from kafka import errors
-from kafka.protocol.admin import DeleteRecordsRequest, DescribeLogDirsRequest
+from kafka.protocol.admin import DescribeLogDirsRequest
 from kafka.protocol.consumer import OffsetForLeaderEpochRequest
 
 from support.nodes import Cluster, Node
@@ -22,6 +22,7 @@ from support.records import (
     LATEST,
     MAX_TIMESTAMP,
     MEGABYTE,
+    delete_records,
     fetch,
     fetch_request,
     fetched,
@@ -70,13 +71,6 @@ def connection(node: Node) -> Iterator[Connection]:
 
 def is_waiting(connection: Connection) -> bool:
     return not select.select([connection.socket], [], [], 0.2)[0]
-
-
-def delete_records(node: Node, topic: str, offset: int) -> Any:
-    wanted = DeleteRecordsRequest.DeleteRecordsTopic
-    partitions = [wanted.DeleteRecordsPartition(partition_index=0, offset=offset)]
-    request = DeleteRecordsRequest(topics=[wanted(name=topic, partitions=partitions)], timeout_ms=30_000)
-    return node.request(request, 2).topics[0].partitions[0]
 
 
 def epoch_request(topic: str, epoch: int, current: int = -1) -> Any:

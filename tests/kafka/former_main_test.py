@@ -6,11 +6,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from confluent_kafka import KafkaError
-from kafka.protocol.admin import DeleteRecordsRequest
 
 from support.nodes import Cluster, Node
 from support.raw import record_batch
-from support.records import LATEST, MAX_TIMESTAMP, fetch, list_offset, produce
+from support.records import LATEST, MAX_TIMESTAMP, delete_records, fetch, list_offset, produce
 from support.relays import Relays
 from support.waiting import wait_for
 
@@ -40,12 +39,6 @@ def elect(cluster: Cluster, node: Node) -> None:
     wait_for(lambda: produce(node, TOPIC, record_batch([b"x"])).error_code == 0, f"a write on node {node.id}")
 
 
-def delete_records(node: Node, before: int) -> int:
-    wanted = DeleteRecordsRequest.DeleteRecordsTopic
-    topics = [wanted(name=TOPIC, partitions=[wanted.DeleteRecordsPartition(partition_index=0, offset=before)])]
-    return node.request(DeleteRecordsRequest(topics=topics, timeout_ms=1_000), 2).topics[0].partitions[0].error_code
-
-
 def test_a_former_main_reports_no_offsets_after_its_connections_were_reset(relayed: tuple[Cluster, Relays]) -> None:
     cluster, relays = relayed
     former = cluster[3]
@@ -57,7 +50,7 @@ def test_a_former_main_reports_no_offsets_after_its_connections_were_reset(relay
             pool.submit(lambda: list_offset(former, TOPIC, LATEST).error_code),
             pool.submit(lambda: list_offset(former, TOPIC, MAX_TIMESTAMP).error_code),
             pool.submit(lambda: fetch(former, TOPIC, end).error_code),
-            pool.submit(delete_records, former, end),
+            pool.submit(lambda: delete_records(former, TOPIC, end, timeout_ms=1_000).error_code),
         ]
         native_read = pool.submit(former.try_cli, "--timeout", "2000", "read", TOPIC)
         write = pool.submit(produce, former, TOPIC, record_batch([b"lost"]), acks=1, timeout_ms=1_000)

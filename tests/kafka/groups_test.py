@@ -1,7 +1,6 @@
 """Consumer groups and their offsets on one node."""
 
 import shutil
-import urllib.error
 from collections.abc import Callable
 from typing import Any
 
@@ -12,7 +11,6 @@ from kafka import KafkaConsumer
 from kafka.protocol.admin import DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest
 from kafka.protocol.consumer import LeaveGroupRequest, OffsetDeleteRequest, OffsetFetchRequest
 from kafka.protocol.metadata import FindCoordinatorRequest, MetadataRequest
-from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 
 from support.groups import (
     GROUP_TOPIC,
@@ -26,6 +24,7 @@ from support.groups import (
     partition_errors,
 )
 from support.nodes import Node
+from support.operating import log_in
 from support.raw import Connection
 from support.waiting import PATIENCE_S, wait_for
 
@@ -234,8 +233,7 @@ def test_the_group_topic_is_hidden(start_node: Callable[..., Node]) -> None:
         assert ".system" not in text
     named = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name=GROUP_TOPIC)])
     assert node.request(named, 12).topics[0].error_code != 0
-    with pytest.raises(urllib.error.HTTPError):
-        node.http("DELETE", f"/api/v3/topics/{GROUP_TOPIC}")
+    node.http_error("DELETE", f"/api/v3/topics/{GROUP_TOPIC}")
     assert coordinator_of(node, "first") is node
 
 
@@ -286,11 +284,7 @@ def test_permissions_apply_to_groups_and_their_topics(start_node: Callable[..., 
 
     def sign_in(user: str, *grant: str) -> Connection:
         node.cli("user", "create", user, *grant, stdin="a long password\n")
-        connection = node.connect()
-        connection.request(SaslHandshakeRequest(mechanism="PLAIN"), 1)
-        token = f"\0{user}\0a long password".encode()
-        assert connection.request(SaslAuthenticateRequest(auth_bytes=token), 2).error_code == 0
-        return connection
+        return log_in(node, user, "a long password")
 
     def commit_as(connection: Connection, topic: str) -> list[int]:
         return partition_errors(connection.request(commit_request("g", topic, {0: 1}), 8))

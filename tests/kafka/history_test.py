@@ -1,15 +1,13 @@
 """The traffic history, the details of the HTTP lists, and the problems of the overview."""
 
-import base64
 from collections.abc import Callable
 from typing import Any
-from urllib.error import HTTPError
 
 import pytest
 from confluent_kafka import Consumer
 
 from support.groups import commit, coordinator_of
-from support.nodes import Cluster, Node
+from support.nodes import Cluster, Node, basic_auth
 from support.raw import record_batch
 from support.records import fetch, produce
 from support.servers import Servers
@@ -181,9 +179,7 @@ def test_bad_requests_are_rejected(node: Node, topic: str) -> None:
         (f"/api/v3/topics/{topic}/subscriptions/none/history", 404),
         (f"/api/v3/topics/{topic}/subscriptions/kafka:none/history", 404),
     ):
-        with pytest.raises(HTTPError) as rejected:
-            node.http("GET", path)
-        assert rejected.value.code == status, path
+        assert node.http_error("GET", path).status == status, path
 
 
 def test_a_tenant_sees_only_its_own_traffic_and_dead_letters(start_node: Callable[..., Node]) -> None:
@@ -191,7 +187,7 @@ def test_a_tenant_sees_only_its_own_traffic_and_dead_letters(start_node: Callabl
 
     def sign_in(user: str, resource: str) -> dict[str, str]:
         node.cli("user", "create", user, "--admin", resource, stdin="a long password\n")
-        return {"Authorization": "Basic " + base64.b64encode(f"{user}:a long password".encode()).decode()}
+        return basic_auth(user, "a long password")
 
     for tenant, lines in (("shop", "1\n2\n"), ("bank", "1\n2\n3\n4\n5\n")):
         node.cli("topic", "create", f"{tenant}/p/c/t")
@@ -206,9 +202,7 @@ def test_a_tenant_sees_only_its_own_traffic_and_dead_letters(start_node: Callabl
 
     history_when(node, ACTIVITIES, lambda one: total(one, "messages_in") == 8, root)
     for path in (bank, f"{bank}/subscriptions/work"):
-        with pytest.raises(HTTPError) as rejected:
-            node.http("GET", f"{path}/history", headers=shop)
-        assert rejected.value.code == 403
+        assert node.http_error("GET", f"{path}/history", headers=shop).status == 403
     assert total(node.http("GET", f"{ACTIVITIES}/history", headers=shop), "messages_in") == 2
     # The user now sees every topic that exists, which must not reveal those that existed before.
     for name in ("t.dead", "t"):

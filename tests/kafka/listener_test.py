@@ -16,13 +16,13 @@ from typing import Any
 import pytest
 from harness.seeds import seed
 from kafka.protocol import admin, consumer, metadata, producer
-from kafka.protocol.consumer import FetchRequest
 from kafka.protocol.metadata import ApiVersionsRequest, ApiVersionsResponse, MetadataRequest
 from kafka.protocol.producer import ProduceRequest
 
-from support.nodes import ENVIRONMENT, Node, free_address
+from support.nodes import ENVIRONMENT, Node, free_address, run_program
 from support.packages import CLI, SERVER
 from support.raw import Connection, record_batch, records_of
+from support.records import fetch_request, produce_request
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
 from wire_table_test import read_table
@@ -41,16 +41,11 @@ def frame(key: int, version: int, body: bytes = b"") -> bytes:
 
 
 def produce(topic: str, *values: bytes, acks: int = -1, partitions: int = 1) -> Any:
-    entry = ProduceRequest.TopicProduceData
-    batch = record_batch(values)
-    data = [entry.PartitionProduceData(index=index, records=batch) for index in range(partitions)]
-    return ProduceRequest(acks=acks, timeout_ms=60_000, topic_data=[entry(name=topic, partition_data=data)])
+    return produce_request(topic, dict.fromkeys(range(partitions), record_batch(values)), acks, timeout_ms=60_000)
 
 
 def fetch(topic: str, offset: int = 0, wait_ms: int = 0) -> Any:
-    entry = FetchRequest.FetchTopic
-    partition = entry.FetchPartition(partition=0, fetch_offset=offset, partition_max_bytes=2**22)
-    return FetchRequest(max_wait_ms=wait_ms, min_bytes=1, topics=[entry(topic=topic, partitions=[partition])])
+    return fetch_request(topic, {0: offset}, partition_max_bytes=2**22, max_wait_ms=wait_ms)
 
 
 def stored(response: Any) -> Any:
@@ -317,8 +312,7 @@ def test_errors_are_counted(node: Node, topic: str) -> None:
 
 def test_clients_on_the_wrong_port_are_told_the_right_one(node: Node) -> None:
     def cli(*options: str) -> str:
-        command: list[str | Path] = [CLI, "--server", node.kafka, "--timeout", "2000", *options, "topic", "list"]
-        return subprocess.run(command, capture_output=True, text=True, env=ENVIRONMENT, check=False).stderr
+        return run_program(CLI, "--server", node.kafka, "--timeout", "2000", *options, "topic", "list").stderr
 
     assert node.native in cli()
     assert "TLS" in cli("--tls")
@@ -371,16 +365,7 @@ def test_a_wildcard_listener_advertises_the_host_of_the_node(servers: Servers) -
 
 
 def test_an_address_that_is_in_use_fails_the_start(node: Node, tmp_path: Path) -> None:
-    command: list[str | Path] = [
-        SERVER,
-        "--data-dir",
-        tmp_path,
-        "--listen",
-        "127.0.0.1:0",
-        "--kafka-listen",
-        node.kafka,
-    ]
-    result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, env=ENVIRONMENT, check=False)
+    result = run_program(SERVER, "--data-dir", tmp_path, "--listen", "127.0.0.1:0", "--kafka-listen", node.kafka)
     assert result.returncode == 1
     assert "address_in_use: --kafka-listen" in result.stderr
 
@@ -405,11 +390,6 @@ def test_the_default_listener_is_left_out_if_its_port_is_in_use(tmp_path: Path) 
         assert "--kafka-listen" in (tmp_path / name).read_text()
 
 
-def print_config(*options: str | Path, **variables: str) -> subprocess.CompletedProcess[str]:
-    command: list[str | Path] = [SERVER, "--print-config", *options]
-    return subprocess.run(command, capture_output=True, text=True, env=ENVIRONMENT | variables, check=False)
-
-
 @pytest.mark.parametrize(
     "options",
     [
@@ -426,7 +406,7 @@ def print_config(*options: str | Path, **variables: str) -> subprocess.Completed
     ],
 )
 def test_a_wrong_option_is_named(options: str) -> None:
-    result = print_config(*options.split())
+    result = run_program(SERVER, "--print-config", *options.split())
     assert result.returncode == 1
     assert result.stderr.startswith(options.split()[0])
 
@@ -434,5 +414,6 @@ def test_a_wrong_option_is_named(options: str) -> None:
 def test_options_can_come_from_a_file_and_the_environment(tmp_path: Path) -> None:
     file = tmp_path / "andyx.toml"
     file.write_text('kafka-listen = ["a=localhost:1", "b=localhost:2"]\n')
-    printed = tomllib.loads(print_config("--config", file, ANDYX_KAFKA_ADVERTISE="b=example.org:3").stdout)
+    result = run_program(SERVER, "--print-config", "--config", file, ANDYX_KAFKA_ADVERTISE="b=example.org:3")
+    printed = tomllib.loads(result.stdout)
     assert (printed["kafka-listen"], printed["kafka-advertise"]) == ("a=localhost:1,b=localhost:2", "b=example.org:3")

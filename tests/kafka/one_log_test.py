@@ -16,6 +16,7 @@ import confluent_kafka
 import kafka
 import pytest
 
+from native_readers_test import receive
 from support import packages
 from support.nodes import ENVIRONMENT, Cluster, Node
 from support.packages import REPOSITORY
@@ -124,12 +125,6 @@ def native_write(node: Node, topic: str, records: Iterable[Record], **options: A
 def native_read(node: Node, topic: str, start: int = 0) -> list[Record]:
     with node.client() as client:
         return [record_of(message) for message in client.admin.messages(topic, 0, andyx.Start.offset(start))]
-
-
-def receive(consumer: andyx.blocking.Consumer) -> andyx.Message:
-    message = consumer.receive(PATIENCE_MS)
-    assert message is not None
-    return message
 
 
 def native_consume(node: Node, topic: str, count: int, name: str = "s", **options: Any) -> list[Record]:
@@ -300,9 +295,7 @@ def test_kafka_clients_read_what_http_and_the_cli_write(node: Node, topic: str) 
 )
 def test_an_invalid_header_list_is_rejected(node: Node, topic: str, header_list: Any) -> None:
     message = {"payload": "", "header_list": header_list}
-    with pytest.raises(urllib.error.HTTPError) as rejected:
-        node.http("POST", f"/api/v3/topics/{topic}/messages?format=json", [message])
-    assert rejected.value.code == 400
+    assert node.http_error("POST", f"/api/v3/topics/{topic}/messages?format=json", [message]).status == 400
     assert node.try_cli("produce", topic, "--input", "json", stdin=json.dumps(message)).returncode == 1
 
 

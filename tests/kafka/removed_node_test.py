@@ -2,7 +2,6 @@
 
 import shutil
 from collections.abc import Callable
-from urllib.error import HTTPError
 
 import pytest
 from confluent_kafka import KafkaError
@@ -104,9 +103,7 @@ def test_a_node_that_starts_without_a_controller_lists_nothing_until_it_has_caug
     for command in (["topic", "list"], ["tenant", "list"], ["topic", "describe", "new"]):
         assert "may be outdated" in late.try_cli("--timeout", "1000", *command).stderr
     assert late.cli_json("cluster", "status")["status"] == "offline"
-    with pytest.raises(HTTPError) as rejected:
-        late.http("GET", "/api/v3/topics")
-    assert rejected.value.code == 503
+    assert late.http_error("GET", "/api/v3/topics").status == 503
     assert topic_metadata(late, "new").error_code == KafkaError.LEADER_NOT_AVAILABLE
     assert topic_metadata(late, "old").error_code == 0
     with pytest.raises(ConnectionError):

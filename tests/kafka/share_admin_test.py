@@ -5,10 +5,9 @@ from urllib.parse import quote
 
 from kafka.protocol.admin import DeleteGroupsRequest
 from kafka.protocol.metadata import MetadataRequest
-from kafka.protocol.sasl import SaslAuthenticateRequest, SaslHandshakeRequest
 
 from support.nodes import Node
-from support.raw import Connection
+from support.operating import log_in
 from support.share import ACCEPT, REJECT, Member, request_class, results_of
 from support.share_queue import Queue, attempts
 from support.waiting import wait_for
@@ -153,18 +152,11 @@ def test_a_member_needs_permissions_and_namespaces_do_not_share_a_group(start_no
     for name, (tenant, *grants) in users.items():
         node.cli("user", "create", name, *grants, "--set", f"kafka-namespace={tenant}/p/c", stdin=password)
 
-    def connect(user: str) -> Connection:
-        connection = node.connect()
-        assert connection.request(SaslHandshakeRequest(mechanism="PLAIN"), 1).error_code == 0
-        token = f"\0{user}\0{password}".encode()
-        assert connection.request(SaslAuthenticateRequest(auth_bytes=token), 2).error_code == 0
-        return connection
-
     def first_fetch(user: str, topic: str, group: str = "g") -> int:
-        with connect("owner") as owner:
+        with log_in(node, "owner", password) as owner:
             wanted = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name=topic)])
             topic_id = owner.request(wanted, 12).topics[0].topic_id
-        with Member(connect(user), group, topic_id) as member:
+        with Member(log_in(node, user, password), group, topic_id) as member:
             response = member.fetch()
             return int(response.error_code or results_of(response)[0].error_code)
 
@@ -179,5 +171,5 @@ def test_a_member_needs_permissions_and_namespaces_do_not_share_a_group(start_no
     ] == [0] * 3
     wait_for(lambda: subscriptions("a/p/c/jobs") == {"share:g", "share:b:p:c:g", "share:b%3Ap%3Ac%3Ag"})
     assert subscriptions("a/p/c/secret") == set()
-    with connect("worker") as worker:
+    with log_in(node, "worker", password) as worker:
         assert worker.request(request_class("DeleteShareGroupOffsets")(group_id="g"), 0).error_code == GROUP_DENIED

@@ -72,8 +72,7 @@ def test_every_record_is_processed_if_a_main_and_the_coordinator_is_killed(
         confirmed = ledger.sent
         victim = cluster[find_coordinator(cluster[1], group).node_id]
         if victim.id not in {each["main"] for each in victim.partitions(topic)}:
-            elect = ("cluster", "elect", topic, "0", "--to", str(victim.id))
-            wait_for(lambda: victim.try_cli(*elect).returncode == 0, "the coordinator to be in sync and elected")
+            cluster.elect(topic, victim)
 
         ledger.send(producer, 100)
         victim.kill()

@@ -294,9 +294,7 @@ def test_the_requests_of_operating_tools_stay_within_a_tenant(root: Http, shop: 
 def test_a_tenant_cannot_reach_another_through_backups(shop: Http, lab: Http) -> None:
     restore = {"topic": f"{shop.name}/p/c/orders", "new_name": f"{lab.name}/p/c/copy"}
     for method, path, body in (("GET", "", None), ("GET", "/status", None), ("POST", "", {}), ("POST", "/restore-topic", restore)):
-        with pytest.raises(HTTPError) as rejected:
-            lab(method, f"/clusters/backups{path}", body)
-        assert rejected.value.code in (401, 403)
+        assert lab.error(method, f"/clusters/backups{path}", body) in (401, 403)
 
 
 def test_schemas_stay_within_their_namespace(root: Http, shop: Http, lab: Http, topic: str) -> None:

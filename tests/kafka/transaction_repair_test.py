@@ -36,9 +36,7 @@ def corrupt_all_but_one(cluster: Cluster, *patterns: bytes) -> tuple[list[Node],
 
 def elect(cluster: Cluster, topic: str, node: Node) -> None:
     cluster.settle()
-    words = ("cluster", "elect", topic, "0", "--to", str(node.id))
-    wait_for(lambda: node.try_cli(*words).returncode == 0, "the election")
-    wait_for(lambda: cluster.main_of(topic) is node, "the new main")
+    cluster.elect(topic, node)
 
 
 def test_a_repair_does_not_reveal_aborted_batches(start_cluster: Callable[..., Cluster], topic: str) -> None:

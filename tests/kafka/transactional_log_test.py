@@ -8,8 +8,7 @@ import confluent_kafka
 import kafka
 import pytest
 from kafka import errors
-from kafka.protocol.admin import DeleteRecordsRequest, DescribeProducersRequest
-from kafka.protocol.consumer import ListOffsetsRequest
+from kafka.protocol.admin import DescribeProducersRequest
 from kafka.protocol.metadata import FindCoordinatorRequest
 from kafka.protocol.producer import AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest
 
@@ -20,6 +19,8 @@ from support.records import (
     FETCH_VERSION,
     LATEST,
     MAX_TIMESTAMP,
+    delete_records,
+    delete_request,
     fetch,
     fetch_request,
     fetched,
@@ -157,22 +158,7 @@ def visible(servers: Node | Cluster, topic: str, stable: int, offset: int = 0) -
 
 
 def committed_offset_at(node: Node, topic: str, timestamp: int) -> int:
-    wanted = ListOffsetsRequest.ListOffsetsTopic
-    partitions = [wanted.ListOffsetsPartition(partition_index=0, timestamp=timestamp, current_leader_epoch=-1)]
-    request = ListOffsetsRequest(
-        replica_id=-1, isolation_level=READ_COMMITTED, topics=[wanted(name=topic, partitions=partitions)]
-    )
-    return int(served(node, topic, lambda _: node.request(request, 11).topics[0].partitions[0]).offset)
-
-
-def delete_request(topic: str, offset: int, timeout_ms: int) -> Any:
-    wanted = DeleteRecordsRequest.DeleteRecordsTopic
-    partitions = [wanted.DeleteRecordsPartition(partition_index=0, offset=offset)]
-    return DeleteRecordsRequest(topics=[wanted(name=topic, partitions=partitions)], timeout_ms=timeout_ms)
-
-
-def delete_records(node: Node, topic: str, offset: int) -> Any:
-    return node.request(delete_request(topic, offset, timeout_ms=100), 2).topics[0].partitions[0]
+    return int(served(node, topic, lambda _: list_offset(node, topic, timestamp, isolation_level=READ_COMMITTED)).offset)
 
 
 @pytest.mark.parametrize("kip_890", [True, False])
@@ -275,11 +261,11 @@ def test_nothing_deletes_an_open_transaction(node: Node, topic: str) -> None:
     produce(node, topic, record_batch([b"old"]))
     writer.write(b"open")
     produce(node, topic, record_batch([b"later"]))
-    assert delete_records(node, topic, 3).error_code == errors.OffsetOutOfRangeError.errno
+    assert delete_records(node, topic, 3, timeout_ms=100).error_code == errors.OffsetOutOfRangeError.errno
     assert list_offset(node, topic, EARLIEST).offset == 0
     node.cli("retention", "set", topic, "--hard", "1s")
     wait_for(lambda: list_offset(node, topic, EARLIEST).offset > 0, "retention")
-    assert delete_records(node, topic, -1).low_watermark == 2
+    assert delete_records(node, topic, -1, timeout_ms=100).low_watermark == 2
     node.cli("topic", "purge", topic, "--yes", "--before", "offset:3")
     assert list_offset(node, topic, EARLIEST).offset == 2
     assert open_transactions(node, topic) == {writer.id: 2}
@@ -362,13 +348,11 @@ def test_a_replica_that_caught_up_from_a_trimmed_log_takes_over(cluster: Cluster
     first.write(b"aborted")
     second.write(b"before the failover")
     first.end(commit=False)
-    assert on_main(cluster, topic, lambda node: delete_records(node, topic, 3)).low_watermark == 3
+    assert on_main(cluster, topic, lambda node: delete_records(node, topic, 3, timeout_ms=100)).low_watermark == 3
 
     follower.start()
-    elect = ("cluster", "elect", topic, "0", "--to", str(follower.id))
     cluster.settle()
-    wait_for(lambda: main.try_cli(*elect).returncode == 0, "the follower to be elected")
-    wait_for(lambda: cluster.main_of(topic) is follower, "the follower to be the main")
+    cluster.elect(topic, follower)
     assert open_transactions(cluster, topic) == {second.id: 4}
     assert visible(cluster, topic, stable=4, offset=3) == []
     second.write(b"after the failover")

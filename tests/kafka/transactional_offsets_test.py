@@ -11,7 +11,7 @@ from kafka.protocol.producer.transaction import AddOffsetsToTxnRequest, EndTxnRe
 from support.groups import RETRIABLE, Member, coordinator_of, partition_errors
 from support.nodes import Node
 from support.share import request_class
-from support.waiting import wait_for
+from support.waiting import wait_for, wait_for_response
 
 ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE = 22, 25, 47, 48
 CONCURRENT_TRANSACTIONS, UNSTABLE_OFFSET_COMMIT, STALE_MEMBER_EPOCH = 51, 88, 113
@@ -21,8 +21,7 @@ FIRST_VERSION_THAT_ADDS = 5
 
 def settled(send: Callable[[], Any]) -> Any:
     """Repeats a request while the coordinator is busy, and returns its successful response."""
-    busy = (*RETRIABLE, CONCURRENT_TRANSACTIONS)
-    (response,) = wait_for(lambda: [each for each in [send()] if each.error_code not in busy], "the coordinator")
+    response = wait_for_response(send, "the coordinator", (*RETRIABLE, CONCURRENT_TRANSACTIONS))
     assert response.error_code == 0
     return response
 

@@ -27,11 +27,11 @@ from kafka.protocol.producer import (
 from acl_test import PASSWORD, Tenant, acl
 from support.clients import Clients, Process
 from support.coordinator import committed_offsets, find_coordinator
-from support.nodes import ENVIRONMENT, Cluster, Node
+from support.nodes import Cluster, Node, run_program
 from support.packages import CLI
 from support.raw import record_batch
 from support.records import produce
-from support.waiting import PATIENCE_S, wait_for
+from support.waiting import PATIENCE_S, wait_for, wait_for_response
 
 ONE_HOUR_MS = 3_600_000
 INVALID_REGULAR_EXPRESSION, TRANSACTIONAL_ID_NOT_FOUND = 128, 105
@@ -97,9 +97,7 @@ class RawProducer:
     def __init__(self, node: Node, name: str, timeout_ms: int = 60_000) -> None:
         self.node, self.name = node, name
         wait_for(lambda: node.request(FindCoordinatorRequest(key=name, key_type=1), 2).error_code == 0)
-        response = wait_for(lambda: [each for each in [self.init(timeout_ms)] if each.error_code not in (14, 15, 16)])[
-            0
-        ]
+        response = wait_for_response(lambda: self.init(timeout_ms), "the coordinator", (14, 15, 16))
         assert response.error_code == 0
         self.id, self.epoch = response.producer_id, response.producer_epoch
 
@@ -505,20 +503,8 @@ def test_transactional_ids_have_namespaces_permissions_and_acls(start_node: Call
     assert node.cli_json("transaction", "describe", "t", "--namespace", shop.namespace)["state"] == "Ongoing"
 
     def visible(user: str) -> set[tuple[str, str]]:
-        with_password = {"ANDYX_PASSWORD": PASSWORD}
-        command = [
-            str(CLI),
-            "--server",
-            node.native,
-            "--user",
-            user,
-            "--output",
-            "json",
-            "transaction",
-            "list",
-            "--all",
-        ]
-        listing = json.loads(subprocess.check_output(command, env=ENVIRONMENT | with_password, timeout=PATIENCE_S))
+        words = ("--server", node.native, "--user", user, "--output", "json", "transaction", "list", "--all")
+        listing = json.loads(run_program(CLI, *words, ANDYX_PASSWORD=PASSWORD).stdout)
         return {(each["namespace"], each["transactional_id"]) for each in listing["transactions"]}
 
     assert visible(lab.owner.name) == {(lab.namespace, "t")}

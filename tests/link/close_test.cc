@@ -1,54 +1,28 @@
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <utility>
 
 #include "tests/link/link_fixture.h"
+#include "tests/plain_socket.h"
 
 namespace andyx::link {
 namespace {
 
-// A socket without a loop: it does only what it is told, and blocks.
-class RawSocket {
- public:
-  explicit RawSocket(int fd) : fd_(fd) { REQUIRE(fd_ >= 0); }
-  RawSocket(const RawSocket&) = delete;
-  RawSocket& operator=(const RawSocket&) = delete;
-  ~RawSocket() { close(); }
+using test::PlainSocket;
 
-  static sockaddr_in loopback(std::uint16_t port) {
-    sockaddr_in at{};
-    at.sin_family = AF_INET;
-    at.sin_port = htons(port);
-    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    return at;
-  }
-  int fd() const { return fd_; }
-  void connect_to(std::uint16_t port) {
-    const auto at = loopback(port);
-    REQUIRE(::connect(fd_, reinterpret_cast<const sockaddr*>(&at), sizeof at) == 0);
-  }
-  void write(const frame::OutFrame& frame) {
-    const auto size = static_cast<ssize_t>(frame.head.size());
-    REQUIRE(::send(fd_, frame.head.data(), frame.head.size(), 0) == size);
-  }
-  std::size_t read_to_the_end() {
-    std::vector<char> bytes(64 * 1024);
-    std::size_t all = 0;
-    for (ssize_t got; (got = ::read(fd_, bytes.data(), bytes.size())) > 0;) {
-      all += static_cast<std::size_t>(got);
-    }
-    return all;
-  }
-  void close() {
-    if (fd_ >= 0) ::close(std::exchange(fd_, -1));
-  }
+void send_frame(const PlainSocket& socket, const frame::OutFrame& frame) {
+  REQUIRE(socket.send({reinterpret_cast<const char*>(frame.head.data()), frame.head.size()}));
+}
 
- private:
-  int fd_;
-};
+std::size_t read_to_the_end(const PlainSocket& socket) {
+  std::vector<char> bytes(std::size_t{64} * 1024);
+  std::size_t all = 0;
+  for (ssize_t got; (got = ::read(socket.fd(), bytes.data(), bytes.size())) > 0;) {
+    all += static_cast<std::size_t>(got);
+  }
+  return all;
+}
 
 // The other end of raw sockets.
 struct Served {
@@ -116,12 +90,8 @@ TEST_CASE("the last word of a peer that has reset the connection is still read")
   bool pauses = false;
   SUBCASE("by one that reads on") {}
   SUBCASE("but not by one that pauses, which is closed at once") { pauses = true; }
-  RawSocket listener(::socket(AF_INET, SOCK_STREAM, 0));
-  auto at = RawSocket::loopback(0);
-  socklen_t length = sizeof at;
-  REQUIRE(::bind(listener.fd(), reinterpret_cast<sockaddr*>(&at), sizeof at) == 0);
-  REQUIRE(::listen(listener.fd(), 1) == 0);
-  REQUIRE(::getsockname(listener.fd(), reinterpret_cast<sockaddr*>(&at), &length) == 0);
+  const PlainSocket listener;
+  REQUIRE((listener.bind(0) && listener.listen(1)));
 
   Slot<std::uint64_t> last_word;
   Slot<bool> connected;
@@ -130,7 +100,7 @@ TEST_CASE("the last word of a peer that has reset the connection is still read")
   client.frame = [&](SharedBytes bytes) { last_word.put(number_of(bytes)); };
   LoopThread loop;
   loop.on([&] {
-    connecting = connect(loop.loop(), {"127.0.0.1", ntohs(at.sin_port)}, 10'000, [&](auto made) {
+    connecting = connect(loop.loop(), {"127.0.0.1", listener.port()}, 10'000, [&](auto made) {
       REQUIRE(made.has_value());
       client.own(std::move(*made));
       client.connection->send(numbered_frame(1, 64));
@@ -138,12 +108,12 @@ TEST_CASE("the last word of a peer that has reset the connection is still read")
     });
   });
   connected.take();
-  RawSocket server(::accept(listener.fd(), nullptr, nullptr));
+  PlainSocket server = listener.accept();
   char unread;
   REQUIRE(::recv(server.fd(), &unread, 1, MSG_PEEK) == 1);
   loop.on([&] {
     // With bytes unread it closes by a reset. Frames of such a size are written at once.
-    server.write(numbered_frame(4711, 64));
+    send_frame(server, numbered_frame(4711, 64));
     server.close();
     for (int i = 0; i < 3; ++i) client.connection->send(numbered_frame(2, 256 * 1024));
     if (pauses) client.connection->pause_reading();
@@ -171,16 +141,15 @@ TEST_CASE("a peer that has said all still gets the whole last word") {
                }).value();
     return listener->port();
   });
-  RawSocket client(::socket(AF_INET, SOCK_STREAM, 0));
-  const int small = 64 * 1024;
-  REQUIRE(::setsockopt(client.fd(), SOL_SOCKET, SO_RCVBUF, &small, sizeof small) == 0);
-  client.connect_to(port);
-  client.write(numbered_frame(1, 64));
+  PlainSocket client;
+  client.set_option(SO_RCVBUF, 64 * 1024);
+  REQUIRE(client.connect(port));
+  send_frame(client, numbered_frame(1, 64));
   REQUIRE(::shutdown(client.fd(), SHUT_WR) == 0);
   accepted.take();
   // Turns of the loop: it has seen the end before anything is read here.
   for (int turn = 0; turn < 20; ++turn) loop.on([] {});
-  CHECK(client.read_to_the_end() == kLastWordBytes);
+  CHECK(read_to_the_end(client) == kLastWordBytes);
   CHECK(server.closed.take().code == ErrorCode::kBadFrame);
   loop.on([&] { listener.reset(); });
   loop.stop();
@@ -197,15 +166,15 @@ TEST_CASE("who has ended its side gets what is said later, where the handler sta
     served.ended.put(true);
     return true;
   };
-  RawSocket client(::socket(AF_INET, SOCK_STREAM, 0));
-  client.connect_to(served.port);
-  client.write(numbered_frame(1, 64));
+  PlainSocket client;
+  REQUIRE(client.connect(served.port));
+  send_frame(client, numbered_frame(1, 64));
   REQUIRE(::shutdown(client.fd(), SHUT_WR) == 0);
   served.ended.take();
   served.loop.on([&] { served.end.connection->send(numbered_frame(2, kAnswerBytes)); });
   served.loop.on(
       [&] { served.end.connection->close(30'000, Error{ErrorCode::kConnectionLost, "answered"}); });
-  CHECK(client.read_to_the_end() == kAnswerBytes);
+  CHECK(read_to_the_end(client) == kAnswerBytes);
   CHECK(served.end.closed.take().message == "answered");
   CHECK(served.loop.on([&] { return asked; }) == 1);
 }
@@ -216,8 +185,8 @@ TEST_CASE("a peer that has gone altogether is found out by the next word to it")
     served.ended.put(true);
     return true;
   };
-  RawSocket client(::socket(AF_INET, SOCK_STREAM, 0));
-  client.connect_to(served.port);
+  PlainSocket client;
+  REQUIRE(client.connect(served.port));
   client.close();
   served.ended.take();
   while (served.loop.on([&] {

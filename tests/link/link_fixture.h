@@ -70,41 +70,6 @@ inline bool is_intact(const SharedBytes& frame) {
   return true;
 }
 
-// A server end and a client end on two loops.
-struct Pair {
-  LoopThread server_loop, client_loop;
-  End server, client;
-  std::unique_ptr<Listener> listener;
-  std::unique_ptr<Connecting> connecting;
-
-  // The ends' functions must be set before.
-  void open() {
-    Slot<bool> accepted;
-    const auto port = server_loop.on([&] {
-      auto made =
-          listen(server_loop.loop(), {"127.0.0.1", 0}, [&](std::unique_ptr<net::Connection> c) {
-            server.own(std::move(c));
-            accepted.put(true);
-          });
-      REQUIRE(made.has_value());
-      listener = std::move(*made);
-      return listener->port();
-    });
-    Slot<bool> connected;
-    client_loop.on([&] {
-      connecting = connect(client_loop.loop(), {"127.0.0.1", port}, 10'000, [&](auto made) {
-        REQUIRE(made.has_value());
-        client.own(std::move(*made));
-        connected.put(true);
-      });
-    });
-    connected.take();
-    accepted.take();
-  }
-  ~Pair() {
-    client_loop.stop();
-    server_loop.stop();
-  }
-};
+using Pair = net::ConnectedPair<End>;
 
 }  // namespace andyx::link

@@ -15,23 +15,35 @@ using Outcome = Result<std::unique_ptr<Connection>>;
 class HeldPort {
  public:
   HeldPort() {
-    sockaddr_in any{.sin_family = AF_INET};
-    socklen_t length = sizeof any;
-    const int on = 1;
-    REQUIRE(bind(fd_, reinterpret_cast<sockaddr*>(&any), length) == 0);
-    REQUIRE(setsockopt(fd_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0);
-    REQUIRE(getsockname(fd_, reinterpret_cast<sockaddr*>(&any), &length) == 0);
-    port_ = ntohs(any.sin_port);
+    REQUIRE(socket_.bind(0, "0.0.0.0"));
+    socket_.set_option(SO_REUSEADDR);
   }
-  HeldPort(const HeldPort&) = delete;
-  HeldPort& operator=(const HeldPort&) = delete;
-  ~HeldPort() { ::close(fd_); }
-  [[nodiscard]] std::uint16_t port() const { return port_; }
+  [[nodiscard]] std::uint16_t port() const { return socket_.port(); }
 
  private:
-  int fd_ = ::socket(AF_INET, SOCK_STREAM, 0);
-  std::uint16_t port_ = 0;
+  test::PlainSocket socket_;
 };
+
+// Returns the peer's address, or the error. The handle is destroyed from within its callback.
+Result<std::string> try_connect(LoopThread& thread, const Address& to, std::uint32_t timeout_ms) {
+  Slot<Result<std::string>> outcome;
+  std::unique_ptr<Connecting> connecting;
+  thread.on([&] {
+    connecting = connect(thread.loop(), to, timeout_ms, [&](Outcome made) {
+      outcome.put(made ? Result<std::string>((*made)->peer()) : std::unexpected(made.error()));
+      connecting.reset();
+    });
+  });
+  auto result = outcome.take();
+  thread.on([] {});  // the callback has returned
+  return result;
+}
+
+Error connect_error(LoopThread& thread, const Address& to, std::uint32_t timeout_ms) {
+  const auto peer = try_connect(thread, to, timeout_ms);
+  REQUIRE_FALSE(peer.has_value());
+  return peer.error();
+}
 
 }  // namespace
 
@@ -39,15 +51,7 @@ TEST_CASE("nobody listens: kUnreachable, with the address") {
   LoopThread thread;
   const auto claim = claim_address({"127.0.0.1", 0}).value();
   const Address& free = claim.address();
-  Slot<Error> failed;
-  std::unique_ptr<Connecting> connecting;
-  thread.on([&] {
-    connecting = connect(thread.loop(), free, 10'000, [&](Outcome made) {
-      failed.put(made.has_value() ? Error{} : made.error());
-      connecting.reset();  // from within
-    });
-  });
-  const auto error = failed.take();
+  const auto error = connect_error(thread, free, 10'000);
   CHECK(error.code == ErrorCode::kUnreachable);
   CHECK(error.message.find(free.text()) != std::string::npos);
   thread.stop();
@@ -55,14 +59,7 @@ TEST_CASE("nobody listens: kUnreachable, with the address") {
 
 TEST_CASE("a host that does not exist: kUnreachable") {
   LoopThread thread;
-  Slot<Error> failed;
-  std::unique_ptr<Connecting> connecting;
-  thread.on([&] {
-    connecting = connect(thread.loop(), {"no-such-host.invalid", 1}, 30'000, [&](Outcome made) {
-      failed.put(made.has_value() ? Error{} : made.error());
-    });
-  });
-  const auto code = failed.take().code;
+  const auto code = connect_error(thread, {"no-such-host.invalid", 1}, 30'000).code;
   CHECK((code == ErrorCode::kUnreachable || code == ErrorCode::kTimedOut));
   thread.stop();
 }
@@ -70,14 +67,7 @@ TEST_CASE("a host that does not exist: kUnreachable") {
 TEST_CASE("nobody answers: kTimedOut") {
   DeafServer deaf;
   LoopThread thread;
-  Slot<Error> failed;
-  std::unique_ptr<Connecting> connecting;
-  thread.on([&] {
-    connecting = connect(thread.loop(), {"127.0.0.1", deaf.port()}, 50, [&](Outcome made) {
-      failed.put(made.has_value() ? Error{} : made.error());
-    });
-  });
-  CHECK(failed.take().code == ErrorCode::kTimedOut);
+  CHECK(connect_error(thread, {"127.0.0.1", deaf.port()}, 50).code == ErrorCode::kTimedOut);
   thread.stop();
 }
 
@@ -152,14 +142,8 @@ TEST_CASE("the first address of a name that connects is used, whatever the other
   SUBCASE("of the other family, which is not served") { others = "::1 "; }
   SUBCASE("all of that") { others = "127.0.0.2 127.0.0.6 ::1 127.0.0.3 127.0.0.7 "; }
   names.set("many.test", others + "127.0.0.5");
-  Slot<std::string> outcome;
-  std::unique_ptr<Connecting> connecting;
-  thread.on([&] {
-    connecting = connect(thread.loop(), {"many.test", port}, 60'000, [&](Outcome made) {
-      outcome.put(made ? (*made)->peer() : made.error().message);
-    });
-  });
-  CHECK(outcome.take() == Address{"127.0.0.5", port}.text());
+  CHECK(try_connect(thread, {"many.test", port}, 60'000).value_or("") ==
+        Address{"127.0.0.5", port}.text());
   thread.on([&] { listener.reset(); });
   thread.stop();
 }
@@ -179,14 +163,9 @@ TEST_CASE("where there is little time all addresses of a name still have their t
     addresses += host + ' ';
   }
   names.set("many.test", addresses + "127.0.0.40");
-  Slot<std::string> outcome;
-  std::unique_ptr<Connecting> connecting;
-  thread.on([&] {  // less than 20 times 250 ms
-    connecting = connect(thread.loop(), {"many.test", port}, 4'000, [&](Outcome made) {
-      outcome.put(made ? (*made)->peer() : made.error().message);
-    });
-  });
-  CHECK(outcome.take() == Address{"127.0.0.40", port}.text());
+  // The timeout is less than 20 times 250 ms.
+  CHECK(try_connect(thread, {"many.test", port}, 4'000).value_or("") ==
+        Address{"127.0.0.40", port}.text());
   thread.on([&] { listener.reset(); });
   thread.stop();
 }
@@ -200,13 +179,7 @@ TEST_CASE("the error names every address that was tried, and why not") {
   std::optional<DeafServer> deaf;
   SUBCASE("nobody listens") {}
   SUBCASE("one is silent") { deaf.emplace(Address{"127.0.0.3", port}); }
-  Slot<Error> failed;
-  std::unique_ptr<Connecting> connecting;
-  thread.on([&] {
-    connecting = connect(thread.loop(), {"many.test", port}, deaf ? 300 : 60'000,
-                         [&](Outcome made) { failed.put(made ? Error{} : made.error()); });
-  });
-  const auto error = failed.take();
+  const auto error = connect_error(thread, {"many.test", port}, deaf ? 300 : 60'000);
   const auto at = std::to_string(port);
   CHECK(error.code == (deaf ? ErrorCode::kTimedOut : ErrorCode::kUnreachable));
   CHECK(error.message == "cannot connect to many.test:" + at + (deaf ? " within 300 ms" : "") +
@@ -221,13 +194,7 @@ TEST_CASE("the addresses of a name are tried with the families in turns") {
   const HeldPort held;
   const auto port = held.port();
   names.set("many.test", "127.0.0.2 127.0.0.3 ::1");
-  Slot<std::string> failed;
-  std::unique_ptr<Connecting> connecting;
-  thread.on([&] {
-    connecting = connect(thread.loop(), {"many.test", port}, 60'000,
-                         [&](Outcome made) { failed.put(made ? "" : made.error().message); });
-  });
-  const auto message = failed.take();
+  const auto message = connect_error(thread, {"many.test", port}, 60'000).message;
   CHECK(message.find("127.0.0.2") < message.find("[::1]"));
   CHECK(message.find("[::1]") < message.find("127.0.0.3"));
   thread.stop();

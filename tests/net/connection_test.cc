@@ -39,38 +39,10 @@ SharedBytes bytes_of(std::string_view text) {
   return SharedBytes::copy_of({reinterpret_cast<const std::uint8_t*>(text.data()), text.size()});
 }
 
-struct BytePair {
-  LoopThread server_loop, client_loop;
-  ByteEnd server, client;
-  std::unique_ptr<Listener> listener;
-  std::unique_ptr<Connecting> connecting;
-
-  void open() {
-    Slot<bool> accepted, connected;
-    const auto port = server_loop.on([&] {
-      listener =
-          listen(server_loop.loop(), {"127.0.0.1", 0}, [&](std::unique_ptr<Connection> made) {
-            server.own(std::move(made));
-            accepted.put(true);
-          }).value();
-      return listener->port();
-    });
-    client_loop.on([&] {
-      connecting = connect(client_loop.loop(), {"127.0.0.1", port}, 10'000, [&](auto made) {
-        client.own(std::move(made.value()));
-        connected.put(true);
-      });
-    });
-    accepted.take();
-    connected.take();
-  }
+struct BytePair : ConnectedPair<ByteEnd> {
   void say(std::string_view text) {
     client_loop.on(
         [&] { client.connection->send({.head = bytes_of(text), .body = {}, .tail = {}}); });
-  }
-  ~BytePair() {
-    client_loop.stop();
-    server_loop.stop();
   }
 };
 

@@ -1,7 +1,5 @@
-#include <netinet/in.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +9,7 @@
 #include <thread>
 
 #include "tests/net/net_fixture.h"
+#include "tests/plain_socket.h"
 #include "tests/skip.h"
 
 namespace andyx::net {
@@ -149,19 +148,15 @@ TEST_CASE("without free descriptors a listener leaves its loop at work, and acce
                  done.put(true);
                }).value();
   });
-  const int client = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  REQUIRE(client >= 0);
-  sockaddr_in address{.sin_family = AF_INET, .sin_port = htons(listener->port())};
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  const test::PlainSocket client;
   const auto turn = [&] { thread.on([&] { CHECK(accepted == nullptr); }); };
   turn();  // UBSan opens a pipe to look at an object of a type that is new to it
   {
     const FewFiles few;
-    REQUIRE(::connect(client, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
+    REQUIRE(client.connect(listener->port()));
     for (int i = 0; i < 3; ++i) turn();
   }
   done.take();
-  ::close(client);
   thread.stop();
 }
 

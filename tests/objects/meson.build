@@ -1,7 +1,5 @@
 objects_tests = executable('objects_tests',
   files(
-    '../integration/support/failure_watch.cc',
-    '../integration/support/temp_dir.cc',
     'conformance_test.cc',
     'credentials_test.cc',
     'directory_store_test.cc',

@@ -44,12 +44,11 @@ TEST_CASE("a good frame is read in place") {
   CHECK((*frame)->body_as_TopicCreate()->topic()->string_view() == "a/b/c/orders");
 }
 
-TEST_CASE("a body of a later version is refused with its correlation id") {
+TEST_CASE("a body of a later version is refused") {
   const auto bytes = stock(77, [](auto& builder) {
     return std::pair(static_cast<protocol::Body>(200), protocol::CreatePing(builder).Union());
   });
   CHECK(code_of(bytes) == ErrorCode::kUnknownBody);
-  CHECK(frame::correlation_of(bytes) == 77);
 }
 
 TEST_CASE("a null body is refused, of a known type and of none") {
@@ -57,7 +56,6 @@ TEST_CASE("a null body is refused, of a known type and of none") {
     const auto bytes =
         stock(78, [&](auto&) { return std::pair(type, flatbuffers::Offset<void>()); });
     CHECK(code_of(bytes) == ErrorCode::kUnknownBody);
-    CHECK(frame::correlation_of(bytes) == 78);
   }
 }
 
@@ -85,13 +83,11 @@ TEST_CASE("a cut frame, and one whose prefix does not say its length, are refuse
   auto longer = good;
   longer.insert(longer.end(), 8, 0);
   CHECK(code_of(longer) == ErrorCode::kBadFrame);
-  CHECK(frame::correlation_of(longer) == 0);
   for (const std::size_t length : {std::size_t{0}, std::size_t{4}, good.size() - 5, good.size()}) {
     auto crafted = good;
     crafted[0] = static_cast<std::uint8_t>(length);
     CAPTURE(length);
     CHECK(code_of(crafted) == ErrorCode::kBadFrame);
-    CHECK(frame::correlation_of(crafted) == 0);
   }
 }
 

@@ -52,30 +52,14 @@ Outcome outcome_of(const std::string& directory) {
   return storage::test::outcome_of(directory, Killed::kExpected);
 }
 
-void overwrite(const std::string& path, std::uint64_t at, const std::string& bytes) {
-  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
-  file.seekp(static_cast<std::streamoff>(at));
-  file << bytes;
-}
-
-void flip_byte(const std::string& path, std::uint64_t at, unsigned bit) {
-  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
-  file.seekg(static_cast<std::streamoff>(at));
-  const char byte = static_cast<char>(file.get() ^ (1 << bit));
-  file.seekp(static_cast<std::streamoff>(at));
-  file.put(byte);
-}
-
 void damage_batch(const std::string& directory, LogId log, Offset offset) {
   const std::string needle = payload_at(log, offset, kPayload);
   bool found = false;
   for (const std::string& segment : files_in(directory + "/segments", ".log")) {
-    std::ifstream in(segment, std::ios::binary);
-    const std::string bytes(std::istreambuf_iterator<char>(in), {});
-    const std::size_t at = bytes.find(needle);
+    const std::size_t at = read_file(segment).find(needle);
     if (at == std::string::npos) continue;
     found = true;
-    flip_byte(segment, at + 100, 3);
+    flip_bit(segment, at + 100, 3);
   }
   REQUIRE(found);
 }
@@ -104,8 +88,7 @@ std::vector<std::string> live_tables(const std::string& database) {
 
 // A live WAL may go on with zeros.
 std::uint64_t written_size(const std::string& wal) {
-  std::ifstream in(wal, std::ios::binary);
-  const std::string bytes(std::istreambuf_iterator<char>(in), {});
+  const std::string bytes = read_file(wal);
   return bytes.find_last_not_of('\0') + 1;
 }
 
@@ -184,7 +167,7 @@ TEST_CASE("a flipped bit in any file is found, or does no harm") {
       CAPTURE(at);
       CAPTURE(bit);
       const std::string work = shard.fresh();
-      flip_byte(moved_to(path, shard.killed(), work), at, bit);
+      flip_bit(moved_to(path, shard.killed(), work), at, bit);
       const bool table = path.ends_with(".sst");
       const Outcome outcome = table ? outcome_in_child(work, Killed::kExpected) : outcome_of(work);
       CHECK((table ? outcome != Outcome::kShort : outcome <= Outcome::kRefused));
@@ -319,7 +302,7 @@ TEST_CASE("rows that are damaged in both copies cost what they say, and nobody e
     const std::string work = shard.fresh();
     CAPTURE(name);
     for (const std::string& copy : {work + "/db/" + name, work + "/copy/db/" + name})
-      flip_byte(copy, 20, 3);
+      flip_bit(copy, 20, 3);
     Offset lost = 0;
     const Outcome outcome = storage::test::outcome_of(work, Killed::kExpected, &lost);
     ++outcomes[outcome];
@@ -346,7 +329,7 @@ TEST_CASE("a MANIFEST that is damaged in both copies is made anew, where that wa
   const Killed shard;
   const std::string work = shard.fresh();
   for (const std::string& path : files_in(work, "")) {
-    if (path.find("MANIFEST-") != std::string::npos) flip_byte(path, 100, 0);
+    if (path.find("MANIFEST-") != std::string::npos) flip_bit(path, 100, 0);
   }
   CHECK(outcome_of(work) == Outcome::kRefused);
   (void)open_or_fail(
@@ -371,7 +354,7 @@ TEST_CASE("a MANIFEST is made anew beside a WAL file whose rows are in a table a
                                std::filesystem::copy_options::overwrite_existing);
   }
   for (const std::string& path : files_in(source.path(), "")) {
-    if (path.find("MANIFEST-") != std::string::npos) flip_byte(path, 100, 0);
+    if (path.find("MANIFEST-") != std::string::npos) flip_bit(path, 100, 0);
   }
   const auto opened = open_or_fail(
       {.directory = source.path(), .accept_data_loss = true, .generation_bytes = kGeneration});
@@ -404,11 +387,10 @@ TEST_CASE("the end of the WAL is gone: that costs the logs that were written to,
 TEST_CASE("damage is found by itself, before anybody reads it") {
   const Killed shard;
   const std::string work = shard.fresh();
-  std::ifstream in(files_in(work + "/segments", ".log").front(), std::ios::binary);
-  const std::string bytes(std::istreambuf_iterator<char>(in), {});
+  const std::string bytes = read_file(files_in(work + "/segments", ".log").front());
   const std::size_t at = bytes.find(payload_at(2, 30, kPayload));
   REQUIRE(at != std::string::npos);
-  flip_byte(files_in(work + "/segments", ".log").front(), at, 0);
+  flip_bit(files_in(work + "/segments", ".log").front(), at, 0);
   auto opened =
       open_or_fail({.directory = work, .generation_bytes = kGeneration, .scrub_period_ms = 10});
   while (opened->status().scrubbed_us == 0)
@@ -436,7 +418,7 @@ TEST_CASE("whatever happens to one file of RocksDB's, or of the shard's own, cos
     if (!has_copy(name)) continue;
     const bool is_unfinished =
         name.ends_with(".sst") &&
-        files::test::read(files::sum_path(shard.killed() + "/copy/db/" + name)).empty();
+        read_file(files::sum_path(shard.killed() + "/copy/db/" + name)).empty();
     for (const files::test::Damage damage : files::test::kDamages) {
       const std::string work = shard.fresh();
       const std::string file = moved_to(path, shard.killed(), work);

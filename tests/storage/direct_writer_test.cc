@@ -3,8 +3,6 @@
 
 #include <doctest/doctest.h>
 
-#include <fstream>
-#include <sstream>
 #include <thread>
 
 #include "storage/wal_file.h"
@@ -15,10 +13,6 @@
 namespace andyx::storage::test {
 namespace {
 
-std::string through_cache(const std::string& path) {
-  return (std::ostringstream() << std::ifstream(path, std::ios::binary).rdbuf()).str();
-}
-
 TEST_CASE("direct and cached records make one file, also beside one who reads it all the time") {
   const std::uint64_t seed = andyx::test::printed_seed();
   std::mt19937_64 random(seed);
@@ -28,7 +22,7 @@ TEST_CASE("direct and cached records make one file, also beside one who reads it
                         : std::make_shared<FaultFileSystem>(directory.path() + "/grave");
   const std::string path = directory.path() + "/000001.log";
   const std::jthread reader([&](const std::stop_token& stop) {
-    while (!stop.stop_requested()) through_cache(path);
+    while (!stop.stop_requested()) read_file(path);
   });
   for (int trial = 0; trial < 20; ++trial) {
     auto direct = DirectWriter::open(*disk, path);
@@ -50,13 +44,13 @@ TEST_CASE("direct and cached records make one file, also beside one who reads it
       REQUIRE(file->Append(bytes.substr(0, part), {}, nullptr).ok());
       REQUIRE(file->Append(bytes.substr(part), {}, nullptr).ok());
       REQUIRE(file->Sync({}, nullptr).ok());
-      const std::string found = through_cache(path);
+      const std::string found = read_file(path);
       REQUIRE(found.starts_with(written));
       REQUIRE(found.find_first_not_of('\0', written.size()) == std::string::npos);
     }
     if (trial % 2 == 0) REQUIRE(file->Close({}, nullptr).ok());
     file.reset();
-    CHECK(through_cache(path).starts_with(written));
+    CHECK(read_file(path).starts_with(written));
   }
 }
 

@@ -10,7 +10,6 @@
 #include "tests/integration/support/small_disk.h"
 #include "tests/integration/support/temp_dir.h"
 #include "tests/integration/support/wait_until.h"
-#include "tests/skip.h"
 #include "tests/storage/support/open.h"
 
 using namespace andyx;
@@ -55,10 +54,7 @@ struct FullDisk {
 
 TEST_CASE("with 0 bytes free a write takes from the reserve, which comes back with the room") {
   FullDisk full;
-  if (!full.disk.mounted()) {
-    andyx::test::skip_case("cannot mount a small file system: " + full.disk.reason());
-    return;
-  }
+  if (full.disk.skips_case()) return;
   CHECK(full.reserve->bytes() == kWanted);
   CHECK(full.free_bytes() == 32 * kMiB - kWanted);  // real blocks
   full.disk.leave_free(0);
@@ -82,10 +78,7 @@ TEST_CASE("with 0 bytes free a write takes from the reserve, which comes back wi
 
 TEST_CASE("a write that finds no room is given all that it needs at once") {
   FullDisk full;
-  if (!full.disk.mounted()) {
-    andyx::test::skip_case("cannot mount a small file system: " + full.disk.reason());
-    return;
-  }
+  if (full.disk.skips_case()) return;
   full.disk.leave_free(5 * kMiB);
   REQUIRE(full.write("file", std::string(6 * kMiB, 'x')).ok());  // in halves
   CHECK(full.reserve->bytes() == kWanted - 3 * kMiB);
@@ -93,10 +86,7 @@ TEST_CASE("a write that finds no room is given all that it needs at once") {
 
 TEST_CASE("what can wait does without the reserve, and the end of the reserve is a full disk") {
   FullDisk full;
-  if (!full.disk.mounted()) {
-    andyx::test::skip_case("cannot mount a small file system: " + full.disk.reason());
-    return;
-  }
+  if (full.disk.skips_case()) return;
   full.disk.leave_free(0);
   rocksdb::IOOptions low;
   low.rate_limiter_priority = rocksdb::Env::IO_LOW;
@@ -108,10 +98,7 @@ TEST_CASE("what can wait does without the reserve, and the end of the reserve is
 
 TEST_CASE("a compaction that finds no room does not stop the shard, nor take the reserve") {
   FullDisk full;
-  if (!full.disk.mounted()) {
-    andyx::test::skip_case("cannot mount a small file system: " + full.disk.reason());
-    return;
-  }
+  if (full.disk.skips_case()) return;
   const ShardOptions options{
       .directory = full.disk.data_dir(), .generation_bytes = 1 << 20, .min_free_bytes = 1'000};
   auto shard = open_rocksdb_shard(options, full.reserve, nullptr, full.reserve.get());

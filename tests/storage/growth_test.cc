@@ -170,8 +170,8 @@ TEST_CASE("a lookup by time reads only headers, and does not trust a corrupt one
   store.shard.reset();
   const std::string header(first.data(), first.data() + batch::kHeaderBytes);
   for (const std::string& path : files_in(store.directory.path(), ".log")) {
-    if (const auto at = files::test::read(path).find(header); at != std::string::npos)
-      files::test::overwrite(path, at + batch::at::kAppendTime, "late");
+    if (const auto at = read_file(path).find(header); at != std::string::npos)
+      overwrite(path, at + batch::at::kAppendTime, "late");
   }
   store.restart();
   CHECK(store.shard->find_time(1, 5) == 5);

@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include <fstream>
-#include <sstream>
 
 #include "tests/storage/support/open.h"
 
@@ -11,12 +10,6 @@ using namespace andyx::storage;
 using namespace andyx::storage::test;
 
 namespace {
-
-std::string contents_of(const std::string& path) {
-  std::ostringstream out;
-  out << std::ifstream(path, std::ios::binary).rdbuf();
-  return out.str();
-}
 
 // A shard with several generations, closed: its MANIFEST has many records.
 struct Closed {
@@ -41,7 +34,7 @@ struct Closed {
 
 TEST_CASE("a shard opens with a MANIFEST that was torn so") {
   const Closed shard;
-  const std::string whole = contents_of(shard.manifest);
+  const std::string whole = read_file(shard.manifest);
   std::string record = whole.substr(0, 7);
   record[4] = static_cast<char>(0xd0), record[5] = 3;
   record.append(600, 'x');

@@ -14,9 +14,7 @@ subdir('files')
 
 storage_tests = executable('storage_tests',
   files(
-    '../integration/support/failure_watch.cc',
     '../integration/support/small_disk.cc',
-    '../integration/support/temp_dir.cc',
     'cache_bypass_test.cc',
     'conformance_test.cc',
     'crc32c_test.cc',

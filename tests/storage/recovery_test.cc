@@ -186,11 +186,7 @@ TEST_CASE("all that was acknowledged is there after kill -9 at random moments") 
   const int kills = long_tests() ? 60 : 6;
   for (int kill = 0; kill < kills; ++kill) {
     CAPTURE(kill);
-    std::map<LogId, Offset> acknowledged;
-    {
-      ChildWriter child(directory.path(), 64'000);
-      acknowledged = child.kill_after(random() % 600);
-    }
+    const auto acknowledged = kill_child_writer_after(directory.path(), 64'000, 1 + random() % 600);
     RecoveryReport report;
     auto shard =
         open_or_fail({.directory = directory.path(), .generation_bytes = 64'000}, nullptr, &report);
@@ -215,11 +211,7 @@ TEST_CASE("a directory in use, of a newer format, or with a damaged format file 
   REQUIRE(shard->close());
   CHECK(open_error(options) == ErrorCode::kOk);  // closed is enough
   const std::string format = options.directory + "/FORMAT";
-  std::string text;
-  {
-    std::ifstream in(format);
-    text.assign(std::istreambuf_iterator<char>(in), {});
-  }
+  const std::string text = read_file(format);
   const auto write_both = [&](const std::string& contents) {
     std::ofstream(format) << contents;
     std::ofstream(files::copy_path(format)) << contents;
@@ -242,8 +234,7 @@ TEST_CASE("a directory in use, of a newer format, or with a damaged format file 
   // One of the released version becomes one of this version, so that no older program opens it.
   std::ofstream(format) << "andyx storage format 3\n" << "4a8e9416695fe0f6\n";
   CHECK(open_error(options) == ErrorCode::kOk);
-  std::ifstream in(format);
-  CHECK(std::string(std::istreambuf_iterator<char>(in), {}) == text);
+  CHECK(read_file(format) == text);
 }
 
 TEST_CASE("generations left by many restarts do not lose or mix batches") {

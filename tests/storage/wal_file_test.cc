@@ -4,7 +4,6 @@
 #include <doctest/doctest.h>
 
 #include <filesystem>
-#include <fstream>
 #include <memory>
 #include <string>
 
@@ -39,10 +38,7 @@ struct WalFixture {
     append(bytes);
     REQUIRE(file->Sync({}, nullptr).ok());
   }
-  std::string contents() const {
-    std::ifstream in(path, std::ios::binary);
-    return {std::istreambuf_iterator<char>(in), {}};
-  }
+  std::string contents() const { return read_file(path); }
   std::uint64_t size() const { return std::filesystem::file_size(path); }
 };
 

@@ -5,7 +5,6 @@
 #include <doctest/doctest.h>
 #include <rocksdb/db.h>
 
-#include <fstream>
 #include <memory>
 #include <random>
 #include <string>
@@ -54,8 +53,7 @@ TEST_CASE("records of any size lie in a WAL of RocksDB where the layout says") {
     CHECK(std::filesystem::file_size(file) == wal::record_end(begin, size));
     records.emplace_back(begin, batch.Data());
   }
-  std::ifstream in(file, std::ios::binary);
-  const std::string all(std::istreambuf_iterator<char>(in), {});
+  const std::string all = read_file(file);
   for (const auto& [record, bytes] : records) {
     const std::uint64_t from = random() % bytes.size();
     const std::uint64_t to = from + 1 + random() % (bytes.size() - from);

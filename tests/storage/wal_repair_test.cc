@@ -3,7 +3,6 @@
 
 #include <doctest/doctest.h>
 
-#include <fstream>
 #include <utility>
 
 #include "storage/files/record_file.h"
@@ -30,8 +29,7 @@ std::string small_wal() {
     }
     copy_as_killed(directory.path(), copies.path() + "/killed");
   }
-  std::ifstream in(files_in(copies.path() + "/killed/db", ".log").back(), std::ios::binary);
-  std::string bytes(std::istreambuf_iterator<char>(in), {});
+  std::string bytes = read_file(files_in(copies.path() + "/killed/db", ".log").back());
   bytes.resize(files::walk_records(bytes).records_end);
   return bytes;
 }

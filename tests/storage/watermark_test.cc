@@ -5,26 +5,12 @@
 #include <rocksdb/file_system.h>
 
 #include <filesystem>
-#include <fstream>
-#include <sstream>
 
 #include "storage/files/twin_place.h"
 #include "tests/storage/support/test_batches.h"
 
 using namespace andyx;
 using namespace andyx::storage;
-
-namespace {
-
-void flip(const std::string& path, std::streamoff at) {
-  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
-  file.seekg(at);
-  const char byte = static_cast<char>(file.get() ^ 0x10);
-  file.seekp(at);
-  file.put(byte);
-}
-
-}  // namespace
 
 TEST_CASE("a watermark gives back the newest mark, through reopening and damage to one file") {
   const andyx::test::TempDir directory;
@@ -55,13 +41,13 @@ TEST_CASE("a watermark gives back the newest mark, through reopening and damage 
   CHECK_FALSE(found->mark.fsync);
   CHECK(found->mark.round.number == 6);
   // Mark 6 lies in the second file: with it damaged, 5 is left.
-  flip(copy, 8);
+  andyx::test::flip_bit(copy, 8, 4);
   found = Watermark::load(fs, path);
   REQUIRE(found);
   CHECK(found->mark.round.number == 5);
   REQUIRE(found->damaged.size() == 1);
   CHECK(found->damaged[0].starts_with(copy + " "));
-  flip(path, 63);
+  andyx::test::flip_bit(path, 63, 4);
   CHECK(Watermark::load(fs, path).error().code == ErrorCode::kCorrupt);
 }
 
@@ -91,10 +77,8 @@ TEST_CASE("the two marks that an earlier version kept in one file are read, and 
     auto mark = Watermark::open(fs, path);
     for (std::uint64_t i = 1; i <= 2; ++i) REQUIRE((*mark)->publish({.round = {.number = i}}));
   }
-  std::ostringstream first, second;  // 1 and 2
-  first << std::ifstream(path, std::ios::binary).rdbuf();
-  second << std::ifstream(files::copy_path(path), std::ios::binary).rdbuf();
-  std::ofstream(path, std::ios::binary) << first.str() << second.str();
+  using andyx::test::read_file;
+  andyx::test::write_file(path, read_file(path) + read_file(files::copy_path(path)));  // 1 and 2
   std::filesystem::remove(files::copy_path(path));
   const auto found = Watermark::load(fs, path);
   REQUIRE(found);

@@ -13,7 +13,8 @@ namespace {
 
 // One server for everything, because initializing it takes longer than the checks.
 TEST_CASE("MySQL stores the metadata, and a frozen controller does not block it") {
-  skip_unless_exists(required_variable("ANDYX_MYSQL") + "/installed", "MySQL is not installed");
+  skip_unless_exists(andyx::test::required_variable("ANDYX_MYSQL") + "/installed",
+                     "MySQL is not installed");
   const auto mysql = andyx::test::start_database("mysql");
   const std::string url = mysql->url();
   check_missing_tables_are_created(url);

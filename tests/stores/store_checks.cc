@@ -5,7 +5,6 @@
 
 #include <csignal>
 #include <cstdio>
-#include <cstdlib>
 #include <filesystem>
 
 #include "tests/integration/support/cli.h"
@@ -53,12 +52,6 @@ void check_rejects_writes(MetadataStore& store, const std::string& text) {
            renewed.error().message.contains(text);
   }));
   CHECK_FALSE(store.append(2, "token", {entry("c")}).has_value());
-}
-
-std::string required_variable(const char* name) {
-  const char* const value = secure_getenv(name);
-  REQUIRE_MESSAGE(value != nullptr, std::string(name), " is not set");
-  return value;
 }
 
 void skip_unless_exists(const std::string& path, const char* reason) {

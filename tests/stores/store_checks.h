@@ -25,7 +25,6 @@ void claim_and_append(MetadataStore& store);
 // Waits until the open store rejects writes with an error that contains `text`.
 void check_rejects_writes(MetadataStore& store, const std::string& text);
 
-std::string required_variable(const char* name);
 // Ends the program with the status that meson reports as a skip, unless `path` exists.
 void skip_unless_exists(const std::string& path, const char* reason);
 

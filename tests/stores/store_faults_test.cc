@@ -15,7 +15,6 @@
 #include "tests/integration/support/small_disk.h"
 #include "tests/integration/support/wait_until.h"
 #include "tests/server/metadata/metadata_log_conformance.h"
-#include "tests/skip.h"
 
 namespace andyx::server::test {
 namespace {
@@ -145,10 +144,7 @@ TEST_CASE("a database without room refuses, and goes on when it has some") {
   for (const char* name : kServers) {
     CAPTURE(name);
     SmallDisk disk("size=500m");
-    if (!disk.mounted()) {
-      andyx::test::skip_case("cannot mount a small file system: " + disk.reason());
-      return;
-    }
+    if (disk.skips_case()) return;
     const auto database = start_database(name, disk.data_dir());
     Writer writer(database->url(), 65'536);
     REQUIRE(writer.append());

@@ -2,9 +2,7 @@
 // server, which is not in the repository, is missing.
 #include <doctest/doctest.h>
 
-#include <array>
 #include <filesystem>
-#include <memory>
 #include <string>
 
 #include "tests/integration/support/three_nodes.h"
@@ -25,51 +23,36 @@ class TwoNodes {
   explicit TwoNodes(std::string url) : url_(std::move(url)) {}
 
   // Starts or restarts a node.
-  void start(std::size_t id, const std::string& program) {
-    stop(id);
-    Words flags{"--node-id", std::to_string(id), "--metadata-store", url_};
-    if (id == 2) flags.insert(flags.end(), {"--join", "127.0.0.1:" + std::to_string(ports_[0])});
-    auto& node = nodes_.at(id - 1);
-    node = std::make_unique<ServerProcess>(ServerOptions{.flags = flags,
-                                                         .environment = {},
-                                                         .data_dir = data_dir(id),
-                                                         .port = ports_.at(id - 1),
-                                                         .program = program});
-    node->start();
-  }
-  void stop(std::size_t id) {
-    const auto& node = nodes_.at(id - 1);
-    if (node && node->running()) REQUIRE(node->terminate() == 0);
+  void start(int id, const std::string& program) {
+    nodes_.stop(id);
+    nodes_.prepare(id, {"--metadata-store", url_}, program).start();
   }
   // Replaces the content of the store with a snapshot that `program` writes.
   void write_snapshot(const std::string& program) {
-    for (const std::size_t id : {2U, 1U}) stop(id);
-    const auto copied = run_command({.argv = {program, "metadata", "copy", "--from", "kept", "--to",
-                                              url_, "--force", "--data-dir", data_dir(1)}});
+    for (const int id : {2, 1}) nodes_.stop(id);
+    const auto copied =
+        run_command({.argv = {program, "metadata", "copy", "--from", "kept", "--to", url_,
+                              "--force", "--data-dir", nodes_.node(1).data_dir()}});
     REQUIRE_MESSAGE(copied.exit_code == 0, copied.err);
   }
   // Creates a topic, and waits until both nodes list all topics.
   void create_topic() {
     const std::string name = "topic-" + std::to_string(++topics_);
     REQUIRE(wait_until([&] {
-      const auto created = Cli(*nodes_[0]).run({"topic", "create", name});
+      const auto created = Cli(nodes_.node(1)).run({"topic", "create", name});
       return created.exit_code == andyx::test::kDone || created.err.contains("topic_exists");
     }));
-    for (const auto& node : nodes_) {
+    for (const int id : {1, 2}) {
       CHECK(wait_until([&] {
-        return andyx::test::split_lines(Cli(*node).run({"topic", "list", "--names"}).out).size() ==
-               topics_;
+        return andyx::test::split_lines(Cli(nodes_.node(id)).run({"topic", "list", "--names"}).out)
+                   .size() == topics_;
       }));
     }
   }
 
  private:
-  std::string data_dir(std::size_t id) const { return directory_.file(std::to_string(id)); }
-
   const std::string url_;
-  andyx::test::TempDir directory_;
-  std::array<std::uint16_t, 2> ports_{andyx::test::free_port(), andyx::test::free_port()};
-  std::array<std::unique_ptr<ServerProcess>, 2> nodes_;
+  andyx::test::ThreeNodes nodes_;
   std::size_t topics_ = 0;
 };
 
@@ -79,7 +62,7 @@ TEST_CASE("a rolling upgrade shares the entries and snapshots of a metadata stor
   SUBCASE("from 0.3.0") { commit = "5b45825"; }
   SUBCASE("from 0.4.0") { commit = "92ecf9c"; }
   const std::string archive =
-      required_variable("ANDYX_RELEASED_PROGRAMS") + "/" + commit + "/andyx-server.xz";
+      andyx::test::required_variable("ANDYX_RELEASED_PROGRAMS") + "/" + commit + "/andyx-server.xz";
   skip_unless_exists(archive,
                      "the released programs are missing; run tools/support/released-programs");
   const andyx::test::TempDir directory;
@@ -94,7 +77,7 @@ TEST_CASE("a rolling upgrade shares the entries and snapshots of a metadata stor
     CAPTURE(name);
     const auto database = andyx::test::start_database(name);
     TwoNodes nodes(database->url());
-    for (const std::size_t id : {1U, 2U}) nodes.start(id, released);
+    for (const int id : {1, 2}) nodes.start(id, released);
     nodes.create_topic();
     nodes.write_snapshot(released);
 

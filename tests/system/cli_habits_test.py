@@ -7,28 +7,19 @@ from typing import Any
 
 import pytest
 
-from support.nodes import ENVIRONMENT, Node
+from support.nodes import Node, run_program
 from support.packages import CLI
 from support.servers import Servers
-from support.waiting import PATIENCE_S
 
 
 class Shell:
     """Runs andyx-cli with profiles that belong to one test."""
 
     def __init__(self, home: Path) -> None:
-        self.environment = {**ENVIRONMENT, "XDG_CONFIG_HOME": str(home)}
+        self.environment = {"XDG_CONFIG_HOME": str(home)}
 
     def run(self, line: str, stdin: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            [CLI, *line.split()],
-            input=stdin,
-            capture_output=True,
-            text=True,
-            timeout=PATIENCE_S,
-            env=self.environment | variables,
-            check=False,
-        )
+        return run_program(CLI, *line.split(), stdin=stdin, **(self.environment | variables))
 
     def ok(self, line: str, stdin: str = "", **variables: str) -> str:
         result = self.run(line, stdin, **variables)

@@ -1,7 +1,6 @@
 """Disks that hang, that return while the node runs, and that fail on two nodes."""
 
 import signal
-import urllib.error
 from collections.abc import Callable
 from pathlib import Path
 
@@ -36,8 +35,7 @@ def test_a_hung_disk_goes_offline_and_returns(start_node: Callable[..., Node], t
     wait_for(lambda: is_offline(node))
     assert sorted(is_readable(node, index) for index in range(4)) == [False, False, True, True]
     assert str(disk.path) in node.http("GET", "/readyz")
-    with pytest.raises(urllib.error.HTTPError, match="503"):
-        node.http("GET", "/readyz/in-sync")
+    assert node.http_error("GET", "/readyz/in-sync").status == 503
     disk.repair()
     wait_for(lambda: node.try_cli("cluster", "disk", "add", "1", disk.path).returncode == 0)
     wait_for(lambda: node.try_cli("cluster", "status", "--check").returncode == 0)
@@ -74,8 +72,7 @@ def test_a_stop_ends_although_the_data_directory_hangs(start_node: Callable[...,
     disk.hang("r")
     assert not is_readable(node, 0)
     wait_for(lambda: "a disk read has been stalled" in node.log())
-    with pytest.raises(urllib.error.HTTPError, match="503"):
-        node.http("GET", "/readyz")
+    assert node.http_error("GET", "/readyz").status == 503
     assert node.process
     process, node.process = node.process, None
     process.send_signal(signal.SIGTERM)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from harness.loop_disk import LoopDisk
 
-from support.nodes import Cluster, Node
+from support.nodes import Cluster, Node, run_program
 from support.waiting import wait_for
 
 
@@ -164,8 +164,8 @@ def test_confused_directories_are_refused(start_node: Callable[..., Node], tmp_p
     node.stop()
 
     def refusal(data: Path, disks: str) -> str:
-        command = [node.program, "--listen", node.native, "--kafka-listen", "off", "--data-dir", data, "--disks", disks]
-        return subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=60, check=False).stderr
+        listeners = ("--listen", node.native, "--kafka-listen", "off")
+        return run_program(node.program, *listeners, "--data-dir", data, "--disks", disks).stderr
 
     assert "must be separate" in refusal(node.data, f"{first},{link}")
     assert "does not belong" in refusal(tmp_path / "new", str(first))

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from harness.cluster import LONG_FAILURE_TIMEOUT
 
-from compaction_settings_test import REJECTED, cli_error, http_error, metric
-from support.nodes import ENVIRONMENT, Cluster, Node
+from compaction_settings_test import REJECTED, cli_error, metric
+from support.nodes import ENVIRONMENT, Cluster, Node, run_program
 from support.packages import SERVER
 from support.raw import record_batch
 from support.records import fetch, on_main, produce, values_of
@@ -153,12 +153,11 @@ def test_erasure_over_http_is_audited_and_keeps_neighbors(start_node: Callable[.
 
 def test_an_unknown_node_is_rejected(node: Node) -> None:
     assert cli_error(node, "cluster", "erase", "--node", "9") == "unknown_node"
-    assert http_error(lambda: node.http("POST", ROUTE, {"node": 9})) == 404
-    assert http_error(lambda: node.http("POST", ROUTE, {"node": 0})) == 400
+    assert node.http_error("POST", ROUTE, {"node": 9}).status == 404
+    assert node.http_error("POST", ROUTE, {"node": 0}).status == 400
 
 
 @pytest.mark.parametrize(("value", "valid"), [("1s", True), ("90d", True), ("999ms", False), ("30", False)])
 def test_erase_within_is_at_least_a_second(value: str, valid: bool) -> None:
-    command = [str(SERVER), "--erase-within", value, "--print-config"]
-    result = subprocess.run(command, capture_output=True, timeout=PATIENCE_S, env=ENVIRONMENT, check=False)
+    result = run_program(SERVER, "--erase-within", value, "--print-config")
     assert (result.returncode == 0) == valid

@@ -1,8 +1,6 @@
 """Producing to a chosen partition over HTTP."""
 
-from urllib.error import HTTPError
 
-import pytest
 
 from support.nodes import Node
 
@@ -13,6 +11,4 @@ def test_the_requested_partition_overrides_the_key(node: Node, topic: str) -> No
     stored = [node.http("POST", f"{path}{index}", b"order", {"Andyx-Key": "same"}) for index in range(3)]
     assert [(one["partition"], one["offset"]) for one in stored] == [(0, 0), (1, 0), (2, 0)]
     for wrong, status in (("3", 404), ("-1", 400), ("first", 400)):
-        with pytest.raises(HTTPError) as rejected:
-            node.http("POST", path + wrong, b"order")
-        assert rejected.value.code == status
+        assert node.http_error("POST", path + wrong, b"order").status == status

@@ -1,6 +1,5 @@
 """The short paths of topics in the HTTP API."""
 
-from urllib.error import HTTPError
 
 import pytest
 
@@ -42,6 +41,4 @@ def test_released_paths_keep_their_meaning_even_if_such_a_topic_exists(node: Nod
     node.http("PUT", f"{short}/subscriptions/idle")
     node.http("DELETE", f"{short}/subscriptions/idle/delete")
     assert [one["subscription"] for one in node.http("GET", f"{short}/subscriptions")["subscriptions"]] == ["s"]
-    with pytest.raises(HTTPError) as mistyped:
-        node.http("POST", f"{short}/subscriptions/s/rest")
-    assert mistyped.value.code == 404
+    assert node.http_error("POST", f"{short}/subscriptions/s/rest").status == 404

@@ -1,15 +1,13 @@
 """Identity, users and ACLs over HTTP. Each test has a dedicated tenant on one node that requires authentication."""
 
-import base64
 import json
 from pathlib import Path
 from typing import Any
-from urllib.error import HTTPError
 from urllib.parse import quote
 
 import pytest
 
-from support.nodes import Node
+from support.nodes import Node, basic_auth
 from support.servers import Servers
 from support.waiting import wait_for
 
@@ -23,16 +21,13 @@ class Http:
     def __init__(self, node: Node, name: str = "", password: str = PASSWORD) -> None:
         self.node = node
         self.name = name
-        credentials = base64.b64encode(f"{name}:{password}".encode()).decode()
-        self._headers = {"Authorization": f"Basic {credentials}"} if name else {}
+        self._headers = basic_auth(name, password) if name else {}
 
     def __call__(self, method: str, path: str, body: Any = None) -> Any:
         return self.node.http(method, f"/api/v3{path}", body, self._headers)
 
     def error(self, method: str, path: str, body: Any = None) -> int:
-        with pytest.raises(HTTPError) as rejected:
-            self(method, path, body)
-        return rejected.value.code
+        return self.node.http_error(method, f"/api/v3{path}", body, self._headers).status
 
     def create(self, name: str, *grants: str) -> "Http":
         self("POST", "/users", {"user": name, "password": PASSWORD, "grants": grants})

@@ -1,6 +1,5 @@
 """Searching messages over HTTP and with andyx-cli read."""
 
-import base64
 import json
 import subprocess
 import urllib.parse
@@ -13,15 +12,14 @@ from urllib.error import HTTPError
 
 import pytest
 
-from support.nodes import ENVIRONMENT, Cluster, Node
+from support.nodes import ENVIRONMENT, Cluster, Node, basic_auth
 from support.packages import CLI
 from support.waiting import PATIENCE_S, wait_for
 
 
 def search(node: Node, topic: str, user: str = "", **query: Any) -> Any:
-    headers = {"Authorization": "Basic " + base64.b64encode(f"{user}:long-password".encode()).decode()}
     path = f"/api/v3/topics/{topic}/messages/search?{urllib.parse.urlencode(query)}"
-    return node.http("GET", path, headers=headers if user else None)
+    return node.http("GET", path, headers=basic_auth(user, "long-password") if user else None)
 
 
 def pages(node: Node, topic: str, **query: Any) -> Iterator[Any]:

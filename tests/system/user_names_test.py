@@ -7,10 +7,8 @@ import urllib.request
 from collections.abc import Callable
 from pathlib import Path
 
-from harness.process import ENVIRONMENT
-
 from http_users_test import PASSWORD, Http
-from support.nodes import Node
+from support.nodes import Node, run_program
 from support.packages import CLI, SERVER
 from tenant_isolation_test import attempt, new_tenant, new_user, root_of
 
@@ -49,13 +47,9 @@ def test_only_the_tenant_with_the_longest_matching_pattern_can_claim_a_name(star
     token = node.data / "lab.password"
     token.write_text(PASSWORD)
     as_lab: list[str | Path] = ["--server", node.native, "--user", "lab", "--password-file", token]
-    assert "unauthorized" in run_cli(*as_lab, "tenant", "settings", "lab", "--set", "user-names=*").stderr
+    assert "unauthorized" in run_program(CLI, *as_lab, "tenant", "settings", "lab", "--set", "user-names=*").stderr
     assert not assign(node, "shop", "")
     assert claims(lab, "db.example.org")
-
-
-def run_cli(*words: str | Path) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([CLI, *words], capture_output=True, text=True, check=False, env=ENVIRONMENT)
 
 
 def test_an_unassigned_name_in_a_certificate_cannot_lock_its_client_out(

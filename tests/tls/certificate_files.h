@@ -1,36 +1,27 @@
 // Certificates in a folder of their own, made when the test runs.
 #pragma once
 
-#include <doctest/doctest.h>
-#include <stdlib.h>
-
 #include <filesystem>
-#include <fstream>
 #include <string>
 #include <vector>
 
 #include "protocol/tls/certificates.h"
 #include "protocol/tls/tls.h"
+#include "tests/integration/support/temp_dir.h"
 
 namespace andyx::tls {
 
 class CertificateFiles {
  public:
   CertificateFiles() {
-    std::string path = "/tmp/andyx-tls-XXXXXX";
-    REQUIRE(mkdtemp(path.data()) != nullptr);
-    folder_ = path;
     authority_ = make_authority("test authority", 10).value();
     write("ca.pem", authority_.certificate);
   }
-  ~CertificateFiles() { std::filesystem::remove_all(folder_); }
-  CertificateFiles(const CertificateFiles&) = delete;
-  CertificateFiles& operator=(const CertificateFiles&) = delete;
 
-  std::string path(const std::string& name) const { return folder_ + "/" + name; }
+  std::string path(const std::string& name) const { return folder_.file(name); }
   std::string authority() const { return path("ca.pem"); }
   void write(const std::string& name, const std::string& text) const {
-    std::ofstream(path(name), std::ios::binary) << text;
+    test::write_file(path(name), text);
     std::filesystem::permissions(path(name), std::filesystem::perms{0600});
   }
   // Files of `name`, signed by the authority.
@@ -43,7 +34,7 @@ class CertificateFiles {
   }
 
  private:
-  std::string folder_;
+  test::TempDir folder_{test::TempDir::AfterFailure::kRemove};
   Certificate authority_;
 };
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -10,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/integration/support/temp_dir.h"
 #include "tests/seed.h"
 #include "tools/bench/disk_ways.h"
 #include "tools/bench/histogram.h"
@@ -21,20 +21,6 @@
 using namespace andyx;
 
 namespace {
-
-class TemporaryDirectory {
- public:
-  TemporaryDirectory() {
-    std::string name = std::filesystem::temp_directory_path() / "andyx-bench-test-XXXXXX";
-    REQUIRE(::mkdtemp(name.data()) != nullptr);
-    path_ = name;
-  }
-  ~TemporaryDirectory() { std::filesystem::remove_all(path_); }
-  const std::filesystem::path& path() const { return path_; }
-
- private:
-  std::filesystem::path path_;
-};
 
 auto parse(std::vector<const char*> words) {
   words.insert(words.begin(), "andyx-bench");
@@ -80,7 +66,7 @@ TEST_CASE("an empty histogram is zero, a huge value is its maximum") {
 }
 
 TEST_CASE("limit counts every message of every batch, syncs, and leaves no file behind") {
-  const TemporaryDirectory directory;
+  const test::TempDir directory;
   bench::LimitOptions options;
   options.directory = directory.path();
   options.message_bytes = 100;
@@ -101,18 +87,17 @@ TEST_CASE("limit counts every message of every batch, syncs, and leaves no file 
 }
 
 TEST_CASE("each way to write to the disk is measured, the fastest first, and no file stays") {
-  const TemporaryDirectory directory;
+  const test::TempDir directory;
   const auto ways = bench::compare_disk_ways(directory.path(), 0.05);
   REQUIRE(ways.has_value());
   CHECK(ways->size() >= 4);  // not every file system can do without its cache
   CHECK(std::ranges::is_sorted(*ways, std::greater{}, &bench::DiskWay::bytes_per_s));
   CHECK(std::filesystem::is_empty(directory.path()));
-  CHECK(bench::compare_disk_ways(directory.path() / "missing", 0.05).error().code ==
-        ErrorCode::kIo);
+  CHECK(bench::compare_disk_ways(directory.file("missing"), 0.05).error().code == ErrorCode::kIo);
 }
 
 TEST_CASE("limit writes as many bytes as it is told to, whatever arrives at a time") {
-  const TemporaryDirectory directory;
+  const test::TempDir directory;
   bench::LimitOptions options;
   options.directory = directory.path();
   options.batch_bytes = 1000;
@@ -132,7 +117,7 @@ TEST_CASE("limit writes as many bytes as it is told to, whatever arrives at a ti
 
 TEST_CASE(
     "limit times each round trip where one batch is under way at a time; loopback alone writes nothing") {
-  const TemporaryDirectory directory;
+  const test::TempDir directory;
   bench::LimitOptions options;
   options.directory = directory.path();
   options.message_bytes = options.batch_bytes = options.window_bytes = 100;
@@ -155,7 +140,7 @@ TEST_CASE(
 
 TEST_CASE(
     "limit at a rate takes as long as the rate says, and times each message from when it was due") {
-  const TemporaryDirectory directory;
+  const test::TempDir directory;
   bench::LimitOptions options;
   options.directory = directory.path();
   options.message_bytes = 100;
@@ -217,23 +202,23 @@ TEST_CASE("a report has the names that scripts rely on, at top level") {
 }
 
 TEST_CASE("a saved report of limit is read back, and nothing else is taken for one") {
-  const TemporaryDirectory directory;
-  const std::string path = directory.path() / "report.json";
+  const test::TempDir directory;
+  const std::string path = directory.file("report.json");
   bench::Report report;
   report.command = "limit";
   report.messages_acked = 100;
   report.elapsed_s = 2;
-  REQUIRE(bench::write_json(report, path).has_value());
+  REQUIRE(bench::write_text(bench::to_json(report), path).has_value());
   CHECK(bench::read_limit_messages_per_s(path, 100) == 50.0);
   report.details.emplace_back("message_bytes", 100);
-  REQUIRE(bench::write_json(report, path).has_value());
+  REQUIRE(bench::write_text(bench::to_json(report), path).has_value());
   CHECK(bench::read_limit_messages_per_s(path, 1'000) == 5.0);
   report.command = "produce";
-  REQUIRE(bench::write_json(report, path).has_value());
+  REQUIRE(bench::write_text(bench::to_json(report), path).has_value());
   CHECK(bench::read_limit_messages_per_s(path, 100).error().code == ErrorCode::kBadArgument);
   std::ofstream(path) << "not json";
   CHECK(bench::read_limit_messages_per_s(path, 100).error().code == ErrorCode::kBadArgument);
-  CHECK(bench::read_limit_messages_per_s(directory.path() / "none", 100).error().code ==
+  CHECK(bench::read_limit_messages_per_s(directory.file("none"), 100).error().code ==
         ErrorCode::kIo);
 }
 

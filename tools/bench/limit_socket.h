@@ -7,26 +7,12 @@
 #include <span>
 #include <string>
 #include <thread>
-#include <utility>
 
 #include "protocol/base/error.h"
+#include "protocol/base/file_descriptor.h"
 #include "protocol/base/limits.h"
 
 namespace andyx::bench {
-
-class FileDescriptor {
- public:
-  FileDescriptor() = default;
-  explicit FileDescriptor(int fd) : fd_(fd) {}
-  FileDescriptor(FileDescriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  FileDescriptor& operator=(FileDescriptor&& other) noexcept;
-  ~FileDescriptor();
-
-  int get() const { return fd_; }
-
- private:
-  int fd_ = -1;
-};
 
 struct SocketPair {
   FileDescriptor sender, receiver;

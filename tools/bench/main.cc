@@ -16,67 +16,45 @@ namespace {
 constexpr const char* kProgram = "andyx-bench";
 constexpr std::uint32_t kConnectTimeoutMs = 5'000;
 
-tools::ExitStatus finish(const Options& options, Result<RunResult> result) {
-  if (!result) {
-    tools::print_error(kProgram, result.error());
-    return tools::exit_status_of(result.error());
-  }
-  result->report.interrupted = result->signal != 0;
-  if (options.json_file != "-") std::fputs(to_text(result->report).c_str(), stdout);
+tools::ExitStatus failed(const Error& error) {
+  tools::print_error(kProgram, error);
+  return tools::exit_status_of(error);
+}
+
+// Prints and saves the report of a run. `signal` is the one that interrupted the run, or 0.
+tools::ExitStatus report(const Options& options, const std::string& text, const std::string& json,
+                         int signal, const std::optional<Error>& error) {
+  if (options.json_file != "-") std::fputs(text.c_str(), stdout);
   if (!options.json_file.empty()) {
-    if (Status written = write_json(result->report, options.json_file); !written) {
+    if (Status written = write_text(json, options.json_file); !written) {
       tools::print_error(kProgram, written.error());
       return tools::kWrongUsage;
     }
   }
-  if (result->signal != 0) {
+  if (signal != 0) {
+    // Ends as if it had not been caught, now that its topics are deleted.
     std::fflush(stdout);
-    std::raise(result->signal);
+    std::raise(signal);
   }
-  if (!result->error) return tools::kDone;
-  tools::print_error(kProgram, *result->error);
-  return tools::exit_status_of(*result->error);
+  return error ? failed(*error) : tools::kDone;
+}
+
+tools::ExitStatus finish(const Options& options, Result<RunResult> result) {
+  if (!result) return failed(result.error());
+  result->report.interrupted = result->signal != 0;
+  return report(options, to_text(result->report), to_json(result->report), result->signal,
+                result->error);
 }
 
 tools::ExitStatus finish_suite(const Options& options, const SuiteResult& result) {
-  if (options.json_file != "-" && !result.report.rows.empty()) {
-    std::fputs(to_table(result.report).c_str(), stdout);
-  }
-  if (!options.json_file.empty()) {
-    if (Status written = write_text(to_json(result.report), options.json_file); !written) {
-      tools::print_error(kProgram, written.error());
-      return tools::kWrongUsage;
-    }
-  }
-  if (result.interrupted) {
-    // Ends as if it had not been caught, now that its topics are deleted.
-    std::fflush(stdout);
-    std::raise(SIGINT);
-  }
-  if (!result.error) return tools::kDone;
-  tools::print_error(kProgram, *result.error);
-  return tools::exit_status_of(*result.error);
+  return report(options, result.report.rows.empty() ? "" : to_table(result.report),
+                to_json(result.report), result.interrupted ? SIGINT : 0, result.error);
 }
 
 tools::ExitStatus finish_workload(const Options& options, const Result<WorkloadResult>& result) {
-  if (!result) {
-    tools::print_error(kProgram, result.error());
-    return tools::exit_status_of(result.error());
-  }
-  if (options.json_file != "-") std::fputs(to_text(*result).c_str(), stdout);
-  if (!options.json_file.empty()) {
-    if (Status written = write_text(to_json(*result), options.json_file); !written) {
-      tools::print_error(kProgram, written.error());
-      return tools::kWrongUsage;
-    }
-  }
-  if (result->interrupted) {
-    std::fflush(stdout);
-    std::raise(SIGINT);
-  }
-  if (!result->error) return tools::kDone;
-  tools::print_error(kProgram, *result->error);
-  return tools::exit_status_of(*result->error);
+  if (!result) return failed(result.error());
+  return report(options, to_text(*result), to_json(*result), result->interrupted ? SIGINT : 0,
+                result->error);
 }
 
 tools::ExitStatus run(const Options& options) {

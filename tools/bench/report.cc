@@ -146,10 +146,6 @@ Status write_text(const std::string& text, const std::string& path) {
   return {};
 }
 
-Status write_json(const Report& report, const std::string& path) {
-  return write_text(to_json(report), path);
-}
-
 Result<double> read_limit_messages_per_s(const std::string& path, std::uint64_t message_bytes) {
   std::ifstream file(path, std::ios::binary);
   if (!file) return fail(ErrorCode::kIo, "cannot read '" + path + "'");

@@ -50,7 +50,6 @@ std::string to_json(const Report& report);  // one object, indented, LF at the e
 
 // To a file, or to stdout for "-". kIo.
 Status write_text(const std::string& text, const std::string& path);
-Status write_json(const Report& report, const std::string& path);
 
 // messages_per_s of a report that `limit --json` saved. kIo, kBadArgument.
 Result<double> read_limit_messages_per_s(const std::string& path, std::uint64_t message_bytes);

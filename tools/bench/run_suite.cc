@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/base/count_text.h"
 #include "tools/bench/suite_stage.h"
 
 namespace andyx::bench {
@@ -16,10 +17,6 @@ constexpr double kMostAddedUs = 0.5;
 constexpr double kLeastRateRatio = 0.9;
 
 using Rows = std::vector<SuiteRow>;
-
-std::string counted(std::uint64_t count, const std::string& what) {
-  return std::to_string(count) + ' ' + what + (count == 1 ? "" : "s");
-}
 
 // Runs both in turn, `pairs` times, after one short run of each.
 template <typename RunWithout, typename RunWith>
@@ -58,7 +55,7 @@ Status run_shared(SuiteStage& stage, Rows& rows) {
     if (!ran) return ran;
     SuiteRow row;
     row.part = "shared";
-    row.load = counted(consumers, "consumer");
+    row.load = andyx::count_text(consumers, "consumer");
     set_runs(row, std::move(with), std::move(without));
     row.added_cpu_us = *row.cpu_us - *row.without_cpu_us;
     row.goal = "ADDED-US < 0.5";
@@ -109,7 +106,7 @@ Status run_many_subscriptions(SuiteStage& stage, Rows& rows) {
   const std::uint32_t count = stage.options().suite.subscriptions;
   SuiteRow row;
   row.part = "many-subscriptions";
-  row.load = counted(count, "subscription");
+  row.load = andyx::count_text(count, "subscription");
   return run_idle(stage, rows, std::move(row), kPartitions, count);
 }
 
@@ -117,7 +114,7 @@ Status run_many_partitions(SuiteStage& stage, Rows& rows) {
   const std::uint32_t count = stage.options().suite.partitions;
   SuiteRow row;
   row.part = "many-partitions";
-  row.load = counted(count, "partition");
+  row.load = andyx::count_text(count, "partition");
   return run_idle(stage, rows, std::move(row), count, 1);
 }
 

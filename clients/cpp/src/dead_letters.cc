@@ -1,7 +1,6 @@
 #include "andyx/dead_letters.h"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <set>
 #include <utility>
@@ -13,6 +12,7 @@
 #include "protocol/auth/dead_letter_topic.h"
 #include "protocol/base/kafka_group_name.h"
 #include "protocol/base/names.h"
+#include "protocol/text/numbers.h"
 
 namespace andyx::client {
 namespace {
@@ -142,11 +142,6 @@ DeadLetterOutcome resolve(ClientImpl& client, const Admin& admin, const std::str
   return outcome;
 }
 
-template <typename Number>
-void parse_header_number(std::string_view text, Number& number) {
-  std::from_chars(text.data(), text.data() + text.size(), number);
-}
-
 // A message that also failed in a dead-letter topic has these headers twice. The last ones apply.
 DeadLetter dead_letter_of(const Message& message) {
   DeadLetter letter;
@@ -155,9 +150,10 @@ DeadLetter dead_letter_of(const Message& message) {
   for (const auto& [name, value] : message.headers) {
     if (name == "andyx-dead-subscription") letter.subscription = value;
     if (name == "andyx-dead-reason") letter.reason = value;
-    if (name == "andyx-dead-partition") parse_header_number(value, letter.source_partition);
-    if (name == "andyx-dead-offset") parse_header_number(value, letter.source_offset);
-    if (name == "andyx-dead-deliveries") parse_header_number(value, letter.deliveries);
+    if (name == "andyx-dead-partition")
+      letter.source_partition = leading_number<std::uint32_t>(value);
+    if (name == "andyx-dead-offset") letter.source_offset = leading_number<Offset>(value);
+    if (name == "andyx-dead-deliveries") letter.deliveries = leading_number<std::uint32_t>(value);
   }
   return letter;
 }

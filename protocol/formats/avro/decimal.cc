@@ -1,10 +1,11 @@
 #include "protocol/formats/avro/decimal.h"
 
 #include <fmt/format.h>
-#include <charconv>
 #include <cstdint>
 #include <utility>
 #include <vector>
+
+#include "protocol/text/numbers.h"
 
 namespace andyx::formats::avro {
 namespace {
@@ -33,10 +34,9 @@ std::optional<std::string> unscaled_digits(std::string_view text, std::size_t pr
   if (const std::size_t at = text.find_first_of("eE"); at != std::string_view::npos) {
     std::string_view rest = text.substr(at + 1);
     if (rest.starts_with('+') && !rest.starts_with("+-")) rest.remove_prefix(1);
-    int exponent = 0;
-    const auto [end, error] = std::from_chars(rest.begin(), rest.end(), exponent);
-    if (error != std::errc{} || end != rest.end()) return std::nullopt;
-    zeros += exponent;
+    const auto exponent = parse_number<int>(rest);
+    if (!exponent) return std::nullopt;
+    zeros += *exponent;
     text = text.substr(0, at);
   }
   std::string digits(text);

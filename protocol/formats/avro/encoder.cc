@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <limits>
@@ -16,6 +15,7 @@
 #include "protocol/formats/schema.h"
 #include "protocol/text/encodings.h"
 #include "protocol/text/json_reader.h"
+#include "protocol/text/numbers.h"
 #include "protocol/text/utf8.h"
 
 namespace andyx::formats::avro {
@@ -24,14 +24,6 @@ namespace {
 constexpr std::size_t kMaxValueJsonDepth = 2 * kMaxNesting + 1;  // A union can wrap each level.
 // Defaults and the search for a branch can take exponential time. A step is about one byte's work.
 constexpr std::size_t kFreeSteps = 8'000'000, kStepsPerByte = 32, kStepsPerValue = 16;
-
-template <typename Real>
-std::optional<Real> real_from_text(std::string_view text) {
-  Real number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  if (error != std::errc{} || end != text.end()) return std::nullopt;
-  return number;
-}
 
 // Returns the doubles that may differ from the number that the valid JSON text has for them.
 std::set<double> rounded_numbers(std::string_view json) {
@@ -208,7 +200,7 @@ class Encoder {
     if (json.is_string() && !in_default_ && text != "NaN" && text != "Infinity" &&
         text != "-Infinity")
       return expected(type.name, json);
-    const auto number = real_from_text<Real>(text);
+    const auto number = parse_number<Real>(text);
     if (!number) return expected(fmt::format("a number in the range of a {}", type.name), json);
     // An integer must be either the exact value or the one that decoding shows.
     if (json.is_number_integer() && !in_default_ && fmt::format("{:.0f}", *number) != text &&

@@ -2,7 +2,6 @@
 #include <google/protobuf/util/time_util.h>
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -10,6 +9,7 @@
 #include "protocol/formats/protobuf/model.h"
 #include "protocol/formats/protobuf/wire.h"
 #include "protocol/text/encodings.h"
+#include "protocol/text/numbers.h"
 
 namespace andyx::formats::proto {
 namespace {
@@ -24,12 +24,6 @@ const std::string& string_of(const Json& value) {
   return value.get_ref<const std::string&>();
 }
 
-template <typename Number>
-bool parse_number(const std::string& text, Number& number) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc{} && end == text.data() + text.size();
-}
-
 template <typename Integer>
 Integer integer_of(const Field& field, const Json& value) {
   std::string text;
@@ -38,18 +32,16 @@ Integer integer_of(const Field& field, const Json& value) {
   // A larger floating-point number may have been rounded.
   if (value.is_number_float() && std::abs(value.get<double>()) < 0x1p53)
     text = fmt::format("{}", value.get<double>());
-  Integer number = 0;
-  if (!parse_number(text, number))
-    reject_value(fmt::format("a value of the type {}", field.type_name()), value);
-  return number;
+  const auto number = parse_number<Integer>(text);
+  if (!number) reject_value(fmt::format("a value of the type {}", field.type_name()), value);
+  return *number;
 }
 
 double double_of(const Json& value) {
   if (value.is_number()) return value.get<double>();
-  double number = 0;
-  if (!value.is_string() || !parse_number(string_of(value), number))
-    reject_value("a number", value);
-  return number;
+  const auto number = value.is_string() ? parse_number<double>(string_of(value)) : std::nullopt;
+  if (!number) reject_value("a number", value);
+  return *number;
 }
 
 float float_of(const Json& value) {
@@ -128,13 +120,14 @@ std::string duration_of(const Json& value) {
   const std::size_t dot = text.find('.');
   std::string fraction = dot == std::string::npos ? "" : text.substr(dot + 1);
   fraction.resize(std::max(kDigits, fraction.size()), '0');
-  std::uint64_t seconds = 0, nanos = 0;
-  if (!has_unit || fraction.size() > kDigits || !parse_number(text.substr(0, dot), seconds) ||
-      !parse_number(fraction, nanos) || seconds > pb::util::TimeUtil::kDurationMaxSeconds)
+  const auto seconds = parse_number<std::uint64_t>(text.substr(0, dot));
+  const auto nanos = parse_number<std::uint64_t>(fraction);
+  if (!has_unit || fraction.size() > kDigits || !seconds || !nanos ||
+      *seconds > pb::util::TimeUtil::kDurationMaxSeconds)
     reject_value("a duration such as 1.5s", value);
   pb::Duration duration;
-  duration.set_seconds(sign * static_cast<std::int64_t>(seconds));
-  duration.set_nanos(sign * static_cast<std::int32_t>(nanos));
+  duration.set_seconds(sign * static_cast<std::int64_t>(*seconds));
+  duration.set_nanos(sign * static_cast<std::int32_t>(*nanos));
   return duration.SerializeAsString();
 }
 

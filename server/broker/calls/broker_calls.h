@@ -30,6 +30,25 @@ struct ReadyRequest {
 };
 extern const CallType<ReadyRequest, void> kReadyCall;
 
+// Takes partitions of one main back from the streams up to these epochs, and waits until they are
+// drained. The caller sets the timeout.
+struct RevokeRequest {
+  TopicId topic = 0;
+  SubscriptionId subscription = 0;
+  std::vector<std::uint32_t> partitions{};
+  std::vector<std::uint64_t> epochs{};  // one for each partition
+};
+extern const CallType<RevokeRequest, void> kRevokeCall;
+
+// Appends dead letters or redriven messages at acks quorum.
+struct InternalBatch {
+  TopicId topic = 0;
+  std::uint32_t partition = 0;
+  MainEpoch epoch = 0;
+  SharedBytes batch;
+};
+extern const CallType<InternalBatch, void> kAppendCall;
+
 // Returns the groups after `after` in one partition of the group topic.
 struct GroupPageRequest {
   std::uint32_t partition = 0;

@@ -1,9 +1,11 @@
 // Defines the calls of broker_calls.h, and the frames that carry bytes.
 #include "protocol/base/try.h"
+#include "protocol/base/try_done.h"
 #include "server/broker/calls/broker_calls.h"
 #include "server/broker/calls/shared_call.h"
 #include "server/broker/group/group_listing.h"
 #include "server/broker/over_mains.h"
+#include "server/broker/partition/partition.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/broker/transaction/markers.h"
 #include "server/broker/transaction/transaction_calls.h"
@@ -73,6 +75,32 @@ constexpr CallType<ReadyRequest, void> kReadyCall{
           protocol::Body::SubscriptionReady,
           protocol::CreateSubscriptionReadyDirect(builder, request.topic, request.subscription,
                                                   &request.partitions, request.version));
+    }};
+
+constexpr CallType<RevokeRequest, void> kRevokeCall{
+    {}, revoke_here, [](flatbuffers::FlatBufferBuilder& builder, const RevokeRequest& request) {
+      return node_body(
+          protocol::Body::SubscriptionRevoke,
+          protocol::CreateSubscriptionRevokeDirect(builder, request.topic, request.subscription,
+                                                   &request.partitions, &request.epochs));
+    }};
+
+// The timeout is shorter than that of a forwarded request for a redrive.
+constexpr CallType<InternalBatch, void> kAppendCall{
+    {.timeout_ms = 8'000, .is_repeatable = false, .yields = true},
+    [](CoreLoop& here, const InternalBatch& request, StatusDone done) {
+      with_partition(
+          here, request.topic, request.partition,
+          [batch = request.batch, stored = std::move(done)](Result<Partition*> found) mutable {
+            ANDYX_TRY_DONE(stored, found);
+            (*found)->produce_queue().append_internal(std::move(batch), std::move(stored));
+          });
+    },
+    [](flatbuffers::FlatBufferBuilder& builder, const InternalBatch& request) {
+      const auto bytes = builder.CreateVector(request.batch.data(), request.batch.size());
+      return node_body(protocol::Body::Produce,
+                       protocol::CreateProduce(builder, request.topic, request.partition,
+                                               request.epoch, protocol::Acks::quorum, bytes));
     }};
 
 // Yielding lets the loop serve its clients between the pages.

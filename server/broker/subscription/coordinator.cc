@@ -3,8 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "frame_generated.h"
 #include "protocol/net/loop.h"
+#include "server/broker/calls/ask.h"
+#include "server/broker/calls/broker_calls.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/subscription/subscription_start.h"
 #include "server/core/metadata/subscription_rules.h"
@@ -131,48 +132,30 @@ void Coordinator::revoke(const Revokes& revokes, std::uint64_t until_ms) {
     const PartitionRecord* record = loop_.image().find_partition(topic_, one.partition);
     if (record != nullptr) by_main[record->main].push_back(one);  // else it is being deleted
   }
-  for (const auto& [node, share] : by_main) {
-    if (node == 0) {
-      revoked(share, until_ms, fail(ErrorCode::kNotMain, "the partition currently has no main"));
-    } else if (node != loop_.node().config.node_id) {
-      revoke_on_node(node, share, until_ms);
-    } else {
-      for (const auto& one : share) {
-        revoke_here(loop_, topic_, one.partition, id_, one.epoch,
-                    [this, alive = std::weak_ptr(alive_), one, until_ms](Status outcome) {
-                      if (!alive.expired()) revoked({one}, until_ms, outcome);
-                    });
-      }
-    }
-  }
+  for (const auto& [node, share] : by_main) revoke_on_node(node, share, until_ms);
 }
 
 // In so few calls that the connection of the two nodes has room for others; as a rule one for each
 // partition, so that none waits for another.
 void Coordinator::revoke_on_node(NodeId node, const Revokes& revokes, std::uint64_t until_ms) {
   const std::uint64_t now_ms = loop_.net_loop().now_ms();
-  const std::size_t each = (revokes.size() - 1) / limits::kMaxRevokeCalls + 1;
+  auto call = kRevokeCall;
+  call.rules.timeout_ms = static_cast<std::uint32_t>(until_ms > now_ms ? until_ms - now_ms : 1);
+  const std::size_t each =
+      node == loop_.node_id() ? 1 : (revokes.size() - 1) / limits::kMaxRevokeCalls + 1;
   for (std::size_t first = 0; first < revokes.size(); first += each) {
     Revokes some(
         revokes.begin() + static_cast<std::ptrdiff_t>(first),
         revokes.begin() + static_cast<std::ptrdiff_t>(std::min(first + each, revokes.size())));
-    std::vector<std::uint32_t> partitions;
-    std::vector<std::uint64_t> epochs;
+    RevokeRequest request{.topic = topic_, .subscription = id_};
     for (const auto& one : some) {
-      partitions.push_back(one.partition);
-      epochs.push_back(one.epoch);
+      request.partitions.push_back(one.partition);
+      request.epochs.push_back(one.epoch);
     }
-    const auto fill = [&](flatbuffers::FlatBufferBuilder& builder) {
-      return node_body(
-          protocol::Body::SubscriptionRevoke,
-          protocol::CreateSubscriptionRevokeDirect(builder, topic_, id_, &partitions, &epochs));
-    };
-    call_node(
-        loop_, node, fill, static_cast<std::uint32_t>(until_ms > now_ms ? until_ms - now_ms : 1),
-        [this, alive = std::weak_ptr(alive_), some, until_ms](const Result<NodeFrame>& answer) {
-          if (alive.expired()) return;
-          revoked(some, until_ms, answer ? Status{} : std::unexpected(answer.error()));
-        });
+    ask_node(loop_, call, node, std::move(request),
+             [this, alive = std::weak_ptr(alive_), some, until_ms](const Status& outcome) {
+               if (!alive.expired()) revoked(some, until_ms, outcome);
+             });
   }
 }
 

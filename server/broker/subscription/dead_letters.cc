@@ -5,14 +5,15 @@
 #include <cassert>
 #include <utility>
 
-#include "frame_generated.h"
 #include "protocol/auth/dead_letter_topic.h"
 #include "protocol/batch/batch_builder.h"
 #include "server/base/log.h"
+#include "server/broker/calls/ask.h"
+#include "server/broker/calls/broker_calls.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/follow.h"
-#include "server/broker/over_mains.h"
 #include "server/broker/partition/partition.h"
+#include "server/broker/routing.h"
 
 namespace andyx::server {
 namespace {
@@ -209,49 +210,21 @@ void DeadLetters::store(const std::shared_ptr<Round>& round, const Topic& dead) 
     if (std::ranges::all_of(round->batches, &SharedBytes::empty)) return finished(round);
     send(round);
   });
-  std::vector<SharedBytes> letters = take_consecutive_letters(round->batches);
-  if (target.main != home.node().config.node_id) {
-    // Where it is by now, when this one is main no more: the next try sees that.
-    for (const SharedBytes& batch : letters) store_on_node(round, dead, target, batch, all_stored);
-    return;
-  }
-  CoreLoop& owner = home.node().loop_of(target.partition_id);
-  auto outcome = [round, all_stored, &home](const Status& stored) {
-    if (stored) return;
-    home.net_loop().post([round, all_stored, error = stored.error()] {
-      if (!round->failed) round->failed = error;
-    });
-  };
-  owner.net_loop().post(
-      [&owner, id = target.partition_id, letters = std::move(letters), outcome]() mutable {
-        auto* partition = owner.find_partition(id);
-        for (SharedBytes& batch : letters) {
-          if (partition == nullptr)
-            outcome(fail(ErrorCode::kUnknownTopic, "the dead-letter topic was deleted"));
-          else
-            partition->produce_queue().append_internal(std::move(batch), outcome);
-        }
-      });
-}
-
-void DeadLetters::store_on_node(const std::shared_ptr<Round>& round, const Topic& dead,
-                                const PartitionRecord& target, const SharedBytes& batch,
-                                const std::shared_ptr<OnLastRelease>& all_stored) {
-  if (target.main == 0) {
-    round->failed =
-        Error{ErrorCode::kNotMain, "the partition of the dead-letter topic currently has no main"};
-    return;
-  }
-  const auto fill = [&](flatbuffers::FlatBufferBuilder& builder) {
-    auto bytes = builder.CreateVector(batch.data(), batch.size());
-    return node_body(protocol::Body::Produce,
-                     protocol::CreateProduce(builder, dead.id, target.index, target.main_epoch,
-                                             protocol::Acks::quorum, bytes));
-  };
-  call_node(partition_.loop(), target.main, fill, kStoreMs,
-            [round, all_stored](const Result<NodeFrame>& stored) {
-              if (!stored && !round->failed) round->failed = stored.error();
-            });
+  auto call = kAppendCall;
+  call.rules.timeout_ms = kStoreMs;
+  call.rules.is_repeatable = true;  // the sequence of internal_producer() exposes a duplicate
+  // This runs in a later turn, so that no partition is appended to from within a subscription.
+  home.net_loop().post([&home, call, round, all_stored, topic = dead.id, index = target.index,
+                        main = target.main, epoch = target.main_epoch,
+                        letters = take_consecutive_letters(round->batches)] {
+    // If the partition has another main by now, the next try sees that.
+    for (const SharedBytes& batch : letters) {
+      ask_node(home, call, main, {topic, index, epoch, batch},
+               [round, all_stored](const Status& stored) {
+                 if (!stored && !round->failed) round->failed = stored.error();
+               });
+    }
+  });
 }
 
 void DeadLetters::finished(const std::shared_ptr<Round>& round) {

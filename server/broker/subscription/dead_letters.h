@@ -21,9 +21,7 @@
 
 namespace andyx::server {
 
-class OnLastRelease;
 class Partition;
-struct PartitionRecord;
 struct SubscriptionRecord;
 struct Topic;
 
@@ -43,9 +41,6 @@ class DeadLetters {
   void message_read(const std::shared_ptr<Round>& round, Result<std::vector<SharedBytes>> read);
   void send(const std::shared_ptr<Round>& round);
   void store(const std::shared_ptr<Round>& round, const Topic& dead);
-  void store_on_node(const std::shared_ptr<Round>& round, const Topic& dead,
-                     const PartitionRecord& target, const SharedBytes& batch,
-                     const std::shared_ptr<OnLastRelease>& all_stored);
   void finished(const std::shared_ptr<Round>& round);
   void report_expired(std::uint64_t messages) const;
   Result<SharedBytes> make_letter(const SubscriptionCore::DeadLetter& letter,

@@ -5,7 +5,7 @@
 #include "frame_generated.h"
 #include "protocol/base/try_done.h"
 #include "server/broker/calls/ask_mains.h"
-#include "server/broker/first_error.h"
+#include "server/broker/join_outcomes.h"
 
 namespace andyx::server {
 
@@ -83,17 +83,15 @@ void await_starts(CoreLoop& here, TopicId topic, SubscriptionId subscription,
   const auto known = here.image().find_topic(topic);
   if (!known)
     return ready(fail(ErrorCode::kUnknownTopic, "no topic has the id " + std::to_string(topic)));
-  auto outcome = std::make_shared<FirstError>();
   auto count = std::make_shared<std::atomic<std::size_t>>(0);
-  auto all = std::make_shared<OnLastRelease>(here, [outcome, count, wanted = partitions.size(),
-                                                    ready = std::move(ready)]() mutable {
-    if (auto error = outcome->get()) return ready(std::unexpected(*error));
+  auto all = join_outcomes(here, [count, wanted = partitions.size(),
+                                  ready = std::move(ready)](const Status& outcome) mutable {
+    if (!outcome) return ready(outcome);
     if (count->load() == wanted) return ready({});
     ready(fail(ErrorCode::kNotMain, "this node is not the main of all the requested partitions"));
   });
   auto wanted = std::make_shared<const std::vector<std::uint32_t>>(partitions);
-  const auto visit = [wanted, subscription, outcome, count, all](Partition& partition,
-                                                                 std::uint32_t index) {
+  const auto visit = [wanted, subscription, count, all](Partition& partition, std::uint32_t index) {
     if (std::ranges::find(*wanted, index) == wanted->end()) return;
     if (subscription == 0) {
       // One that failed (a full disk) begins there when it is asked for again.
@@ -101,8 +99,8 @@ void await_starts(CoreLoop& here, TopicId topic, SubscriptionId subscription,
       ++*count;
       return;
     }
-    partition.subscriptions().when_ready(subscription, [outcome, count, all](Status status) {
-      outcome->note(status);
+    partition.subscriptions().when_ready(subscription, [count, all](Status status) {
+      all->note(status);
       if (status) ++*count;
     });
   };
@@ -122,8 +120,10 @@ void ready_here(CoreLoop& here, const ReadyRequest& request, StatusDone done) {
 
 // ---- Taking a partition back ----
 
-void revoke_here(CoreLoop& here, TopicId topic, std::uint32_t partition,
-                 SubscriptionId subscription, std::uint64_t epoch, StatusDone drained) {
+namespace {
+
+void revoke_partition(CoreLoop& here, TopicId topic, std::uint32_t partition,
+                      SubscriptionId subscription, std::uint64_t epoch, StatusDone drained) {
   const PartitionRecord* record = here.image().find_partition(topic, partition);
   if (record == nullptr)
     return drained(fail(ErrorCode::kUnknownPartition, "the partition was deleted"));
@@ -147,6 +147,16 @@ void revoke_here(CoreLoop& here, TopicId topic, std::uint32_t partition,
       found->revoke(epoch, [outcome, said] { *outcome = Status{}; });
     }
   });
+}
+
+}  // namespace
+
+void revoke_here(CoreLoop& here, const RevokeRequest& request, StatusDone drained) {
+  const auto all = join_outcomes(here, std::move(drained));
+  for (std::size_t i = 0; i < request.partitions.size(); ++i) {
+    revoke_partition(here, request.topic, request.partitions[i], request.subscription,
+                     request.epochs[i], [all](const Status& one) { all->note(one); });
+  }
 }
 
 }  // namespace andyx::server

@@ -39,9 +39,8 @@ void when_ready_on_mains(CoreLoop& home, TopicId topic, SubscriptionId subscript
 // Serves kReadyCall. The error is kNotMain unless this node is the main of all these partitions.
 void ready_here(CoreLoop& here, const ReadyRequest& request, StatusDone done);
 
-// Takes a partition of which this node is main from streams up to `epoch`; `drained` on `here`, as
-// Subscription::revoke says. kNotMain: another node is, or has become it meanwhile.
-void revoke_here(CoreLoop& here, TopicId topic, std::uint32_t partition,
-                 SubscriptionId subscription, std::uint64_t epoch, StatusDone drained);
+// Serves kRevokeCall, and calls `drained` on `here` as Subscription::revoke says. The error is
+// kNotMain if another node is the main of a partition, or has become it meanwhile.
+void revoke_here(CoreLoop& here, const RevokeRequest& request, StatusDone drained);
 
 }  // namespace andyx::server

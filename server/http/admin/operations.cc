@@ -1,16 +1,15 @@
 // The status of the cluster, and what operators do to it.
-#include <charconv>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "clients/text/show.h"
 #include "clients/text/show_text.h"
+#include "protocol/text/numbers.h"
 #include "server/api/cluster_overview.h"
 #include "server/api/erasure.h"
 #include "server/api/node_overview.h"
 #include "server/api/operate.h"
-#include "server/broker/over_mains.h"
 #include "server/http/admin_call.h"
 #include "server/http/input.h"
 #include "server/http/status/problems.h"
@@ -18,38 +17,19 @@
 namespace andyx::server::http {
 namespace {
 
-// Of a place in the path; nothing: it is no number.
-std::optional<std::uint32_t> number_in(const Request& request, std::string_view place) {
-  const std::string_view digits = request.place(place);
-  std::uint32_t number = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  if (error != std::errc{} || end != digits.data() + digits.size()) return std::nullopt;
-  return number;
-}
-
 Response no_number(std::string_view what) {
   return problem({ErrorCode::kBadArgument, std::string(what) + " in the path is not valid"});
 }
 
-// Asks the controller, and gives `done` its response if that is another node.
-template <typename Body, typename Value, typename Decode>
-ToController to_controller(NodeLinks::Fill question, const std::shared_ptr<Done<Value>>& done,
-                           Decode decode) {
-  return {
-      .question = std::move(question), .answered = [done, decode](const NodeFrame& answer) {
-        if (const auto* body = answer.frame->body_as<Body>()) return (*done)(decode(*body));
-        (*done)(fail(ErrorCode::kInternal, "the controller sent a response of an unexpected type"));
-      }};
-}
-
 void cluster_status(Admitted<Action::kClusterStatus> admitted, Done<client::ClusterStatus> done) {
   const auto owed = std::make_shared<Done<client::ClusterStatus>>(std::move(done));
-  const auto question = [](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(protocol::Body::ClusterStatus, protocol::CreateClusterStatus(builder));
-  };
   look_at_cluster(
       std::move(admitted),
-      to_controller<protocol::ClusterStatusReply>(question, owed, client::cluster_status_of),
+      [owed](const NodeFrame& response) {
+        if (const auto* body = response.frame->body_as_ClusterStatusReply())
+          return (*owed)(client::cluster_status_of(*body));
+        (*owed)(fail(ErrorCode::kInternal, "the controller sent a response of an unexpected type"));
+      },
       [owed](const ClusterOverview& view) {
         (*owed)(client_value(client::cluster_status_of, view));
       });
@@ -59,22 +39,6 @@ void node_status(Admitted<Action::kNodeStatus> admitted, Done<client::NodeStatus
   look_at_node(std::move(admitted), [done = std::move(done)](const NodeOverview& view) mutable {
     done(client_value(client::node_status_of, view));
   });
-}
-
-void stop_advice(Admitted<Action::kSafeToStop> admitted, NodeId node, Done<SafeToStop> done) {
-  if (!admitted.image().find_node(node))
-    return done(fail(ErrorCode::kUnknownNode, "the cluster has no node " + std::to_string(node)));
-  const auto owed = std::make_shared<Done<SafeToStop>>(std::move(done));
-  const auto question = [node](flatbuffers::FlatBufferBuilder& builder) {
-    return node_body(protocol::Body::SafeToStop, protocol::CreateSafeToStop(builder, node));
-  };
-  const auto decode = [](const protocol::SafeToStopReply& in) {
-    return SafeToStop{
-        .safe = in.safe(), .why = flatbuffers::GetString(in.why()), .permanent = in.permanent()};
-  };
-  server::advise_stop(std::move(admitted), node,
-                      to_controller<protocol::SafeToStopReply>(question, owed, decode),
-                      [owed](const SafeToStop& advice) { (*owed)(advice); });
 }
 
 void show_cluster(AdminCall& call) { call.run(cluster_status, then_show(cli::cluster_json)); }
@@ -88,7 +52,7 @@ void list_problems(AdminCall& call) {
 }
 
 void change_node(AdminCall& call) {
-  const auto node = number_in(call.request, "node");
+  const auto node = parse_number<std::uint32_t>(call.request.place("node"));
   if (!node || *node == 0) return call.respond(no_number("the node id"));
   Input body = Input::body(call.request);
   const auto draining = body.flag("draining");
@@ -99,19 +63,19 @@ void change_node(AdminCall& call) {
 }
 
 void remove_node(AdminCall& call) {
-  const auto node = number_in(call.request, "node");
+  const auto node = parse_number<std::uint32_t>(call.request.place("node"));
   if (!node || *node == 0) return call.respond(no_number("the node id"));
   call.run(server::remove_node, then_removed(ErrorCode::kUnknownNode), *node);
 }
 
 void advise_stop(AdminCall& call) {
-  const auto node = number_in(call.request, "node");
+  const auto node = parse_number<std::uint32_t>(call.request.place("node"));
   if (!node || *node == 0) return call.respond(no_number("the node id"));
   const auto text = [](const SafeToStop& advice) {
     return cli::json_line(
         {{"safe", advice.safe}, {"why", advice.why}, {"permanent", advice.permanent}});
   };
-  call.run(stop_advice, then_show(text), *node);
+  call.run(server::advise_stop, then_show(text), *node);
 }
 
 void change_balancing(AdminCall& call) {
@@ -146,7 +110,7 @@ void start_erasure(AdminCall& call) {
 }
 
 void move_partition(AdminCall& call) {
-  const auto partition = number_in(call.request, "index");
+  const auto partition = parse_number<std::uint32_t>(call.request.place("index"));
   if (!partition) return call.respond(no_number("the partition number"));
   Input body = Input::body(call.request);
   const auto to = body.number("to", 1, ~std::uint32_t{0});

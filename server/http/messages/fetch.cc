@@ -3,7 +3,6 @@
 #include "server/http/messages/fetch.h"
 
 #include <algorithm>
-#include <charconv>
 #include <memory>
 #include <ranges>
 #include <string>
@@ -13,6 +12,7 @@
 #include "clients/text/message_text.h"
 #include "protocol/base/limits.h"
 #include "protocol/text/encodings.h"
+#include "protocol/text/numbers.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/schemas/node_schemas.h"
 #include "server/http/input.h"
@@ -242,17 +242,13 @@ void add_field(Fields& fields, std::string name, std::string_view value) {
 }
 
 Response fetch_one(Caller& caller, const Request& request) {
-  std::uint32_t partition = 0;
-  Offset offset = 0;
-  const auto parse = [&](std::string_view place, auto& number) {
-    const std::string_view digits = request.place(place);
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-    return error == std::errc{} && end == digits.data() + digits.size();
-  };
-  if (!parse("index", partition) || !parse("offset", offset))
+  const auto partition = parse_number<std::uint32_t>(request.place("index"));
+  const auto wanted = parse_number<Offset>(request.place("offset"));
+  if (!partition || !wanted)
     return problem(
         {ErrorCode::kBadArgument, "the partition and the offset in the path must be numbers"});
-  auto read = caller.admin().browsing().read(level_path(request), partition, offset, 1);
+  const Offset offset = *wanted;
+  auto read = caller.admin().browsing().read(level_path(request), *partition, offset, 1);
   if (!read) return problem(read.error());
   client::Message message;
   if (!read->messages.next(message) || message.offset != offset) {

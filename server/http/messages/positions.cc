@@ -1,29 +1,22 @@
 #include "server/http/messages/positions.h"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <ranges>
 #include <string_view>
 #include <utility>
 
 #include "protocol/net/loop.h"
+#include "protocol/text/numbers.h"
 
 namespace andyx::server::http {
 namespace {
-
-std::optional<std::uint64_t> number_of(std::string_view digits) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  if (error != std::errc{} || end != digits.data() + digits.size()) return std::nullopt;
-  return number;
-}
 
 // Appends one position. Returns false if `text` is not valid.
 bool append(Positions& positions, std::string_view text) {
   const bool is_time = text.starts_with('t');
   const bool is_start = is_time || text.starts_with('o');
-  const auto number = number_of(text.substr(is_start ? 1 : 0));
+  const auto number = parse_number<std::uint64_t>(text.substr(is_start ? 1 : 0));
   if (!number) return false;
   if (is_start) {
     if (*number > std::uint64_t{std::numeric_limits<TimeUs>::max()}) return false;
@@ -38,7 +31,7 @@ bool append(Positions& positions, std::string_view text) {
 std::optional<Positions> parse(std::string_view said) {
   Positions positions;
   if (const std::size_t colon = said.find(':'); colon != std::string_view::npos) {
-    const auto partition = number_of(said.substr(0, colon));
+    const auto partition = parse_number<std::uint64_t>(said.substr(0, colon));
     if (!partition || !append(positions, said.substr(colon + 1))) return std::nullopt;
     positions.first = static_cast<std::uint32_t>(*partition);
     positions.only = true;

@@ -1,11 +1,12 @@
 #include "server/kafka/admin/config_keys.h"
 
 #include <algorithm>
-#include <charconv>
 #include <deque>
 #include <limits>
 #include <ranges>
 #include <set>
+
+#include "protocol/text/numbers.h"
 
 namespace andyx::server::kafka {
 namespace {
@@ -62,14 +63,6 @@ std::string_view without_blanks(std::string_view text) {
   return text.substr(0, text.find_last_not_of(kBlanks) + 1);
 }
 
-template <typename Number>
-std::optional<Number> parse_config_number(std::string_view text) {
-  Number number{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
 std::vector<std::string_view> without_repetitions(std::vector<std::string_view> items) {
   std::set<std::string_view> seen;
   std::erase_if(items, [&seen](std::string_view item) { return !seen.insert(item).second; });
@@ -92,7 +85,7 @@ ConfigType config_type_of(const SettingKey& native) {
 
 std::int64_t config_minimum_of(const SettingKey& native) {
   if (native.kafka.default_removes)
-    return parse_config_number<std::int64_t>(native.kafka.default_value).value_or(0);
+    return parse_number<std::int64_t>(native.kafka.default_value).value_or(0);
   if (native.kafka.default_is_zero) return 1;
   return native.type == SettingKey::Type::kLimit ? -1 : static_cast<std::int64_t>(native.least);
 }
@@ -170,13 +163,13 @@ AdminResult<std::string> check_config_value(const ConfigKey& key, std::string_vi
       const std::int64_t maximum = key.type == ConfigType::kInt
                                        ? std::numeric_limits<std::int32_t>::max()
                                        : std::numeric_limits<std::int64_t>::max();
-      const auto number = parse_config_number<std::int64_t>(value);
+      const auto number = parse_number<std::int64_t>(value);
       if (number && *number >= key.minimum && *number <= maximum) return std::to_string(*number);
       return must_be("a whole number from " + std::to_string(key.minimum) + " to " +
                      std::to_string(maximum));
     }
     case ConfigType::kDouble: {
-      const auto ratio = parse_config_number<double>(value);
+      const auto ratio = parse_number<double>(value);
       if (ratio && *ratio >= 0 && *ratio <= 1) return std::string(value);
       return must_be("a number from 0 to 1");
     }

@@ -5,7 +5,6 @@
 #include "frame_generated.h"
 #include "server/api/cluster_overview.h"
 #include "server/broker/core_loop.h"
-#include "server/broker/over_mains.h"
 #include "server/broker/session.h"
 #include "server/kafka/admin/handlers.h"
 #include "server/kafka/admin/outcome.h"
@@ -89,15 +88,9 @@ void describe_quorum(const ExchangePtr& exchange, const wire::DescribeQuorumRequ
   if (rejection.error_code != wire::ErrorCode::kNone) return exchange->respond(rejection);
   look_at_cluster(
       std::move(*admitted),
-      {.question =
-           [](flatbuffers::FlatBufferBuilder& builder) {
-             return node_body(protocol::Body::ClusterStatus,
-                              protocol::CreateClusterStatus(builder));
-           },
-       .answered =
-           [exchange](const NodeFrame& reply) {
-             respond_with_quorum(*exchange, quorum_of(reply.frame->body_as_ClusterStatusReply()));
-           }},
+      [exchange](const NodeFrame& reply) {
+        respond_with_quorum(*exchange, quorum_of(reply.frame->body_as_ClusterStatusReply()));
+      },
       [exchange](const ClusterOverview& view) { respond_with_quorum(*exchange, quorum_of(view)); });
 }
 

@@ -1,6 +1,5 @@
 #include "tests/fault/cluster/ask.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -11,6 +10,7 @@
 #include <cerrno>
 
 #include "protocol/frame/frame_verify.h"
+#include "tests/plain_socket.h"
 
 namespace andyx::test::fault {
 namespace {
@@ -57,10 +57,7 @@ class Questioner {
     return connect(fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
   }
   bool dial(const net::Address& node) {
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_port = htons(node.port);
-    inet_pton(AF_INET, node.host.c_str(), &address.sin_addr);
+    const sockaddr_in address = ipv4_address(node.port, node.host);
     return dial_at(AF_INET, address);
   }
   bool dial_path(const std::string& path) {

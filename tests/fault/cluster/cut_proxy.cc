@@ -1,6 +1,5 @@
 #include "tests/fault/cluster/cut_proxy.h"
 
-#include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/eventfd.h>
@@ -15,6 +14,7 @@
 
 #include "tests/fault/cluster/proxy_connection.h"
 #include "tests/fault/cluster/socket_owner.h"
+#include "tests/plain_socket.h"
 
 namespace andyx::test::fault {
 namespace {
@@ -32,10 +32,7 @@ Result<int> listen_on(const net::Address& address) {
   if (fd < 0) return failed(fd);
   const int on = 1;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  sockaddr_in to{};
-  to.sin_family = AF_INET;
-  to.sin_port = htons(address.port);
-  inet_pton(AF_INET, address.host.c_str(), &to.sin_addr);
+  const sockaddr_in to = ipv4_address(address.port, address.host);
   if (bind(fd, reinterpret_cast<const sockaddr*>(&to), sizeof to) != 0) return failed(fd);
   if (listen(fd, SOMAXCONN) != 0) return failed(fd);
   return fd;

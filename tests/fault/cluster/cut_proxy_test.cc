@@ -2,7 +2,6 @@
 // reset, for one direction of one pair at a time.
 #include "tests/fault/cluster/cut_proxy.h"
 
-#include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -14,6 +13,7 @@
 #include "tests/integration/support/raw_connection.h"
 #include "tests/integration/support/server_process.h"
 #include "tests/integration/support/wait_until.h"
+#include "tests/plain_socket.h"
 
 namespace andyx::test::fault {
 namespace {
@@ -22,28 +22,21 @@ using Flow = LinkState::Flow;
 constexpr NodeId kBehind = 2, kDialer = 1;
 constexpr Millis kSilence{150};  // long enough for anything that is on its way
 
-class Socket {
+class Socket : public PlainSocket {
  public:
-  explicit Socket(int fd) : fd_(fd) {}
-  Socket(Socket&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  ~Socket() {
-    if (fd_ >= 0) close(fd_);
-  }
-  int fd() const { return fd_; }
+  using PlainSocket::PlainSocket;
 
-  void send_text(std::string_view text) {
-    REQUIRE(send(fd_, text.data(), text.size(), MSG_NOSIGNAL) == static_cast<ssize_t>(text.size()));
-  }
+  void send_text(std::string_view text) { REQUIRE(send(text)); }
   // So many bytes, or fewer when they do not come.
   std::string receive(std::size_t size, Millis deadline = kGenerous) {
     std::string text;
     const auto end = Clock::now() + deadline;
     while (text.size() < size && Clock::now() < end) {
       const auto left = std::chrono::duration_cast<Millis>(end - Clock::now());
-      pollfd entry{fd_, POLLIN, 0};
+      pollfd entry{fd(), POLLIN, 0};
       if (poll(&entry, 1, static_cast<int>(left.count())) <= 0) break;
       char bytes[4096];
-      const ssize_t n = recv(fd_, bytes, std::min(sizeof bytes, size - text.size()), 0);
+      const ssize_t n = recv(fd(), bytes, std::min(sizeof bytes, size - text.size()), 0);
       if (n <= 0) {
         ended_ = true;
         break;
@@ -59,17 +52,8 @@ class Socket {
   }
 
  private:
-  int fd_;
   bool ended_ = false;
 };
-
-sockaddr_in loopback(std::uint16_t port) {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(port);
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  return address;
-}
 
 std::string bytes_of(const Bytes& frame) { return {frame.begin(), frame.end()}; }
 
@@ -93,41 +77,27 @@ std::string peer_hello_of(NodeId node) {
 class Fixture {
  public:
   Fixture() : target_port_(free_port()), door_port_(free_port()) {
-    listener_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    const int on = 1;
-    setsockopt(listener_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    const sockaddr_in address = loopback(target_port_);
-    REQUIRE(bind(listener_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0);
-    REQUIRE(listen(listener_, 8) == 0);
+    listener_.set_option(SO_REUSEADDR);
+    REQUIRE((listener_.bind(target_port_) && listener_.listen(8)));
     auto started = CutProxy::start({{.node = kBehind,
                                      .listen = {"127.0.0.1", door_port_},
                                      .target = {"127.0.0.1", target_port_}}});
     REQUIRE_MESSAGE(started.has_value(), started.error().message);
     proxy_ = std::move(*started);
   }
-  ~Fixture() { stop_listening(); }
 
   CutProxy& proxy() { return *proxy_; }
-  void stop_listening() {
-    if (listener_ >= 0) close(listener_);
-    listener_ = -1;
-  }
+  void stop_listening() { listener_.close(); }
   Socket dial() {
-    Socket socket_of(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    const sockaddr_in address = loopback(door_port_);
-    REQUIRE(connect(socket_of.fd(), reinterpret_cast<const sockaddr*>(&address), sizeof address) ==
-            0);
+    Socket socket_of;
+    REQUIRE(socket_of.connect(door_port_));
     return socket_of;
   }
   bool nobody_comes() {
-    pollfd entry{listener_, POLLIN, 0};
+    pollfd entry{listener_.fd(), POLLIN, 0};
     return poll(&entry, 1, static_cast<int>(kSilence.count())) == 0;
   }
-  Socket accepted() {
-    const int fd = accept(listener_, nullptr, nullptr);
-    REQUIRE(fd >= 0);
-    return Socket(fd);
-  }
+  Socket accepted() { return Socket(accept(listener_.fd(), nullptr, nullptr)); }
   // A connection over which `hello` was said and heard.
   std::pair<Socket, Socket> connected(const std::string& hello) {
     Socket dialer = dial();
@@ -139,7 +109,7 @@ class Fixture {
 
  private:
   std::uint16_t target_port_, door_port_;
-  int listener_ = -1;
+  PlainSocket listener_;
   std::unique_ptr<CutProxy> proxy_;
 };
 

@@ -1,7 +1,6 @@
 // The shim under a process that writes and syncs: what it promised to keep stays, the rest may go.
 #include <doctest/doctest.h>
 
-#include <cstdlib>
 #include <filesystem>
 #include <string>
 
@@ -11,15 +10,9 @@
 namespace andyx::test::fault {
 namespace {
 
-std::string shim() {
-  const char* path = std::getenv("ANDYX_DISK_SHIM");
-  REQUIRE_MESSAGE(path != nullptr, "ANDYX_DISK_SHIM is not set: run the suite through meson test");
-  return path;
-}
-
 struct Fixture {
   TempDir directory;
-  Disk disk{directory.file("disk"), shim()};
+  Disk disk{directory.file("disk"), required_variable("ANDYX_DISK_SHIM")};
   std::string data = directory.file("data");
 
   Fixture() { std::filesystem::create_directories(data); }

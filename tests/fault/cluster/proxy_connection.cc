@@ -1,6 +1,5 @@
 #include "tests/fault/cluster/proxy_connection.h"
 
-#include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 
 #include "frame_generated.h"
 #include "protocol/frame/frame_verify.h"
+#include "tests/plain_socket.h"
 
 namespace andyx::test::fault {
 namespace {
@@ -94,10 +94,7 @@ void ProxyConnection::identify(const WhoDials& who_dials) {
 }
 
 bool ProxyConnection::dial() {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(target_.port);
-  inet_pton(AF_INET, target_.host.c_str(), &address.sin_addr);
+  const sockaddr_in address = ipv4_address(target_.port, target_.host);
   target_fd_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (target_fd_ < 0) return false;
   const int on = 1;

@@ -29,6 +29,10 @@ class Cli {
   Json json(std::vector<std::string> arguments, std::string input = {}) const;
   // The same for commands that print a JSON object on each line (--print json).
   std::vector<Json> json_lines(std::vector<std::string> arguments) const;
+  // Returns what `topic describe` shows for partition 0.
+  Json first_partition(const std::string& topic) const {
+    return json({"topic", "describe", topic}).at("partitions").at(0);
+  }
   // CHECKs status 3, and the error's number, name and remedy on stderr.
   void refused(ErrorCode code, std::vector<std::string> arguments, std::string input = {}) const;
   // Goes on beside the test.

@@ -7,7 +7,6 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
-#include <cstdlib>
 #include <filesystem>
 #include <map>
 #include <string>
@@ -76,10 +75,6 @@ class ClusterTool {
   }
 
  private:
-  static std::string variable(const char* name) {
-    const char* value = std::getenv(name);
-    return value == nullptr ? std::string() : value;
-  }
   // Returns the wait status, which the signal does not change if the process has already exited.
   static int kill_and_reap(pid_t pid) {
     int status = -1;
@@ -94,7 +89,7 @@ class ClusterTool {
     return pid;
   }
   CommandResult run(std::vector<std::string> words) const {
-    words.insert(words.begin(), variable("ANDYX_TOOL_CLUSTER"));
+    words.insert(words.begin(), required_variable("ANDYX_TOOL_CLUSTER"));
     return run_command({.argv = words, .environment = {"ANDYX_BUILD_DIR=" + build_.path()}});
   }
 

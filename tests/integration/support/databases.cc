@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <filesystem>
 #include <utility>
 
@@ -103,9 +102,7 @@ class MariaDb final : public Database {
 class MySql final : public Database {
  public:
   explicit MySql(const std::string& directory) : Database(directory) {
-    const char* const home = secure_getenv("ANDYX_MYSQL");
-    REQUIRE(home != nullptr);
-    home_ = home;
+    home_ = required_variable("ANDYX_MYSQL");
     run_well(server({"--initialize-insecure"}));
     write_file(file("init.sql"), "CREATE DATABASE IF NOT EXISTS metadata;\n");
     start();

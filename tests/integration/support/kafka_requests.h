@@ -4,7 +4,6 @@
 
 #include <arpa/inet.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <concepts>
 #include <cstdint>
@@ -14,6 +13,7 @@
 
 #include "server/api/action.h"
 #include "storage/files/crc32c.h"
+#include "tests/plain_socket.h"
 
 namespace andyx::test::kafka_requests {
 
@@ -115,25 +115,18 @@ class Client {
  public:
   static constexpr int kClosed = -2;
 
-  explicit Client(std::uint16_t port) : fd_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
-    const sockaddr_in to{
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    // If this fails, ask() reports a closed connection.
-    static_cast<void>(::connect(fd_, reinterpret_cast<const sockaddr*>(&to), sizeof to));
-  }
-  ~Client() { ::close(fd_); }
-  Client(const Client&) = delete;
-  Client& operator=(const Client&) = delete;
+  // If connecting fails, ask() reports a closed connection.
+  explicit Client(std::uint16_t port) { static_cast<void>(socket_.connect(port)); }
 
   // Returns the error code at `error_at` of the response, or kClosed.
   int ask(I16 key, I16 version, const std::string& body, std::size_t error_at = 0) const {
     const std::string request = with_size(pack(key, version, 1, "matrix") + body);
     std::uint32_t size = 0;
-    if (::send(fd_, request.data(), request.size(), MSG_NOSIGNAL) < 0 ||
-        ::recv(fd_, &size, sizeof size, MSG_WAITALL) != sizeof size)
+    if (!socket_.send(request) ||
+        ::recv(socket_.fd(), &size, sizeof size, MSG_WAITALL) != sizeof size)
       return kClosed;
     std::vector<std::uint8_t> response(ntohl(size));
-    if (::recv(fd_, response.data(), response.size(), MSG_WAITALL) <= 0) return kClosed;
+    if (::recv(socket_.fd(), response.data(), response.size(), MSG_WAITALL) <= 0) return kClosed;
     return static_cast<I16>(response.at(4 + error_at) << 8 | response.at(5 + error_at));
   }
 
@@ -143,7 +136,7 @@ class Client {
   }
 
  private:
-  const int fd_;
+  PlainSocket socket_;
 };
 
 }  // namespace andyx::test::kafka_requests

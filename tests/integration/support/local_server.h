@@ -30,9 +30,7 @@ inline Result<std::unique_ptr<server::Server>> start_local_server(
 }
 
 inline RawConnection open_local(const server::Server& server) {
-  RawConnection connection(server.address().port);
-  connection.hello();
-  return connection;
+  return greeted_connection(server.address().port);
 }
 
 }  // namespace andyx::test

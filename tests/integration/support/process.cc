@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
@@ -47,13 +48,6 @@ bool redirect(const char* path, int flags, int target) {
 
 int exit_code_of(int status) {
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-}
-
-std::string binary(const char* variable) {
-  const char* path = getenv(variable);
-  REQUIRE_MESSAGE(path != nullptr, std::string(variable),
-                  " is not set: run the suite through meson test");
-  return path;
 }
 
 }  // namespace
@@ -138,8 +132,15 @@ CommandResult run_command(Launch launch, Millis deadline) {
   return {.exit_code = status.value_or(-1), .out = process.out(), .err = process.err()};
 }
 
-std::string server_binary() { return binary("ANDYX_SERVER_BIN"); }
-std::string cli_binary() { return binary("ANDYX_CLI_BIN"); }
+std::string required_variable(const char* name) {
+  const char* const value = secure_getenv(name);
+  REQUIRE_MESSAGE(value != nullptr, std::string(name),
+                  " is not set: run the suite through meson test");
+  return value;
+}
+
+std::string server_binary() { return required_variable("ANDYX_SERVER_BIN"); }
+std::string cli_binary() { return required_variable("ANDYX_CLI_BIN"); }
 
 std::vector<std::string> split_lines(const std::string& text) {
   std::vector<std::string> lines;
@@ -151,6 +152,18 @@ std::vector<std::string> split_lines(const std::string& text) {
     begin = end + 1;
   }
   return lines;
+}
+
+std::vector<std::string> sorted_lines(const std::string& text) {
+  std::vector<std::string> lines = split_lines(text);
+  std::ranges::sort(lines);
+  return lines;
+}
+
+std::string numbered_lines(int first, int last, const std::string& prefix) {
+  std::string text;
+  for (int number = first; number <= last; ++number) text += prefix + std::to_string(number) + '\n';
+  return text;
 }
 
 }  // namespace andyx::test

@@ -63,9 +63,13 @@ struct CommandResult {
 CommandResult run_command(Launch launch, Millis deadline = kGenerous);
 
 // Paths that meson passes in the environment; REQUIREs that they are set.
+std::string required_variable(const char* name);
 std::string server_binary();  // $ANDYX_SERVER_BIN
 std::string cli_binary();     // $ANDYX_CLI_BIN
 
 std::vector<std::string> split_lines(const std::string& text);
+std::vector<std::string> sorted_lines(const std::string& text);
+// Returns a line for each number from `first` to `last`, in which the number follows `prefix`.
+std::string numbered_lines(int first, int last, const std::string& prefix = {});
 
 }  // namespace andyx::test

@@ -1,15 +1,14 @@
 #include "tests/integration/support/raw_connection.h"
 
-#include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <random>
 #include <utility>
 
 #include "protocol/batch/batch_builder.h"
@@ -34,28 +33,10 @@ std::string text_of(const flatbuffers::String* text) {
 }  // namespace
 
 RawConnection::RawConnection(std::uint16_t port) {
-  fd_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  REQUIRE(fd_ >= 0);
-  const int on = 1;
-  setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(port);
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  REQUIRE_MESSAGE(connect(fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0,
-                  "connect to port ", port, ": ", std::string(std::strerror(errno)));
+  socket_.set_option(TCP_NODELAY, 1, IPPROTO_TCP);
+  REQUIRE_MESSAGE(socket_.connect(port), "connect to port ", port, ": ",
+                  std::string(std::strerror(errno)));
 }
-
-RawConnection::~RawConnection() {
-  if (fd_ >= 0) close(fd_);
-}
-
-RawConnection::RawConnection(RawConnection&& other) noexcept
-    : fd_(std::exchange(other.fd_, -1)),
-      closed_(other.closed_),
-      next_id_(other.next_id_),
-      reader_(std::move(other.reader_)),
-      on_pushed_(std::move(other.on_pushed_)) {}
 
 bool RawConnection::send(ByteSpan bytes, Millis deadline) {
   const auto end = Clock::now() + deadline;
@@ -63,24 +44,24 @@ bool RawConnection::send(ByteSpan bytes, Millis deadline) {
     const std::size_t taken = send_some(bytes);
     bytes = bytes.subspan(taken);
     if (closed_) return false;
-    if (taken == 0 && !wait_for(fd_, POLLOUT, left_until(end))) return false;
+    if (taken == 0 && !wait_for(socket_.fd(), POLLOUT, left_until(end))) return false;
   }
   return true;
 }
 
 std::size_t RawConnection::send_some(ByteSpan bytes) {
-  const ssize_t n = ::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  const ssize_t n = ::send(socket_.fd(), bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
   if (n >= 0) return static_cast<std::size_t>(n);
   if (errno != EAGAIN && errno != EINTR) closed_ = true;
   return 0;
 }
 
-void RawConnection::end_sending() { shutdown(fd_, SHUT_WR); }
+void RawConnection::end_sending() { shutdown(socket_.fd(), SHUT_WR); }
 
 bool RawConnection::receive_more(Millis deadline) {
-  if (closed_ || !wait_for(fd_, POLLIN, deadline)) return false;
+  if (closed_ || !wait_for(socket_.fd(), POLLIN, deadline)) return false;
   const std::span<std::uint8_t> room = reader_.receive_buffer();
-  const ssize_t n = recv(fd_, room.data(), room.size(), 0);
+  const ssize_t n = recv(socket_.fd(), room.data(), room.size(), 0);
   if (n < 0 && errno == EINTR) return true;
   if (n <= 0) {
     closed_ = true;
@@ -115,8 +96,8 @@ std::string RawConnection::receive_text(Millis deadline) {
   const auto end = Clock::now() + deadline;
   std::string text;
   char bytes[4096];
-  while (!closed_ && wait_for(fd_, POLLIN, left_until(end))) {
-    const ssize_t n = recv(fd_, bytes, sizeof bytes, 0);
+  while (!closed_ && wait_for(socket_.fd(), POLLIN, left_until(end))) {
+    const ssize_t n = recv(socket_.fd(), bytes, sizeof bytes, 0);
     if (n == 0 || (n < 0 && errno != EINTR)) closed_ = true;
     if (n > 0) text.append(bytes, static_cast<std::size_t>(n));
   }
@@ -221,6 +202,19 @@ Bytes text_batch(std::string_view payload) {
   REQUIRE(builder.add({.key = std::nullopt, .payload = payload, .headers = {}}).has_value());
   const SharedBytes built = builder.build({});
   return {built.data(), built.data() + built.size()};
+}
+
+Bytes incompressible_batch(std::size_t payload_bytes) {
+  std::mt19937_64 random(payload_bytes);
+  std::string payload(payload_bytes, '\0');
+  for (char& byte : payload) byte = static_cast<char>(random());
+  return text_batch(payload);
+}
+
+RawConnection greeted_connection(std::uint16_t port) {
+  RawConnection connection(port);
+  connection.hello();
+  return connection;
 }
 
 }  // namespace andyx::test

@@ -16,6 +16,7 @@
 #include "protocol/base/shared_bytes.h"
 #include "protocol/frame/frame_reader.h"
 #include "tests/integration/support/wait_until.h"
+#include "tests/plain_socket.h"
 
 namespace andyx::test {
 
@@ -47,12 +48,10 @@ Bytes make_frame(std::uint64_t correlation_id,
 class RawConnection {
  public:
   explicit RawConnection(std::uint16_t port);  // REQUIREs that it connects
-  ~RawConnection();
-  RawConnection(RawConnection&& other) noexcept;
-  RawConnection& operator=(RawConnection&&) = delete;
 
   // False when the peer has closed, or takes nothing for `deadline`.
   bool send(ByteSpan bytes, Millis deadline = kGenerous);
+  bool send_text(std::string_view text) { return send(Bytes(text.begin(), text.end())); }
   // What the socket takes at once; for peers that stop reading.
   std::size_t send_some(ByteSpan bytes);
   void end_sending();  // half close
@@ -92,18 +91,21 @@ class RawConnection {
  private:
   bool receive_more(Millis deadline);
 
-  int fd_ = -1;
+  PlainSocket socket_;
   bool closed_ = false;
   std::uint64_t next_id_ = 1;
   frame::FrameReader reader_;
   std::function<void(const Received&)> on_pushed_;
 };
 
+RawConnection greeted_connection(std::uint16_t port);  // after hello()
+
 // The answer is an ErrorReply of this code whose other fields agree with the list of errors.
 void require_error(const Received& answer, ErrorCode code);
 // An error of one of these codes, then the end of the connection.
 void require_refused(RawConnection& connection, std::vector<ErrorCode> codes);
 
-Bytes text_batch(std::string_view payload);  // one record, no key, not idempotent
+Bytes text_batch(std::string_view payload);             // one record, no key, not idempotent
+Bytes incompressible_batch(std::size_t payload_bytes);  // the same with random bytes
 
 }  // namespace andyx::test

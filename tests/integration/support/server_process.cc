@@ -1,6 +1,5 @@
 #include "tests/integration/support/server_process.h"
 
-#include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <sys/socket.h>
@@ -18,21 +17,15 @@
 
 #include "tests/integration/support/environment.h"
 #include "tests/integration/support/failure_watch.h"
+#include "tests/plain_socket.h"
 
 namespace andyx::test {
 namespace {
 
 bool port_is_free(std::uint16_t port) {
-  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  const int on = 1;  // else the TIME_WAIT of an earlier test would count as taken
-  setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(port);
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  const bool ok = bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
-  close(fd);
-  return ok;
+  const PlainSocket probe;
+  probe.set_option(SO_REUSEADDR);  // else the TIME_WAIT of an earlier test would count as taken
+  return probe.bind(port);
 }
 
 // For this process, as long as it lives: no test beside it takes the port of a server that is down

@@ -9,6 +9,8 @@
 #include <cstring>
 #include <filesystem>
 
+#include "tests/skip.h"
+
 namespace andyx::test {
 
 SmallDisk::SmallDisk(const std::string& size_option) {
@@ -18,6 +20,11 @@ SmallDisk::SmallDisk(const std::string& size_option) {
 
 SmallDisk::~SmallDisk() {
   if (mounted_) umount2(directory_.path().c_str(), MNT_DETACH);
+}
+
+bool SmallDisk::skips_case() const {
+  if (!mounted_) skip_case("cannot mount a small file system: " + reason_);
+  return !mounted_;
 }
 
 void SmallDisk::leave_free(std::uint64_t bytes) {

@@ -18,6 +18,8 @@ class SmallDisk {
 
   bool mounted() const { return mounted_; }
   const std::string& reason() const { return reason_; }  // why not
+  // Skips the current test case and returns true, unless it is mounted.
+  [[nodiscard]] bool skips_case() const;
   std::string data_dir() const { return directory_.file("data"); }
 
   // Takes all room but `bytes`; release() gives it back.

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 #include <stdlib.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
@@ -13,8 +14,12 @@
 
 namespace andyx::test {
 
-TempDir::TempDir(AfterFailure after_failure) : after_failure_(after_failure) {
+TempDir::TempDir(Where where, AfterFailure after_failure) : after_failure_(after_failure) {
   const char* base = getenv("TMPDIR");
+  // A shard needs 512 MiB of free space, and containers often have much less shared memory.
+  if (where == kMemory && std::filesystem::exists("/dev/shm") &&
+      std::filesystem::space("/dev/shm").available > std::uintmax_t{1} << 30U)
+    base = "/dev/shm";
   path_ = std::string(base != nullptr && *base != '\0' ? base : "/tmp") + "/andyx-test-XXXXXX";
   REQUIRE_MESSAGE(mkdtemp(path_.data()) != nullptr, "no temporary directory: ", path_);
 }
@@ -40,6 +45,28 @@ void write_file(const std::string& path, const std::string& content) {
   out.write(content.data(), static_cast<std::streamsize>(content.size()));
   out.close();
   REQUIRE_MESSAGE(out.good(), "cannot write ", path);
+}
+
+void overwrite(const std::string& path, std::uint64_t at, const std::string& bytes) {
+  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+  file.seekp(static_cast<std::streamoff>(at)) << bytes;
+}
+
+void flip_bit(const std::string& path, std::uint64_t at, unsigned bit) {
+  const int byte =
+      std::ifstream(path, std::ios::binary).seekg(static_cast<std::streamoff>(at)).get();
+  overwrite(path, at, {static_cast<char>(static_cast<unsigned>(byte) ^ (1U << bit))});
+}
+
+std::vector<std::string> files_in(const std::string& directory, const std::string& ending) {
+  std::vector<std::string> paths;
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(directory)) {
+    std::error_code gone;  // a file may vanish while its database is open
+    if (entry.is_regular_file(gone) && entry.path().string().ends_with(ending))
+      paths.push_back(entry.path());
+  }
+  std::ranges::sort(paths);
+  return paths;
 }
 
 }  // namespace andyx::test

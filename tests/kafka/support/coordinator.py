@@ -7,17 +7,12 @@ from kafka.protocol.metadata import FindCoordinatorRequest
 
 from support.nodes import Node
 from support.raw import Connection
-from support.waiting import wait_for
+from support.waiting import wait_for_response
 
 
 def find_coordinator(node: Node, group: str) -> Any:
     """Waits until the group has a coordinator, and returns its node_id, host and port."""
-
-    def attempt() -> Any:
-        response = node.request(FindCoordinatorRequest(key=group), 2)
-        return None if response.error_code else [response]
-
-    return wait_for(attempt, f"the coordinator of {group}")[0]
+    return wait_for_response(lambda: node.request(FindCoordinatorRequest(key=group), 2), f"the coordinator of {group}")
 
 
 def committed_offsets(node: Node, group: str) -> dict[int, int]:
@@ -26,8 +21,7 @@ def committed_offsets(node: Node, group: str) -> dict[int, int]:
     def attempt() -> Any:
         coordinator = find_coordinator(node, group)
         with Connection(f"{coordinator.host}:{coordinator.port}") as connection:
-            response = connection.request(OffsetFetchRequest(group_id=group, topics=None), 5)
-        return None if response.error_code else [response]
+            return connection.request(OffsetFetchRequest(group_id=group, topics=None), 5)
 
-    topics = wait_for(attempt, f"the offsets of {group}")[0].topics
+    topics = wait_for_response(attempt, f"the offsets of {group}").topics
     return {each.partition_index: each.committed_offset for topic in topics for each in topic.partitions}

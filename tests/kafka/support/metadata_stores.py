@@ -1,11 +1,11 @@
 """Provides the places in which a cluster can keep its metadata."""
 
 import contextlib
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 from support import packages
+from support.engines import Engine
 from support.nodes import Cluster, Node, free_address
 from support.waiting import wait_for
 
@@ -17,15 +17,10 @@ def metadata_store(kind: str, directory: Path) -> Iterator[str]:
         yield kind
         return
     host, port = free_address().split(":")
-    log = directory / "redis.log"
-    log.touch()
-    command = [packages.program("redis-server"), "--bind", host, "--port", port, "--logfile", str(log)]
-    with subprocess.Popen([*command, "--appendonly", "yes", "--appendfsync", "always"], cwd=directory) as redis:
-        try:
-            wait_for(lambda: "Ready to accept connections" in log.read_text(), "Redis to start")
-            yield f"redis://{host}:{port}"
-        finally:
-            redis.kill()
+    command = [packages.program("redis-server"), "--bind", host, "--port", port]
+    with Engine("redis", directory, [*command, "--appendonly", "yes", "--appendfsync", "always"]) as redis:
+        wait_for(lambda: "Ready to accept connections" in redis.log(), "Redis to start")
+        yield f"redis://{host}:{port}"
 
 
 def start_with_store(cluster: Cluster, store: str) -> None:

@@ -1,14 +1,17 @@
 """Nodes with a Kafka listener, and clusters of them."""
 
+import base64
 import json
 import subprocess
+import urllib.error
 import urllib.request
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import andyx.blocking
 import harness.node
+import pytest
 from harness.cluster import settle
 from harness.ports import HOST, free_port
 from harness.process import ENVIRONMENT
@@ -21,6 +24,22 @@ from support.waiting import PATIENCE_S, wait_for
 def free_address() -> str:
     """Returns a loopback address that is unused, and that no concurrent run of these tests gets."""
     return f"{HOST}:{free_port()}"
+
+
+def run_program(*command: str | Path, stdin: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
+    """Runs a program without the ANDYX_ variables of the tests, and returns its status and its output."""
+    return subprocess.run(
+        command, input=stdin, capture_output=True, text=True, timeout=PATIENCE_S, env=ENVIRONMENT | variables, check=False
+    )
+
+
+def basic_auth(user: str, password: str) -> dict[str, str]:
+    return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
+
+
+class HttpError(NamedTuple):
+    status: int
+    text: str
 
 
 class Node(harness.node.Node):
@@ -52,10 +71,7 @@ class Node(harness.node.Node):
 
     def try_cli(self, *words: str | Path, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Runs andyx-cli on the admin socket, which has every permission."""
-        command = [CLI, "--server", self.data / "admin.sock", *words]
-        return subprocess.run(
-            command, input=stdin, capture_output=True, text=True, timeout=PATIENCE_S, env=ENVIRONMENT, check=False
-        )
+        return run_program(CLI, "--server", self.data / "admin.sock", *words, stdin=stdin)
 
     def cli(self, *words: str | Path, stdin: str = "") -> str:
         """Runs andyx-cli, which must succeed, and returns its output."""
@@ -76,6 +92,13 @@ class Node(harness.node.Node):
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S) as response:
             text = response.read().decode()
             return json.loads(text) if response.headers.get_content_type() == "application/json" else text
+
+    def http_error(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None) -> HttpError:
+        """Sends a request that must fail."""
+        with pytest.raises(urllib.error.HTTPError) as raised:
+            self.http(method, path, body, headers)
+        with raised.value as error:
+            return HttpError(error.code, error.read().decode())
 
     def create_topic(self, topic: str, partitions: int = 1, *options: str) -> None:
         """Creates a topic with andyx-cli, and waits until every partition has a main."""
@@ -139,3 +162,13 @@ class Cluster:
             return self[main] if main and self[main].is_running() else None
 
         return wait_for(running_main, f"a main of {topic}/{partition}")
+
+    def elect(self, topic: str, node: Node) -> Node:
+        """Makes the node the main of partition 0 as soon as it is in sync, and returns it."""
+
+        def is_main() -> bool:
+            node.try_cli("cluster", "elect", topic, "0", "--to", str(node.id))
+            return self.main_of(topic) is node
+
+        wait_for(is_main, f"node {node.id} to be the main")
+        return node

@@ -16,7 +16,7 @@ Server = Node | Connection
 
 def log_in(node: Node, user: str, password: str) -> Connection:
     connection = node.connect()
-    connection.request(SaslHandshakeRequest(mechanism="PLAIN"), 1)
+    assert connection.request(SaslHandshakeRequest(mechanism="PLAIN"), 1).error_code == 0
     assert connection.request(SaslAuthenticateRequest(auth_bytes=f"\0{user}\0{password}".encode()), 2).error_code == 0
     return connection
 

@@ -4,13 +4,14 @@ import uuid
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from kafka.protocol.admin import DeleteRecordsRequest
 from kafka.protocol.consumer import FetchRequest, ListOffsetsRequest
 from kafka.protocol.metadata import MetadataRequest
 from kafka.protocol.producer import InitProducerIdRequest, ProduceRequest
 
 from support.nodes import Cluster, Node
 from support.raw import records_of
-from support.waiting import wait_for
+from support.waiting import wait_for_response
 
 # The highest versions that identify topics by name.
 PRODUCE_VERSION = 12
@@ -72,13 +73,23 @@ def values_of(result: Any) -> list[bytes | None]:
     return [record.value for record in records_of(result.records)]
 
 
-def list_offset(node: Node, topic: str, timestamp: int, partition: int = 0, epoch: int = -1) -> Any:
+def list_offset(node: Node, topic: str, timestamp: int, partition: int = 0, epoch: int = -1, **fields: Any) -> Any:
     wanted = ListOffsetsRequest.ListOffsetsTopic
     partitions = [
         wanted.ListOffsetsPartition(partition_index=partition, timestamp=timestamp, current_leader_epoch=epoch)
     ]
-    request = ListOffsetsRequest(replica_id=-1, topics=[wanted(name=topic, partitions=partitions)])
+    request = ListOffsetsRequest(replica_id=-1, topics=[wanted(name=topic, partitions=partitions)], **fields)
     return node.request(request, 11).topics[0].partitions[0]
+
+
+def delete_request(topic: str, offset: int, timeout_ms: int) -> Any:
+    wanted = DeleteRecordsRequest.DeleteRecordsTopic
+    partitions = [wanted.DeleteRecordsPartition(partition_index=0, offset=offset)]
+    return DeleteRecordsRequest(topics=[wanted(name=topic, partitions=partitions)], timeout_ms=timeout_ms)
+
+
+def delete_records(node: Node, topic: str, offset: int, timeout_ms: int = 30_000) -> Any:
+    return node.request(delete_request(topic, offset, timeout_ms), 2).topics[0].partitions[0]
 
 
 def new_producer(node: Node) -> dict[str, Any]:
@@ -97,9 +108,4 @@ def topic_metadata(node: Node, topic: str) -> Any:
 
 def on_main(cluster: Cluster, topic: str, send: Callable[[Node], Any]) -> Any:
     """Calls `send` with the main of partition 0 until its result has no error, as a client would."""
-
-    def attempt() -> list[Any] | None:
-        result = send(cluster.main_of(topic))
-        return [result] if result.error_code == 0 else None
-
-    return wait_for(attempt, f"the main of {topic} to serve the request")[0]
+    return wait_for_response(lambda: send(cluster.main_of(topic)), f"the main of {topic} to serve the request")

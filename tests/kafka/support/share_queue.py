@@ -15,7 +15,7 @@ from support.share import (
     request_class,
     results_of,
 )
-from support.waiting import wait_for
+from support.waiting import wait_for, wait_for_response
 
 LONG_WAIT_MS = 59_000
 
@@ -84,12 +84,7 @@ class Queue:
     def ask(self, request: Any, version: int = 0) -> Any:
         """Sends a request to the coordinator, when that has loaded its groups."""
         find_coordinator(self.node, self.group)
-
-        def attempt() -> list[Any] | None:
-            response = self.node.request(request, version)
-            return None if response.error_code in (14, 15, 16) else [response]
-
-        return wait_for(attempt, "the coordinator")[0]
+        return wait_for_response(lambda: self.node.request(request, version), "the coordinator", (14, 15, 16))
 
     def dead_letters(self, count: int) -> list[tuple[int, str, int]]:
         """Waits for dead letters, and returns their offsets, reasons and numbers of deliveries."""

@@ -1,8 +1,8 @@
 """Waits for conditions in other processes."""
 
 import time
-from collections.abc import Callable
-from typing import TypeVar
+from collections.abc import Callable, Container
+from typing import Any, TypeVar
 
 T = TypeVar("T")
 
@@ -19,3 +19,14 @@ def wait_for(
         assert time.monotonic() < deadline, f"waited {seconds} s for {what}"
         time.sleep(pause_s)
     return result
+
+
+def wait_for_response(send: Callable[[], Any], what: str, retriable: Container[int] | None = None) -> Any:
+    """Repeats a Kafka request while its error code is retriable, which by default every error is."""
+
+    def attempt() -> list[Any] | None:
+        response = send()
+        is_final = response.error_code == 0 or (retriable is not None and response.error_code not in retriable)
+        return [response] if is_final else None
+
+    return wait_for(attempt, what)[0]

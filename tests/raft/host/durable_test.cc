@@ -4,14 +4,15 @@
 #include <filesystem>
 
 #include "storage/files/twin_place.h"
-#include "tests/raft/host/folder.h"
+#include "tests/integration/support/temp_dir.h"
 #include "tests/raft/host/group.h"
 
 namespace andyx::raft {
 namespace {
 
-std::function<void(HostOptions&)> stored_in(const Folder& folder, std::uint64_t snapshot_bytes) {
-  return [path = folder.path, snapshot_bytes](HostOptions& options) {
+std::function<void(HostOptions&)> stored_in(const andyx::test::TempDir& folder,
+                                            std::uint64_t snapshot_bytes) {
+  return [path = folder.path(), snapshot_bytes](HostOptions& options) {
     options.open_store = nullptr;
     options.store.path = path + "/peer-" + std::to_string(options.store.identity.peer);
     options.snapshot_every_bytes = snapshot_bytes;
@@ -20,7 +21,7 @@ std::function<void(HostOptions&)> stored_in(const Folder& folder, std::uint64_t 
 }
 
 TEST_CASE("what three hosts decided is there after they all stopped") {
-  const Folder folder;
+  const andyx::test::TempDir folder;
   Group group(3, stored_in(folder, 64 << 20));
   group.start_all();
   for (int i = 0; i < 20; ++i) group.propose_until_applied("text " + std::to_string(i));
@@ -33,7 +34,7 @@ TEST_CASE("what three hosts decided is there after they all stopped") {
 }
 
 TEST_CASE("on real disks: the leader goes, another leads, and the first catches up by snapshot") {
-  const Folder folder;
+  const andyx::test::TempDir folder;
   Group group(3, stored_in(folder, 512 << 10));
   group.start_all();
   const PeerId first = group.wait_for_leader();
@@ -54,13 +55,13 @@ TEST_CASE("on real disks: the leader goes, another leads, and the first catches 
 }
 
 TEST_CASE("a lost disk is remembered by peers that were restarted since") {
-  const Folder folder;
+  const andyx::test::TempDir folder;
   Group group(3, stored_in(folder, 64 << 20));
   group.start_all();
   group.propose_until_applied("before");
   group.wait_for_equal({1, 2, 3});
   for (PeerId id = 1; id <= 3; ++id) group.stop(id);
-  for (const std::string& lost : {folder.path + "/peer-1", folder.path + "/peer-1.peers"}) {
+  for (const std::string& lost : {folder.path() + "/peer-1", folder.path() + "/peer-1.peers"}) {
     std::filesystem::remove_all(lost);
     std::filesystem::remove_all(files::copy_path(lost));
   }
@@ -78,7 +79,7 @@ TEST_CASE("a lost disk is remembered by peers that were restarted since") {
 }
 
 TEST_CASE("a store of another peer, or a second host on it, is not opened") {
-  const Folder folder;
+  const andyx::test::TempDir folder;
   Group group(1, stored_in(folder, 64 << 20));
   group.start_all();
   group.propose_until_applied("mine");
@@ -102,7 +103,7 @@ TEST_CASE("a store of another peer, or a second host on it, is not opened") {
 }
 
 TEST_CASE("voters of a new group have to be possible") {
-  const Folder folder;
+  const andyx::test::TempDir folder;
   Group group(1, stored_in(folder, 64 << 20));
   TextMachine machine;
   auto options = group.options(1);

@@ -10,7 +10,7 @@
 #include "raft/host/snapshots.h"
 #include "raft/host/tick_clock.h"
 #include "storage/files/twin_place.h"
-#include "tests/raft/host/folder.h"
+#include "tests/integration/support/temp_dir.h"
 #include "tests/raft/host/group.h"
 
 namespace andyx::raft {
@@ -142,8 +142,8 @@ Status remember(PeerBook& book, PeerId peer, const std::string& disk) {
 }
 
 TEST_CASE("a peer's disk is remembered over restarts, and another one refused") {
-  const Folder folder;
-  const auto path = folder.path + "/peers";
+  const andyx::test::TempDir folder;
+  const auto path = folder.path() + "/peers";
   {
     auto book = PeerBook::open(path);
     REQUIRE(book.has_value());
@@ -162,26 +162,22 @@ TEST_CASE("a peer's disk is remembered over restarts, and another one refused") 
 }
 
 TEST_CASE("a book that cannot be written says so, and a damaged one is not believed") {
-  const Folder folder;
+  const andyx::test::TempDir folder;
   {
-    std::ofstream(folder.path + "/file") << "not a directory";
-    auto book = PeerBook::open(folder.path + "/file/peers");
+    std::ofstream(folder.path() + "/file") << "not a directory";
+    auto book = PeerBook::open(folder.path() + "/file/peers");
     REQUIRE(book.has_value());
     const auto stored = remember(**book, 2, "disk-a");
     REQUIRE(!stored);
     CHECK(stored.error().code == ErrorCode::kIo);
   }
-  const auto path = folder.path + "/peers";
+  const auto path = folder.path() + "/peers";
   {
     auto book = PeerBook::open(path);
     REQUIRE(book.has_value());
     REQUIRE(remember(**book, 2, "disk-a"));
   }
-  std::string text;
-  {
-    std::ifstream in(path);
-    text.assign(std::istreambuf_iterator<char>(in), {});
-  }
+  const std::string text = andyx::test::read_file(path);
   for (std::size_t at = 0; at < text.size(); ++at) {
     auto damaged = text;
     damaged[at] = static_cast<char>(damaged[at] ^ 1);

@@ -4,7 +4,7 @@
 #include <memory>
 #include <sstream>
 
-#include "tests/raft/host/folder.h"
+#include "tests/integration/support/temp_dir.h"
 #include "tests/raft/host/group.h"
 #include "tests/raft/host/voter_process.h"
 
@@ -31,7 +31,7 @@ class Voters {
       }
     }
     for (PeerId id = 1; id <= 3; ++id) {
-      voters_[id] = std::make_unique<VoterProcess>(id, folder_.path, ports);
+      voters_[id] = std::make_unique<VoterProcess>(id, folder_.path(), ports);
     }
   }
 
@@ -66,7 +66,7 @@ class Voters {
   }
 
  private:
-  const Folder folder_;
+  const andyx::test::TempDir folder_;
   std::map<PeerId, std::unique_ptr<VoterProcess>> voters_;
 };
 

@@ -1,8 +1,6 @@
 #include "tests/raft/host/voter_process.h"
 
-#include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -13,9 +11,6 @@
 #include <sstream>
 
 #include "tests/raft/host/group.h"
-#include "tests/spawn_self.h"
-
-extern char** environ;
 
 namespace andyx::raft {
 namespace {
@@ -87,6 +82,13 @@ HostOptions options_of(const std::vector<std::string>& words) {
   return options;
 }
 
+std::vector<std::string> voter_words(PeerId id, const std::string& directory,
+                                     const std::vector<std::uint16_t>& ports) {
+  std::vector<std::string> words = {"--voter", std::to_string(id), directory};
+  for (const auto port : ports) words.push_back(std::to_string(port));
+  return words;
+}
+
 }  // namespace
 
 int run_voter(const std::vector<std::string>& words) {
@@ -106,42 +108,21 @@ int run_voter(const std::vector<std::string>& words) {
 // ---- In the test ----
 
 VoterProcess::VoterProcess(PeerId id, const std::string& directory,
-                           const std::vector<std::uint16_t>& ports) {
+                           const std::vector<std::uint16_t>& ports)
+    : process_(voter_words(id, directory, ports)) {
   ::signal(SIGPIPE, SIG_IGN);  // one that has died fails the test, and does not end it
-  std::vector<std::string> words = {"raft-voter", "--voter", std::to_string(id), directory};
-  for (const auto port : ports) words.push_back(std::to_string(port));
-  std::vector<char*> arguments;
-  for (auto& word : words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-  std::array<int, 2> in{}, out{};
-  REQUIRE(::pipe2(in.data(), O_CLOEXEC) == 0);
-  REQUIRE(::pipe2(out.data(), O_CLOEXEC) == 0);
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, in[0], STDIN_FILENO);
-  posix_spawn_file_actions_adddup2(&actions, out[1], STDOUT_FILENO);
-  const int spawned = andyx::test::spawn_self(&pid_, &actions, arguments.data());
-  posix_spawn_file_actions_destroy(&actions);
-  ::close(in[0]);
-  ::close(out[1]);
-  input_ = in[1];
-  output_ = out[0];
-  REQUIRE(spawned == 0);
   reader_ = std::thread([this] { read_answers(); });
 }
 
 VoterProcess::~VoterProcess() {
-  ::kill(pid_, SIGKILL);
-  ::waitpid(pid_, nullptr, 0);
+  process_.kill();
   reader_.join();
-  ::close(input_);
-  ::close(output_);
 }
 
 void VoterProcess::read_answers() {
   std::string unread;
   std::array<char, 4096> bytes;
-  for (ssize_t got; (got = ::read(output_, bytes.data(), bytes.size())) > 0;) {
+  for (ssize_t got; (got = ::read(process_.output(), bytes.data(), bytes.size())) > 0;) {
     unread.append(bytes.data(), static_cast<std::size_t>(got));
     for (std::size_t end; (end = unread.find('\n')) != std::string::npos;) {
       const std::size_t blank = unread.find(' ');
@@ -155,7 +136,7 @@ void VoterProcess::read_answers() {
 
 std::size_t VoterProcess::send(const std::string& question) {
   const std::string line = std::to_string(++asked_) + " " + question + "\n";
-  REQUIRE(::write(input_, line.data(), line.size()) == static_cast<ssize_t>(line.size()));
+  REQUIRE(::write(process_.input(), line.data(), line.size()) == static_cast<ssize_t>(line.size()));
   return asked_;
 }
 
@@ -166,12 +147,12 @@ std::string VoterProcess::wait(std::size_t number) {
 }
 
 void VoterProcess::stop() {
-  REQUIRE(::kill(pid_, SIGSTOP) == 0);
+  REQUIRE(::kill(process_.pid(), SIGSTOP) == 0);
   int state = 0;
-  REQUIRE(::waitpid(pid_, &state, WUNTRACED) == pid_);
+  REQUIRE(::waitpid(process_.pid(), &state, WUNTRACED) == process_.pid());
   REQUIRE(WIFSTOPPED(state));
 }
 
-void VoterProcess::go_on() { REQUIRE(::kill(pid_, SIGCONT) == 0); }
+void VoterProcess::go_on() { REQUIRE(::kill(process_.pid(), SIGCONT) == 0); }
 
 }  // namespace andyx::raft

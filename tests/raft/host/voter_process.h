@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "raft/core/types.h"
+#include "tests/spawn_self.h"
 
 namespace andyx::raft {
 
@@ -45,8 +46,7 @@ class VoterProcess {
  private:
   void read_answers();
 
-  pid_t pid_ = -1;
-  int input_ = -1, output_ = -1;
+  andyx::test::SecondProcess process_;
   std::size_t asked_ = 0;
 
   std::mutex mutex_;

@@ -1,5 +1,6 @@
 // What a store is written with does not follow the defaults of the RocksDB of the day.
 #include <algorithm>
+#include <fstream>
 #include <set>
 
 #include "tests/raft/store/support/store_fixture.h"

@@ -104,7 +104,7 @@ TEST_CASE("a store killed at any time holds what was done, and goes on") {
   const TempDir directory;
   Index done = 0;
   for (const std::size_t writes : {1u, 30u, 400u, 2'000u}) {
-    const Index told = ChildStore(directory.path()).kill_after(writes);
+    const Index told = kill_child_store_after(directory.path(), writes);
     CHECK(told > done);
     done = std::max(done, told);
     auto store = open_or_fail(options_at(directory.path()));

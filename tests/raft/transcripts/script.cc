@@ -1,8 +1,9 @@
 #include "tests/raft/transcripts/script.h"
 
 #include <algorithm>
-#include <charconv>
 #include <sstream>
+
+#include "protocol/text/numbers.h"
 
 namespace andyx::raft::transcripts {
 
@@ -121,12 +122,8 @@ std::vector<std::uint64_t> Directive::ids() const {
 }
 
 std::uint64_t number(const std::string& text) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) {
-    throw BadDirective{"'" + text + "' is no number"};
-  }
-  return value;
+  if (const auto value = parse_number<std::uint64_t>(text)) return *value;
+  throw BadDirective{"'" + text + "' is no number"};
 }
 
 bool truth(const std::string& text) {

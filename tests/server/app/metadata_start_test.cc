@@ -2,12 +2,12 @@
 #include <doctest/doctest.h>
 #include <unistd.h>
 
-#include <cstdlib>
 #include <filesystem>
 
 #include "server/app/metadata_start.h"
 #include "server/app/raft_directory.h"
 #include "storage/rocksdb_shard.h"
+#include "tests/integration/support/temp_dir.h"
 #include "tests/raft/host/group.h"
 #include "tests/server/metadata/metadata_log_conformance.h"
 #include "tests/server/metadata/raft_logs.h"
@@ -17,18 +17,16 @@ namespace andyx::server::test {
 namespace {
 
 struct Fixture {
-  std::string directory;
+  andyx::test::TempDir files;
+  std::string directory = files.path();
   Config config;
   NodeSpec node{1, {1, 1}, 1, "127.0.0.1", 6540};
   std::unique_ptr<storage::StorageShard> shard = storage::open_memory_shard({});
 
   Fixture() {
-    directory = std::filesystem::temp_directory_path() / "andyx-start-XXXXXX";
-    REQUIRE(mkdtemp(directory.data()) != nullptr);
     config.data_dir = directory;
     config.peer_listen = {"127.0.0.1", 0};
   }
-  ~Fixture() { std::filesystem::remove_all(directory); }
 
   Result<StartedMetadata> start(const JoinCluster& join = nullptr,
                                 const std::vector<net::Address>& known = {}) {

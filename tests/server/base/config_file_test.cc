@@ -1,12 +1,11 @@
 // The configuration file as people save it: read right, or refused with a reason. Never misread.
 #include "server/base/config_file.h"
+#include "tests/integration/support/temp_dir.h"
 
 #include <doctest/doctest.h>
 
 #include <algorithm>
 #include <cstdio>
-#include <filesystem>
-#include <fstream>
 
 namespace andyx::server {
 namespace {
@@ -18,13 +17,9 @@ const std::vector<KnownSetting> kKnownSettings = {
 };
 
 std::expected<ConfigFile, std::string> saved(const std::string& text) {
-  char path[] = "/tmp/andyx-config-file-XXXXXX";
-  REQUIRE(mkdtemp(path) != nullptr);
-  const std::string file = std::string(path) + "/andyx.toml";
-  std::ofstream(file, std::ios::binary) << text;
-  auto read = read_config_file(file, kKnownSettings);
-  std::filesystem::remove_all(path);
-  return read;
+  const andyx::test::TempDir directory;
+  andyx::test::write_file(directory.file("andyx.toml"), text);
+  return read_config_file(directory.file("andyx.toml"), kKnownSettings);
 }
 
 // `name=value` of each setting, sorted and with `;` between them; what is wrong after `! `.

@@ -1,7 +1,6 @@
 // Serves texts over HTTP on this machine, as long as it lives.
 #pragma once
 
-#include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -11,26 +10,21 @@
 #include <string>
 #include <thread>
 
+#include "tests/plain_socket.h"
+
 namespace andyx::server::test {
 
 class WebServer {
  public:
   explicit WebServer(std::string text) : texts_{{"/keys", std::move(text)}} {
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof address;
-    REQUIRE(::bind(fd_, reinterpret_cast<sockaddr*>(&address), size) == 0);
-    REQUIRE(::listen(fd_, 8) == 0);
-    REQUIRE(::getsockname(fd_, reinterpret_cast<sockaddr*>(&address), &size) == 0);
-    origin = "http://127.0.0.1:" + std::to_string(ntohs(address.sin_port));
+    REQUIRE((socket_.bind(0) && socket_.listen(8)));
+    origin = "http://127.0.0.1:" + std::to_string(socket_.port());
     url = origin + "/keys";
     thread_ = std::thread([this] { serve(); });
   }
   ~WebServer() {
-    ::shutdown(fd_, SHUT_RDWR);  // ends accept()
+    ::shutdown(socket_.fd(), SHUT_RDWR);  // ends accept()
     thread_.join();
-    ::close(fd_);
   }
   void serve_now(std::string text, const std::string& path = "/keys") {
     const std::lock_guard lock(mutex_);
@@ -52,7 +46,8 @@ class WebServer {
 
  private:
   void serve() {
-    for (int client = 0; (client = ::accept(fd_, nullptr, nullptr)) >= 0; ::close(client)) {
+    for (int client = 0; (client = ::accept(socket_.fd(), nullptr, nullptr)) >= 0;
+         ::close(client)) {
       std::string request(4'096, '\0');
       if (::recv(client, request.data(), request.size(), 0) <= 0) continue;
       const std::string answer = response_to(request);
@@ -73,7 +68,7 @@ class WebServer {
     return response("404 Not Found", "");
   }
 
-  const int fd_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const andyx::test::PlainSocket socket_;
   std::mutex mutex_;
   std::map<std::string, std::string> texts_;  // by path
   std::string required_;

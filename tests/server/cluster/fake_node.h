@@ -15,6 +15,7 @@
 #include "protocol/frame/frame_writer.h"
 #include "protocol/link/frame_connection.h"
 #include "server/core/metadata/image.h"
+#include "tests/integration/support/wait_until.h"
 #include "tests/net/net_fixture.h"
 
 namespace andyx::server::test {
@@ -23,11 +24,7 @@ inline constexpr Uuid kCluster{7, 7};
 
 template <typename Condition>
 void wait_until(Condition condition) {
-  const auto deadline = std::chrono::steady_clock::now() + net::kPatience;
-  while (!condition()) {
-    REQUIRE(std::chrono::steady_clock::now() < deadline);
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  }
+  REQUIRE(andyx::test::wait_until(condition, net::kPatience));
 }
 
 class FakeNode {

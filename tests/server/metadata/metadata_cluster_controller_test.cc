@@ -1,21 +1,11 @@
 #include <doctest/doctest.h>
 
-#include <future>
-
 #include "tests/server/metadata/running_controller.h"
 
 namespace andyx::server::test {
 namespace {
 
 using TopicResult = Result<std::shared_ptr<const Topic>>;
-
-// Runs `ask(done)` and waits for what `done` is called with.
-template <typename T, typename Ask>
-T await(Ask ask) {
-  std::promise<T> answer;
-  ask([&](T value) { answer.set_value(std::move(value)); });
-  return answer.get_future().get();
-}
 
 TEST_CASE("a controller takes the wishes of a cluster") {
   const auto store = std::make_shared<MemoryMetadataStore>();

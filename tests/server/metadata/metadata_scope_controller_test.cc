@@ -1,6 +1,5 @@
 #include <doctest/doctest.h>
 
-#include <future>
 #include <optional>
 
 #include "server/core/metadata/effective.h"
@@ -10,14 +9,6 @@ namespace andyx::server::test {
 namespace {
 
 using TopicResult = Result<std::shared_ptr<const Topic>>;
-
-// Runs `ask(done)` and waits for what `done` is called with.
-template <typename T, typename Ask>
-T await(Ask ask) {
-  std::promise<T> answer;
-  ask([&](T value) { answer.set_value(std::move(value)); });
-  return answer.get_future().get();
-}
 
 struct ScopeFixture {
   std::shared_ptr<MemoryMetadataStore> store = std::make_shared<MemoryMetadataStore>();

@@ -15,6 +15,14 @@
 
 namespace andyx::server::test {
 
+// Runs `ask(done)` and waits for what `done` is called with.
+template <typename T, typename Ask>
+T await(Ask ask) {
+  std::promise<T> answer;
+  ask([&](T value) { answer.set_value(std::move(value)); });
+  return answer.get_future().get();
+}
+
 class RunningController {
  public:
   explicit RunningController(std::shared_ptr<MemoryMetadataStore> store,

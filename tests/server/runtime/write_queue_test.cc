@@ -8,6 +8,9 @@
 #include "protocol/batch/batch_builder.h"
 #include "protocol/batch/batch_reader.h"
 #include "tests/integration/support/wait_until.h"
+#include "tests/net/net_fixture.h"
+#include "tests/server/broker/forwarding_shard.h"
+#include "tests/storage/support/memory_shard.h"
 
 using namespace andyx;
 using namespace andyx::server;
@@ -15,7 +18,7 @@ using namespace andyx::server;
 namespace {
 
 // A shard that answers when it is told to: what the queue does in between is what is tested.
-class HeldShard final : public storage::StorageShard {
+class HeldShard final : public testing::ForwardingShard {
  public:
   Status submit(storage::WriteGroup group, storage::WriteObserver& observer) override {
     if (refuse != ErrorCode::kOk) return fail(refuse, "refused");
@@ -29,43 +32,14 @@ class HeldShard final : public storage::StorageShard {
     observer_->on_written({result});
   }
 
-  Result<std::vector<SharedBytes>> read(storage::LogId, Offset, std::size_t) override { return {}; }
-  Result<Offset> find_time(storage::LogId, TimeUs, TimeUs) override { return Offset{0}; }
-  std::vector<storage::LostStretch> lost() const override { return {}; }
-  Status restore(storage::LogId, std::vector<SharedBytes>) override { return {}; }
-  Status replace(storage::Replacement, const std::atomic<bool>&) override { return {}; }
-  Result<std::uint64_t> bytes_below(storage::LogId, Offset) override { return 0; }
-  std::optional<storage::LogState> log_state(storage::LogId) const override { return std::nullopt; }
-  std::vector<storage::LogId> logs() const override { return {}; }
-  Status advance_start(storage::LogId, Offset) override { return {}; }
-  Status drop_log(storage::LogId) override { return {}; }
-  Result<storage::CutTail> truncate(storage::LogId, Offset) override { return storage::CutTail{}; }
-  Status reset_log(storage::LogId, Offset, std::vector<storage::StatePut>) override { return {}; }
-  Result<std::optional<std::string>> get(storage::Table, std::string_view) const override {
-    return std::nullopt;
-  }
-  Status scan(storage::Table, std::string_view,
-              const std::function<bool(std::string_view, std::string_view)>&) const override {
-    return {};
-  }
-  Status scan_from(storage::Table, std::string_view, std::string_view,
-                   const std::function<bool(std::string_view, std::string_view)>&) const override {
-    return {};
-  }
-  Result<Sized> find_size(storage::LogId, std::uint64_t) override { return Sized{}; }
-  Result<std::uint64_t> bytes_from(storage::LogId, Offset) override { return 0; }
-  Result<std::vector<storage::TimedStretch>> producer_times(storage::LogId, Offset,
-                                                            Offset) override {
-    return {};
-  }
-  storage::ShardStatus status() const override { return {}; }
-  Status close() override { return {}; }
-
   std::vector<storage::WriteGroup> submitted;
   ErrorCode refuse = ErrorCode::kOk;
   bool full = false;
 
  private:
+  storage::StorageShard& disk() const override { return *empty_; }
+
+  std::unique_ptr<storage::StorageShard> empty_ = storage::open_memory_shard({});
   storage::WriteObserver* observer_ = nullptr;
   std::size_t answered_ = 0;
 };
@@ -78,27 +52,16 @@ storage::LogAppend append_of(std::size_t payload_bytes, storage::LogId log = 2) 
 }
 
 // Runs steps on a loop, each in a turn of its own.
-class LoopThread {
- public:
-  LoopThread() : loop_(*net::Loop::create()), thread_([this] { loop_->run(); }) {}
-  ~LoopThread() {
-    loop_->stop();
-    thread_.join();
-  }
-  net::Loop& loop() { return *loop_; }
+struct SteppedLoop : net::LoopThread {
   // Returns at the end of the turn, behind what the work left for it.
   void step(std::function<void()> work) {
     std::promise<void> done;
-    loop_->post([&] {
+    loop().post([&] {
       work();
-      loop_->at_end_of_turn([&] { done.set_value(); });
+      loop().at_end_of_turn([&] { done.set_value(); });
     });
     done.get_future().wait();
   }
-
- private:
-  std::unique_ptr<net::Loop> loop_;
-  std::thread thread_;
 };
 
 // A loop on the test's own thread that counts the requests to poll.
@@ -173,7 +136,7 @@ TEST_CASE("the loop polls for single writes, but not for the writes of many clie
 }
 
 TEST_CASE("what one turn of the loop adds is one group, and outcomes come in order") {
-  LoopThread thread;
+  SteppedLoop thread;
   HeldShard shard;
   WriteQueue queue(thread.loop(), shard, 1 << 20);
   std::vector<int> outcomes;
@@ -194,7 +157,7 @@ TEST_CASE("what one turn of the loop adds is one group, and outcomes come in ord
 }
 
 TEST_CASE("ages are told of awaited writes only, and a group is as old as its first one") {
-  LoopThread thread;
+  SteppedLoop thread;
   HeldShard shard;
   WriteQueue queue(thread.loop(), shard, 1 << 20);
   std::vector<std::uint64_t> ages;
@@ -223,7 +186,7 @@ TEST_CASE("ages are told of awaited writes only, and a group is as old as its fi
 }
 
 TEST_CASE("no more is under way than the queue's share; the rest follows when there is room") {
-  LoopThread thread;
+  SteppedLoop thread;
   HeldShard shard;
   WriteQueue queue(thread.loop(), shard, 1'000);
   int done = 0;
@@ -241,7 +204,7 @@ TEST_CASE("no more is under way than the queue's share; the rest follows when th
 }
 
 TEST_CASE("a refused group takes all that stands behind it along, in order") {
-  LoopThread thread;
+  SteppedLoop thread;
   HeldShard shard;
   WriteQueue queue(thread.loop(), shard, 1'000);
   std::vector<std::pair<int, ErrorCode>> outcomes;

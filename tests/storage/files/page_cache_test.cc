@@ -11,15 +11,16 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
+#include <filesystem>
 #include <memory>
 #include <optional>
 
+#include "tests/integration/support/temp_dir.h"
 #include "tests/skip.h"
-#include "tests/storage/files/support/folder.h"
 
 using namespace andyx;
 using namespace andyx::files;
-using namespace andyx::files::test;
+using namespace andyx::test;
 
 namespace {
 
@@ -44,7 +45,7 @@ class FailingDisk {
     if (memory_mounted_) ::umount(memory().c_str());
   }
 
-  std::string path() const { return folder_ / "disk"; }
+  std::string path() const { return folder_.file("disk"); }
   void fail_writes() {
     const int fd = ::open((memory() + "/fill").c_str(), O_WRONLY | O_CREAT, 0644);
     const std::string bytes(64 << 10, 'x');
@@ -59,9 +60,9 @@ class FailingDisk {
     std::filesystem::create_directory(path());
     std::filesystem::create_directory(memory());
   }
-  std::string memory() const { return folder_ / "memory"; }
+  std::string memory() const { return folder_.file("memory"); }
 
-  const Folder folder_;
+  const TempDir folder_;
   bool memory_mounted_ = false, mounted_ = false;
 };
 
@@ -117,7 +118,7 @@ std::string write_what_is_lost(FailingDisk& disk, const std::string& path) {
   while (told < 5 && ::fsync(fd) != 0) ++told;
   ::close(fd);
   if (told == 0 || told == 5) return std::to_string(told) + " times fsync failed";
-  return count(read(path), 'l') == kLost ? "" : "the cache has let go of it";
+  return count(read_file(path), 'l') == kLost ? "" : "the cache has let go of it";
 }
 
 }  // namespace
@@ -152,17 +153,17 @@ TEST_CASE("what a failed write-back left in the cache is not taken for durable")
 }
 
 TEST_CASE("a file that is whole stays as it is, in memory and on a disk") {
-  const Folder folder;
+  const TempDir folder;
   const std::string contents(3'000'000, 'c');
   for (const std::string& path :
-       {folder / "file", "/dev/shm/andyx-page-cache-" + std::to_string(::getpid())}) {
-    write(path, contents);
+       {folder.file("file"), "/dev/shm/andyx-page-cache-" + std::to_string(::getpid())}) {
+    write_file(path, contents);
     CHECK(read_from_disk(path));
-    CHECK(read(path) == contents);
+    CHECK(read_file(path) == contents);
     std::filesystem::remove(path);
   }
-  write(folder / "file", contents);
-  CHECK(read_all_from_disk(folder / "none"));
-  CHECK(read_from_disk(folder / "none"));
-  CHECK_FALSE(read_from_disk(folder / "file/none"));
+  write_file(folder.file("file"), contents);
+  CHECK(read_all_from_disk(folder.file("none")));
+  CHECK(read_from_disk(folder.file("none")));
+  CHECK_FALSE(read_from_disk(folder.file("file/none")));
 }

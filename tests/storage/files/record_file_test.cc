@@ -6,12 +6,13 @@
 
 #include <random>
 
-#include "tests/storage/files/support/folder.h"
+#include "tests/integration/support/temp_dir.h"
 #include "tests/storage/files/support/log_format.h"
 
 using namespace andyx;
 using namespace andyx::files;
 using namespace andyx::files::test;
+using namespace andyx::test;
 
 namespace {
 
@@ -69,20 +70,20 @@ TEST_CASE("all records of a whole file are seen with their places, from a file a
   CHECK_FALSE(walked.damaged());
   CHECK_FALSE(walked.torn());
 
-  const Folder folder;
-  write(folder / "log", log.bytes);
+  const TempDir folder;
+  write_file(folder.file("log"), log.bytes);
   std::size_t records = 0, fragment_bytes = 0;
   const RecordVisits visits{
       .fragment = [&](const Fragment& fragment) { fragment_bytes += fragment.data.size(); },
       .record = [&](const Record& record) { records += record.data == log.records[records].data; }};
-  const auto from_file = walk_records(*rocksdb::FileSystem::Default(), folder / "log", visits);
+  const auto from_file = walk_records(*rocksdb::FileSystem::Default(), folder.file("log"), visits);
   REQUIRE(from_file);
   CHECK(from_file->records == log.records.size());
   CHECK(records == log.records.size());
   std::size_t data_bytes = 0;
   for (const Seen& record : log.records) data_bytes += record.data.size();
   CHECK(fragment_bytes == data_bytes);
-  CHECK_FALSE(walk_records(*rocksdb::FileSystem::Default(), folder / "none"));
+  CHECK_FALSE(walk_records(*rocksdb::FileSystem::Default(), folder.file("none")));
 }
 
 TEST_CASE("damage costs the records that it touches, and no other") {

@@ -8,12 +8,13 @@
 #include <algorithm>
 #include <map>
 
+#include "tests/integration/support/temp_dir.h"
 #include "tests/storage/files/support/damage.h"
-#include "tests/storage/files/support/folder.h"
 
 using namespace andyx;
 using namespace andyx::files;
 using namespace andyx::files::test;
+using namespace andyx::test;
 
 namespace {
 
@@ -95,7 +96,7 @@ class Killed {
   std::string work() const { return work_.path(); }
 
  private:
-  Folder source_, folder_, work_;
+  TempDir source_, folder_, work_;
 };
 
 // Opens with all rows; what was mended.
@@ -120,11 +121,11 @@ bool names(const Mended& mended, const std::string& path) {
 TEST_CASE("an undamaged database has equal copies, and nothing to mend") {
   const Killed killed;
   const std::string folder = killed.fresh();
-  for (const std::string& path : files_below(folder + "/copy/db")) {
+  for (const std::string& path : files_in(folder + "/copy/db")) {
     if (path.ends_with(".sum")) continue;
-    CHECK(read(path) == read(folder + "/db/" + name_of(path)));
+    CHECK(read_file(path) == read_file(folder + "/db/" + name_of(path)));
   }
-  CHECK(files_below(folder + "/copy/db").size() >= 5);  // a table and its checksum, and the rest
+  CHECK(files_in(folder + "/copy/db").size() >= 5);  // a table and its checksum, and the rest
   CHECK(open_whole(folder).empty());
   CHECK(open_whole(folder).empty());
 }
@@ -133,7 +134,7 @@ TEST_CASE("whatever happens to one file in either copy is mended, and said") {
   const Killed killed;
   std::map<std::string, int> kinds;
   for (const std::string directory : {"/db", "/copy/db"}) {
-    for (const std::string& original : files_below(killed.fresh() + "/copy/db")) {
+    for (const std::string& original : files_in(killed.fresh() + "/copy/db")) {
       const std::string name = name_of(original);
       for (const Damage damage : kDamages) {
         CAPTURE(directory);
@@ -164,14 +165,14 @@ TEST_CASE("a whole directory that is gone comes back") {
 TEST_CASE("a MANIFEST of which both copies are damaged never reaches RocksDB") {
   const Killed killed;
   const std::string folder = killed.fresh();
-  for (const std::string& path : files_below(folder)) {
+  for (const std::string& path : files_in(folder)) {
     if (path.find("/MANIFEST-") != std::string::npos) do_damage(path, Damage::kRecordType);
   }
-  const auto before = files_below(folder);
+  const auto before = files_in(folder);
   const auto mended = Database(folder).heal();
   REQUIRE_FALSE(mended);
   CHECK(mended.error().code == ErrorCode::kCorrupt);
-  CHECK(files_below(folder) == before);
+  CHECK(files_in(folder) == before);
 }
 
 TEST_CASE("a damaged table is mended while RocksDB has it open") {
@@ -184,7 +185,7 @@ TEST_CASE("a damaged table is mended while RocksDB has it open") {
     std::string value;
     REQUIRE(database.db().Get(rocksdb::ReadOptions(), "1", &value).ok());  // the file is open
     std::size_t damaged = 0;
-    for (const std::string& path : files_below(folder + directory)) {
+    for (const std::string& path : files_in(folder + directory)) {
       if (!path.ends_with(".sst")) continue;
       overwrite(path, 8'192, std::string(4'096, 'x'));
       ++damaged;

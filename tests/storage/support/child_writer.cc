@@ -1,8 +1,5 @@
 #include "tests/storage/support/child_writer.h"
 
-#include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,8 +11,6 @@
 #include "storage/rocksdb_shard.h"
 #include "tests/spawn_self.h"
 #include "tests/storage/support/test_batches.h"
-
-extern char** environ;
 
 namespace andyx::storage::test {
 namespace {
@@ -72,39 +67,12 @@ int run_child_writer(const std::string& directory, std::size_t generation_bytes)
   return 6;
 }
 
-ChildWriter::ChildWriter(const std::string& directory, std::size_t generation_bytes) {
-  std::array<int, 2> ends;
-  if (pipe(ends.data()) != 0) std::abort();
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-  posix_spawn_file_actions_addclose(&actions, ends[0]);
-  std::string self = "/proc/self/exe", mode = "--child-writer", path = directory,
-              bytes = std::to_string(generation_bytes);
-  std::array<char*, 5> argv{self.data(), mode.data(), path.data(), bytes.data(), nullptr};
-  if (andyx::test::spawn_self(&pid_, &actions, argv.data()) != 0) std::abort();
-  posix_spawn_file_actions_destroy(&actions);
-  ::close(ends[1]);
-  pipe_ = ends[0];
-}
-
-ChildWriter::~ChildWriter() {
-  if (pid_ > 0) {
-    ::kill(pid_, SIGKILL);
-    waitpid(pid_, nullptr, 0);
-  }
-  ::close(pipe_);
-}
-
-std::map<LogId, Offset> ChildWriter::kill_after(std::size_t acks) {
+std::map<LogId, Offset> kill_child_writer_after(const std::string& directory,
+                                                std::size_t generation_bytes, std::size_t acks) {
+  andyx::test::SecondProcess child({"--child-writer", directory, std::to_string(generation_bytes)});
   std::map<LogId, Offset> ends;
-  ChildAck ack;
-  for (std::size_t seen = 0; ::read(pipe_, &ack, sizeof ack) == sizeof ack; ++seen) {
-    ends[ack.log] = std::max(ends[ack.log], ack.end);
-    if (seen == acks) ::kill(pid_, SIGKILL);
-  }
-  waitpid(pid_, nullptr, 0);
-  pid_ = -1;
+  for (const auto& [log, end] : child.kill_after<ChildAck>(acks))
+    ends[log] = std::max(ends[log], end);
   return ends;
 }
 

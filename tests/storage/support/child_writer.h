@@ -1,8 +1,6 @@
 // A process that writes to a shard until it is killed, and says on a pipe what was acknowledged.
 #pragma once
 
-#include <sys/types.h>
-
 #include <cstdint>
 #include <map>
 #include <string>
@@ -23,17 +21,8 @@ struct ChildAck {
 // What main() does in the child; never returns 0 before it is killed.
 int run_child_writer(const std::string& directory, std::size_t generation_bytes);
 
-class ChildWriter {
- public:
-  ChildWriter(const std::string& directory, std::size_t generation_bytes);
-  ~ChildWriter();
-
-  // Reads acknowledgements until there are so many in all; then kills the child and reads the rest.
-  std::map<LogId, Offset> kill_after(std::size_t acks);
-
- private:
-  pid_t pid_ = -1;
-  int pipe_ = -1;
-};
+// Starts the child, kills it after `acks` acknowledgements, and returns the acknowledged ends.
+std::map<LogId, Offset> kill_child_writer_after(const std::string& directory,
+                                                std::size_t generation_bytes, std::size_t acks);
 
 }  // namespace andyx::storage::test

@@ -5,13 +5,9 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <filesystem>
-#include <fstream>
 #include <memory>
 #include <random>
-#include <sstream>
 #include <string>
-#include <vector>
 
 #include "storage/rocksdb_shard.h"
 #include "tests/integration/support/wait_until.h"
@@ -62,22 +58,9 @@ inline ErrorCode open_error(const ShardOptions& options) {
   return shard.error().code;
 }
 
-inline std::vector<std::string> files_in(const std::string& directory, const std::string& ending) {
-  std::vector<std::string> out;
-  for (const auto& entry : std::filesystem::recursive_directory_iterator(directory)) {
-    const std::string path = entry.path().string();
-    std::error_code gone;  // a file may vanish while the shard is open
-    if (entry.is_regular_file(gone) && path.ends_with(ending)) out.push_back(path);
-  }
-  std::ranges::sort(out);
-  return out;
-}
-
 inline bool any_file_contains(const std::string& directory, const std::string& text) {
   return std::ranges::any_of(files_in(directory, ""), [&](const std::string& path) {
-    std::ostringstream bytes;
-    if (!path.ends_with("LOCK")) bytes << std::ifstream(path, std::ios::binary).rdbuf();
-    return bytes.view().contains(text);
+    return !path.ends_with("LOCK") && read_file(path).contains(text);
   });
 }
 

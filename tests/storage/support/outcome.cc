@@ -1,10 +1,8 @@
 #include "tests/storage/support/outcome.h"
 
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 
-#include <array>
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
@@ -12,8 +10,6 @@
 #include "storage/rocksdb_shard.h"
 #include "tests/spawn_self.h"
 #include "tests/storage/support/test_batches.h"
-
-extern char** environ;
 
 namespace andyx::storage::test {
 
@@ -64,15 +60,10 @@ Outcome outcome_of(const std::string& directory, const Expected& expected, Offse
 }
 
 Outcome outcome_in_child(const std::string& directory, const Expected& expected) {
-  std::string self = "/proc/self/exe", mode = "--outcome", path = directory,
-              end = std::to_string(expected.end), payload = std::to_string(expected.payload_bytes),
-              generation = std::to_string(expected.generation_bytes);
-  std::array<char*, 7> argv{self.data(),    mode.data(),       path.data(), end.data(),
-                            payload.data(), generation.data(), nullptr};
-  pid_t pid = -1;
-  if (andyx::test::spawn_self(&pid, nullptr, argv.data()) != 0) std::abort();
-  int status = 0;
-  if (waitpid(pid, &status, 0) != pid) std::abort();
+  andyx::test::SecondProcess child({"--outcome", directory, std::to_string(expected.end),
+                                    std::to_string(expected.payload_bytes),
+                                    std::to_string(expected.generation_bytes)});
+  const int status = child.wait();
   if (WIFEXITED(status)) return static_cast<Outcome>(WEXITSTATUS(status));
   return WTERMSIG(status) == SIGABRT ? Outcome::kAborted : Outcome::kOtherError;
 }

@@ -1,9 +1,8 @@
-// Batches with known contents, directories that go away, and observers that can be waited for.
+// Batches with known contents, and observers that can be waited for.
 #pragma once
 
 #include <condition_variable>
 #include <cstdlib>
-#include <filesystem>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -13,8 +12,15 @@
 #include "protocol/batch/batch_builder.h"
 #include "protocol/batch/batch_reader.h"
 #include "storage/storage_shard.h"
+#include "tests/integration/support/temp_dir.h"
 
 namespace andyx::storage::test {
+
+using andyx::test::files_in;
+using andyx::test::flip_bit;
+using andyx::test::overwrite;
+using andyx::test::read_file;
+using andyx::test::TempDir;
 
 // The payload of one record says where it belongs, and is as long as asked.
 inline std::string payload_at(LogId log, Offset offset, std::size_t bytes) {
@@ -61,33 +67,6 @@ inline bool is_expected(LogId log, const SharedBytes& bytes, std::size_t payload
   }
   return true;
 }
-
-class TempDir {
- public:
-  enum Where { kDisk, kMemory };  // memory: many small files, no real syncs
-
-  explicit TempDir(Where where = kDisk) {
-    const char* set = std::getenv("TMPDIR");
-    std::string base = set != nullptr ? set : "/tmp";
-    // A shard needs 512 MiB of free space, and containers often have much less shared memory.
-    if (where == kMemory && std::filesystem::exists("/dev/shm") &&
-        std::filesystem::space("/dev/shm").available > std::uintmax_t{1} << 30)
-      base = "/dev/shm";
-    std::string pattern = base + "/andyx-storage-XXXXXX";
-    if (mkdtemp(pattern.data()) == nullptr) std::abort();
-    path_ = pattern;
-  }
-  ~TempDir() {
-    std::error_code ignored;
-    std::filesystem::remove_all(path_, ignored);
-  }
-  TempDir(const TempDir&) = delete;
-  TempDir& operator=(const TempDir&) = delete;
-  const std::string& path() const { return path_; }
-
- private:
-  std::string path_;
-};
 
 // Remembers results in the order of their arrival.
 class Recorder final : public WriteObserver {

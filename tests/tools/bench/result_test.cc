@@ -1,5 +1,4 @@
 #include <doctest/doctest.h>
-#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -8,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/plain_socket.h"
 #include "tools/bench/plot/plot.h"
 #include "tools/bench/workload/processes.h"
 #include "tools/bench/workload/result.h"
@@ -148,19 +148,11 @@ TEST_CASE("a plot of nothing, of zeros or of one point is drawn; what is no repo
 }
 
 TEST_CASE("a process is found by the port that it listens on, and its use is read") {
-  const int listener = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  REQUIRE(listener >= 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
-  REQUIRE(::bind(listener, reinterpret_cast<const sockaddr*>(&address), size) == 0);
-  REQUIRE(::getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size) == 0);
-  const std::uint16_t port = ntohs(address.sin_port);
-  CHECK_FALSE(bench::find_listener(port).has_value());  // it does not listen yet
-  REQUIRE(::listen(listener, 1) == 0);
-  CHECK(bench::find_listener(port) == ::getpid());
-  ::close(listener);
+  const test::PlainSocket listener;
+  REQUIRE(listener.bind(0));
+  CHECK_FALSE(bench::find_listener(listener.port()).has_value());  // it does not listen yet
+  REQUIRE(listener.listen(1));
+  CHECK(bench::find_listener(listener.port()) == ::getpid());
   const auto usage = bench::read_usage(::getpid());
   REQUIRE(usage.has_value());
   CHECK(usage->rss_bytes > 0);

@@ -1,9 +1,9 @@
 #include <doctest/doctest.h>
 
-#include <filesystem>
 #include <fstream>
 #include <string>
 
+#include "tests/integration/support/temp_dir.h"
 #include "tools/bench/workload/payloads.h"
 #include "tools/bench/workload/workload.h"
 
@@ -100,8 +100,8 @@ TEST_CASE("random payloads are as random as they should be; each has the message
 }
 
 TEST_CASE("a payload file is found beside the workload; one of another size is refused") {
-  std::string directory = std::filesystem::temp_directory_path() / "andyx-payload-test-XXXXXX";
-  REQUIRE(::mkdtemp(directory.data()) != nullptr);
+  const test::TempDir files;
+  const std::string& directory = files.path();
   std::ofstream(directory + "/four.data") << "abcd";
   bench::Workload workload;
   workload.message_bytes = 4;
@@ -118,5 +118,4 @@ TEST_CASE("a payload file is found beside the workload; one of another size is r
   REQUIRE(generated.has_value());
   CHECK(generated->origin == "generated");
   CHECK(generated->pool.front().size() == 5);
-  std::filesystem::remove_all(directory);
 }

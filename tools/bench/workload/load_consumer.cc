@@ -45,7 +45,7 @@ void LoadConsumer::run() {
   last_confirmed_ns_ = net::monotonic_ns();
   // Messages that moved to another consumer are redelivered, and counted as duplicates.
   if (consumed && (confirmed || confirmed.error().code == ErrorCode::kNotYours)) return;
-  error_.keep(consumed ? confirmed.error() : consumed.error());
+  error_.note(consumed ? confirmed : consumed);
   goal_.stop = true;  // the others need not wait for what will not come
 }
 

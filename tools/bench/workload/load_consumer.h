@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "andyx/client.h"
-#include "tools/bench/workload/first_error.h"
+#include "protocol/base/first_error.h"
 #include "tools/bench/workload/payloads.h"
 #include "tools/bench/workload/recorder.h"
 #include "tools/bench/workload/sequence_check.h"

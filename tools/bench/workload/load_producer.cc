@@ -104,7 +104,7 @@ void LoadProducer::on_batch(const client::BatchOutcome& outcome) {
   TrackedPartition* tracked = setup_.is_tracked ? tracked_[outcome.partition].get() : nullptr;
   if (outcome.error != nullptr) {
     for (std::uint32_t i = 0; tracked != nullptr && i < outcome.count; ++i) tracked->due.pop();
-    error_.keep(*outcome.error);
+    error_.note(std::unexpected(*outcome.error));
     failed_.fetch_add(outcome.count, std::memory_order_relaxed);
     return;
   }

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "andyx/client.h"
+#include "protocol/base/first_error.h"
 #include "tools/bench/options.h"
 #include "tools/bench/workload/due_queue.h"
-#include "tools/bench/workload/first_error.h"
 #include "tools/bench/workload/payloads.h"
 #include "tools/bench/workload/recorder.h"
 

@@ -34,10 +34,8 @@ std::optional<Error> LoadSender::error() const {
 void LoadSender::run() {
   if (work_.measures_delay) ::prctl(PR_SET_TIMERSLACK, kTimerSlackNs, 0, 0, 0);
   started_ns_ = net::monotonic_ns();
-  if (const Status ended = send_until_the_end(); !ended) error_.keep(ended.error());
-  for (const auto& producer : producers_) {
-    if (const Status flushed = producer->flush(); !flushed) error_.keep(flushed.error());
-  }
+  error_.note(send_until_the_end());
+  for (const auto& producer : producers_) error_.note(producer->flush());
 }
 
 bool LoadSender::has_more() const {

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os/signal"
 	"strconv"
@@ -10,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/andyx/andyx/tools/measure/kafkaadmin"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -47,6 +50,15 @@ func (s *sender) flush(ctx context.Context) error {
 	return nil
 }
 
+// createTopic creates a topic with one partition, unless it exists.
+func createTopic(ctx context.Context, client *kgo.Client, name string) error {
+	err := kafkaadmin.CreateTopic(ctx, client, name, 1, 1)
+	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return fmt.Errorf("cannot create %s: %w", name, err)
+	}
+	return nil
+}
+
 func fill(ctx context.Context, client *kgo.Client, o options) (result, error) {
 	if err := createTopic(ctx, client, compactedTopic); err != nil {
 		return nil, err
@@ -54,7 +66,7 @@ func fill(ctx context.Context, client *kgo.Client, o options) (result, error) {
 	if o.apacheKafka {
 		// By default, an idle cleaner sleeps for 15 s, which would count as cleaning time.
 		pause := map[string]string{"log.cleaner.backoff.ms": "100"}
-		if err := configure(ctx, client, kmsg.ConfigResourceTypeBroker, "", pause); err != nil {
+		if err := kafkaadmin.Configure(ctx, client, kmsg.ConfigResourceTypeBroker, "", pause); err != nil {
 			return nil, err
 		}
 	}
@@ -70,7 +82,7 @@ func fill(ctx context.Context, client *kgo.Client, o options) (result, error) {
 		return nil, err
 	}
 	// Apache Kafka does not clean the active segment, so the last message has to start a new one.
-	if err := configure(ctx, client, kmsg.ConfigResourceTypeTopic, compactedTopic, map[string]string{"segment.ms": "1"}); err != nil {
+	if err := kafkaadmin.Configure(ctx, client, kmsg.ConfigResourceTypeTopic, compactedTopic, map[string]string{"segment.ms": "1"}); err != nil {
 		return nil, err
 	}
 	time.Sleep(configDelay)
@@ -79,7 +91,7 @@ func fill(ctx context.Context, client *kgo.Client, o options) (result, error) {
 }
 
 func compact(ctx context.Context, client *kgo.Client, _ options) (result, error) {
-	return result{}, configure(ctx, client, kmsg.ConfigResourceTypeTopic, compactedTopic, map[string]string{
+	return result{}, kafkaadmin.Configure(ctx, client, kmsg.ConfigResourceTypeTopic, compactedTopic, map[string]string{
 		"cleanup.policy":            "compact",
 		"min.cleanable.dirty.ratio": "0", // continue if the keys do not fit into one pass
 		"file.delete.delay.ms":      "0", // do not count replaced segments as extra disk space for a minute

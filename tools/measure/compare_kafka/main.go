@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/andyx/andyx/tools/measure/kafkaadmin"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 )
@@ -104,7 +105,7 @@ func measure(ctx context.Context, o *options) (result, error) {
 		return result{}, err
 	}
 	defer producer.Close()
-	if err := createTopic(ctx, producer, o); err != nil {
+	if err := kafkaadmin.CreateTopic(ctx, producer, o.name, o.partitions, o.replicas); err != nil {
 		return result{}, fmt.Errorf("cannot create %s: %w", o.name, err)
 	}
 	consumer, err := kgo.NewClient(o.seed(), kgo.ConsumeTopics(o.name))

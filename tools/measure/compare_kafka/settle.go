@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/andyx/andyx/tools/measure/kafkaadmin"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -34,7 +35,7 @@ func settle(ctx context.Context, o *options) (result, error) {
 		return result{}, err
 	}
 	defer admin.Close()
-	if err := createTopic(ctx, admin, o); err != nil {
+	if err := kafkaadmin.CreateTopic(ctx, admin, o.name, o.partitions, o.replicas); err != nil {
 		return result{}, fmt.Errorf("cannot create %s: %w", o.name, err)
 	}
 	state := &assignment{owners: map[int32]int{}}

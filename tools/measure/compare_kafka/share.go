@@ -3,13 +3,12 @@ package main
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/andyx/andyx/tools/measure/kafkaadmin"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
@@ -37,10 +36,11 @@ func share(ctx context.Context, o *options) (result, error) {
 		return result{}, err
 	}
 	defer producer.Close()
-	if err := createTopic(ctx, producer, o); err != nil {
+	if err := kafkaadmin.CreateTopic(ctx, producer, o.name, o.partitions, o.replicas); err != nil {
 		return result{}, fmt.Errorf("cannot create %s: %w", o.name, err)
 	}
-	if err := startAtEarliest(ctx, producer, o.name); err != nil {
+	earliest := map[string]string{"share.auto.offset.reset": "earliest"}
+	if err := kafkaadmin.Configure(ctx, producer, kmsg.ConfigResourceTypeGroupConfig, o.name, earliest); err != nil {
 		return result{}, fmt.Errorf("cannot configure the group: %w", err)
 	}
 	polling, finish := context.WithCancel(ctx)
@@ -80,24 +80,6 @@ func share(ctx context.Context, o *options) (result, error) {
 		err = *failure
 	}
 	return result{Messages: run.accepted.Load(), ElapsedS: elapsed.Seconds()}, err
-}
-
-func startAtEarliest(ctx context.Context, client *kgo.Client, group string) error {
-	config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	config.Name, config.Value = "share.auto.offset.reset", kmsg.StringPtr("earliest")
-	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
-	resource.Configs = append(resource.Configs, config)
-	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	request.Resources = append(request.Resources, resource)
-	response, err := request.RequestWith(ctx, client)
-	if err != nil {
-		return err
-	}
-	if len(response.Resources) != 1 {
-		return errors.New("the response does not describe the group")
-	}
-	return kerr.ErrorForCode(response.Resources[0].ErrorCode)
 }
 
 // writeBacklog sends messages whose payload begins with their number.

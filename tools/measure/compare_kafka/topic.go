@@ -2,44 +2,13 @@ package main
 
 import (
 	"context"
-	"errors"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const (
-	retryPause   = 200 * time.Millisecond
-	latestOffset = -1 // as the timestamp of ListOffsets
-)
-
-// createTopic creates the topic. It waits while a new cluster has fewer nodes than the topic has replicas.
-func createTopic(ctx context.Context, client *kgo.Client, o *options) error {
-	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = o.name, int32(o.partitions), int16(o.replicas)
-	request := kmsg.NewPtrCreateTopicsRequest()
-	request.Topics = append(request.Topics, topic)
-	for {
-		response, err := request.RequestWith(ctx, client)
-		if err != nil {
-			return err
-		}
-		if len(response.Topics) != 1 {
-			return errors.New("the response does not describe the topic")
-		}
-		err = kerr.ErrorForCode(response.Topics[0].ErrorCode)
-		if !errors.Is(err, kerr.InvalidReplicationFactor) {
-			return err
-		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
+const latestOffset = -1 // as the timestamp of ListOffsets
 
 // countStored returns the number of messages in the topic, as the servers count them.
 func countStored(ctx context.Context, client *kgo.Client, o *options) (int64, error) {

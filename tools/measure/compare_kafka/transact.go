@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/andyx/andyx/tools/measure/kafkaadmin"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 )
@@ -28,7 +29,7 @@ func transact(ctx context.Context, o *options) (result, error) {
 		defer producer.Close()
 		producers[i] = producer
 	}
-	if err := createTopic(ctx, producers[0], o); err != nil {
+	if err := kafkaadmin.CreateTopic(ctx, producers[0], o.name, o.partitions, o.replicas); err != nil {
 		return result{}, fmt.Errorf("cannot create %s: %w", o.name, err)
 	}
 	// The first transaction connects and finds the coordinator, so it is not measured.

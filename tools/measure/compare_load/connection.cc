@@ -24,7 +24,7 @@ std::unexpected<Error> io_error(const char* what) {
 }  // namespace
 
 Result<Connection> Connection::open(std::uint16_t port) {
-  bench::FileDescriptor socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  FileDescriptor socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (socket.get() < 0) return io_error("socket");
   sockaddr_in address{};
   address.sin_family = AF_INET;

@@ -35,13 +35,13 @@ class Connection {
   static constexpr std::size_t kEnoughQueued = 256 * 1024;
   static constexpr std::uint64_t kSilenceNs = 60'000'000'000;
 
-  explicit Connection(bench::FileDescriptor socket) : socket_(std::move(socket)) {}
+  explicit Connection(FileDescriptor socket) : socket_(std::move(socket)) {}
   // Waits for `most_ns` at most; false: nothing was possible by then.
   Result<bool> exchange_some(std::uint64_t most_ns);
   Status write_some();
   Status read_some();
 
-  bench::FileDescriptor socket_;
+  FileDescriptor socket_;
   std::string out_, in_;
   std::size_t sent_ = 0, taken_ = 0;
 };

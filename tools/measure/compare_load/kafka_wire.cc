@@ -1,8 +1,6 @@
 #include "tools/measure/compare_load/kafka_wire.h"
 
-#include <array>
-#include <cstring>
-
+#include "storage/files/crc32c.h"
 #include "tools/measure/compare_load/fields.h"
 
 namespace andyx::compare {
@@ -10,41 +8,6 @@ namespace {
 
 constexpr std::size_t kLengthEnd = 12;  // base offset and length, which counts what follows
 constexpr std::size_t kCrcEnd = 21;     // the checksum is of everything behind it
-
-#if defined(__x86_64__)
-__attribute__((target("sse4.2"))) std::uint32_t crc32c(std::string_view bytes) {
-  std::uint64_t crc = 0xFFFFFFFF;
-  while (bytes.size() >= sizeof(std::uint64_t)) {
-    std::uint64_t word = 0;
-    std::memcpy(&word, bytes.data(), sizeof word);
-    crc = __builtin_ia32_crc32di(crc, word);
-    bytes.remove_prefix(sizeof word);
-  }
-  auto narrow = static_cast<std::uint32_t>(crc);
-  for (const char byte : bytes) {
-    narrow = __builtin_ia32_crc32qi(narrow, static_cast<unsigned char>(byte));
-  }
-  return ~narrow;
-}
-#else
-std::uint32_t crc32c(std::string_view bytes) {
-  static const auto kTable = [] {
-    std::array<std::uint32_t, 256> table{};
-    for (std::uint32_t i = 0; i < table.size(); ++i) {
-      table[i] = i;
-      for (int bit = 0; bit < 8; ++bit) {
-        table[i] = table[i] >> 1 ^ ((table[i] & 1) != 0 ? 0x82F63B78u : 0);
-      }
-    }
-    return table;
-  }();
-  std::uint32_t crc = 0xFFFFFFFF;
-  for (const char byte : bytes) {
-    crc = crc >> 8 ^ kTable[(crc ^ static_cast<unsigned char>(byte)) & 0xFF];
-  }
-  return ~crc;
-}
-#endif
 
 }  // namespace
 
@@ -78,7 +41,7 @@ void KafkaBatch::seal(std::string& out, std::int64_t time_ms) {
   writer.integer(static_cast<std::int32_t>(kCrcEnd - kLengthEnd + checked.size()));
   writer.integer(std::int32_t{-1});  // leader epoch
   writer.integer(std::int8_t{2});    // format
-  writer.integer(crc32c(checked));
+  writer.integer(files::extend_crc32c(0, checked.data(), checked.size()));
   out += checked;
   records_.clear();
   count_ = 0;

@@ -1,18 +1,12 @@
 #include "tests/raft/store/support/child_store.h"
 
-#include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 
 #include "tests/raft/store/support/store_fixture.h"
 #include "tests/spawn_self.h"
-
-extern char** environ;
 
 namespace andyx::raft::test {
 
@@ -33,37 +27,10 @@ int run_child_store(const std::string& directory) {
   return 5;
 }
 
-ChildStore::ChildStore(const std::string& directory) {
-  std::array<int, 2> ends;
-  if (pipe(ends.data()) != 0) std::abort();
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-  posix_spawn_file_actions_addclose(&actions, ends[0]);
-  std::string self = "/proc/self/exe", mode = "--child-store", path = directory;
-  std::array<char*, 4> argv{self.data(), mode.data(), path.data(), nullptr};
-  if (andyx::test::spawn_self(&pid_, &actions, argv.data()) != 0) std::abort();
-  posix_spawn_file_actions_destroy(&actions);
-  ::close(ends[1]);
-  pipe_ = ends[0];
-}
-
-ChildStore::~ChildStore() {
-  if (pid_ > 0) {
-    ::kill(pid_, SIGKILL);
-    waitpid(pid_, nullptr, 0);
-  }
-  ::close(pipe_);
-}
-
-Index ChildStore::kill_after(std::size_t count) {
-  Index last = 0, index = 0;
-  for (std::size_t seen = 1; ::read(pipe_, &index, sizeof index) == sizeof index; ++seen) {
-    last = std::max(last, index);
-    if (seen == count) ::kill(pid_, SIGKILL);
-  }
-  waitpid(pid_, nullptr, 0);
-  pid_ = -1;
+Index kill_child_store_after(const std::string& directory, std::size_t count) {
+  andyx::test::SecondProcess child({"--child-store", directory});
+  Index last = 0;
+  for (const Index index : child.kill_after<Index>(count)) last = std::max(last, index);
   return last;
 }
 

@@ -1,8 +1,6 @@
 // A process that writes to a store until it is killed, and says on a pipe what was done.
 #pragma once
 
-#include <sys/types.h>
-
 #include <cstddef>
 #include <string>
 
@@ -14,17 +12,7 @@ namespace andyx::raft::test {
 // % 3.
 int run_child_store(const std::string& directory);
 
-class ChildStore {
- public:
-  explicit ChildStore(const std::string& directory);
-  ~ChildStore();
-
-  // Reads until so many were done; then kills the child and reads the rest. The last one done.
-  Index kill_after(std::size_t count);
-
- private:
-  pid_t pid_ = -1;
-  int pipe_ = -1;
-};
+// Starts the child, kills it after `count` writes, and returns the last index that it reported.
+Index kill_child_store_after(const std::string& directory, std::size_t count);
 
 }  // namespace andyx::raft::test

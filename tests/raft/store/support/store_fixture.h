@@ -9,47 +9,40 @@
 #include <condition_variable>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <memory>
 #include <mutex>
 #include <random>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "protocol/base/limits.h"
 #include "raft/store/raft_store.h"
 #include "storage/files/twin_place.h"
+#include "tests/integration/support/temp_dir.h"
+#include "tests/integration/support/wait_until.h"
 #include "tests/storage/files/support/live_copy.h"
 
 namespace andyx::raft::test {
+
+using andyx::test::files_in;
+using andyx::test::overwrite;
+using andyx::test::read_file;
+using andyx::test::write_file;
 
 // Where the second slot of a watermark begins.
 inline constexpr std::size_t kSlotBytes = 4096 + limits::kMaxRaftRoundCopyBytes;
 
 class TempDir {
  public:
-  enum Where { kDisk, kMemory };  // memory: no real syncs
+  using enum andyx::test::TempDir::Where;
 
-  explicit TempDir(Where where = kMemory) {
-    const char* set = std::getenv("TMPDIR");
-    std::string base = set != nullptr ? set : "/tmp";
-    if (where == kMemory && std::filesystem::exists("/dev/shm")) base = "/dev/shm";
-    std::string pattern = base + "/andyx-raft-store-XXXXXX";
-    if (mkdtemp(pattern.data()) == nullptr) std::abort();
-    root_ = pattern;
+  explicit TempDir(andyx::test::TempDir::Where where = kMemory) : root_(where) {
     std::filesystem::create_directory(path());
   }
-  ~TempDir() {
-    std::error_code ignored;
-    std::filesystem::remove_all(root_, ignored);
-  }
-  TempDir(const TempDir&) = delete;
-  TempDir& operator=(const TempDir&) = delete;
-  std::string path() const { return root_ + "/here"; }  // second copies go beside it
+  std::string path() const { return root_.file("here"); }  // second copies go beside it
 
  private:
-  std::string root_;
+  andyx::test::TempDir root_;
 };
 
 inline StoreOptions options_at(const std::string& path) {
@@ -157,22 +150,7 @@ inline void write_and_wait(RaftStore& store, StoreWrite write) {
 }
 
 inline void wait_until(const std::function<bool()>& condition) {
-  for (int i = 0; i < 60'000; ++i) {
-    if (condition()) return;
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  }
-  FAIL("waited for 60 s");
-}
-
-inline std::vector<std::string> files_in(const std::string& directory, const std::string& ending) {
-  std::vector<std::string> out;
-  for (const auto& entry : std::filesystem::recursive_directory_iterator(directory)) {
-    std::error_code gone;
-    const std::string path = entry.path().string();
-    if (entry.is_regular_file(gone) && path.ends_with(ending)) out.push_back(path);
-  }
-  std::ranges::sort(out);
-  return out;
+  REQUIRE(andyx::test::wait_until(condition, std::chrono::seconds(60)));
 }
 
 // Without its second copies.
@@ -187,30 +165,13 @@ inline void copy_both_as_killed(const std::string& from, const std::string& to) 
     FAIL("the files of " << from << " never stood still");
 }
 
-inline std::string read_file(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  return {std::istreambuf_iterator<char>(in), {}};
-}
-
-inline void write_file(const std::string& path, const std::string& contents) {
-  std::ofstream(path, std::ios::binary | std::ios::trunc) << contents;
-}
-
-inline void overwrite(const std::string& path, std::size_t at, const std::string& bytes) {
-  std::string contents = read_file(path);
-  contents.replace(at, bytes.size(), bytes);
-  write_file(path, contents);
-}
-
 // In the tables that have `needle`, in place, as a disk does it; false: none has.
 inline bool damage_in(const std::string& directory, const std::string& needle) {
   bool damaged = false;
   for (const std::string& table : files_in(directory, ".sst")) {
     const std::size_t at = read_file(table).find(needle);
     if (at == std::string::npos) continue;
-    std::fstream file(table, std::ios::in | std::ios::out | std::ios::binary);
-    file.seekp(static_cast<std::streamoff>(at));
-    file << "damage";
+    overwrite(table, at, "damage");
     damaged = true;
   }
   return damaged;

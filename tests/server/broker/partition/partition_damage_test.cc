@@ -16,6 +16,14 @@ namespace {
 constexpr std::uint32_t kStream = 1;
 constexpr auto kMode = protocol::SubscriptionMode::nonresilient;
 
+// An open partition with a subscription from its start.
+struct Subscribed : PartitionHarness {
+  explicit Subscribed(KeptDisk& disk) : PartitionHarness(disk.open()) {
+    subscribe(protocol::StartKind::earliest, kMode);
+    open();
+  }
+};
+
 // Three messages in each batch.
 void produce(PartitionHarness& harness, int batches) {
   for (int i = 0; i < batches; ++i) harness.produce({0, 0, 0});
@@ -57,15 +65,11 @@ Offset store_change(PartitionHarness& harness,
 TEST_CASE("alone, a partition loses the batch that is damaged, says so, and goes on behind it") {
   KeptDisk disk;
   {
-    PartitionHarness harness(disk.open());
-    harness.subscribe(protocol::StartKind::earliest, kMode);
-    harness.open();
+    Subscribed harness(disk);
     produce(harness, 10);
   }
   disk.damage(data_log(kPartition), 13);
-  PartitionHarness harness(disk.open());
-  harness.subscribe(protocol::StartKind::earliest, kMode);
-  harness.open();
+  Subscribed harness(disk);
   attach(harness);
   CHECK(harness.until([&] { return harness.subscription().core().stats().in_flight == 27; }));
   harness.run([&] {
@@ -94,9 +98,7 @@ TEST_CASE("what was lost is known after a restart, and a subscription that begin
     CHECK(harness.until([&] { return harness.partition().lost_messages().count() == 3; }));
     CHECK(harness.until([&] { return harness.shard().lost().empty(); }));
   }
-  PartitionHarness harness(disk.open());
-  harness.subscribe(protocol::StartKind::earliest, kMode);
-  harness.open();
+  Subscribed harness(disk);
   attach(harness);
   harness.run([&] {
     CHECK(harness.partition().lost_messages().ranges() == std::vector<OffsetRange>{{0, 2}});
@@ -108,9 +110,7 @@ TEST_CASE("a damaged answer is asked for again, and costs no other") {
   KeptDisk disk;
   Offset answer = 0;
   {
-    PartitionHarness harness(disk.open());
-    harness.subscribe(protocol::StartKind::earliest, kMode);
-    harness.open();
+    Subscribed harness(disk);
     produce(harness, 10);
     attach(harness);
     REQUIRE(harness.until([&] { return harness.subscription().core().stats().in_flight == 30; }));
@@ -120,9 +120,7 @@ TEST_CASE("a damaged answer is asked for again, and costs no other") {
     acknowledge(harness, {{5, 6}});
   }
   disk.damage(internal_log(kPartition), answer);
-  PartitionHarness harness(disk.open());
-  harness.subscribe(protocol::StartKind::earliest, kMode);
-  harness.open();
+  Subscribed harness(disk);
   REQUIRE(harness.until([&] { return harness.subscription().ready(); }));
   harness.run([&] {
     const auto state = harness.subscription().core().state();
@@ -134,9 +132,7 @@ TEST_CASE("a corrupt record of a reset does not bring the earlier acknowledgemen
   KeptDisk disk;
   Offset reset = 0;
   {
-    PartitionHarness harness(disk.open());
-    harness.subscribe(protocol::StartKind::earliest, kMode);
-    harness.open();
+    Subscribed harness(disk);
     produce(harness, 10);
     const auto deliver_all = [&] {
       attach(harness);
@@ -151,9 +147,7 @@ TEST_CASE("a corrupt record of a reset does not bring the earlier acknowledgemen
     acknowledge(harness, {{0, 4}});
   }
   disk.damage(internal_log(kPartition), reset);
-  PartitionHarness harness(disk.open());
-  harness.subscribe(protocol::StartKind::earliest, kMode);
-  harness.open();
+  Subscribed harness(disk);
   REQUIRE(harness.until([&] { return harness.subscription().ready(); }));
   harness.run([&] { CHECK(harness.subscription().core().floor() == 5); });
 }
@@ -163,9 +157,7 @@ TEST_CASE("a delayed message is not skipped if the record that it became due is 
   const DueKey due{net::wall_time_us() + kHour, 1};
   Offset matured = 0;
   {
-    PartitionHarness harness(disk.open());
-    harness.subscribe(protocol::StartKind::earliest, kMode);
-    harness.open();
+    Subscribed harness(disk);
     harness.produce({0});
     attach(harness);
     REQUIRE(harness.until([&] { return harness.subscription().core().stats().in_flight == 1; }));
@@ -184,9 +176,7 @@ TEST_CASE("a delayed message is not skipped if the record that it became due is 
     }
   }
   disk.damage(internal_log(kPartition), matured);
-  PartitionHarness harness(disk.open());
-  harness.subscribe(protocol::StartKind::earliest, kMode);
-  harness.open();
+  Subscribed harness(disk);
   attach(harness);
   CHECK(harness.until([&] { return harness.subscription().core().stats().in_flight == 3; }));
   harness.run([&] { CHECK(harness.subscription().core().floor() == 1); });
@@ -196,9 +186,7 @@ TEST_CASE("dead letters do not reuse the sequence numbers of a corrupt record") 
   KeptDisk disk;
   Offset last = 0;
   {
-    PartitionHarness harness(disk.open());
-    harness.subscribe(protocol::StartKind::earliest, kMode);
-    harness.open();
+    Subscribed harness(disk);
     REQUIRE(harness.until([&] { return harness.subscription().ready(); }));
     for (const std::uint64_t letters : {3, 7}) {
       last = store_change(harness, [&](SubscriptionCore& core) {
@@ -208,9 +196,7 @@ TEST_CASE("dead letters do not reuse the sequence numbers of a corrupt record") 
     }
   }
   disk.damage(internal_log(kPartition), last);
-  PartitionHarness harness(disk.open());
-  harness.subscribe(protocol::StartKind::earliest, kMode);
-  harness.open();
+  Subscribed harness(disk);
   REQUIRE(harness.until([&] { return harness.subscription().ready(); }));
   harness.run([&] {
     CHECK(harness.subscription().core().state().dead_lettered >= 7);
@@ -242,9 +228,7 @@ TEST_CASE("a damaged snapshot of the subscriptions costs nothing: there is the o
   for (Offset at = 1; at < kMessages; at += 2) answered.push_back({at, at});
   const auto log = internal_log(kPartition);
   {
-    PartitionHarness harness(disk.open());
-    harness.subscribe(protocol::StartKind::earliest, kMode);
-    harness.open();
+    Subscribed harness(disk);
     harness.produce(std::vector<TimeUs>(kMessages), 1);
     attach(harness);
     REQUIRE(harness.until(
@@ -270,9 +254,7 @@ TEST_CASE("a damaged snapshot of the subscriptions costs nothing: there is the o
     CHECK(*content->snapshot > shard->log_state(log)->start_offset);
     disk.damage(log, *content->snapshot);
   }
-  PartitionHarness harness(disk.open());
-  harness.subscribe(protocol::StartKind::earliest, kMode);
-  harness.open();
+  Subscribed harness(disk);
   REQUIRE(harness.until([&] { return harness.subscription().ready(); }));
   answered.erase(answered.begin());  // 0 and 1 are below the floor
   harness.run([&] {

@@ -1,9 +1,9 @@
 #include "tests/sim/cluster/kafka/records.h"
 
-#include <charconv>
 #include <string>
 
 #include "protocol/net/loop.h"
+#include "protocol/text/numbers.h"
 #include "server/kafka/wire/reader.h"
 #include "tests/sim/cluster/runtime/history.h"
 
@@ -13,12 +13,6 @@ namespace {
 
 std::string encode_value(std::int64_t value) {
   return std::to_string(value) + std::string(value % 53 == 0 ? 2'000 : value % 40, '.');
-}
-
-std::int64_t leading_number(std::string_view text) {
-  std::uint32_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
 }
 
 DecodedBatch decode_body(ByteSpan body, std::int64_t base_offset, std::int32_t leader_epoch) {
@@ -36,8 +30,9 @@ DecodedBatch decode_body(ByteSpan body, std::int64_t base_offset, std::int32_t l
     if (decoded.fields.has(batch::KafkaFields::kControl)) {
       decoded.is_abort_marker = record.key->ends_with('\0');
     } else {
-      decoded.records.push_back({leading_number(*record.key), decode_value(record.value),
-                                 base_offset + record.offset_delta, leader_epoch});
+      decoded.records.push_back({leading_number<std::uint32_t>(*record.key),
+                                 decode_value(record.value), base_offset + record.offset_delta,
+                                 leader_epoch});
     }
   }
   return decoded;
@@ -77,7 +72,7 @@ std::vector<DecodedBatch> decode_batches(const SharedBytes& bytes) {
 
 std::int64_t decode_value(std::string_view text) {
   if (batch::is_null(text)) return kTombstone;
-  const std::int64_t value = leading_number(text);
+  const std::int64_t value = leading_number<std::uint32_t>(text);
   if (text != encode_value(value)) violation("kafka-corrupt", "value {} has changed", value);
   return value;
 }

@@ -1,4 +1,4 @@
-// The first error of a worker. Any thread.
+// The first error of concurrent work. Any thread.
 #pragma once
 
 #include <mutex>
@@ -6,13 +6,13 @@
 
 #include "protocol/base/error.h"
 
-namespace andyx::bench {
+namespace andyx {
 
 class FirstError {
  public:
-  void keep(const Error& error) {
+  void note(const Status& status) {
     const std::lock_guard lock(mutex_);
-    if (!error_) error_ = error;
+    if (!status && !error_) error_ = status.error();
   }
   std::optional<Error> get() const {
     const std::lock_guard lock(mutex_);
@@ -24,4 +24,4 @@ class FirstError {
   std::optional<Error> error_;
 };
 
-}  // namespace andyx::bench
+}  // namespace andyx
