@@ -1,5 +1,8 @@
 #include "clients/text/show_group.h"
 
+#include <map>
+#include <set>
+
 #include "clients/text/show.h"
 #include "clients/text/table.h"
 #include "clients/text/time_text.h"
@@ -29,15 +32,37 @@ GroupTotals totals_of(const client::GroupInfo& group) {
 
 std::string lag_time_text(std::uint64_t ms) { return ms == 0 ? "-" : tools::short_duration_ms(ms); }
 
+// The coordinator knows the offset of a consumer group even if the partition's main is unavailable.
+bool has_known_offset(const client::SubscriptionInfo& topic,
+                      const client::SubscriptionPartitionInfo& partition) {
+  return is_kafka_group(topic.name) || is_reported(partition);
+}
+
+// Returns the reasons why the lag of a group is unknown.
+std::vector<std::string> unknown_lag_notes(const client::GroupInfo& group) {
+  std::vector<std::string> notes;
+  for (const client::SubscriptionInfo& topic : group.topics) {
+    std::map<std::string, std::vector<std::uint32_t>> reasons;
+    for (const auto& each : topic.partitions) {
+      if (!is_reported(each)) reasons[each.blocked].push_back(each.partition);
+    }
+    for (const auto& [reason, partitions] : reasons)
+      notes.push_back("the lag is unknown on " + partitions_text(partitions) + " of " +
+                      topic_name(topic.topic) + ": " + reason);
+  }
+  return notes;
+}
+
 Json group_partitions_json(const client::SubscriptionInfo& topic) {
   Json partitions = Json::array();
   for (const auto& each : topic.partitions) {
     const auto if_known = [&each](std::uint64_t value) {
       return is_reported(each) ? Json(value) : Json();
     };
+    const bool has_offset = each.has_position && has_known_offset(topic, each);
     partitions.push_back(
         {{"partition", each.partition},
-         {"offset", each.has_position ? if_known(each.stray_offset.value_or(each.floor)) : Json()},
+         {"offset", has_offset ? Json(each.stray_offset.value_or(each.floor)) : Json()},
          {"end_offset", if_known(each.committed_offset)},
          {"lag_messages", if_known(each.lag_messages)},
          {"lag_ms", if_known(each.lag_ms)},
@@ -47,7 +72,9 @@ Json group_partitions_json(const client::SubscriptionInfo& topic) {
 }
 
 std::string offset_cell(const client::SubscriptionPartitionInfo& partition) {
-  if (partition.stray_offset) return number(*partition.stray_offset) + " (out of range)";
+  // Without the main, the range is unknown, and every offset other than 0 counts as stray.
+  if (partition.stray_offset)
+    return number(*partition.stray_offset) + (is_reported(partition) ? " (out of range)" : "");
   return partition.has_position ? number(partition.floor) : "-";
 }
 
@@ -67,6 +94,7 @@ Json group_json(const client::GroupInfo& group, bool details) {
     json["topics"].push_back({{"topic", topic_url(topic.topic)}, {"subscription", topic.name}});
     if (details) json["topics"].back()["partitions"] = group_partitions_json(topic);
   }
+  if (const auto notes = unknown_lag_notes(group); !notes.empty()) json["note"] = notes.front();
   if (!details) return json;
   json["configs"] = group.configs;
   json["members"] = Json::array();
@@ -85,14 +113,18 @@ std::string groups_table(const std::vector<client::GroupInfo>& groups, bool wide
       {"GROUP", "?NAMESPACE", "TYPE", "STATE", ">MEMBERS", ">TOPICS", ">LAG", ">LAG-TIME"}, wide);
   const bool only_default = std::ranges::all_of(
       groups, [](const auto& group) { return group.name_space == "default/default/default"; });
+  std::set<std::string> notes;
   for (const client::GroupInfo& group : groups) {
+    for (std::string& note : unknown_lag_notes(group)) notes.insert(std::move(note));
     const GroupTotals totals = totals_of(group);
     table.add({group.id, only_default && !wide ? "" : group.name_space, group.type, group.state,
                number(group.member_count), number(group.topics.size()),
                totals.is_known ? number(totals.lag) : "?",
                totals.is_known ? lag_time_text(totals.lag_ms) : "?"});
   }
-  return table.text();
+  std::string text = table.text();
+  for (const std::string& note : notes) text += note_line(note);
+  return text;
 }
 
 std::string group_table(const client::GroupInfo& group, bool wide) {
@@ -107,7 +139,8 @@ std::string group_table(const client::GroupInfo& group, bool wide) {
       const auto if_known = [&each](const std::string& value) {
         return is_reported(each) ? value : "?";
       };
-      partitions.add({topic_name(topic.topic), number(each.partition), if_known(offset_cell(each)),
+      partitions.add({topic_name(topic.topic), number(each.partition),
+                      has_known_offset(topic, each) ? offset_cell(each) : "?",
                       if_known(number(each.committed_offset)),
                       if_known(each.has_position ? number(each.lag_messages) : "-"),
                       if_known(lag_time_text(each.lag_ms)), number(each.filtered),

@@ -24,6 +24,13 @@ groups:
         annotations:
           summary: "{{ $labels.topic }} has partitions without a main (leader), which cannot be read or written"
           action: "Run andyx-cli cluster status, and restart the offline nodes. Until then, the reported lag does not include these partitions."
+      - alert: AndyXGroupCoordinatorsMissing
+        expr: max(andyx_kafka_missing_group_coordinators{job="andyx"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Group coordinators are unavailable, so some Kafka groups cannot commit offsets"
+          action: "Run andyx-cli cluster status, and restart the offline nodes. Until then, the lag of these groups may be outdated or missing, and soft retention deletes nothing."
       - alert: AndyXStorageDown
         expr: andyx_storage_up{job="andyx"} == 0 or on (instance) andyx_disk_writable{job="andyx"} == 0
         for: 10s

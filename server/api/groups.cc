@@ -60,6 +60,24 @@ class GroupLister : public std::enable_shared_from_this<GroupLister> {
  private:
   bool is_single() const { return !wanted_.id.empty(); }
 
+  // Reads the next coordinator that is not known to be unavailable, or finishes the list.
+  void read_after(std::uint32_t partition) {
+    for (std::uint32_t next = partition + 1; next < kGroupPartitions; ++next) {
+      if (!unavailable_[next]) return read(next, {});
+    }
+    done_(std::move(listing_));
+  }
+
+  // Finds all unavailable coordinators together, because waiting for each would take too long.
+  void skip(std::uint32_t partition) {
+    here_.node().group_positions.promptly(
+        here_, [self = shared_from_this(), partition](const KnownGroups& groups) {
+          self->unavailable_ |= groups->missing;
+          self->listing_.note = missing_groups_note(self->unavailable_.set(partition));
+          self->read_after(partition);
+        });
+  }
+
   void read(std::uint32_t partition, const GroupKey& after) {
     fetch_group_page(here_, partition, {.name_space = wanted_.name_space, .id = wanted_.id}, after,
                      [self = shared_from_this(), partition](Result<GroupPage> page) {
@@ -70,6 +88,7 @@ class GroupLister : public std::enable_shared_from_this<GroupLister> {
   void receive(std::uint32_t partition, Result<GroupPage> page) {
     Session* const session = here_.find_session(session_id_);
     if (session == nullptr) return done_(fail(ErrorCode::kConnectionLost, "the session has ended"));
+    if (!page && wanted_.partial && !is_single()) return skip(partition);
     if (!page) return done_(std::unexpected(page.error()));
     const std::optional<GroupKey> last =
         page->more && !page->groups.empty() ? std::optional(page->groups.back().key) : std::nullopt;
@@ -81,7 +100,7 @@ class GroupLister : public std::enable_shared_from_this<GroupLister> {
       if (!is_single() || view.key.id == wanted_.id) add(*session, std::move(view));
     }
     if (last) return read(partition, *last);
-    if (!is_single() && partition + 1 < kGroupPartitions) return read(partition + 1, {});
+    if (!is_single()) return read_after(partition);
     done_(std::move(listing_));
   }
 
@@ -131,6 +150,7 @@ class GroupLister : public std::enable_shared_from_this<GroupLister> {
   const GroupSelection wanted_;
   Done<GroupListing> done_;
   GroupListing listing_;
+  CoordinatorSet unavailable_;
   std::size_t bytes_ = 0;
   std::optional<Shares> shares_;
 };

@@ -30,12 +30,14 @@ struct GroupDescription {
 struct GroupListing {
   std::vector<GroupDescription> groups;
   bool more = false;
+  std::string note{};  // why groups may be missing
 };
 struct GroupSelection {
   std::string name_space{};  // empty: all
   std::string id{};          // only this group, with its members and configurations; empty: all
   GroupKey after{};          // the last group of the previous page
   std::size_t limit = 1'000;
+  bool partial = false;  // an unavailable coordinator gives a note instead of an error
 };
 // Returns a page of the cluster's groups that the session may see, in the order of their
 // coordinators.

@@ -176,8 +176,9 @@ void keep_worst_of_each_topic(std::vector<LaggingSubscription>& all) {
 void lagging_here(CoreLoop& here, const std::shared_ptr<const Image>& /*image*/,
                   Done<Lagging> done) {
   const auto parts = std::make_shared<std::vector<Part>>(here.node().loops.size());
+  const auto missing = std::make_shared<CoordinatorSet>();
   const Keep all = std::make_shared<OnLastRelease>(
-      here, [parts, &node = here.node(), done = std::move(done)]() mutable {
+      here, [parts, missing, &node = here.node(), done = std::move(done)]() mutable {
         Gathering sum;
         for (Part& part : *parts) {
           for (LaggingSubscription& one : part) {
@@ -187,17 +188,24 @@ void lagging_here(CoreLoop& here, const std::shared_ptr<const Image>& /*image*/,
         Lagging lagging = sum.release();
         keep_worst_of_each_topic(lagging.subscriptions);
         lagging.warnings = warnings_of(node);
+        if (missing->any()) {
+          lagging.warnings.push_back({std::string(kGroupsMissing), "", "",
+                                      missing_groups_note(*missing),
+                                      "Start the nodes that are offline."});
+        }
         done(std::move(lagging));
       });
-  here.node().group_positions.recent(here, [&here, parts, all](const Result<KnownGroups>& found) {
-    for (std::size_t i = 0; i < parts->size(); ++i) {
-      CoreLoop& loop = *here.node().loops[i];
-      loop.net_loop().post([&loop, groups = found.value_or(nullptr), part = &(*parts)[i], all] {
-        look_at(loop, *part, all);
-        if (groups) look_at_groups(loop, *groups, *part, all);
+  here.node().group_positions.promptly(
+      here, [&here, parts, missing, all](const KnownGroups& groups) {
+        *missing = groups->missing;
+        for (std::size_t i = 0; i < parts->size(); ++i) {
+          CoreLoop& loop = *here.node().loops[i];
+          loop.net_loop().post([&loop, groups, part = &(*parts)[i], all] {
+            look_at(loop, *part, all);
+            look_at_groups(loop, *groups, *part, all);
+          });
+        }
       });
-    }
-  });
 }
 
 void alternate_topics(std::vector<LaggingSubscription>& all) {

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/api/admission.h"
@@ -31,6 +32,9 @@ struct Lagging {
   std::vector<NodeId> silent;  // nodes that are offline, too old, or did not respond
   std::vector<NodeWarning> warnings{};
 };
+
+// The code of the warning that a node could not query every group coordinator.
+inline constexpr std::string_view kGroupsMissing = "groups_missing";
 
 inline constexpr std::size_t kMostLagging = 500;  // that a node tells
 

@@ -36,7 +36,7 @@ CompactionMeasures measure_compaction(Partition& replica) {
 // One loop's part; written on that loop.
 class Look {
  public:
-  Look(CoreLoop& loop, bool each_partition, const GroupsByTopic* groups, LoopMeasures& to,
+  Look(CoreLoop& loop, bool each_partition, const GroupsByTopic& groups, LoopMeasures& to,
        Keep keep)
       : loop_(loop),
         each_partition_(each_partition),
@@ -95,13 +95,13 @@ class Look {
       budget->next_partition();
     for (const auto& [id, subscription] : partition.subscriptions())
       look_at(partition, *subscription, topic.subscriptions[id]);
-    if (groups_ != nullptr) look_at_groups(partition, topic);
+    look_at_groups(partition, topic);
   }
 
   // Groups at the same offset share their reads.
   void look_at_groups(Partition& partition, TopicMeasures& topic) {
-    const auto monitored = groups_->monitored(*topic.topic);
-    topic.unmonitored_groups = groups_->of(partition.topic_id()).size() - monitored.size();
+    const auto monitored = groups_.monitored(*topic.topic);
+    topic.unmonitored_groups = groups_.of(partition.topic_id()).size() - monitored.size();
     Readers& all = readers_[partition.topic_id()];
     while (all.size() < monitored.size()) {
       const std::string& name = monitored[all.size()]->name;
@@ -166,7 +166,7 @@ class Look {
 
   CoreLoop& loop_;
   const bool each_partition_;
-  const GroupsByTopic* const groups_;  // null if a coordinator is unavailable
+  const GroupsByTopic& groups_;
   LoopMeasures& to_;
   const Keep keep_;
   ReadBudget subscription_reads_, age_reads_, size_reads_;
@@ -219,14 +219,14 @@ void measure(Admitted<Action::kMetrics> admitted, bool each_partition,
     std::erase_if(all->topics, [](const auto& each) { return each.second.topic == nullptr; });
     done(*all);
   });
-  here.node().group_positions.recent(
-      here, [&here, each_partition, all, keep](const Result<KnownGroups>& found) {
+  here.node().group_positions.promptly(
+      here, [&here, each_partition, all, keep](const KnownGroups& groups) {
+        all->missing_group_coordinators = static_cast<std::uint32_t>(groups->missing.count());
         for (std::size_t i = 0; i < all->loops.size(); ++i) {
           CoreLoop& loop = *here.node().loops[i];
-          loop.net_loop().post(
-              [&loop, each_partition, groups = found.value_or(nullptr), to = &all->loops[i], keep] {
-                Look(loop, each_partition, groups.get(), *to, keep).run();
-              });
+          loop.net_loop().post([&loop, each_partition, groups, to = &all->loops[i], keep] {
+            Look(loop, each_partition, *groups, *to, keep).run();
+          });
         }
       });
 }

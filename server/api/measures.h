@@ -69,6 +69,7 @@ struct LoopMeasures {
 struct NodeMeasures {
   std::vector<LoopMeasures> loops;  // their topics are in `topics`
   std::map<TopicId, TopicMeasures> topics;
+  std::uint32_t missing_group_coordinators = 0;
 };
 void measure(Admitted<Action::kMetrics> admitted, bool each_partition,
              std::move_only_function<void(const NodeMeasures&)> done);

@@ -10,6 +10,7 @@
 #include "server/broker/calls/ask_mains.h"
 #include "server/broker/follow.h"
 #include "server/broker/group/group_lag.h"
+#include "server/broker/group/group_listing.h"
 #include "server/broker/group/group_losses.h"
 #include "server/broker/partition/visible_lag.h"
 #include "server/broker/session.h"
@@ -157,9 +158,8 @@ SubscriptionRecord record_of(const GroupOnTopic& group) {
   return record;
 }
 
-Result<Describing> find_group(std::shared_ptr<const Topic> topic, const GroupsByTopic& groups,
+Result<Describing> find_group(std::shared_ptr<const Topic> topic, const GroupOnTopic* group,
                               const std::string& name) {
-  const GroupOnTopic* const group = groups.find(topic->id, name);
   if (group == nullptr) {
     return fail(ErrorCode::kUnknownSubscription,
                 "no Kafka group named " + name + " reads " + topic->name.url());
@@ -182,25 +182,23 @@ void find_any(CoreLoop& here, std::string_view topic, std::string_view name,
   if (!is_kafka_group(name)) return done(find(here, topic, name));
   const auto found = here.image().topic_named(topic);
   if (!found) return done(std::unexpected(found.error()));
-  here.node().group_positions.latest(
-      here, [topic = *found, name = std::string(name),
-             done = std::move(done)](const Result<KnownGroups>& groups) mutable {
-        if (!groups) return done(std::unexpected(groups.error()));
-        done(find_group(std::move(topic), **groups, name));
-      });
+  fetch_group_on_topic(here, **found, std::string(name),
+                       [topic = *found, name = std::string(name),
+                        done = std::move(done)](const Result<GroupsByTopic::Group>& group) mutable {
+                         if (!group) return done(std::unexpected(group.error()));
+                         done(find_group(std::move(topic), group->get(), name));
+                       });
 }
 
 // Adds the members of a share group, which its group coordinator knows.
 void find_share_members(CoreLoop& here, const Describing& to, net::Task done) {
-  here.node().group_positions.latest(
-      here, [to, done = std::move(done)](const Result<KnownGroups>& groups) mutable {
-        if (!groups) {
-          to->consumers.note = "the group's coordinator is unavailable: " + groups.error().message;
-          return done();
-        }
-        const GroupOnTopic* found = (*groups)->find(to->topic->id, to->record->name);
-        if (found == nullptr) return done();
-        for (const GroupOnTopic::Member& member : found->members)
+  fetch_group_on_topic(
+      here, *to->topic, to->record->name,
+      [to, done = std::move(done)](const Result<GroupsByTopic::Group>& group) mutable {
+        if (!group)
+          to->consumers.note = "the group's coordinator is unavailable: " + group.error().message;
+        if (!group || *group == nullptr) return done();
+        for (const GroupOnTopic::Member& member : (*group)->members)
           to->consumers.consumers.push_back({.name = member.name, .address = member.address});
         done();
       });
@@ -316,17 +314,20 @@ void list_subscriptions(Admitted<Action::kSubscriptionList> admitted,
   const auto found = admitted.image().topic_named(admitted.resource().path);
   if (!found) return done(std::unexpected(found.error()));
   CoreLoop& here = admitted.loop();
-  here.node().group_positions.recent(here, [&here, topic = *found, done = std::move(done)](
-                                               const Result<KnownGroups>& groups) mutable {
-    SubscriptionsOfTopic list{.topic = topic, .records = {}};
-    for (const SubscriptionRecord& record : topic->subscriptions)
-      list.records.push_back(with_group_settings(here.image(), *topic, record));
-    if (groups) {
-      for (const auto& group : (*groups)->of(topic->id)) list.records.push_back(record_of(*group));
-    }
-    std::ranges::sort(list.records, {}, &SubscriptionRecord::name);
-    done(std::move(list));
-  });
+  here.node().group_positions.recent(
+      here, [&here, topic = *found, done = std::move(done)](const KnownGroups& groups) mutable {
+        SubscriptionsOfTopic list{
+            .topic = topic, .records = {}, .note = missing_groups_note(groups->missing)};
+        for (const SubscriptionRecord& record : topic->subscriptions)
+          list.records.push_back(with_group_settings(here.image(), *topic, record));
+        // Clients describe every entry, which would fail without the group's coordinator.
+        for (const auto& group : groups->of(topic->id)) {
+          if (!groups->missing[group_partition(key_of_group(*group, *topic), kGroupPartitions)])
+            list.records.push_back(record_of(*group));
+        }
+        std::ranges::sort(list.records, {}, &SubscriptionRecord::name);
+        done(std::move(list));
+      });
 }
 
 // ---- Changing ----

@@ -56,8 +56,9 @@ void delete_subscription(Admitted<Action::kSubscriptionDelete> admitted, StatusD
 struct SubscriptionsOfTopic {
   std::shared_ptr<const Topic> topic;
   std::vector<SubscriptionRecord> records;  // in the order of their names
+  std::string note{};                       // why Kafka groups may be missing
 };
-// Omits the Kafka groups while one of their coordinators is unavailable.
+// Omits the Kafka groups whose coordinators are unavailable.
 void list_subscriptions(Admitted<Action::kSubscriptionList> admitted,
                         Done<SubscriptionsOfTopic> done);
 // Within limits::kNodeGatherMs: a partition whose main does not answer is listed with the reason.

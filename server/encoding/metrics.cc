@@ -255,6 +255,10 @@ void write_kafka(MetricText& text, const NodeMeasures& measures) {
     for (const auto& [key, count] : loop.counters.kafka_rejected_connections)
       sum.kafka_rejected_connections[key] += count;
   }
+  text.family("andyx_kafka_missing_group_coordinators", kGauge,
+              "Number of group coordinators that did not respond to this node. The lag of their "
+              "Kafka groups is computed from the last known offsets, or is missing.");
+  text.add(measures.missing_group_coordinators);
   text.family("andyx_kafka_requests", kCounter,
               "Number of Kafka protocol requests received, by request type.");
   for (const auto& [request, count] : sum.kafka_requests)

@@ -16,14 +16,16 @@ void handle(Admitted<Action::kGroupList> admitted, const protocol::KafkaGroupLis
       std::move(admitted),
       {.name_space = GetString(body.name_space()),
        .id = GetString(body.id()),
-       .after = {GetString(body.after_name_space()), GetString(body.after_id())}},
+       .after = {GetString(body.after_name_space()), GetString(body.after_id())},
+       .partial = body.partial()},
       then<GroupListing>(std::move(reply), [](const GroupListing& listing, Reply to) {
         to.body(protocol::Body::KafkaGroupReply, [&](flatbuffers::FlatBufferBuilder& builder) {
           std::vector<Made<protocol::KafkaGroupInfo>> groups;
           groups.reserve(listing.groups.size());
           for (const GroupDescription& group : listing.groups)
             groups.push_back(make_info(builder, group));
-          return protocol::CreateKafkaGroupReplyDirect(builder, &groups, listing.more);
+          return protocol::CreateKafkaGroupReplyDirect(builder, &groups, listing.more,
+                                                       listing.note.c_str());
         });
       }));
 }

@@ -95,7 +95,7 @@ void handle(Admitted<Action::kSubscriptionList> admitted, const protocol::Subscr
           infos.reserve(list.records.size());
           for (const SubscriptionRecord& record : list.records)
             infos.push_back(make_info(builder, *list.topic, record));
-          return protocol::CreateSubscriptionReply(builder, builder.CreateVector(infos));
+          return protocol::CreateSubscriptionReplyDirect(builder, &infos, list.note.c_str());
         });
       }));
 }

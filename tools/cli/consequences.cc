@@ -59,10 +59,12 @@ Count messages_before(client::Admin& admin, const Result<client::TopicInfo>& top
 
 std::string contents_of(client::Admin& admin, const std::string& name,
                         const Result<client::TopicInfo>& topic) {
-  const auto subscriptions = admin.list_subscriptions(name);
+  std::string note;
+  const auto subscriptions = admin.list_subscriptions(name, note);
   return topic_url(name) + " with " +
          count_text(messages_before(admin, topic, client::Start::latest()), "message") + " and " +
-         count_text(subscriptions ? Count(subscriptions->size()) : std::nullopt, "subscription");
+         count_text(subscriptions && note.empty() ? Count(subscriptions->size()) : std::nullopt,
+                    "subscription");
 }
 
 using Subscriptions = std::vector<client::SubscriptionInfo>;

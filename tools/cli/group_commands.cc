@@ -85,12 +85,10 @@ Result<std::string> move_group(Session& session, const client::GroupInfo& group,
                     {"partitions", rows}});
 }
 
-}  // namespace
-
-Outcome list_groups(Session& session, const GroupOptions& options) {
+Outcome print_groups(Session& session, const GroupOptions& options, std::string& note) {
   // Without their namespaces, only the ids of one namespace can be used in other commands.
-  auto groups = session.client.groups().list(options.names ? session.kafka_namespace()
-                                                           : session.options.name_space);
+  auto groups = session.client.groups().list(
+      options.names ? session.kafka_namespace() : session.options.name_space, note);
   if (!groups) return std::unexpected(groups.error());
   if (options.names) {
     std::string ids;
@@ -104,7 +102,20 @@ Outcome list_groups(Session& session, const GroupOptions& options) {
   if (!session.json()) return print(groups_table(*groups, session.options.wide));
   Json list = Json::array();
   for (const client::GroupInfo& group : *groups) list.push_back(group_json(group, false));
-  return print(json_line({{"groups", list}}));
+  Json json{{"groups", list}};
+  if (!note.empty()) json["note"] = note;
+  return print(json_line(json));
+}
+
+}  // namespace
+
+Outcome list_groups(Session& session, const GroupOptions& options) {
+  std::string note;
+  Outcome printed = print_groups(session, options, note);
+  if (!printed || note.empty()) return printed;
+  // Scripts rely on the status 0 for a complete list.
+  print_note(note);
+  return tools::kTimedOut;
 }
 
 Outcome describe_group(Session& session, const GroupOptions& options) {

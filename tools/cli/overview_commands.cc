@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "clients/text/show.h"
+#include "tools/cli/print_result.h"
 #include "tools/cli/topic_pattern.h"
 #include "tools/cli/watch.h"
 
@@ -109,27 +110,31 @@ Result<std::vector<TopicStats>> look_at_topics(Session& session, const std::stri
 
 // Of one topic, or of all topics in the default namespace, if there is one.
 Result<std::vector<client::SubscriptionInfo>> find_subscriptions(Session& session,
-                                                                 const std::string& topic) {
-  if (!topic.empty()) return session.client.admin().list_subscriptions(topic);
+                                                                 const std::string& topic,
+                                                                 std::string& note) {
+  if (!topic.empty()) return session.client.admin().list_subscriptions(topic, note);
   const auto topics = find_topics(session.client.admin(),
                                   session.options.name_space.empty() ? "" : session.full_name("*"));
   if (!topics) return std::unexpected(topics.error());
   std::vector<std::vector<client::SubscriptionInfo>> found(topics->size());
+  std::vector<std::string> notes(topics->size());
   const Status asked = for_each_at_once(topics->size(), [&](std::size_t at) -> Status {
-    auto list = session.client.admin().list_subscriptions((*topics)[at].topic);
+    auto list = session.client.admin().list_subscriptions((*topics)[at].topic, notes[at]);
     if (!list && !is_gone(list.error())) return std::unexpected(list.error());
     if (list) found[at] = std::move(*list);
     return {};
   });
   if (!asked) return std::unexpected(asked.error());
+  if (!notes.empty()) note = std::ranges::max(notes);
   std::vector<client::SubscriptionInfo> all;
   for (auto& list : found) std::ranges::move(list, std::back_inserter(all));
   return all;
 }
 
 Result<std::vector<client::SubscriptionInfo>> look_at_subscriptions(Session& session,
-                                                                    const std::string& topic) {
-  auto subscriptions = find_subscriptions(session, topic);
+                                                                    const std::string& topic,
+                                                                    std::string& note) {
+  auto subscriptions = find_subscriptions(session, topic, note);
   if (!subscriptions) return subscriptions;
   const Status asked =
       ask_for_each(*subscriptions, [&session](const client::SubscriptionInfo& subscription) {
@@ -162,16 +167,23 @@ Outcome run_command(Session& session, const TopicList& command) {
 
 Outcome run_command(Session& session, const SubscriptionList& command) {
   return watch(session, command, [&]() -> Result<std::string> {
+    std::string note;
     if (command.names && !session.json()) {
-      const auto named = session.client.admin().list_subscriptions(command.topic);
+      const auto named = session.client.admin().list_subscriptions(command.topic, note);
       if (!named) return std::unexpected(named.error());
+      if (!note.empty()) print_note(note);
       return subscription_names(*named);
     }
-    auto found = look_at_subscriptions(session, command.topic);
+    auto found = look_at_subscriptions(session, command.topic, note);
     if (!found) return std::unexpected(found.error());
-    if (session.json()) return json_line(subscriptions_json(*found));
+    if (session.json()) {
+      Json json = subscriptions_json(*found);
+      if (!note.empty()) json["note"] = note;
+      return json_line(json);
+    }
     for (client::SubscriptionInfo& row : *found) row.topic = session.short_name(row.topic);
-    return subscriptions_table(*found, command.topic.empty(), session.options.wide);
+    return subscriptions_table(*found, command.topic.empty(), session.options.wide) +
+           note_line(note);
   });
 }
 

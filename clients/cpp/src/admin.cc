@@ -358,10 +358,21 @@ Status Admin::delete_subscription(const std::string& topic, const std::string& n
 }
 
 Result<std::vector<SubscriptionInfo>> Admin::list_subscriptions(const std::string& topic) {
+  std::string note;
+  return list_subscriptions(topic, note);
+}
+
+Result<std::vector<SubscriptionInfo>> Admin::list_subscriptions(const std::string& topic,
+                                                                std::string& note) {
   const auto path = path_of(topic);
   if (!path) return std::unexpected(path.error());
-  return ask_all<SubscriptionInfo>(*impl_, request(protocol::CreateSubscriptionList, *path),
-                                   Repeat::kYes, subscriptions_of);
+  return ask_all<SubscriptionInfo>(
+      *impl_, request(protocol::CreateSubscriptionList, *path), Repeat::kYes,
+      [&note](const ReplyFrame& reply) {
+        const auto* body = reply.frame->body_as_SubscriptionReply();
+        note = flatbuffers::GetString(body != nullptr ? body->note() : nullptr);
+        return subscriptions_of(reply);
+      });
 }
 
 Result<SubscriptionInfo> Admin::describe_subscription(const std::string& topic,

@@ -21,15 +21,35 @@ Status check_group_request(ClientImpl& client, const std::string& name_space,
   return require_group_support(client);
 }
 
+// Accepts a partial page only if `note` is not null.
 Result<Page<GroupInfo>> ask_groups(ClientImpl& client, const std::string& name_space,
-                                   const std::string& id, const GroupInfo& after) {
-  return ask<Page<GroupInfo>>(
-      client, 0,
-      request(protocol::CreateKafkaGroupList, name_space, id, after.name_space, after.id),
-      Repeat::kYes, [](const ReplyFrame& reply) {
-        return page_of(reply.frame->body_as_KafkaGroupReply(), &protocol::KafkaGroupReply::groups,
-                       group_info);
-      });
+                                   const std::string& id, const GroupInfo& after,
+                                   std::string* note) {
+  return ask<Page<GroupInfo>>(client, 0,
+                              request(protocol::CreateKafkaGroupList, name_space, id,
+                                      after.name_space, after.id, note != nullptr),
+                              Repeat::kYes, [note](const ReplyFrame& reply) {
+                                const auto* body = reply.frame->body_as_KafkaGroupReply();
+                                if (note != nullptr && note->empty() && body != nullptr)
+                                  *note = flatbuffers::GetString(body->note());
+                                return page_of(body, &protocol::KafkaGroupReply::groups,
+                                               group_info);
+                              });
+}
+
+Result<std::vector<GroupInfo>> ask_all_groups(ClientImpl& client, const std::string& name_space,
+                                              std::string* note) {
+  ANDYX_TRY(require_group_support(client));
+  std::vector<GroupInfo> all;
+  for (bool more = true; more;) {
+    auto page = ask_groups(client, name_space, {}, all.empty() ? GroupInfo{} : all.back(), note);
+    if (!page) return std::unexpected(page.error());
+    more = page->more && !page->entries.empty();
+    std::ranges::move(page->entries, std::back_inserter(all));
+  }
+  std::ranges::sort(all, {},
+                    [](const GroupInfo& group) { return std::tie(group.name_space, group.id); });
+  return all;
 }
 
 }  // namespace
@@ -64,24 +84,18 @@ GroupInfo group_info(const protocol::KafkaGroupInfo& in) {
 Groups Client::groups() { return Groups(impl_); }
 
 Result<std::vector<GroupInfo>> Groups::list(const std::string& name_space) {
-  if (auto supported = require_group_support(*impl_); !supported)
-    return std::unexpected(supported.error());
-  std::vector<GroupInfo> all;
-  for (bool more = true; more;) {
-    auto page = ask_groups(*impl_, name_space, {}, all.empty() ? GroupInfo{} : all.back());
-    if (!page) return std::unexpected(page.error());
-    more = page->more && !page->entries.empty();
-    std::ranges::move(page->entries, std::back_inserter(all));
-  }
-  std::ranges::sort(all, {},
-                    [](const GroupInfo& group) { return std::tie(group.name_space, group.id); });
-  return all;
+  return ask_all_groups(*impl_, name_space, nullptr);
+}
+
+Result<std::vector<GroupInfo>> Groups::list(const std::string& name_space, std::string& note) {
+  note.clear();
+  return ask_all_groups(*impl_, name_space, &note);
 }
 
 Result<GroupInfo> Groups::describe(const std::string& name_space, const std::string& id) {
   if (auto possible = check_group_request(*impl_, name_space, id); !possible)
     return std::unexpected(possible.error());
-  auto page = ask_groups(*impl_, name_space, id, {});
+  auto page = ask_groups(*impl_, name_space, id, {}, nullptr);
   if (!page) return std::unexpected(page.error());
   if (!page->entries.empty()) return std::move(page->entries.front());
   return fail(ErrorCode::kUnknownSubscription, name_space + " has no group named " + id,

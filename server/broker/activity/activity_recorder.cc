@@ -230,11 +230,10 @@ void ActivityRecorder::tick(CoreLoop& first) {
   if (sampling_ || end_ms == sampled_ms_ || first.draining()) return;
   sampling_ = true;
   sampled_ms_ = end_ms;
-  first.node().group_positions.recent(first,
-                                      [this, &first, end_ms](const Result<KnownGroups>& groups) {
-                                        if (groups) groups_ = *groups;
-                                        if (!first.draining()) sample(first, end_ms);
-                                      });
+  first.node().group_positions.recent(first, [this, &first, end_ms](KnownGroups groups) {
+    groups_ = std::move(groups);
+    if (!first.draining()) sample(first, end_ms);
+  });
 }
 
 void ActivityRecorder::sample(CoreLoop& first, std::int64_t end_ms) {

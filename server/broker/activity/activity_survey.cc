@@ -87,8 +87,7 @@ void survey_node(CoreLoop& here, const ActivityQuery& query,
       here, [asked, parts, history = node.activity->history(), done = std::move(done)]() mutable {
         done(report_of_states(*parts, *asked, *history));
       });
-  node.group_positions.recent(here, [&node, asked, parts, keep](const Result<KnownGroups>& found) {
-    const KnownGroups groups = found.value_or(std::make_shared<GroupsByTopic>());
+  node.group_positions.promptly(here, [&node, asked, parts, keep](const KnownGroups& groups) {
     for (const auto& loop : node.loops) {
       loop->net_loop().post([&owner = *loop, groups, asked, parts, keep] {
         for (const auto& [id, partition] : owner.partitions()) {

@@ -1,5 +1,7 @@
 #include "server/broker/group/group_index.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <tuple>
@@ -36,6 +38,13 @@ std::tuple<bool, TimeUs, std::string_view> rank_of_group(const GroupOnTopic& gro
 }
 
 }  // namespace
+
+std::string missing_groups_note(CoordinatorSet missing) {
+  if (missing.none()) return {};
+  return fmt::format(
+      "{} of {} group coordinators did not respond, so Kafka groups may be missing or outdated",
+      missing.count(), missing.size());
+}
 
 std::vector<GroupsByTopic::Group> split_by_topic(const Image& image, const GroupView& group) {
   std::map<TopicId, GroupOnTopic> found;

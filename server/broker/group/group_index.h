@@ -5,6 +5,7 @@
 #pragma once
 
 #include <array>
+#include <bitset>
 #include <cstdint>
 #include <limits>
 #include <map>
@@ -41,6 +42,11 @@ struct GroupOnTopic {
   std::optional<Offset> offset_of(std::uint32_t partition) const;
 };
 
+// A set of group coordinators, by their partitions of the group topic.
+using CoordinatorSet = std::bitset<kGroupPartitions>;
+// Returns the note for a result that lacks these coordinators, which is empty if it lacks none.
+std::string missing_groups_note(CoordinatorSet missing);
+
 class GroupsByTopic {
  public:
   using Group = std::shared_ptr<const GroupOnTopic>;
@@ -61,6 +67,8 @@ class GroupsByTopic {
   // When the query started, by net::boottime_ns(). The result includes every commit that was
   // confirmed before. The default is for a cluster without groups, which needs no query.
   std::uint64_t queried_ns = std::numeric_limits<std::uint64_t>::max();
+  // The coordinators that did not respond. Their groups are as last reported, or absent.
+  CoordinatorSet missing;
 
  private:
   friend class GroupIndex;

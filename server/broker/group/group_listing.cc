@@ -7,10 +7,12 @@
 #include <optional>
 #include <utility>
 
+#include "protocol/base/kafka_group_name.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/group/group_coordinator.h"
+#include "server/core/metadata/share_subscription.h"
 
 namespace andyx::server {
 namespace {
@@ -93,8 +95,9 @@ class GroupCollection : public std::enable_shared_from_this<GroupCollection> {
 void read_group_changes(CoreLoop& here, std::span<const GroupCursor> cursors, VisitGroupPage visit,
                         StatusDone done) {
   std::vector<GroupCollection::Read> reads;
-  for (const PartitionRecord& record : here.image().group_topic()->partitions())
-    reads.push_back({{record.index, {.since = cursors[record.index]}}});
+  for (const PartitionRecord& record : here.image().group_topic()->partitions()) {
+    if (record.main != 0) reads.push_back({{record.index, {.since = cursors[record.index]}}});
+  }
   std::make_shared<GroupCollection>(here, std::move(visit), std::move(done))
       ->start(std::move(reads));
 }
@@ -110,6 +113,39 @@ void fetch_group_page(CoreLoop& here, std::uint32_t partition, const GroupQuery&
   };
   std::make_shared<GroupCollection>(here, keep, std::move(finish))
       ->start({{.request = {partition, query, after}, .only_one_page = true}});
+}
+
+void fetch_group_on_topic(CoreLoop& here, const Topic& topic, const std::string& name,
+                          Done<GroupsByTopic::Group> done) {
+  if (!here.image().group_topic()) return done(GroupsByTopic::Group());
+  std::vector<GroupCollection::Read> reads;
+  const auto add_read = [&](const GroupKey& key) {
+    reads.push_back({{group_partition(key, kGroupPartitions),
+                      {.topic = topic.id, .name_space = key.name_space, .id = key.id}}});
+  };
+  if (is_share_group(name)) {
+    auto [name_space, id] = share_group_of(name, topic.name);
+    add_read({std::move(name_space), std::move(id)});
+  } else {
+    add_read(key_of_group({.name = name}, topic));
+    // Such a name can also be the path of a group in another namespace.
+    if (std::ranges::count(percent_decoded(name), '/') >= 3)
+      add_read(key_of_group({.name = name, .is_foreign = true}, topic));
+  }
+  const auto owed = std::make_shared<Done<GroupsByTopic::Group>>(std::move(done));
+  const auto search = [&here, id = topic.id, name, owed](std::uint32_t, const GroupPage& page) {
+    for (const GroupView& view : page.groups) {
+      for (const auto& part : split_by_topic(here.image(), view)) {
+        if (*owed && part->topic == id && part->name == name) std::exchange(*owed, nullptr)(part);
+      }
+    }
+  };
+  const auto finish = [owed](const Status& read) {
+    if (!*owed) return;
+    if (!read) return (*owed)(std::unexpected(read.error()));
+    (*owed)(GroupsByTopic::Group());
+  };
+  std::make_shared<GroupCollection>(here, search, finish)->start(std::move(reads));
 }
 
 void collect_local_groups(CoreLoop& here, const GroupQuery& query,

@@ -15,13 +15,15 @@ namespace {
 struct GroupsResponse {
   std::vector<client::GroupInfo> groups;
   bool is_single = false;
-  std::string next;
+  std::string next, note;
 
   cli::Json body() const {
     if (is_single) return cli::group_json(groups.front(), true);
     cli::Json list = cli::Json::array();
     for (const client::GroupInfo& group : groups) list.push_back(cli::group_json(group, false));
-    return with_next({{"groups", list}}, next);
+    cli::Json page{{"groups", list}};
+    if (!note.empty()) page["note"] = note;
+    return with_next(std::move(page), next);
   }
 };
 
@@ -51,6 +53,7 @@ void show_groups(AdminCall& call, const GroupSelection& wanted) {
                    .specific_remedy = "Check its id and its namespace at /api/v3/groups."}));
     const auto response = std::make_shared<GroupsResponse>();
     response->is_single = is_single;
+    response->note = listing->note;
     for (const GroupDescription& group : listing->groups)
       response->groups.push_back(client_value(client::group_info, group));
     if (listing->more)
@@ -68,7 +71,8 @@ void get_groups(AdminCall& call) {
   const GroupSelection wanted{
       .name_space = query.text("namespace").value_or(""),
       .after = {page.after.substr(0, slash), percent_decoded(page.after.substr(slash + 1))},
-      .limit = page.limit};
+      .limit = page.limit,
+      .partial = query.flag("partial").value_or(false)};
   if (!call.failed(query.finish())) show_groups(call, wanted);
 }
 
@@ -114,17 +118,17 @@ void delete_one_group(AdminCall& call) {
 
 void add_groups(std::vector<Route>& routes) {
   const std::string one = below(kComponent, "/groups/{group}");
-  routes.insert(
-      routes.end(),
-      {{"GET", "/api/v3/groups", by_api<get_groups>,
-        "List the Kafka groups and their lag, unsorted", "namespace limit after", "", "groups"},
-       {"GET", one, by_api<get_group>, "Describe the Kafka group, including its members and lag",
-        "", "", "group"},
-       {"PATCH", one, by_api<patch_group>, "Set configurations of the Kafka group", "",
-        "group_configs", "group_configs"},
-       {"DELETE", one, by_api<delete_one_group>, "Delete the Kafka group"},
-       {"POST", one + "/reset", by_api<post_group_reset>, "Reset the Kafka group on one topic", "",
-        "group_reset", "group_offsets"}});
+  routes.insert(routes.end(),
+                {{"GET", "/api/v3/groups", by_api<get_groups>,
+                  "List the Kafka groups and their lag, unsorted", "namespace limit after partial",
+                  "", "groups"},
+                 {"GET", one, by_api<get_group>,
+                  "Describe the Kafka group, including its members and lag", "", "", "group"},
+                 {"PATCH", one, by_api<patch_group>, "Set configurations of the Kafka group", "",
+                  "group_configs", "group_configs"},
+                 {"DELETE", one, by_api<delete_one_group>, "Delete the Kafka group"},
+                 {"POST", one + "/reset", by_api<post_group_reset>,
+                  "Reset the Kafka group on one topic", "", "group_reset", "group_offsets"}});
 }
 
 }  // namespace andyx::server::http

@@ -27,13 +27,16 @@ cli::Json subscription_text(const Described& subscription) {
 
 // Describes the subscriptions from `index` on, because their lag is known to the mains.
 void describe_each(AdminCall& call, const std::shared_ptr<std::vector<SubscriptionInfo>>& infos,
-                   std::size_t index, const std::string& next) {
-  if (index == infos->size())
-    return call.respond(json(with_next(cli::subscriptions_json(*infos), next)));
+                   std::size_t index, const std::string& next, const std::string& note) {
+  if (index == infos->size()) {
+    cli::Json body = cli::subscriptions_json(*infos);
+    if (!note.empty()) body["note"] = note;
+    return call.respond(json(with_next(std::move(body), next)));
+  }
   call.name = (*infos)[index].name;
   call.run(server::describe_subscription, [=](AdminCall& same, const Result<Described>& one) {
     if (one) (*infos)[index] = client_value(client::subscription_info, **one);
-    describe_each(same, infos, index + 1, next);
+    describe_each(same, infos, index + 1, next, note);
   });
 }
 
@@ -47,7 +50,7 @@ void list_subscriptions(AdminCall& call) {
     for (const SubscriptionRecord& record : list->records)
       infos->push_back(client_value(client::subscription_info, *list->topic, record));
     const std::string next = page.cut(*infos, [](const SubscriptionInfo& one) { return one.name; });
-    describe_each(same, infos, 0, next);
+    describe_each(same, infos, 0, next, list->note);
   });
 }
 

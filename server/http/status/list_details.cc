@@ -26,6 +26,7 @@ void respond_with_rows(AdminCall& call, const char* name, Listing& listing,
   cli::Json body{{name, cli::Json::array()}};
   for (ListedRow& row : listing.rows) body[name].push_back(std::move(row.json));
   body.update(further_fields);
+  if (!listing.note.empty()) body["note"] = listing.note;
   call.respond(json(with_next(std::move(body), listing.next)));
 }
 

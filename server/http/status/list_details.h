@@ -42,6 +42,7 @@ struct ListedRow {
 struct Listing {
   std::vector<ListedRow> rows{};  // ordered by name
   std::string next{};
+  std::string note{};  // why Kafka groups may be missing
   bool details = false;
   // For topics. In an order that has no pages, `rows` has all matching topics.
   TopicOrder order{};

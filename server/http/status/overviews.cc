@@ -61,7 +61,10 @@ Result<Response> count(Session& session, const Request& request, const GroupsByT
                              : what == "topics"    ? topics
                              : what == "producers" ? producers
                                                    : subscriptions;
-  return json(cli::json_line({{"count", number}}));
+  cli::Json body{{"count", number}};
+  if (what == "subscriptions" && groups.missing.any())
+    body["note"] = missing_groups_note(groups.missing);
+  return json(cli::json_line(body));
 }
 
 // "web/OrDers" has "order", and "order web".
@@ -106,6 +109,7 @@ Result<SharedListing> list_topics_of_all(Session& session, const Request& reques
   listing->details = query.flag("details").value_or(false);
   listing->order = TopicOrder::of(query);
   listing->limit = page.limit;
+  listing->note = missing_groups_note(groups.missing);
   if (auto good = query.finish(); !good) return std::unexpected(good.error());
   const bool has_pages = listing->order.is_by_name();
   if (!has_pages && (!listing->details || !page.after.empty())) {
@@ -160,7 +164,11 @@ void lagging_json(Admitted<Action::kOverview> admitted, std::uint64_t limit,
                       {"blocked", one.blocked},
                       {"blocked_code", blocked_reason(one.blocked).code}});
     }
-    done(cli::json_line({{"subscriptions", std::move(list)}, {"silent_nodes", lagging.silent}}));
+    cli::Json body{{"subscriptions", std::move(list)}, {"silent_nodes", lagging.silent}};
+    for (const NodeWarning& warning : lagging.warnings) {
+      if (warning.code == kGroupsMissing) body["note"] = warning.summary;
+    }
+    done(cli::json_line(body));
   };
   lagging_everywhere(std::move(admitted), std::move(gathered));
 }
@@ -225,21 +233,22 @@ Result<SharedListing> list_subscriptions_of_all(Session& session, const Request&
                                                 const GroupsByTopic& groups) {
   Input query = Input::query(request);
   const GroupsByTopic* details = query.flag("details").value_or(false) ? &groups : nullptr;
-  return list_all(session, std::move(query), "subscription", details,
-                  [&groups](const Topic& topic) {
-                    NameList names;
-                    for (const SubscriptionRecord& record : topic.subscriptions)
-                      names.emplace_back(record.name);
-                    for (const auto& group : groups.of(topic.id)) names.emplace_back(group->name);
-                    std::ranges::sort(names);
-                    return names;
-                  });
+  auto listing =
+      list_all(session, std::move(query), "subscription", details, [&groups](const Topic& topic) {
+        NameList names;
+        for (const SubscriptionRecord& record : topic.subscriptions)
+          names.emplace_back(record.name);
+        for (const auto& group : groups.of(topic.id)) names.emplace_back(group->name);
+        std::ranges::sort(names);
+        return names;
+      });
+  if (listing) (*listing)->note = missing_groups_note(groups.missing);
+  return listing;
 }
 
 void respond_as_is(AdminCall& call, const Response& response) { call.respond(response); }
 
-// Serves an overview of this node's metadata and of the Kafka groups. The groups are omitted while
-// one of their coordinators is unavailable.
+// Serves an overview of this node's metadata and of the Kafka groups.
 template <auto show, auto respond>
 void overview(AdminCall& call) {
   using Outcome = std::invoke_result_t<decltype(show), Session&, Request, GroupsByTopic>;
@@ -247,13 +256,12 @@ void overview(AdminCall& call) {
                             Done<typename Outcome::value_type> done) {
     CoreLoop& loop = admitted.loop();
     // `done` keeps the call alive, and with it the request.
-    loop.node().group_positions.recent(
-        loop, [&loop, id = admitted.session().id(), request,
-               done = std::move(done)](const Result<KnownGroups>& groups) mutable {
-          const GroupsByTopic none;
-          if (Session* const still = loop.find_session(id))
-            done(show(*still, *request, groups ? **groups : none));
-        });
+    loop.node().group_positions.recent(loop,
+                                       [&loop, id = admitted.session().id(), request,
+                                        done = std::move(done)](const KnownGroups& groups) mutable {
+                                         if (Session* const still = loop.find_session(id))
+                                           done(show(*still, *request, *groups));
+                                       });
   };
   call.run(
       +operation,

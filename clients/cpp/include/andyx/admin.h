@@ -285,6 +285,9 @@ class Admin {
                                               const SubscriptionChange& change);
   Status delete_subscription(const std::string& topic, const std::string& name);
   Result<std::vector<SubscriptionInfo>> list_subscriptions(const std::string& topic);
+  // Both lists omit the Kafka groups of unavailable coordinators. In that case, this sets `note`.
+  Result<std::vector<SubscriptionInfo>> list_subscriptions(const std::string& topic,
+                                                           std::string& note);
   Result<SubscriptionInfo> describe_subscription(const std::string& topic, const std::string& name);
   // `partition` -1: all of them. Like a purge, it may still take effect after an error.
   Status reset_subscription(const std::string& topic, const std::string& name, Start to,

@@ -40,6 +40,8 @@ class Groups {
  public:
   // Returns the groups of one namespace, or of all, in the order of their namespaces and ids.
   Result<std::vector<GroupInfo>> list(const std::string& name_space = {});
+  // Does not fail if a coordinator is unavailable, but returns the other groups and sets `note`.
+  Result<std::vector<GroupInfo>> list(const std::string& name_space, std::string& note);
   Result<GroupInfo> describe(const std::string& name_space, const std::string& id);
   // Describes the group on each of its topics, which takes one request for each.
   Status add_lag(GroupInfo& group);

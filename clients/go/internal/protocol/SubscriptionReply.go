@@ -53,14 +53,25 @@ func (rcv *SubscriptionReply) SubscriptionsLength() int {
 	return 0
 }
 
+func (rcv *SubscriptionReply) Note() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(6))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func SubscriptionReplyStart(builder *flatbuffers.Builder) {
-	builder.StartObject(1)
+	builder.StartObject(2)
 }
 func SubscriptionReplyAddSubscriptions(builder *flatbuffers.Builder, subscriptions flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(subscriptions), 0)
 }
 func SubscriptionReplyStartSubscriptionsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func SubscriptionReplyAddNote(builder *flatbuffers.Builder, note flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(1, flatbuffers.UOffsetT(note), 0)
 }
 func SubscriptionReplyEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

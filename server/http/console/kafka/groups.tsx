@@ -76,7 +76,10 @@ const kColumns: Column<Group>[] = [
 ];
 
 export function Groups() {
-  const { data, problem } = usePage<{ groups: Group[]; next?: string }>("/groups", { match: null });
+  const { data, problem } = usePage<{ groups: Group[]; next?: string; note?: string }>("/groups", {
+    match: null,
+    partial: true,
+  });
   const rows = data && [...data.groups].sort((a, b) => a.group.localeCompare(b.group));
   return (
     <>
@@ -86,6 +89,7 @@ export function Groups() {
         <Link to={["subscriptions"]}>list of all readers</Link>.
       </p>
       <ErrorBox problem={problem} />
+      {data?.note && <p className="soft">{data.note}.</p>}
       <Table columns={kColumns} rows={rows} rowKey={pathOfGroup} empty="There are no Kafka groups." />
       <Pager next={data?.next} />
     </>

@@ -41,14 +41,16 @@ const kColumns: Column<Row>[] = [
 
 export function Subscriptions() {
   const searching = useQuery().has("match");
-  const { data, problem } = usePage<{ subscriptions: Row[]; next?: string }>("/activities/subscriptions", {
-    details: true,
-  });
+  const { data, problem } = usePage<{ subscriptions: Row[]; next?: string; note?: string }>(
+    "/activities/subscriptions",
+    { details: true },
+  );
   return (
     <>
       <PageHeading title="Subscriptions" />
       <SearchBox label="Search subscriptions" />
       <ErrorBox problem={problem} />
+      {data?.note && <p className="soft">{data.note}.</p>}
       <Table
         columns={kColumns}
         rows={data?.subscriptions}

@@ -51,7 +51,10 @@ function createSubscription(topic: string[]) {
 
 export function SubscriptionsTab({ topic }: { topic: string[] }) {
   const query = { limit: 50, after: useQuery().get("after") };
-  const { data, problem } = useGet<{ subscriptions: Row[]; next?: string }>(`${pathOf(topic)}/subscriptions`, query);
+  const { data, problem } = useGet<{ subscriptions: Row[]; next?: string; note?: string }>(
+    `${pathOf(topic)}/subscriptions`,
+    query,
+  );
   const columns: Column<Row>[] = [
     {
       title: "Subscription",
@@ -71,6 +74,7 @@ export function SubscriptionsTab({ topic }: { topic: string[] }) {
         </Button>
       </div>
       <ErrorBox problem={problem} />
+      {data?.note && <p className="soft">{data.note}.</p>}
       <Table
         columns={columns}
         rows={data?.subscriptions}

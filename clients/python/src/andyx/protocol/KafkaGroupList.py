@@ -52,7 +52,14 @@ class KafkaGroupList(object):
             return self._tab.String(o + self._tab.Pos)
         return None
 
-def KafkaGroupListStart(builder): builder.StartObject(4)
+    # KafkaGroupList
+    def Partial(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(12))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def KafkaGroupListStart(builder): builder.StartObject(5)
 def Start(builder):
     return KafkaGroupListStart(builder)
 def KafkaGroupListAddNameSpace(builder, nameSpace): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(nameSpace), 0)
@@ -67,6 +74,9 @@ def AddAfterNameSpace(builder, afterNameSpace):
 def KafkaGroupListAddAfterId(builder, afterId): builder.PrependUOffsetTRelativeSlot(3, flatbuffers.number_types.UOffsetTFlags.py_type(afterId), 0)
 def AddAfterId(builder, afterId):
     return KafkaGroupListAddAfterId(builder, afterId)
+def KafkaGroupListAddPartial(builder, partial): builder.PrependBoolSlot(4, partial, 0)
+def AddPartial(builder, partial):
+    return KafkaGroupListAddPartial(builder, partial)
 def KafkaGroupListEnd(builder): return builder.EndObject()
 def End(builder):
     return KafkaGroupListEnd(builder)

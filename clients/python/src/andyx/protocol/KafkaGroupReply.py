@@ -56,7 +56,14 @@ class KafkaGroupReply(object):
             return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
         return False
 
-def KafkaGroupReplyStart(builder): builder.StartObject(2)
+    # KafkaGroupReply
+    def Note(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(8))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+def KafkaGroupReplyStart(builder): builder.StartObject(3)
 def Start(builder):
     return KafkaGroupReplyStart(builder)
 def KafkaGroupReplyAddGroups(builder, groups): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(groups), 0)
@@ -68,6 +75,9 @@ def StartGroupsVector(builder, numElems):
 def KafkaGroupReplyAddMore(builder, more): builder.PrependBoolSlot(1, more, 0)
 def AddMore(builder, more):
     return KafkaGroupReplyAddMore(builder, more)
+def KafkaGroupReplyAddNote(builder, note): builder.PrependUOffsetTRelativeSlot(2, flatbuffers.number_types.UOffsetTFlags.py_type(note), 0)
+def AddNote(builder, note):
+    return KafkaGroupReplyAddNote(builder, note)
 def KafkaGroupReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return KafkaGroupReplyEnd(builder)

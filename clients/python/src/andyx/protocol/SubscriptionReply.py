@@ -49,7 +49,14 @@ class SubscriptionReply(object):
         o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(4))
         return o == 0
 
-def SubscriptionReplyStart(builder): builder.StartObject(1)
+    # SubscriptionReply
+    def Note(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(6))
+        if o != 0:
+            return self._tab.String(o + self._tab.Pos)
+        return None
+
+def SubscriptionReplyStart(builder): builder.StartObject(2)
 def Start(builder):
     return SubscriptionReplyStart(builder)
 def SubscriptionReplyAddSubscriptions(builder, subscriptions): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(subscriptions), 0)
@@ -58,6 +65,9 @@ def AddSubscriptions(builder, subscriptions):
 def SubscriptionReplyStartSubscriptionsVector(builder, numElems): return builder.StartVector(4, numElems, 4)
 def StartSubscriptionsVector(builder, numElems):
     return SubscriptionReplyStartSubscriptionsVector(builder, numElems)
+def SubscriptionReplyAddNote(builder, note): builder.PrependUOffsetTRelativeSlot(1, flatbuffers.number_types.UOffsetTFlags.py_type(note), 0)
+def AddNote(builder, note):
+    return SubscriptionReplyAddNote(builder, note)
 def SubscriptionReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return SubscriptionReplyEnd(builder)
