@@ -207,7 +207,7 @@ std::string subscription_table(const client::SubscriptionInfo& subscription, boo
   if (!subscription.note.empty())
     out += note_line("cannot list the consumers: " + subscription.note);
   if (const auto expired = total(subscription, &client::SubscriptionPartitionInfo::expired))
-    out += note_line("retention deleted " + counted(expired, "unacknowledged message"));
+    out += note_line("retention or a purge deleted " + counted(expired, "unacknowledged message"));
   tools::Table table({">PARTITION", ">FLOOR", ">COMMITTED", ">LAG", "+>LAG-BYTES", ">LAG-TIME",
                       "+>ABOVE-FLOOR", ">IN-FLIGHT", "+>REDELIVERY", "?>DELAYED", "+>SKIPPED",
                       "?>DEAD", "?>LOST", "?>EXPIRED", "?>FILTERED", "~CONSUMER", "+STATE"},

@@ -98,6 +98,23 @@ def test_any_group_id_can_be_described_over_http(node: Node, topic: str) -> None
     assert node.http("GET", path + urllib.parse.quote(name, safe=""))["type"] == "kafka-group"
 
 
+def test_a_group_of_another_namespace_is_described(node: Node, topic: str) -> None:
+    node.create_topic(topic)
+    node.create_topic(f"a/b/c/{topic}")
+    commit(node.kafka, "x/y/z/own", TopicPartition(topic, 0, 0))
+    path = f"default/default/default/{topic}"
+    node.cli("--namespace", "a/b/c", "group", "reset", "g", "--topic", path, "--to", "latest", "--yes")
+    wait_for(lambda: len(listed(node, topic)) == 2, "both groups")
+
+
+def test_a_purge_is_not_blamed_on_retention(node: Node, topic: str) -> None:
+    node.create_topic(topic)
+    node.cli("subscription", "create", topic, "s")
+    fill(node, topic, 3)
+    node.cli("topic", "purge", topic, "--yes")
+    wait_for(lambda: "a purge deleted 3 unacknowledged" in node.cli("subscription", "describe", topic, "s"))
+
+
 def test_every_node_describes_a_group(cluster: Cluster, topic: str, group: str) -> None:
     cluster.create_topic(topic, 3)
     fill(cluster[1], topic, 9)
