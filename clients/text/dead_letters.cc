@@ -169,8 +169,9 @@ Redriven redrive(client::Client& client, const Redrive& what) {
   return {.sent = redriving.sent(), .status = std::move(status)};
 }
 
-Result<std::vector<std::string>> kafka_groups_of(client::Admin admin, const std::string& topic) {
-  const auto all = admin.list_subscriptions(topic);
+Result<std::vector<std::string>> kafka_groups_of(client::Admin admin, const std::string& topic,
+                                                 std::string& note) {
+  const auto all = admin.list_subscriptions(topic, note);
   if (!all) return std::unexpected(all.error());
   std::vector<std::string> groups;
   for (const client::SubscriptionInfo& one : *all) {

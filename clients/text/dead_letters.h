@@ -49,7 +49,9 @@ struct Redriven {
 Redriven redrive(client::Client& client, const Redrive& what);
 
 // Returns the ids of the topic's Kafka consumer groups. They receive every redriven message,
-// because a Fetch request does not name its group, and mirrors need every record.
-Result<std::vector<std::string>> kafka_groups_of(client::Admin admin, const std::string& topic);
+// because a Fetch request does not name its group, and mirrors need every record. Sets `note` if
+// groups may be missing.
+Result<std::vector<std::string>> kafka_groups_of(client::Admin admin, const std::string& topic,
+                                                 std::string& note);
 
 }  // namespace andyx::cli

@@ -62,8 +62,9 @@ void note_none(Session& session, const std::string& topic,
 }
 
 void note_kafka_groups(Session& session, const std::string& topic) {
-  const auto groups = kafka_groups_of(session.client.admin(), topic);
-  if (!groups)
+  std::string missing;
+  const auto groups = kafka_groups_of(session.client.admin(), topic, missing);
+  if (!groups || !missing.empty())
     return print_note("any Kafka groups on this topic also receive the redriven messages");
   for (const std::string& id : *groups)
     print_note("the Kafka group " + id +

@@ -67,9 +67,11 @@ Response send_back(Caller& caller, const Request& request) {
     return problem(there.error());
   cli::Json more = cli::Json::object();
   if (wanted.only_failed_subscription) {
-    const auto groups = cli::kafka_groups_of(caller.admin(), wanted.topic);
+    std::string missing;
+    const auto groups = cli::kafka_groups_of(caller.admin(), wanted.topic, missing);
     if (!groups) return problem(groups.error());
     more["kafka_groups"] = *groups;
+    if (!missing.empty()) more["kafka_groups_note"] = missing;
   }
   const cli::Redriven done = cli::redrive(caller.client(), wanted);
   return handled("redriven", done.sent, done.status, more);
