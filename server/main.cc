@@ -1,198 +1,23 @@
-// andyx-server: one node.
-#include <pthread.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include <algorithm>
-#include <chrono>
-#include <csignal>
-#include <cstdio>
-#include <cstdlib>
-#include <functional>
-#include <iostream>
-#include <limits>
-#include <memory>
+// Selects the command of andyx-server. This file is compiled alone, so it includes only small
+// headers.
 #include <string_view>
-#include <vector>
 
 #include "protocol/base/standard_files.h"
-#include "protocol/net/descriptor_reserve.h"
 #include "server/app/backup_command.h"
 #include "server/app/certs_command.h"
 #include "server/app/check_command.h"
 #include "server/app/health_command.h"
 #include "server/app/metadata_command.h"
-#include "server/app/server.h"
-#include "server/app/service_notifier.h"
-#include "server/app/temporary_directory.h"
-#include "server/base/log.h"
-#include "server/base/memory_limit.h"
-
-namespace {
-
-// What was agreed to once, for one start, is not agreed to for the next.
-std::vector<char*> arguments_of_next_start(int argc, char** argv) {
-  static char none[] = "--accept-data-loss=false";
-  std::vector<char*> arguments;
-  for (int i = 0; i < argc; ++i) {
-    if (!std::string_view(argv[i]).starts_with("--accept-data-loss")) arguments.push_back(argv[i]);
-  }
-  arguments.push_back(none);
-  arguments.push_back(nullptr);
-  return arguments;
-}
-
-// Blocks (SIG_BLOCK) or unblocks (SIG_UNBLOCK) SIGTERM and SIGINT in this thread.
-void mask_termination_signals(int how) {
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGTERM);
-  sigaddset(&signals, SIGINT);
-  pthread_sigmask(how, &signals, nullptr);
-}
-
-// Reserves descriptors for storage, and keeps max-connections low enough that a client normally
-// gets an error message before the listeners have to close connections without one.
-void divide_open_files(std::uint64_t files, andyx::server::Config& config) {
-  constexpr std::uint64_t kStorageFiles = 448;  // the tables and log files that it keeps open
-  files = std::min<std::uint64_t>(files, std::numeric_limits<int>::max());
-  const std::uint64_t usable = files - std::min(kStorageFiles, files * 3 / 8);
-  andyx::net::first_reserved_descriptor = static_cast<int>(usable);
-  config.max_connections = static_cast<std::uint32_t>(
-      std::min<std::uint64_t>(config.max_connections, usable - files / 8));
-}
-
-int report_failed_start(const andyx::Error& error) {
-  std::cerr << "andyx-server: " << error.name() << ": " << error.message << "\n  " << error.remedy()
-            << "\n";
-  return 1;
-}
-
-// Ends the process if the stop takes too long, which is as safe as a crash.
-andyx::Status stop_in_time(andyx::server::Server& server,
-                           const std::function<void()>& before_exit) {
-  constexpr std::chrono::seconds kStopLimit(25);
-  const andyx::net::Promise<> ended;
-  const andyx::net::Thread deadline("andyx-deadline", [&] {
-    if (ended.wait_for(kStopLimit)) return;
-    andyx::server::log::error(
-        "abandoning the shutdown, probably because a disk hangs; no acknowledged messages are lost",
-        {{"waited_s", kStopLimit.count()}});
-    before_exit();
-    std::_Exit(1);
-  });
-  andyx::Status stopped = server.stop();
-  ended.set();
-  return stopped;
-}
-
-}  // namespace
+#include "server/app/server_command.h"
 
 int main(int argc, char** argv) {
-  using namespace andyx;
-  open_standard_files();
-  if (argc > 1 && std::string_view(argv[1]) == "metadata")
-    return server::run_metadata_command(argc - 1, argv + 1);
-  if (argc > 1 && std::string_view(argv[1]) == "backup")
-    return server::run_backup_command(argc - 1, argv + 1);
-  if (argc > 1 && std::string_view(argv[1]) == "certs")
-    return server::run_certs_command(argc - 1, argv + 1);
-  if (argc > 1 && std::string_view(argv[1]) == "check")
-    return server::run_check_command(argc - 1, argv + 1);
-  if (argc > 1 && std::string_view(argv[1]) == "health")
-    return server::run_health_command(argc - 1, argv + 1);
-  std::signal(SIGHUP, SIG_IGN);  // until it is watched
-  // A container's first process ignores signals that have no handler, and a start can wait for
-  // long.
-  if (::getpid() == 1) {
-    for (const int number : {SIGTERM, SIGINT})
-      std::signal(number, [](int received) { std::_Exit(128 + received); });
-  }
-  ::umask(S_IRWXG | S_IRWXO);  // messages are for nobody else on this machine
-  auto parsed = server::parse_config(argc, argv);
-  if (parsed.exit_code) {
-    (*parsed.exit_code == 0 ? std::cout : std::cerr) << parsed.printed;
-    return *parsed.exit_code;
-  }
-  auto files = net::prepare_process();
-  if (files > 0) divide_open_files(files, parsed.config);
-  server::log::info("starting", {{"version", ANDYX_VERSION},
-                                 {"cores", parsed.config.cores},
-                                 {"memory_limit", server::memory_limit_bytes(parsed.config)},
-                                 {"open_files", files},
-                                 {"max_connections", parsed.config.max_connections}});
-  const server::TlsConfig& tls = parsed.config.tls;
-  const bool serves_anybody =
-      !parsed.config.access.required && (!tls.required || tls.client_authorities.empty());
-  const server::AccessConfig& access = parsed.config.access;
-  const bool knows_nodes = !access.cluster_secret.empty() || !access.node_names.empty();
-  const bool checks_rights = access.authorization == server::Authorization::kOn && knows_nodes;
-  if (serves_anybody && !checks_rights && !net::is_loopback(parsed.config.listen)) {
-    server::log::warn(
-        "listening on a non-loopback address without authentication: anyone who "
-        "can reach this port can read, write and delete all data",
-        {{"listen", parsed.config.listen.text()}});
-  }
-  for (const server::KafkaListenerConfig& listener : parsed.config.kafka.listeners) {
-    const bool needs_certificate = listener.requires_tls && !tls.client_authorities.empty();
-    if (!serves_anybody || checks_rights || needs_certificate || net::is_loopback(listener.listen))
-      continue;
-    server::log::warn(
-        "listening for Kafka clients on a non-loopback address without authentication: anyone who "
-        "can reach this port can read, write and delete all data",
-        {{"listen", listener.listen.text()}});
-  }
-  if (const net::Address peers = parsed.config.peer_address();
-      serves_anybody && !net::is_loopback(peers)) {
-    server::log::warn(
-        "listening for metadata peers on a non-loopback address without "
-        "authentication: anyone who can reach this port can change the cluster's "
-        "metadata",
-        {{"listen", peers.text()}});
-  }
-  std::unique_ptr<server::TemporaryDirectory> temporary;
-  if (parsed.config.data_dir.empty()) {
-    // A signal during the start must not leave the directory behind, so it is handled afterwards.
-    mask_termination_signals(SIG_BLOCK);
-    auto created = server::TemporaryDirectory::create();
-    if (!created) return report_failed_start(created.error());
-    temporary = std::move(*created);
-    parsed.config.data_dir = temporary->path();
-    server::log::warn("development mode: all data is deleted when the server stops",
-                      {{"directory", temporary->path()}});
-  }
-  server::ServiceNotifier notifier;
-  auto started = server::Server::start(std::move(parsed.config));
-  if (!started) return report_failed_start(started.error());
-  (*started)->watch_signals();  // before anybody knows that it serves
-  if (temporary) mask_termination_signals(SIG_UNBLOCK);
-  notifier.ready((*started)->address().text(),
-                 [&started] { return (*started)->loops_have_turned(); });
-  std::printf("andyx-server ready on %s\n", (*started)->address().text().c_str());
-  std::fflush(stdout);
-  const auto end = (*started)->wait_for_end();
-  notifier.stopping(end == server::Server::End::kRestart);
-  const auto restarts = [&] {
-    return end == server::Server::End::kRestart && !(*started)->signalled();
-  };
-  auto stopped = stop_in_time(**started, [&] {
-    if (restarts() && !temporary)
-      net::start_process_anew(arguments_of_next_start(argc, argv).data());
-  });
-  if (restarts()) {
-    if (temporary) {
-      server::log::error("storage has stopped, and a temporary server does not restart");
-      return 1;
-    }
-    server::log::warn("restarting because storage has stopped");
-    std::vector<char*> again = arguments_of_next_start(argc, argv);
-    stopped = std::unexpected(net::start_process_anew(again.data()));
-  }
-  if (!stopped) {
-    std::cerr << "andyx-server: " << stopped.error().name() << ": " << stopped.error().message
-              << "\n";
-    return 1;
-  }
-  server::log::info("stopped");
-  return 0;
+  using namespace andyx::server;
+  andyx::open_standard_files();
+  const std::string_view command = argc > 1 ? argv[1] : "";
+  if (command == "metadata") return run_metadata_command(argc - 1, argv + 1);
+  if (command == "backup") return run_backup_command(argc - 1, argv + 1);
+  if (command == "certs") return run_certs_command(argc - 1, argv + 1);
+  if (command == "check") return run_check_command(argc - 1, argv + 1);
+  if (command == "health") return run_health_command(argc - 1, argv + 1);
+  return run_server_command(argc, argv);
 }

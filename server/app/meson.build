@@ -27,6 +27,7 @@ app_sources = files(
   'registration.cc',
   'removal_mark.cc',
   'server.cc',
+  'server_command.cc',
   'service_notifier.cc',
   'storage_watch.cc',
   'store_repair_link.cc',

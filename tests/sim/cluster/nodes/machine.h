@@ -1,5 +1,5 @@
-// One node's host, disk and supervisor. Its process does what server/main.cc does around a real
-// Server. A machine is never destroyed.
+// One node's host, disk and supervisor. Its process does what run_server_command() does around
+// a real Server. A machine is never destroyed.
 #pragma once
 
 #include <memory>
