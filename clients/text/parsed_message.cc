@@ -12,24 +12,24 @@
 namespace andyx::cli {
 namespace {
 
+using ParsedJson = nlohmann::ordered_json;  // headers stay in their order
+
 std::unexpected<Error> unfit_line(std::string message) {
   return fail(ErrorCode::kBadArgument, std::move(message));
 }
 
 // `text` or `base64` of a JSON value; what it stands for. Returns nothing for null.
-template <typename ParsedJson>
 Result<std::optional<std::string>> bytes_of(const ParsedJson& value, const std::string& name,
                                             bool base64) {
   if (value.is_null()) return std::nullopt;
   if (!value.is_string()) return unfit_line("\"" + name + "\" must be a string or null");
-  if (!base64) return value.template get<std::string>();
-  auto bytes = from_base64(value.template get_ref<const std::string&>());
+  if (!base64) return value.get<std::string>();
+  auto bytes = from_base64(value.get_ref<const std::string&>());
   if (!bytes) return unfit_line("\"" + name + "\" is not valid base64");
   return std::move(*bytes);
 }
 
 // `name`, or `name_base64`; nothing if both are absent or null.
-template <typename ParsedJson>
 Result<std::optional<std::string>> find_bytes(const ParsedJson& object, const std::string& name) {
   for (const bool base64 : {false, true}) {
     const std::string full = base64 ? name + "_base64" : name;
@@ -41,12 +41,10 @@ Result<std::optional<std::string>> find_bytes(const ParsedJson& object, const st
   return std::nullopt;
 }
 
-template <typename ParsedJson>
 bool has_bytes(const ParsedJson& object, const std::string& name) {
   return object.contains(name) || object.contains(name + "_base64");
 }
 
-template <typename ParsedJson>
 Status parse_header_list(const ParsedJson& list, ParsedMessage& message) {
   const auto is_header = [](const ParsedJson& entry) {
     return entry.contains("name") && entry.at("name").is_string() && has_bytes(entry, "value");
@@ -58,12 +56,11 @@ Status parse_header_list(const ParsedJson& list, ParsedMessage& message) {
   for (const ParsedJson& entry : list) {
     auto value = find_bytes(entry, "value");
     if (!value) return std::unexpected(value.error());
-    message.headers.emplace_back(entry.at("name").template get<std::string>(), std::move(*value));
+    message.headers.emplace_back(entry.at("name").get<std::string>(), std::move(*value));
   }
   return {};
 }
 
-template <typename ParsedJson>
 Status find_headers(const ParsedJson& object, ParsedMessage& message) {
   if (object.contains("header_list")) return parse_header_list(object.at("header_list"), message);
   for (const bool base64 : {false, true}) {
@@ -81,20 +78,19 @@ Status find_headers(const ParsedJson& object, ParsedMessage& message) {
   return {};
 }
 
-template <typename ParsedJson>
 Result<TimeUs> find_time(const ParsedJson& object, const std::string& name) {
   const auto found = object.find(name);
   if (found == object.end()) return 0;
   if (!found->is_string())
     return unfit_line("\"" + name + "\" must be a string that contains a time");
   const auto parse = name == "time" ? tools::parse_message_time : tools::parse_time;
-  auto time = parse(found->template get_ref<const std::string&>(), net::wall_time_us());
+  auto time = parse(found->get_ref<const std::string&>(), net::wall_time_us());
   if (!time) time.error().message = "\"" + name + "\": " + time.error().message;
   return time;
 }
 
 // Many applications have events with a "payload" of their own, whose other fields would be lost.
-std::string describe_lost_field(const nlohmann::ordered_json& object) {
+std::string describe_lost_field(const ParsedJson& object) {
   constexpr auto kFields = std::to_array<std::string_view>(
       {"payload", "payload_base64", "key", "key_base64", "headers", "headers_base64", "header_list",
        "time", "deliver_at", "topic", "partition", "offset", "append_time", "redelivered",
@@ -104,13 +100,13 @@ std::string describe_lost_field(const nlohmann::ordered_json& object) {
   for (const auto& field : object.items()) {
     if (is_decoded && (field.key() == "decoded" || field.key() == "schema")) continue;
     if (std::ranges::count(kFields, field.key()) == 0)
-      return "the field " + nlohmann::json(field.key()).dump();
+      return "the field " + ParsedJson(field.key()).dump();
   }
   return {};
 }
 
 // Replaces a payload that is an object, array, number or boolean with its exact text in `line`.
-Status quote_payload(nlohmann::ordered_json& object, std::string_view line) {
+Status quote_payload(ParsedJson& object, std::string_view line) {
   const auto payload = object.find("payload");
   if (payload == object.end() || payload->is_string() || payload->is_null()) return {};
   if (const std::string lost = describe_lost_field(object); !lost.empty())
@@ -143,30 +139,6 @@ Result<std::string> unescape_field(std::string_view text) {
   }
 }
 
-}  // namespace
-
-Result<ParsedMessage> parse_json_message(std::string_view line) {
-  using ParsedJson = nlohmann::ordered_json;  // headers stay in their order
-  if (const std::size_t first = line.find_first_not_of(" \t");
-      first != std::string_view::npos && line[first] == '[') {
-    return unfit_line(
-        "found a JSON array, but one object per line is needed; convert it with jq -c '.[]'");
-  }
-  try {
-    ParsedJson object = ParsedJson::parse(line);
-    if (Status quoted = quote_payload(object, line); !quoted)
-      return std::unexpected(quoted.error());
-    auto message = message_of(object);
-    if (message) message->lost_field = describe_lost_field(object);
-    return message;
-  } catch (const ParsedJson::parse_error& error) {
-    return unfit_line("not JSON: syntax error at column " + std::to_string(error.byte));
-  } catch (const ParsedJson::exception&) {
-    return unfit_line("a JSON number is out of range");
-  }
-}
-
-template <typename ParsedJson>
 Result<ParsedMessage> message_of(const ParsedJson& object) {
   if (!object.is_object()) return unfit_line("not a JSON object");
   ParsedMessage message;
@@ -191,8 +163,27 @@ Result<ParsedMessage> message_of(const ParsedJson& object) {
   return message;
 }
 
-template Result<ParsedMessage> message_of(const nlohmann::ordered_json& object);
-template Result<ParsedMessage> message_of(const nlohmann::json& object);
+}  // namespace
+
+Result<ParsedMessage> parse_json_message(std::string_view line) {
+  if (const std::size_t first = line.find_first_not_of(" \t");
+      first != std::string_view::npos && line[first] == '[') {
+    return unfit_line(
+        "found a JSON array, but one object per line is needed; convert it with jq -c '.[]'");
+  }
+  try {
+    ParsedJson object = ParsedJson::parse(line);
+    if (Status quoted = quote_payload(object, line); !quoted)
+      return std::unexpected(quoted.error());
+    auto message = message_of(object);
+    if (message) message->lost_field = describe_lost_field(object);
+    return message;
+  } catch (const ParsedJson::parse_error& error) {
+    return unfit_line("not JSON: syntax error at column " + std::to_string(error.byte));
+  } catch (const ParsedJson::exception&) {
+    return unfit_line("a JSON number is out of range");
+  }
+}
 
 Result<ParsedMessage> parse_tsv_message(std::string_view line) {
   const std::size_t tab = line.find('\t');

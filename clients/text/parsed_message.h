@@ -2,7 +2,6 @@
 // --input`. One thread.
 #pragma once
 
-#include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -27,9 +26,6 @@ struct ParsedMessage {
 // offset, append_time, …) is passed over. A payload that is neither a string nor null stands for
 // its exact text. kBadArgument for anything else.
 Result<ParsedMessage> parse_json_message(std::string_view line);
-// The same of what is parsed already: nlohmann's json, or ordered_json.
-template <typename ParsedJson>
-Result<ParsedMessage> message_of(const ParsedJson& object);
 
 // Key, TAB, payload, as append_message escapes them. kBadArgument for anything else.
 Result<ParsedMessage> parse_tsv_message(std::string_view line);

@@ -104,7 +104,7 @@ void AdminCall::watch_deadline() {
   });
 }
 
-void AdminCall::post(Attempt work) {
+void AdminCall::post(std::move_only_function<void(AdminCall&) const> work) {
   loop_.net_loop().post([self = shared_from_this(), work = std::move(work)] { work(*self); });
 }
 

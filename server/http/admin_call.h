@@ -87,7 +87,7 @@ class AdminCall : public std::enable_shared_from_this<AdminCall> {
   bool retry(const Error& error);
   void attempt_after(std::uint64_t delay_ms);
   void watch_deadline();
-  void post(Attempt work);
+  void post(std::move_only_function<void(AdminCall&) const> work);
 
   CoreLoop& loop_;
   PasswordHasher& hasher_;

@@ -49,7 +49,7 @@ void answer_file(const Asker&, Request request, Respond respond) {  // NOLINT: a
 
 // Serves the table of blocked_reason.h as a module, so that the console needs no copy of it.
 void answer_states(const Asker&, Request, Respond respond) {
-  nlohmann::json states;
+  nlohmann::ordered_json states;
   for (const BlockedReason& reason : kBlockedReasons) {
     states[std::string(reason.code)] = {{"description", reason.description},
                                         {"healthy", reason.healthy}};

@@ -6,6 +6,8 @@
 #include <string_view>
 
 #include "protocol/base/blocked_reason.h"
+#include "protocol/formats/json.h"
+#include "protocol/formats/schema.h"
 #include "server/core/metadata/setting_keys.h"
 #include "server/http/openapi_schemas.h"
 #include "server/http/routes.h"
@@ -123,7 +125,7 @@ Json blocked_code_schema() {
 }
 
 std::string make_description() {
-  Json description = Json::parse(openapi_schemas());
+  Json description = formats::parse_json(openapi_schemas(), formats::kMaxNesting).value();
   description["info"]["version"] = ANDYX_VERSION;
   description["components"]["schemas"]["blocked_code"] = blocked_code_schema();
   for (const Level level : {Level::kTenant, Level::kProduct, Level::kComponent, Level::kTopic})

@@ -5,11 +5,14 @@
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
+#include <sstream>
 #include <string_view>
 
 #include "clients/text/show_text.h"
 #include "protocol/base/durable_file.h"
 #include "protocol/base/secret_text.h"
+#include "protocol/formats/json.h"
+#include "protocol/formats/schema.h"
 #include "tools/cli/command_options.h"
 
 namespace andyx::cli {
@@ -40,7 +43,9 @@ Result<Json> read_profiles() {
   const std::filesystem::path path = file_of_profiles();
   std::ifstream file(path);
   if (!file.is_open()) return Json::object();
-  Json profiles = Json::parse(file, nullptr, false);
+  std::ostringstream text;
+  text << file.rdbuf();
+  Json profiles = formats::parse_json(text.view(), formats::kMaxNesting).value_or(Json());
   if (profiles.is_object()) return profiles;
   return fail(ErrorCode::kBadArgument, path.string() + " is not a valid profiles file",
               "Correct or delete the file.");

@@ -21,12 +21,12 @@ BUDGETS = {
     "api": 2350,
     "base": 2000,
     "broker": 4000,
-    "cli": 5300,
+    "cli": 5100,
     "clients": 2400,
     "control": 2700,
     "control_core": 3300,
     "frontends": 2400,
-    "server": 5900,
+    "server": 5550,
     "storage": 2300,
 }
 OTHER_BUDGET = 1600
