@@ -160,9 +160,9 @@ Result<Credentials> with_source(Result<Credentials> loaded, const std::string& s
   if (loaded && (loaded->key_id.empty() || loaded->secret.empty()))
     loaded = unavailable("the access key or the secret key is missing");
   if (!loaded)
-    return unavailable(fmt::format("cannot get the object store's credentials from {}: {}", source,
-                                   loaded.error().message),
-                       remedy);
+    return refusal(fmt::format("cannot get the object store's credentials from {}: {}", source,
+                               loaded.error().message),
+                   remedy);
   loaded->source = source;
   return loaded;
 }
@@ -200,7 +200,7 @@ Result<Credentials> load_credentials(const ObjectStoreConfig& config, const std:
     return with_source(
         from_instance(http), "the instance role",
         "--object-store-instance-role needs an instance with a role and IMDSv2. In a container, the metadata hop limit must be at least 2.");
-  return unavailable(
+  return refusal(
       "there are no credentials for the object store",
       "Specify --object-store-credentials-file, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --object-store-instance-role on EC2.");
 }

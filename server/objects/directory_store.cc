@@ -148,9 +148,13 @@ class DirectoryStore final : public ObjectStore {
     if (error == EACCES || error == EPERM || error == EROFS)
       remedy =
           "Allow the server's user to read and write the directory of --object-store. With systemd, also add it to ReadWritePaths=.";
-    return unavailable(fmt::format("cannot {} {}/{}: {}", action, directory_, path,
-                                   std::generic_category().message(error)),
-                       remedy);
+    // A network file system reports these while its server is unreachable.
+    const bool can_pass = error == EIO || error == ESTALE || error == ETIMEDOUT ||
+                          error == ENOTCONN || error == EHOSTDOWN || error == EAGAIN;
+    return (can_pass ? unavailable : refusal)(
+        fmt::format("cannot {} {}/{}: {}", action, directory_, path,
+                    std::generic_category().message(error)),
+        remedy);
   }
 
   // Each call opens the directory again, so that it notices mounts and unmounts.

@@ -5,6 +5,7 @@ objects_dep = declare_dependency(
       'credential_sources.cc',
       'directory_store.cc',
       'object_store.cc',
+      'patient_store.cc',
       's3_client.cc',
       's3_errors.cc',
       's3_location.cc',

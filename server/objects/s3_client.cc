@@ -61,9 +61,10 @@ Result<S3Response> S3Client::send(S3Request request,
     if (renew) credentials_.reject(*credentials);
     const bool retriable = target || renew || diagnosis.retry == Retry::kAfterBackoff;
     if (!retriable || attempt == kMaxAttempts || net::steady_now() > retry_until)
-      return unavailable(fmt::format("{} {}{} failed: {}", request.method, url.origin(), url.path,
-                                     diagnosis.cause),
-                         diagnosis.remedy);
+      return (diagnosis.retry == Retry::kAfterBackoff ? unavailable : refusal)(
+          fmt::format("{} {}{} failed: {}", request.method, url.origin(), url.path,
+                      diagnosis.cause),
+          diagnosis.remedy);
     if (target) url = *target;
     std::uint64_t seed = net::environment().random();
     net::sleep_for(

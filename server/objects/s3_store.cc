@@ -35,7 +35,7 @@ bool is_listing(const S3Response& response) {
 }
 
 std::unexpected<Error> invalid_listing(const std::string& problem) {
-  return unavailable(
+  return refusal(
       "the object store's listing " + problem,
       "Use a store that supports ListObjectsV2 with sorted keys. Amazon's directory buckets do not.");
 }

@@ -15,8 +15,15 @@ inline std::unexpected<Error> unavailable(std::string message, std::string remed
   return fail(ErrorCode::kObjectStoreUnavailable, std::move(message), std::move(remedy));
 }
 
+// Returns a failure that repeating the call does not end. See is_transient().
+inline std::unexpected<Error> refusal(std::string message, std::string remedy = {}) {
+  auto failure = unavailable(std::move(message), std::move(remedy));
+  failure.error().refused = true;
+  return failure;
+}
+
 inline std::unexpected<Error> canceled() {
-  return unavailable("the object store request was canceled");
+  return refusal("the object store request was canceled");
 }
 
 // Returns whether `text` consists of ASCII letters, digits and characters of `others`.
@@ -35,12 +42,12 @@ inline bool is_key(std::string_view key) {
 // Keys also come from stored objects, so an invalid one is an error and not a failed assertion.
 inline Status check_key(std::string_view key) {
   if (is_key(key)) return {};
-  return unavailable("'" + std::string(key) + "' is not a valid object key");
+  return refusal("'" + std::string(key) + "' is not a valid object key");
 }
 
 inline Status check_folder(std::string_view folder) {
   if (folder.ends_with('/')) return check_key(folder.substr(0, folder.size() - 1));
-  return unavailable("the folder '" + std::string(folder) + "' does not end with a slash");
+  return refusal("the folder '" + std::string(folder) + "' does not end with a slash");
 }
 
 }  // namespace andyx::server::objects
