@@ -8,6 +8,7 @@ backup_sources = files(
   'log_cut.cc',
   'log_restore.cc',
   'log_upload.cc',
+  'object_check.cc',
   'sweep.cc',
   'topic_restore.cc',
   'upload_queue.cc',
