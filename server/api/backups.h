@@ -16,6 +16,7 @@ void list_stored_backups(Admitted<Action::kBackupList> admitted, Done<BackupStat
 void describe_backups(Admitted<Action::kBackupStatus> admitted, Done<BackupState> done);
 // Returns once the topic exists. Its partitions become available as they are filled.
 void restore_topic(Admitted<Action::kBackupRestoreTopic> admitted, std::string topic,
-                   std::string new_name, BackupId backup, Done<BackupState> done);
+                   std::string new_name, BackupId backup, bool allows_missing_chunks,
+                   Done<BackupState> done);
 
 }  // namespace andyx::server

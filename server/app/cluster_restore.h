@@ -1,5 +1,6 @@
-// Creates the first node of a new cluster from a backup. If it is interrupted, it can be repeated:
-// the directory belongs to a cluster only once everything else is durable. It blocks.
+// Creates the first node of a new cluster from a backup. If it is interrupted or rejected, the next
+// attempt continues it, and no node starts on the directory meanwhile. The store changes only after
+// everything has been downloaded. It blocks.
 #pragma once
 
 #include <functional>
@@ -9,14 +10,12 @@
 
 namespace andyx::server {
 
+// `progress` also gets retries and the reasons for a rejection, and can run on other threads.
 struct RestoreOutput {
   std::function<void(const std::string& line)> progress, result;
 };
 
 Status restore_cluster(const BackupArguments& arguments, NodeStorage& storage,
                        const RestoreOutput& output);
-
-// Returns the time in UTC, as in 2026-12-30T04:18:53Z.
-std::string backup_time_text(TimeUs time_us);
 
 }  // namespace andyx::server

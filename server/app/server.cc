@@ -15,6 +15,7 @@
 #include "server/app/metadata_start.h"
 #include "server/app/open_disks.h"
 #include "server/app/stored_metadata.h"
+#include "server/app/unfinished_restore.h"
 #include "server/backup/backups.h"
 #include "server/base/jwt_keys.h"
 #include "server/base/log.h"
@@ -193,6 +194,7 @@ Status Server::open_storage() {
   auto shard = storage_->open_shard(options, &report);
   if (!shard) return std::unexpected(shard.error());
   node_.shard = std::move(*shard);
+  ANDYX_TRY(reject_unfinished_restore(*node_.shard, config.data_dir));
   const bool fresh = is_new_directory(*node_.shard);
   log::info("storage opened",
             {{"directory", config.data_dir},

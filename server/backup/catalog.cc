@@ -9,6 +9,7 @@
 #include <vector>
 #include "protocol/base/try.h"
 #include "protocol/net/loop.h"
+#include "server/backup/downloads.h"
 #include "server/broker/tiering/stored_objects.h"
 #include "server/core/metadata/setting_keys.h"
 #include "server/metadata/image_backup.h"
@@ -16,7 +17,17 @@
 namespace andyx::server {
 namespace {
 
+constexpr BackupId kOwnerIdStep = 1'000'000;
+
 std::string owner_key(std::uint64_t number) { return fmt::format("{}{}", kOwnerFolder, number); }
+
+Result<std::uint64_t> latest_owner_number(ObjectStore& store) {
+  std::uint64_t latest = 0;
+  ANDYX_TRY(list_all(store, kOwnerFolder, {}, [&](const ListedObject& object) {
+    latest = std::max(latest, number_of(object.key.substr(object.key.find('/') + 1)));
+  }));
+  return latest;
+}
 
 Result<StoreOwner> write_owner(ObjectStore& store, const StoreOwner& owner) {
   const std::string key = owner_key(owner.number);
@@ -47,11 +58,21 @@ std::unexpected<Error> owner_is_missing() {
 }
 
 Result<StoreOwner> read_owner(ObjectStore& store) {
-  std::uint64_t latest = 0;
-  ANDYX_TRY(list_all(store, kOwnerFolder, {}, [&](const ListedObject& object) {
-    latest = std::max(latest, number_of(object.key.substr(object.key.find('/') + 1)));
-  }));
-  return latest == 0 ? StoreOwner{} : get_object<StoreOwner>(store, owner_key(latest));
+  const auto latest = latest_owner_number(store);
+  ANDYX_TRY(latest);
+  return *latest == 0 ? StoreOwner{} : get_object<StoreOwner>(store, owner_key(*latest));
+}
+
+Result<std::string> find_owner_damage(ObjectStore& store) {
+  const auto latest = latest_owner_number(store);
+  ANDYX_TRY(latest);
+  const auto owner = read_stored<StoreOwner>(store, owner_key(std::max<std::uint64_t>(*latest, 1)));
+  ANDYX_TRY(owner);
+  return owner->damage;
+}
+
+bool have_same_owner(BackupId first, BackupId second) {
+  return first / kOwnerIdStep == second / kOwnerIdStep;
 }
 
 Status check_owner(ObjectStore& store, std::uint64_t number, const std::string& cluster) {
@@ -68,15 +89,19 @@ Status check_owner(ObjectStore& store, std::uint64_t number, const std::string& 
 }
 
 Result<StoreOwner> take_over(ObjectStore& store, const Uuid& cluster, BackupId last_known) {
-  constexpr BackupId kIdStep = 1'000'000;
-  const auto former = read_owner(store);
+  const auto number = latest_owner_number(store);
+  ANDYX_TRY(number);
+  const auto former = read_stored<StoreOwner>(store, owner_key(*number));
   ANDYX_TRY(former);
   const auto backups = list_backups(store);
   ANDYX_TRY(backups);
-  const BackupId last = std::max(
-      {last_known, former->first_backup, backups->empty() ? 0 : backups->back().id.backup});
-  return write_owner(store, {former->number + 1, cluster.text(),
-                             (last + kIdStep * 3 / 2) / kIdStep * kIdStep, net::wall_time_us()});
+  BackupId last = std::max(last_known, backups->empty() ? 0 : backups->back().id.backup);
+  if (former->value)
+    last = std::max(last, former->value->first_backup);
+  else if (*number != 0)
+    last += 2 * kOwnerIdStep;  // it may not have written its first backup yet
+  const BackupId first = (last + kOwnerIdStep * 3 / 2) / kOwnerIdStep * kOwnerIdStep;
+  return write_owner(store, {*number + 1, cluster.text(), first, net::wall_time_us()});
 }
 
 Result<StoreOwner> claim_unused(ObjectStore& store, const Uuid& cluster) {

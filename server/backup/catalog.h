@@ -16,12 +16,17 @@ inline constexpr const char* kTakeOverRemedy =
     "If no other cluster uses the store, and you do not want to restore its backups, run andyx-cli backup create --take-over.";
 
 Result<StoreOwner> read_owner(ObjectStore& store);
+// Returns what is wrong with the latest owner's object, or an empty string.
+Result<std::string> find_owner_damage(ObjectStore& store);
 // Fails unless `owner/number` exists, names this cluster, and has no successor.
 Status check_owner(ObjectStore& store, std::uint64_t number, const std::string& cluster);
-// Makes the cluster the next owner. Its backups get higher ids than the former owner can reach.
+// Makes the cluster the next owner, even if the former owner's object is damaged. Its backups get
+// higher ids than the former owner can reach.
 Result<StoreOwner> take_over(ObjectStore& store, const Uuid& cluster, BackupId last_known = 0);
 // Does so only if the store has neither an owner nor backups.
 Result<StoreOwner> claim_unused(ObjectStore& store, const Uuid& cluster);
+// Returns true only if the same owner has taken both backups.
+bool have_same_owner(BackupId first, BackupId second);
 std::unexpected<Error> owned_by_other(const StoreOwner& owner);
 std::unexpected<Error> owner_is_missing();
 

@@ -3,7 +3,7 @@
 #include <optional>
 #include <string>
 #include "protocol/base/try.h"
-#include "server/backup/log_restore.h"
+#include "server/backup/log_writer.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/log_source.h"
 #include "server/core/backup/object_encoding.h"

@@ -1,36 +1,36 @@
-// Writes partitions from a backup into a shard. It downloads the bundles, and only those chunks
-// that a replica needs on its disk. The result is the same on every node.
+// Writes partitions from a backup into a shard, and continues an earlier attempt for each partition
+// whose backup is still the same. The same objects give the same result on every node.
+//
+// A damaged block or bundle costs only its own batches. Before they are given up, they are searched
+// in the tail of the preceding backup, which has most of the messages of a recent chunk.
 //
 // Thread: one that may block. The partitions must not be open.
 #pragma once
 
-#include <functional>
-#include <string_view>
-#include <vector>
-#include "server/broker/partition/log_owner.h"
-#include "server/broker/tiering/remote_storage.h"
-#include "server/core/backup/manifest.h"
+#include <string>
+#include "server/backup/opened_backup.h"
+#include "server/backup/restore_damage.h"
+#include "server/backup/restore_plan.h"
+#include "storage/storage_shard.h"
 
 namespace andyx::server {
 
-struct RestoredLog {
-  LogBackup source;
-  PartitionId target = 0;  // if it is another partition, the subscriptions are left out
-  LogOwner owner;
-  bool is_compacted = false;
-};
-
-struct RestoreProgress {
-  std::size_t logs = 0, bundles = 0, bytes = 0;
+struct LogRestoreOptions {
+  bool allows_losses = false;      // otherwise, a loss leaves all replicas unfinished
+  bool keeps_checkpoints = false;  // of finished replicas; the caller deletes them
+  // The damage because of which this backup replaces a later one. Open transactions are then a
+  // loss.
+  std::string later_damage{};
 };
 
 // Aborts the open transactions.
-Status restore_logs(RemoteStorage& remote, storage::StorageShard& shard, const Manifest& manifest,
-                    const std::vector<RestoredLog>& logs,
-                    const std::function<void(const RestoreProgress&)>& report);
+Result<RestoreDamage> restore_logs(Downloader& downloader, const OpenedBackup& backup,
+                                   const RestorePlan& plan, storage::StorageShard& shard,
+                                   const LogRestoreOptions& options);
 
-// Returns a batch of an internal log that has one record.
-SharedBytes make_record_batch(std::string_view record, MainEpoch epoch, Offset offset,
-                              TimeUs time_us);
+// Returns what restore_logs() would, and writes nothing. Unless it `reads_everything`, it finds
+// only the damage that the plan has seen, and needs no download if there is none.
+Result<RestoreDamage> assess_restore(Downloader& downloader, const OpenedBackup& backup,
+                                     const RestorePlan& plan, bool reads_everything);
 
 }  // namespace andyx::server

@@ -2,15 +2,19 @@
 
 #include <fmt/format.h>
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <ranges>
+#include <string>
 #include <utility>
 #include <vector>
 #include "protocol/base/try.h"
 #include "server/backup/catalog.h"
 #include "server/backup/log_restore.h"
+#include "server/base/log.h"
 #include "server/core/metadata/backup_records.h"
 #include "server/core/metadata/placement.h"
 #include "server/core/metadata/proposal.h"
@@ -61,6 +65,79 @@ Result<RestoreTopicCommand> restore_command(const Image& image, const TopicName&
                              resolved->command.get<CreateTopicCommand>()};
 }
 
+// Returns the backup and the topic in it. A backup that is skipped because of damage is a loss only
+// if it may have a newer state of the topic.
+Result<std::pair<OpenedBackup, std::shared_ptr<const Topic>>> find_topic_in_backups(
+    ObjectStore& store, const Image& image, const TopicName& name, BackupId wanted,
+    std::vector<std::string>& losses) {
+  const auto backups = list_backups(store);
+  ANDYX_TRY(backups);
+  if (wanted != 0) ANDYX_TRY(find_backup(*backups, wanted));
+  BackupId searched_image = 0;
+  std::multimap<BackupId, std::string> skipped;  // by the image
+  std::optional<std::pair<OpenedBackup, std::shared_ptr<const Topic>>> found;
+  for (const BackupName& backup : std::views::reverse(*backups)) {
+    const bool may_be_older = wanted == 0 || !skipped.empty();
+    const bool is_wanted = backup.id.backup == wanted || (may_be_older && backup.consistent);
+    if (!is_wanted || searched_image == backup.image) continue;
+    auto opened = open_backup(store, *backups, backup);
+    ANDYX_TRY(opened);
+    const auto source = opened->value ? opened->value->image->find_topic(name) : nullptr;
+    const std::string& damage = opened->value ? opened->value->image_damage : opened->damage;
+    if (opened->value) searched_image = backup.image;
+    if (!source && damage.empty()) skipped.erase(backup.image);
+    if (!source && !damage.empty())
+      skipped.emplace(backup.image,
+                      fmt::format("backup {} of {} is not used, because {}", backup.id.backup,
+                                  backup_time_text(backup.time_us), damage));
+    if (!source) continue;
+    // A producer can create a deleted topic again, so a deleted one of this name takes precedence.
+    const bool is_deleted = !image.find_topic(source->id);
+    if (is_deleted || !found) {
+      found.emplace(std::move(*opened->value), source);
+      for (auto& [id, line] : std::exchange(skipped, {})) losses.push_back(std::move(line));
+    }
+    if (is_deleted || source->created_us < backups->front().time_us) break;
+  }
+  if (found) return std::move(*found);
+  return fail(ErrorCode::kBadArgument,
+              (wanted == 0 ? "no consistent backup has a topic " : "that backup has no topic ") +
+                  name.path() + (skipped.empty() ? "" : "; " + skipped.rbegin()->second),
+              "Check the name, or select another backup with --backup.");
+}
+
+// A client waits for this, so the messages are read only if that takes seconds. The replicas find
+// any other corruption.
+Status find_topic_losses(Downloader& downloader, const OpenedBackup& backup, const Topic& source,
+                         std::vector<std::string>& losses) {
+  if (!backup.image_damage.empty()) losses.push_back(describe_older_image(backup));
+  std::vector<RestoredLog> logs;
+  for (const PartitionRecord& record : source.partitions()) {
+    if (const LogBackup* const log = backup.manifest.find(record.partition_id))
+      logs.push_back({*log, record.partition_id, LogOwner::of(source, record),
+                      source.effective.compaction.enabled()});
+  }
+  const auto plan = plan_restore(downloader, backup.manifest, logs, kDefaultCheckedBytes);
+  ANDYX_TRY(plan);
+  const auto damage =
+      assess_restore(downloader, backup, *plan, plan->local_bytes <= kDefaultCheckedBytes);
+  ANDYX_TRY(damage);
+  for (std::string& line : damage->describe()) losses.push_back(std::move(line));
+  return {};
+}
+
+std::unexpected<Error> incomplete_topic(const std::vector<std::string>& losses) {
+  constexpr std::size_t kMaxListedLosses = 20;
+  std::string message = "the backup of the topic is incomplete";
+  for (std::size_t i = 0; i < std::min(losses.size(), kMaxListedLosses); ++i)
+    message += (i == 0 ? ": " : "; ") + losses[i];
+  if (losses.size() > kMaxListedLosses)
+    message += fmt::format("; and {} more", losses.size() - kMaxListedLosses);
+  return fail(
+      ErrorCode::kDataLoss, message,
+      "Put the objects back, select an earlier backup with --backup, or specify --allow-missing-chunks to restore everything else.");
+}
+
 }  // namespace
 
 Result<RestoreTopicCommand> plan_topic_restore(ObjectStore& store, const Image& image,
@@ -71,32 +148,34 @@ Result<RestoreTopicCommand> plan_topic_restore(ObjectStore& store, const Image& 
   if (image.find_topic(*new_name))
     return fail(ErrorCode::kTopicExists, new_name->path() + " already exists",
                 "Specify another name with --as.");
-  const auto backups = list_backups(store);
-  ANDYX_TRY(backups);
-  if (request.backup != 0) ANDYX_TRY(find_backup(*backups, request.backup));
-  BackupId searched_image = 0;
-  std::optional<Result<RestoreTopicCommand>> of_existing;
-  for (const BackupName& backup : std::views::reverse(*backups)) {
-    const bool is_wanted =
-        request.backup == 0 ? backup.consistent : backup.id.backup == request.backup;
-    if (!is_wanted || std::exchange(searched_image, backup.image) == backup.image) continue;
-    const auto loaded = load_backup(store, backup);
-    ANDYX_TRY(loaded);
-    const auto source = loaded->image->find_topic(*name);
-    if (!source) continue;
-    // A producer can create a deleted topic again, so a deleted one of this name takes precedence.
-    if (!image.find_topic(source->id))
-      return restore_command(image, *new_name, backup.id.backup, loaded->manifest, *source);
-    if (!of_existing)
-      of_existing = restore_command(image, *new_name, backup.id.backup, loaded->manifest, *source);
-    if (source->created_us < backups->front().time_us) break;
-  }
-  if (of_existing) return *of_existing;
-  return fail(
-      ErrorCode::kBadArgument,
-      (request.backup == 0 ? "no consistent backup has a topic " : "that backup has no topic ") +
-          name->path(),
-      "Check the name, or select another backup with --backup.");
+  // The delays stay short, because a client waits, and a shutdown cannot interrupt them.
+  const net::Instant deadline = net::steady_now() + std::chrono::seconds(100);
+  Downloader downloader(store, {.memory_bytes = 16 * limits::kMiB,
+                                .patience = std::chrono::seconds(15),
+                                .is_wanted = [deadline] { return net::steady_now() < deadline; }});
+  std::vector<std::string> losses;
+  const auto found =
+      find_topic_in_backups(downloader.store(), image, *name, request.backup, losses);
+  ANDYX_TRY(found);
+  const auto& [backup, source] = *found;
+  auto command = restore_command(image, *new_name, backup.name.id.backup, backup.manifest, *source);
+  if (!command || request.allows_missing_chunks) return command;
+  ANDYX_TRY(find_topic_losses(downloader, backup, *source, losses));
+  if (!losses.empty()) return incomplete_topic(losses);
+  return command;
+}
+
+TopicRestorer::TopicRestorer(RemoteStorage& remote, storage::StorageShard& shard)
+    : remote_(remote), shard_(shard) {
+  remote_.describe_restore = [this](TopicId topic) {
+    const std::scoped_lock lock(mutex_);
+    return topic == running_ ? progress_ : "";
+  };
+}
+
+void TopicRestorer::stop() {
+  is_stopping_ = true;
+  worker_.stop();
 }
 
 void TopicRestorer::add(std::shared_ptr<const Topic> topic, std::uint32_t partition,
@@ -119,24 +198,51 @@ void TopicRestorer::add(std::shared_ptr<const Topic> topic, std::uint32_t partit
 Status TopicRestorer::restore(const Waiting& waiting) {
   const Topic& topic = *waiting.topic;
   const RestoreSource source = restore_source(topic).value();
-  const auto backups = list_backups(*remote_.store);
+  const auto show = [this, id = topic.id](const std::string& line) {
+    const std::scoped_lock lock(mutex_);
+    running_ = id;
+    progress_ = line;
+  };
+  show("");
+  Downloader downloader(*remote_.store, {.memory_bytes = remote_.buffer_bytes / 2,
+                                         .is_wanted = [this] { return !is_stopping_; },
+                                         .on_retry =
+                                             [&](const std::string& line) {
+                                               log::warn(
+                                                   "cannot download a restored topic",
+                                                   {{"topic", topic.name.path()}, {"error", line}});
+                                               show(line);
+                                             },
+                                         .on_progress = show});
+  const auto backups = list_backups(downloader.store());
   ANDYX_TRY(backups);
   const auto name = find_backup(*backups, source.backup);
   ANDYX_TRY(name);
-  const auto backup = load_backup(*remote_.store, *name);
-  ANDYX_TRY(backup);
+  const auto opened = open_backup(downloader.store(), *backups, *name);
+  ANDYX_TRY(opened);
+  if (!opened->value) return fail(ErrorCode::kDataLoss, opened->damage);
+  const OpenedBackup& backup = *opened->value;
+  if (!backup.image->find_topic(source.topic))
+    return fail(ErrorCode::kDataLoss, "the backup lacks the topic: " + backup.image_damage);
   std::vector<RestoredLog> logs;
   for (const auto& [index, done] : waiting.partitions) {
     const PartitionRecord& target = topic.partitions()[index];
-    const PartitionRecord* const original = backup->image->find_partition(source.topic, index);
+    const PartitionRecord* const original = backup.image->find_partition(source.topic, index);
     const LogOwner owner = LogOwner::of(topic, target);
     if (const LogBackup* log =
-            original == nullptr ? nullptr : backup->manifest.find(original->partition_id))
+            original == nullptr ? nullptr : backup.manifest.find(original->partition_id))
       logs.push_back({*log, target.partition_id, owner, topic.effective.compaction.enabled()});
     else
       ANDYX_TRY(write_durably(shard_, {owner.row(target.partition_id)}));
   }
-  return restore_logs(remote_, shard_, backup->manifest, logs, [](const RestoreProgress&) {});
+  const auto plan = plan_restore(downloader, backup.manifest, logs, 0);
+  ANDYX_TRY(plan);
+  // The controller has already rejected the losses that it found, unless they were accepted.
+  const auto damage = restore_logs(downloader, backup, *plan, shard_, {.allows_losses = true});
+  ANDYX_TRY(damage);
+  for (const std::string& line : damage->describe())
+    log::error("a restored topic is incomplete", {{"loss", line}});
+  return {};
 }
 
 }  // namespace andyx::server

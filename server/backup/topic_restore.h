@@ -2,10 +2,12 @@
 // RestoreSource, and each replica then fills itself from that backup before it opens.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <string>
 #include "server/broker/tiering/remote_storage.h"
 #include "server/core/backup/backup_messages.h"
 #include "server/core/metadata/command.h"
@@ -13,16 +15,18 @@
 
 namespace andyx::server {
 
-// Finds the topic in the requested backup, or in the newest consistent one that has it. Blocks.
+// Finds the topic in the requested backup, or in the newest consistent one that has it. Fails with
+// kDataLoss and a list of the losses if objects are damaged, unless the request allows that.
+// Blocks.
 Result<RestoreTopicCommand> plan_topic_restore(ObjectStore& store, const Image& image,
                                                const BackupRequest& request);
 
 // Fills a node's replicas, those of one topic together. Thread-safe.
 class TopicRestorer {
  public:
-  TopicRestorer(RemoteStorage& remote, storage::StorageShard& shard)
-      : remote_(remote), shard_(shard) {}
-  void stop() { worker_.stop(); }
+  // Sets RemoteStorage::describe_restore.
+  TopicRestorer(RemoteStorage& remote, storage::StorageShard& shard);
+  void stop();
 
   // Works as RemoteStorage::restore_replica describes.
   void add(std::shared_ptr<const Topic> topic, std::uint32_t partition, StatusDone done);
@@ -38,6 +42,9 @@ class TopicRestorer {
   storage::StorageShard& shard_;
   std::mutex mutex_;
   std::map<TopicId, Waiting> waiting_;  // at most the node's replicas
+  TopicId running_ = 0;
+  std::string progress_;  // of that topic
+  std::atomic<bool> is_stopping_ = false;
   ReadPool worker_{1, SIZE_MAX, "andyx-restore"};
 };
 

@@ -2,25 +2,49 @@
 
 #include <CLI/CLI.hpp>
 #include <memory>
+#include <string>
 #include "protocol/base/environment_options.h"
+#include "protocol/base/size_text.h"
 #include "server/base/config_options.h"
 #include "server/base/help_formatter.h"
 #include "server/base/usage_error.h"
 
 namespace andyx::server {
+namespace {
+
+// Returns the error, if there is one.
+std::string convert_max_age(std::string& text) {
+  const auto ms = parse_duration_ms(text);
+  if (!ms) return ms.error().message;
+  if (*ms <= 0) return "must be greater than 0, not '" + text + "'";
+  text = std::to_string(*ms);
+  return {};
+}
+
+}  // namespace
 
 std::expected<BackupArguments, int> parse_backup_arguments(int argc, const char* const* argv) {
   BackupArguments arguments;
-  CLI::App app{"Lists or restores the backups in an object store, without a running cluster.",
-               "andyx-server backup"};
+  CLI::App app{
+      "Lists, verifies or restores the backups in an object store, without a running cluster.",
+      "andyx-server backup"};
   app.formatter(std::make_shared<HelpFormatter>());
   app.failure_message(usage_error);
   app.set_help_flag("-h,--help", "Print this help and exit.");
   app.require_subcommand(1);
   CLI::App& list = *app.add_subcommand("list", "List the backups, the oldest first.");
+  CLI::App& verify = *app.add_subcommand(
+      "verify",
+      "Print the newest consistent backup whose objects all exist with their sizes. Exit with status 3 if there is none.");
+  verify
+      .add_option("--max-age", arguments.max_age_ms,
+                  "Also exit with status 3 if that backup is older than this, as in 90m.")
+      ->option_text("DURATION")
+      ->transform(CLI::Validator(convert_max_age, ""));
+  verify.add_flag("--contents", arguments.contents, "Read and check every byte of the backup.");
   CLI::App& restore = *app.add_subcommand(
       "restore",
-      "Create the first node of a new cluster from a backup. Other nodes can then join it.");
+      "Create the first node of a new cluster from a backup. Other nodes can then join it. If you repeat the command, it continues an unfinished restore.");
   restore.add_option("--data-dir", arguments.data_dir, "New or empty data directory of the node.")
       ->option_text("DIR")
       ->envname("ANDYX_DATA_DIR")
@@ -44,8 +68,11 @@ std::expected<BackupArguments, int> parse_backup_arguments(int argc, const char*
       ->excludes(take_over);
   restore.add_flag(
       "--allow-missing-chunks", arguments.allow_missing_chunks,
-      "Do not check that all chunks exist. Reading the messages of a missing one fails.");
-  for (CLI::App* command : {&list, &restore}) {
+      "Restore everything else if objects of any kind are missing or corrupt, and list what is lost.");
+  restore.add_flag(
+      "--contents", arguments.contents,
+      "Read and check the chunks that stay in the store, even if they exceed 256 MiB.");
+  for (CLI::App* command : {&list, &verify, &restore}) {
     add_object_store_options(*command, arguments.store);
     command->get_option("--object-store")->required();
   }
@@ -57,7 +84,8 @@ std::expected<BackupArguments, int> parse_backup_arguments(int argc, const char*
   } catch (const CLI::ParseError& error) {
     return std::unexpected(app.exit(error) == 0 ? 0 : 1);
   }
-  arguments.lists = list.parsed();
+  if (list.parsed()) arguments.command = BackupArguments::Command::kList;
+  if (verify.parsed()) arguments.command = BackupArguments::Command::kVerify;
   return arguments;
 }
 

@@ -10,12 +10,15 @@
 namespace andyx::server {
 
 struct BackupArguments {
-  bool lists = false;  // otherwise, it restores
+  enum class Command : std::uint8_t { kRestore, kList, kVerify };
+  Command command = Command::kRestore;
   ObjectStoreConfig store;
   std::string data_dir;
   NodeId node_id = 1;
   std::uint64_t backup = 0;  // 0: the newest
   bool take_over = false, allow_missing_chunks = false;
+  bool contents = false;        // every byte is read
+  std::int64_t max_age_ms = 0;  // 0: no limit
 };
 
 // Prints help and errors itself, and then returns the exit status.

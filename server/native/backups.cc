@@ -36,7 +36,7 @@ void handle(Admitted<Action::kBackupRestoreTopic> admitted,
             const protocol::BackupRestoreTopic& body, Reply reply) {
   restore_topic(std::move(admitted), std::string(field_text(body.topic())),
                 std::string(field_text(body.new_name())), body.backup(),
-                then_send_backups(std::move(reply)));
+                body.allow_missing_chunks(), then_send_backups(std::move(reply)));
 }
 
 }  // namespace andyx::server

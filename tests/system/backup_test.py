@@ -226,7 +226,7 @@ def test_deleted_data_leaves_the_store(start_node: StartNode, store: Store) -> N
 def test_a_restore_names_a_missing_object(start_node: StartNode, store: Store, folder: str) -> None:
     node = start_node(*store.options, *SMALL_CHUNKS)
     node.create_topic("t")
-    fill(node, "t", 30)
+    fill(node, "t", 31)  # the last one does not fill a chunk, so only the bundle has it
     back_up(node)
     node.stop()
     missing = store.objects(folder)[1 if folder == "chunks" else -1]

@@ -16,6 +16,7 @@ struct BackupCreateOptions {
 struct TopicRestoreOptions {
   std::string topic, new_name;
   std::uint64_t backup = 0;  // 0: the newest consistent one that has the topic
+  bool allow_missing_chunks = false;
   Waiting waiting{.wait = true};
 };
 

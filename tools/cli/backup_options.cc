@@ -38,6 +38,9 @@ void add_topic_restore(CLI::App& group, Chosen& chosen) {
   tools::add_number<std::uint64_t>(
       command, "--backup", options->backup, "ID",
       "Backup to use (default: the newest consistent one that has the topic)", 1);
+  command.add_flag(
+      "--allow-missing-chunks", options->allow_missing_chunks,
+      "Restore everything else if objects are missing or corrupt, and list what is lost");
   add_backup_timeout(command, options->waiting);
   command.footer("The new topic has no subscriptions and no retention limit.");
 }

@@ -42,5 +42,7 @@ inline std::string log_owner_key(PartitionId id) { return state_key('t', id); }
 
 // The messages that are only in the object store (server/broker/tiering/partition_tier.h).
 inline std::string remote_range_key(PartitionId id) { return state_key('x', id); }
+// How far the restore from a backup has come (server/backup/log_writer.h).
+inline std::string restore_checkpoint_key(PartitionId id) { return state_key('R', id); }
 
 }  // namespace andyx::server

@@ -56,6 +56,7 @@ void start_topic_restore(AdminCall& call) {
   Input body = Input::body(call.request);
   const auto topic = body.text("topic"), new_name = body.text("new_name");
   const BackupId backup = body.number("backup", 1, INT64_MAX).value_or(0);
+  const bool allows_missing_chunks = body.flag("allow_missing_chunks").value_or(false);
   if (call.failed(body.finish())) return;
   if (!topic || !new_name)
     return call.respond(
@@ -65,7 +66,7 @@ void start_topic_restore(AdminCall& call) {
     return cli::restored_topic_json(name, used.empty() ? client::BackupInfo{} : used.front());
   };
   call.extra_ms = 120'000;  // finding the topic can take many downloads
-  call.run(restore_topic, then_show(text), *topic, *new_name, backup);
+  call.run(restore_topic, then_show(text), *topic, *new_name, backup, allows_missing_chunks);
 }
 
 }  // namespace

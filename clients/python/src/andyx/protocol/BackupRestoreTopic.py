@@ -45,7 +45,14 @@ class BackupRestoreTopic(object):
             return self._tab.Get(flatbuffers.number_types.Uint64Flags, o + self._tab.Pos)
         return 0
 
-def BackupRestoreTopicStart(builder): builder.StartObject(3)
+    # BackupRestoreTopic
+    def AllowMissingChunks(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(10))
+        if o != 0:
+            return bool(self._tab.Get(flatbuffers.number_types.BoolFlags, o + self._tab.Pos))
+        return False
+
+def BackupRestoreTopicStart(builder): builder.StartObject(4)
 def Start(builder):
     return BackupRestoreTopicStart(builder)
 def BackupRestoreTopicAddTopic(builder, topic): builder.PrependUOffsetTRelativeSlot(0, flatbuffers.number_types.UOffsetTFlags.py_type(topic), 0)
@@ -57,6 +64,9 @@ def AddNewName(builder, newName):
 def BackupRestoreTopicAddBackup(builder, backup): builder.PrependUint64Slot(2, backup, 0)
 def AddBackup(builder, backup):
     return BackupRestoreTopicAddBackup(builder, backup)
+def BackupRestoreTopicAddAllowMissingChunks(builder, allowMissingChunks): builder.PrependBoolSlot(3, allowMissingChunks, 0)
+def AddAllowMissingChunks(builder, allowMissingChunks):
+    return BackupRestoreTopicAddAllowMissingChunks(builder, allowMissingChunks)
 def BackupRestoreTopicEnd(builder): return builder.EndObject()
 def End(builder):
     return BackupRestoreTopicEnd(builder)

@@ -1,0 +1,92 @@
+#include "server/backup/downloads.h"
+
+#include <fmt/format.h>
+#include <cassert>
+
+namespace andyx::server {
+namespace {
+
+constexpr unsigned kConcurrentDownloads = 16;
+constexpr std::size_t kMaxQueuedDownloads = 128;
+
+}  // namespace
+
+Downloader::Downloader(ObjectStore& plain, DownloadOptions options)
+    : options_(std::move(options)),
+      next_progress_line_(net::steady_now() + std::chrono::seconds(1)),
+      store_(plain, {.duration = options_.patience,
+                     .is_wanted =
+                         [this] {
+                           return !is_abandoning_ && (!options_.is_wanted || options_.is_wanted());
+                         },
+                     .on_retry = [this](const StoreRetry& retry) { show_retry(retry); }}),
+      threads_(kConcurrentDownloads, SIZE_MAX, "andyx-download") {}
+
+void Downloader::show_retry(const StoreRetry& retry) {
+  const std::scoped_lock lock(mutex_);
+  if (!options_.on_retry || net::steady_now() < next_retry_line_) return;
+  next_retry_line_ = net::steady_now() + std::chrono::seconds(5);
+  options_.on_retry(fmt::format(
+      "{}; retrying for another {} s", retry.error.message,
+      std::chrono::ceil<std::chrono::seconds>(options_.patience - retry.elapsed).count()));
+}
+
+void Downloader::show_progress(const std::function<std::string()>& text) {
+  const std::scoped_lock lock(mutex_);
+  if (!options_.on_progress || net::steady_now() < next_progress_line_) return;
+  next_progress_line_ = net::steady_now() + std::chrono::seconds(1);
+  options_.on_progress(text());
+}
+
+DownloadQueue::~DownloadQueue() {
+  if (entries_.empty()) return;
+  downloader_.is_abandoning_ = true;
+  for (const Entry& entry : entries_) (void)entry.result.get();
+  downloader_.is_abandoning_ = false;
+}
+
+Status DownloadQueue::submit(std::size_t bytes, std::function<Result<Use>()> download) {
+  ANDYX_TRY(make_room(bytes));
+  bytes_ += bytes;
+  entries_.push_back({bytes});
+  const bool is_queued =
+      downloader_.threads_.submit([&is_abandoning = downloader_.is_abandoning_,
+                                   result = entries_.back().result, run = std::move(download)] {
+        if (is_abandoning)
+          return result.set(fail(ErrorCode::kShuttingDown, "another download has failed"));
+        result.set(run());
+      });
+  assert(is_queued);
+  return {};
+}
+
+Status DownloadQueue::then(Use use) {
+  ANDYX_TRY(make_room(0));
+  entries_.emplace_back().result.set(std::move(use));
+  return {};
+}
+
+Status DownloadQueue::finish() {
+  while (!entries_.empty()) ANDYX_TRY(use_first());
+  return {};
+}
+
+Status DownloadQueue::make_room(std::size_t bytes) {
+  while (!entries_.empty() && (entries_.size() >= kMaxQueuedDownloads ||
+                               bytes_ + bytes > max_bytes_ || entries_.front().result.wait_for({})))
+    ANDYX_TRY(use_first());
+  return {};
+}
+
+Status DownloadQueue::use_first() {
+  do {
+    if (on_tick_) ANDYX_TRY(on_tick_());
+  } while (!entries_.front().result.wait_for(std::chrono::milliseconds(250)));
+  Result<Use> use = entries_.front().result.get();
+  bytes_ -= entries_.front().bytes;
+  entries_.pop_front();
+  ANDYX_TRY(use);
+  return (*use)();
+}
+
+}  // namespace andyx::server

@@ -1,0 +1,100 @@
+"""Serves the directory of a Store as an S3 bucket, whose requests a test can delay or reject."""
+
+import http.server
+import threading
+import urllib.parse
+from collections.abc import Callable
+from typing import Self
+
+from support.backups import Store
+
+Response = tuple[int, bytes, dict[str, str]]
+
+
+def s3_error(status: int, code: str) -> Response:
+    return status, f"<Error><Code>{code}</Code></Error>".encode(), {}
+
+
+class ServedStore:
+    """`rule` gets the key of each request, or "" for a listing. It can block, and returns a response or None."""
+
+    def __init__(self, store: Store) -> None:
+        self.rule: Callable[[str], Response | None] = lambda _: None
+        self.downloads: list[str] = []
+        self._store = store
+        respond = self._respond
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            disable_nagle_algorithm = True
+
+            def do_GET(self) -> None:
+                status, content, headers = respond(self)
+                self.send_response(status)
+                for name, value in {**headers, "Content-Length": str(len(content))}.items():
+                    self.send_header(name, value)
+                self.end_headers()
+                self.wfile.write(content)
+
+            def do_PUT(self) -> None:
+                self.do_GET()
+
+            def log_message(self, *_: object, **__: object) -> None:
+                pass
+
+        class Server(http.server.ThreadingHTTPServer):
+            request_queue_size = 128
+
+            def handle_error(self, *_: object, **__: object) -> None:
+                pass  # a test has killed the client
+
+        self._server = Server(("127.0.0.1", 0), Handler)
+        credentials = store.path.parent / "credentials"
+        credentials.write_text("[default]\naws_access_key_id = test\naws_secret_access_key = test\n")
+        endpoint = f"http://127.0.0.1:{self._server.server_port}"
+        self.options = ["--object-store", "s3://bucket", "--object-store-endpoint", endpoint]
+        self.options += ["--object-store-credentials-file", str(credentials)]
+
+    def __enter__(self) -> Self:
+        threading.Thread(target=self._server.serve_forever, daemon=True).start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._server.shutdown()
+        self._server.server_close()
+
+    def _respond(self, request: http.server.BaseHTTPRequestHandler) -> Response:
+        url = urllib.parse.urlsplit(request.path)
+        key = urllib.parse.unquote(url.path)[len("/bucket/") :]
+        body = request.rfile.read(int(request.headers.get("content-length", 0)))
+        if response := self.rule(key):
+            return response
+        if not key:
+            return self._list(dict(urllib.parse.parse_qsl(url.query)))
+        if request.command == "GET":
+            return self._get(key, request.headers.get("range"))
+        path = self._store.path / key
+        if request.headers.get("if-none-match") and path.exists():
+            return s3_error(412, "PreconditionFailed")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(body)
+        return 200, b"", {}
+
+    def _list(self, query: dict[str, str]) -> Response:
+        sizes = {str(path.relative_to(self._store.path)): path.stat().st_size for path in self._store.objects(query["prefix"])}
+        keys = sorted(key for key in sizes if key > query.get("start-after", ""))
+        text = "".join(f"<Contents><Key>{key}</Key><Size>{sizes[key]}</Size></Contents>" for key in keys)
+        return 200, f"<ListBucketResult>{text}<IsTruncated>false</IsTruncated></ListBucketResult>".encode(), {}
+
+    def _get(self, key: str, byte_range: str | None) -> Response:
+        if not (self._store.path / key).exists():
+            return s3_error(404, "NoSuchKey")
+        self.downloads.append(key)
+        content = (self._store.path / key).read_bytes()
+        if not byte_range:
+            return 200, content, {}
+        first, last = map(int, byte_range.removeprefix("bytes=").split("-"))
+        if first >= len(content):
+            return s3_error(416, "InvalidRange")
+        part = content[first : last + 1]
+        return 206, part, {"Content-Range": f"bytes {first}-{first + len(part) - 1}/{len(content)}"}
