@@ -34,6 +34,10 @@ objectStore:
   # A Secret whose key credentials holds a file in AWS's INI format. Changing its content needs no restart.
   credentialsSecretName: ""
 
+# Options for andyx-server backup restore, such as [--take-over]. While there are any, no node runs, and a Job
+# restores a backup from objectStore to the volume of node 1.
+restore: []
+
 serviceAccount:
   # Whether the pods get a dedicated ServiceAccount named FULLNAME, as for EKS Pod Identity. Annotations imply it.
   create: false

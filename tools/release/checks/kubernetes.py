@@ -52,6 +52,11 @@ def check_templates(packages: Packages, work: pathlib.Path) -> None:
     lines = {f'object-store-credentials-file = "{mount["mountPath"]}/credentials"' for mount in server["volumeMounts"]}
     configured = stored["ConfigMap"]["data"]["server.toml"].splitlines()
     expect(not lines.isdisjoint(configured), "the server would not find the credentials of its object store")
+    restoring = render(packages, [*MINIMAL, "--set=objectStore.url=s3://bucket/andyx,restore={--take-over}"])
+    expect(restoring["StatefulSet"]["spec"]["replicas"] == 0, "empty nodes would start during a restore")
+    (job,) = restoring["Job"]["spec"]["template"]["spec"]["containers"]
+    expect(set(job["args"]) & set(server["args"]) == {"--data-dir=/var/lib/andyx/data"}, "node 1 would be empty")
+    expect(job["args"][-2:] == ["--object-store=s3://bucket/andyx", "--take-over"], "the restore lacks options")
     for mistake in ("image.repository=", "auth.required=true", "options.node-id=1", "replicas=0", "replica=3"):
         expect(not succeeds(helm, "template", chart, *MINIMAL, f"--set={mistake}"), f"the chart accepts {mistake}")
 

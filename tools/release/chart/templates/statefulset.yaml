@@ -1,8 +1,3 @@
-{{- $secrets := dict }}
-{{- with .Values.tls.secretName }}{{ $_ := set $secrets "tls" . }}{{ end }}
-{{- with .Values.auth.clusterSecretName }}{{ $_ := set $secrets "cluster" . }}{{ end }}
-{{- with (.Values.objectStore).credentialsSecretName }}{{ $_ := set $secrets "object-store" . }}{{ end }}
-{{- range .Values.extraSecrets }}{{ $_ := set $secrets (printf "secrets/%s" .) . }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -10,7 +5,7 @@ metadata:
   labels:
     {{- include "andyx.labels" . | nindent 4 }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ if .Values.restore }}0{{ else }}{{ .Values.replicas }}{{ end }}
   serviceName: {{ include "andyx.name" . }}-nodes
   # A node is not ready before the others run, so they must start together. Updates are still rolling.
   podManagementPolicy: Parallel
@@ -30,22 +25,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      {{- if include "andyx.hasServiceAccount" . }}
-      serviceAccountName: {{ include "andyx.name" . }}
-      {{- end }}
-      automountServiceAccountToken: false
-      # A Service named andyx would add ANDYX_* variables, which the server reads as options.
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
-      securityContext:
-        runAsNonRoot: true
-        {{- with .Values.userId }}
-        runAsUser: {{ int64 . }}
-        runAsGroup: {{ int64 . }}
-        fsGroup: {{ int64 . }}
-        {{- end }}
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- include "andyx.pod" . | trim | nindent 6 }}
       {{- if eq .Values.spread.hosts "DoNotSchedule" }}
       affinity:
         podAntiAffinity:
@@ -64,21 +44,9 @@ spec:
             matchLabels:
               {{- include "andyx.selector" $ | nindent 14 }}
         {{- end }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
       containers:
         - name: andyx
-          image: "{{ required "set image.repository to the registry to which you pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "andyx.container" . | trim | nindent 10 }}
           args:
             - --config=/etc/andyx/config/server.toml
             # The root of a volume belongs to root, and may contain lost+found.
@@ -122,34 +90,11 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/andyx}
-            - {name: config, mountPath: /etc/andyx/config, readOnly: true}
-            {{- range $index, $path := keys $secrets | sortAlpha }}
-            - {name: secret-{{ $index }}, mountPath: {{ printf "/etc/andyx/%s" $path | quote }}, readOnly: true}
-            {{- end }}
       volumes:
-        - name: config
-          configMap: {name: {{ include "andyx.name" . }}}
-        {{- range $index, $path := keys $secrets | sortAlpha }}
-        - name: secret-{{ $index }}
-          secret: {secretName: {{ get $secrets $path | quote }}, defaultMode: 288} # 0440
-        {{- end }}
+        {{- include "andyx.volumes" . | trim | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
         labels:
           {{- include "andyx.selector" . | nindent 10 }}
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ .Values.persistence.size }}
+      {{- include "andyx.claim" . | trim | nindent 6 }}
