@@ -1,11 +1,11 @@
 #include "server/app/cluster_restore.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <algorithm>
-#include <chrono>
 #include <cstdint>
 #include <optional>
+#include <ranges>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,33 +13,37 @@
 #include "protocol/base/try.h"
 #include "server/app/metadata_group.h"
 #include "server/app/stopped_node.h"
+#include "server/app/unfinished_restore.h"
 #include "server/backup/catalog.h"
+#include "server/backup/complete_backup.h"
 #include "server/backup/group_restore.h"
 #include "server/backup/log_restore.h"
 #include "server/broker/partition/log_ids.h"
+#include "server/broker/partition/partition_rows.h"
 #include "server/broker/tiering/partition_tier.h"
 #include "server/broker/tiering/stored_objects.h"
 #include "server/core/metadata/apply_commands.h"
 #include "server/core/metadata/backup_records.h"
 #include "server/core/metadata/command.h"
+#include "server/core/metadata/setting_keys.h"
+#include "server/core/partition/state_keys.h"
+#include "server/runtime/durable_rows.h"
 
 namespace andyx::server {
 namespace {
 
-Result<BackupName> choose_backup(ObjectStore& store, BackupId wanted) {
-  const auto backups = list_backups(store);
-  ANDYX_TRY(backups);
-  if (wanted != 0) return find_backup(*backups, wanted);
-  if (backups->empty())
+Result<BackupName> choose_backup(const std::vector<BackupName>& backups, BackupId wanted) {
+  if (wanted != 0) return find_backup(backups, wanted);
+  if (backups.empty())
     return fail(ErrorCode::kBadArgument, "the object store has no backup",
                 "Check --object-store, including its prefix.");
-  if (backups->back().consistent) return backups->back();
-  const auto consistent = newest_consistent(*backups);
+  if (backups.back().consistent) return backups.back();
+  const auto consistent = newest_consistent(backups);
   return fail(
       ErrorCode::kBadArgument,
       fmt::format(
           "the newest backup, {} of {}, is not consistent: some partitions are outdated, and transactions may be split",
-          backups->back().id.backup, backup_time_text(backups->back().time_us)),
+          backups.back().id.backup, backup_time_text(backups.back().time_us)),
       consistent
           ? fmt::format(
                 "Select it with --backup, or the newest consistent one, of {}, with --backup {}.",
@@ -58,74 +62,57 @@ Position positions_after_recoveries(ObjectStore& store, const BackupName& name,
   return std::max(newest->image->position, restored.position) - restored.position;
 }
 
-// The chunks of a log are listed in the order of their offsets.
-Status check_chunks_exist(RemoteStorage& remote, const LogBackup& log) {
-  std::vector<ListedObject> page;
-  return RemoteLog(&remote.cache, log.remote())
-      .for_each_chunk([&](const ChunkSpan& chunk) -> Status {
-        const std::string key = chunk_key(kChunkFolder, chunk);
-        if (page.empty() || page.back().key < key) {
-          auto listed =
-              remote.store->list(key.substr(0, key.rfind('/') + 1), key.substr(0, key.size() - 1));
-          ANDYX_TRY(listed);
-          page = std::move(*listed);
-        }
-        const auto found = std::ranges::lower_bound(page, key, {}, &ListedObject::key);
-        if (found != page.end() && found->key == key &&
-            found->bytes > chunk.end_byte - chunk.first_byte)
-          return {};
-        return fail(ErrorCode::kObjectStoreUnavailable,
-                    fmt::format("the object {} with the offsets {} to {} is missing or truncated",
-                                key, chunk.from, chunk.to - 1),
-                    "Put it back, or specify --allow-missing-chunks to restore everything else.");
-      });
+// Returns the ids of the partitions for which an earlier attempt may have written something.
+Result<std::set<PartitionId>> partitions_of_earlier_attempts(const storage::StorageShard& shard) {
+  std::set<PartitionId> ids;
+  for (const storage::LogId log : shard.logs()) ids.insert(log / 2);
+  ANDYX_TRY(shard.scan(storage::Table::kCursor, restore_checkpoint_key(0).substr(0, 1),
+                       [&](std::string_view key, std::string_view) {
+                         ids.insert(partition_of_state_key(key));
+                         return true;
+                       }));
+  return ids;
 }
 
 class ClusterRestore {
  public:
-  ClusterRestore(const BackupArguments& arguments, RemoteStorage& remote,
-                 const RestoreOutput& output, const BackupName& name, LoadedBackup backup)
+  ClusterRestore(const BackupArguments& arguments, NodeStorage& storage, ObjectStore& store,
+                 const RestoreOutput& output)
       : arguments_(arguments),
-        remote_(remote),
+        storage_(storage),
         output_(output),
-        name_(name),
-        manifest_(std::move(backup.manifest)),
-        image_(*backup.image) {
-    for (const Topic& topic : backup.image->topics) add_topic(topic);
-  }
+        target_{arguments.data_dir, arguments.node_id},
+        downloader_(store, {.on_retry = output.progress, .on_progress = output.progress}),
+        store_(downloader_.store()) {}
 
-  Status run(NodeStorage& storage) {
-    output_.progress(
-        fmt::format("restoring backup {} of {}", name_.id.backup, backup_time_text(name_.time_us)));
-    if (!arguments_.allow_missing_chunks) ANDYX_TRY(check_chunks());
-    const RecoveryTarget target{arguments_.data_dir, arguments_.node_id};
-    auto directory = open_directory(target, storage);
-    ANDYX_TRY(directory);
-    if (directory->membership)
-      return fail(ErrorCode::kNotEmpty, target.data_dir + " already belongs to a cluster",
-                  "Specify a new or empty directory.");
-    storage::StorageShard& shard = *directory->shard;
-    ANDYX_TRY(download(shard));
+  Status run() {
+    // A new directory is created only once the backup has passed the first checks.
+    if (check_is_data_directory(target_.data_dir)) ANDYX_TRY(open_target());
+    ANDYX_TRY(open_chosen_backup());
+    for (const Topic& topic : backup_.image->topics) add_topic(topic);
+    const auto plan = plan_restore(downloader_, backup_.manifest, logs_,
+                                   arguments_.contents ? UINT64_MAX : kDefaultCheckedBytes);
+    ANDYX_TRY(plan);
+    if (!arguments_.allow_missing_chunks) {
+      const auto expected = assess_restore(downloader_, backup_, *plan, false);
+      ANDYX_TRY(expected);
+      ANDYX_TRY(check_losses(*expected));
+    }
+    output_.progress(fmt::format("{} needs space for up to {} MB of messages", target_.data_dir,
+                                 1 + plan->local_bytes / 1'000'000));
+    if (!directory_) ANDYX_TRY(open_target());
+    const auto damage = download(*plan);
+    ANDYX_TRY(damage);
+    ANDYX_TRY(check_losses(*damage));
+    ANDYX_TRY(rewrite_groups());
+    const auto lines = describe_logs();
     const Uuid cluster = Uuid::random();
-    // No backup shows the recoveries that followed the newest one.
-    constexpr Position kUnseenRecoveries = 3;
-    const Position skipped = positions_after_recoveries(*remote_.store, name_, image_) +
-                             (kUnseenRecoveries * kLostPositions);
-    const auto recorded = arguments_.take_over
-                              ? continue_backups(cluster)
-                              : ObjectId{name_.id.backup, 0};  // see RecordedBackup::is_drill()
-    ANDYX_TRY(recorded);
-    ANDYX_TRY(RecordBackupCommand{recorded->backup, recorded->nonce}.apply(image_, 0).status);
-    const auto recovered = recover_on(shard, image_,
-                                      {.group = next_group(image_.group),
-                                       .alone = {{cluster, target.node_id, directory->disk_id}},
-                                       .skipped_positions = skipped});
-    for (const RestoredLog& log : logs_) report_log(shard, log);
-    ANDYX_TRY(begin_group(directory->own(target), std::nullopt, *recovered, 0));
-    ANDYX_TRY(shard.close());
+    ANDYX_TRY(found_cluster(cluster, *damage));
+    for (const std::string& line : lines) output_.result(line);
+    report_damage(*plan, *damage);
     output_.result(
-        fmt::format("restored backup {} as node {} of the new cluster {}: {}", name_.id.backup,
-                    target.node_id, cluster.text(),
+        fmt::format("restored backup {} as node {} of the new cluster {}: {}",
+                    backup_.name.id.backup, target_.node_id, cluster.text(),
                     count_text(image_.topics.size() - (image_.group_topic() ? 1 : 0), "topic")));
     output_.result(
         "Start the node with the same --object-store options, and then restart all clients.");
@@ -133,117 +120,272 @@ class ClusterRestore {
   }
 
  private:
+  // ---- The backup ----
+
+  Status open_chosen_backup() {
+    auto listed = list_backups(store_);
+    ANDYX_TRY(listed);
+    backups_ = std::move(*listed);
+    // The original cluster keeps adding backups during a drill, which would never finish.
+    const bool continues_drill =
+        arguments_.backup == 0 && !arguments_.take_over && find_backup(backups_, unfinished_);
+    const auto chosen = choose_backup(backups_, continues_drill ? unfinished_ : arguments_.backup);
+    ANDYX_TRY(chosen);
+    chosen_ = *chosen;
+    for (const BackupName& name : std::views::reverse(backups_)) {
+      if (name != chosen_ && (!name.consistent || name.id.backup > chosen_.id.backup ||
+                              name.time_us > chosen_.time_us))
+        continue;
+      auto opened = open_backup(store_, backups_, name);
+      ANDYX_TRY(opened);
+      if (opened->value) return use_backup(std::move(*opened->value));
+      if (name == chosen_) manifest_damage_ = opened->damage;
+    }
+    return fail(ErrorCode::kDataLoss,
+                manifest_damage_ + ", and no older backup is consistent and has an intact manifest",
+                "Put the object back from a copy of the store.");
+  }
+
+  Status use_backup(OpenedBackup backup) {
+    backup_ = std::move(backup);
+    image_ = *backup_.image;
+    const BackupId id = backup_.name.id.backup;
+    output_.progress(fmt::format("{} backup {} of {}",
+                                 unfinished_ == id ? "continuing to restore" : "restoring", id,
+                                 backup_time_text(backup_.name.time_us)));
+    if (!backup_.image_damage.empty()) metadata_losses_.push_back(describe_older_image(backup_));
+    for (const TopicId added : backup_.added_topics) {
+      metadata_losses_.push_back(
+          fmt::format("{} gets the messages of a partition whose topic is unknown, because {}",
+                      image_.find_topic(added)->name.path(), backup_.image_damage));
+    }
+    if (!manifest_damage_.empty())
+      metadata_losses_.push_back(fmt::format("all changes from {} to {} are lost, because {}",
+                                             backup_time_text(backup_.name.time_us),
+                                             backup_time_text(chosen_.time_us), manifest_damage_));
+    return note_later_bundles();
+  }
+
+  // A missing manifest cannot be told from a backup that the disaster has interrupted.
+  Status note_later_bundles() {
+    const BackupId next = backups_.back().id.backup + 1;
+    if (backup_.name != backups_.back()) return {};
+    std::string after = object_key(kBundleFolder, {next, 0});
+    after.pop_back();
+    const auto later = store_.list(kBundleFolder, after);
+    ANDYX_TRY(later);
+    if (!later->empty())
+      output_.progress(
+          later->back().key +
+          " belongs to a later backup without a manifest, which was not finished or not copied");
+    return {};
+  }
+
   void add_topic(Topic topic) {
     const bool is_compacted = topic.effective.compaction.enabled();
+    const bool is_added = std::ranges::count(backup_.added_topics, topic.id) != 0;
     for (const PartitionRecord& record : topic.partitions()) {
-      const LogBackup* const log = manifest_.find(record.partition_id);
+      const LogOwner owner = LogOwner::of(topic, record);
+      const LogBackup* const log = backup_.manifest.find(record.partition_id);
       if (log == nullptr) {
-        output_.result(LogOwner::of(topic, record).describe() + ": not in this backup");
+        absent_.push_back(owner.describe() + ": not in this backup");
         continue;
       }
-      logs_.push_back({*log, record.partition_id, LogOwner::of(topic, record), is_compacted});
+      logs_.push_back({.source = *log,
+                       .target = record.partition_id,
+                       .owner = owner,
+                       .is_compacted = is_compacted,
+                       .keeps_positions = !is_added,
+                       .has_subscriptions = !topic.subscriptions.empty()});
       if (!log->remote().empty() && !is_compacted && !topic.internal()) note_remote_messages(topic);
+      if (!manifest_damage_.empty() && !topic.internal())
+        metadata_losses_.push_back(fmt::format("{}: any offsets from {} on are lost, because {}",
+                                               owner.describe(), log->end, manifest_damage_));
     }
     put_topic(image_, std::move(topic));
   }
 
-  void show_progress(const auto& text) {
-    if (net::steady_now() < shown_ + std::chrono::seconds(1)) return;
-    shown_ = net::steady_now();
-    output_.progress(text());
+  // ---- Damage ----
+
+  std::vector<std::string> describe_losses(const RestoreDamage& damage) const {
+    std::vector<std::string> lines = metadata_losses_;
+    for (std::string& line : damage.describe()) lines.push_back(std::move(line));
+    return lines;
   }
 
-  Status check_chunks() {
-    std::vector<net::Promise<Status>> checks(logs_.size());
-    for (std::size_t i = 0, started = 0; i < logs_.size(); ++i) {
-      for (; started < std::min(logs_.size(), i + remote_.threads); ++started)
-        remote_.readers.submit(
-            [&remote = remote_, log = logs_[started].source, check = checks[started]] {
-              check.set(check_chunks_exist(remote, log));
-            });
-      Status checked = checks[i].get();
-      if (!checked) checked.error().message.insert(0, logs_[i].owner.describe() + ": ");
-      ANDYX_TRY(checked);
-      show_progress([&] {
-        return fmt::format("checked the chunks of {} of {} partitions", i + 1, logs_.size());
-      });
+  Status check_losses(const RestoreDamage& damage) {
+    const std::vector<std::string> lines = describe_losses(damage);
+    if (lines.empty() || arguments_.allow_missing_chunks) return {};
+    output_.progress("with --allow-missing-chunks, the result would be as follows:");
+    for (const std::string& line : lines) output_.progress("  " + line);
+    const auto complete = find_complete_backup(downloader_, backups_, {.damaged = damage.objects});
+    std::string other = "No backup is complete.";
+    if (!complete) other = "Run andyx-server backup verify to find a complete backup.";
+    if (complete && *complete)
+      other = fmt::format("To restore the newest complete backup, of {}, specify --backup {}.",
+                          backup_time_text((*complete)->time_us), (*complete)->id.backup);
+    return fail(
+        ErrorCode::kDataLoss,
+        fmt::format("backup {} needs objects that are missing or corrupt, so it was not restored",
+                    chosen_.id.backup),
+        "Put them back, or specify --allow-missing-chunks to restore everything else. " + other);
+  }
+
+  void report_damage(const RestorePlan& plan, const RestoreDamage& damage) const {
+    for (const std::string& line : describe_losses(damage)) output_.result(line);
+    if (damage.losses.empty()) {
+      for (const std::string& key : damage.objects)
+        output_.result(key + " is missing or corrupt, but nothing is lost");
+    }
+    if (plan.unchecked_bytes != 0)
+      output_.result(fmt::format(
+          "{} MB of chunks stay in the store, and only their sizes were checked. To read them, run andyx-server backup verify --contents.",
+          plan.unchecked_bytes / 1'000'000));
+  }
+
+  // ---- The directory ----
+
+  storage::StorageShard& shard() const { return *directory_->shard; }
+
+  Status open_target() {
+    auto opened = open_directory(target_, storage_);
+    ANDYX_TRY(opened);
+    directory_ = std::move(*opened);
+    const auto mark = shard().get(storage::Table::kMeta, kUnfinishedRestoreKey);
+    ANDYX_TRY(mark);
+    if (*mark) unfinished_ = number_of(**mark);
+    if (*mark || !directory_->membership) return {};
+    return fail(
+        ErrorCode::kNotEmpty, target_.data_dir + " already belongs to a cluster",
+        "Specify a new or empty directory. If nodes were started without their data, stop all of them, and empty their directories.");
+  }
+
+  Result<RestoreDamage> download(const RestorePlan& plan) {
+    shard().upgrade_format(storage::Format::kLogIndex);
+    ANDYX_TRY(put_durably(shard(), kUnfinishedRestoreKey, std::to_string(backup_.name.id.backup)));
+    auto others = partitions_of_earlier_attempts(shard());
+    ANDYX_TRY(others);
+    for (const RestoredLog& log : logs_) others->erase(log.target);
+    for (const PartitionId id : *others) {
+      ANDYX_TRY(write_durably(shard(), rows_to_delete(id)));
+      ANDYX_TRY(empty_replica(shard(), id));
+    }
+    return restore_logs(downloader_, backup_, plan, shard(),
+                        {.allows_losses = arguments_.allow_missing_chunks,
+                         .keeps_checkpoints = true,
+                         .later_damage = manifest_damage_});
+  }
+
+  // A rewrite can be repeated, but if it is interrupted, that log must be downloaded again.
+  Status rewrite_groups() {
+    const auto groups = image_.group_topic();
+    if (!groups) return {};
+    for (const PartitionRecord& record : groups->partitions()) {
+      const PartitionId id = record.partition_id;
+      if (LogSource(shard(), data_log(id)).state().end_offset == 0) continue;
+      const std::string key = restore_checkpoint_key(id);
+      const auto checkpoint = shard().get(storage::Table::kCursor, key);
+      ANDYX_TRY(checkpoint);
+      ANDYX_TRY(write_durably(shard(), {{storage::Table::kCursor, key, std::nullopt}}));
+      ANDYX_TRY(rewrite_restored_groups(shard(), id, record.main_epoch, image_));
+      ANDYX_TRY(write_durably(shard(), {{storage::Table::kCursor, key, *checkpoint}}));
     }
     return {};
   }
 
-  Status download(storage::StorageShard& shard) {
-    shard.upgrade_format(storage::Format::kLogIndex);
-    ANDYX_TRY(restore_logs(remote_, shard, manifest_, logs_, [&](const RestoreProgress& done) {
-      show_progress([&] {
-        return fmt::format(
-            "prepared {} of {} partitions, applied {} of {} bundles, downloaded {} MB", done.logs,
-            logs_.size(), done.bundles, manifest_.bundles.size(), done.bytes / 1'000'000);
-      });
-    }));
-    if (const auto groups = image_.group_topic()) {
-      for (const PartitionRecord& record : groups->partitions())
-        ANDYX_TRY(rewrite_restored_groups(shard, record.partition_id, record.main_epoch, image_));
-    }
-    return {};
+  Status found_cluster(const Uuid& cluster, const RestoreDamage& damage) {
+    // No backup shows the recoveries that followed the newest one.
+    constexpr Position kUnseenRecoveries = 3;
+    const Position skipped = positions_after_recoveries(store_, backup_.name, image_) +
+                             (kUnseenRecoveries * kLostPositions);
+    const auto recorded = arguments_.take_over
+                              ? continue_backups(cluster, damage)
+                              : ObjectId{backup_.name.id.backup, 0};  // see is_drill()
+    ANDYX_TRY(recorded);
+    ANDYX_TRY(RecordBackupCommand{recorded->backup, recorded->nonce}.apply(image_, 0).status);
+    const auto recovered = recover_on(shard(), image_,
+                                      {.group = next_group(image_.group),
+                                       .alone = {{cluster, target_.node_id, directory_->disk_id}},
+                                       .skipped_positions = skipped});
+    ANDYX_TRY(begin_group(directory_->own(target_), std::nullopt, *recovered, 0));
+    std::vector<storage::StatePut> rows{
+        {storage::Table::kMeta, kUnfinishedRestoreKey, std::nullopt}};
+    for (const RestoredLog& log : logs_)
+      rows.push_back({storage::Table::kCursor, restore_checkpoint_key(log.target), std::nullopt});
+    ANDYX_TRY(write_durably(shard(), std::move(rows)));
+    return shard().close();
   }
 
   // A copy of the manifest is the new owner's first backup, so no later chunk of the former counts.
-  Result<ObjectId> continue_backups(const Uuid& cluster) {
-    ObjectStore& store = *remote_.store;
-    const auto owner = take_over(store, cluster);
+  Result<ObjectId> continue_backups(const Uuid& cluster, const RestoreDamage& damage) {
+    const auto owner = take_over(store_, cluster);
     ANDYX_TRY(owner);
-    ANDYX_TRY(get_existing(store, name_.key()));  // the former owner may have deleted it meanwhile
-    BackupName copy = name_;
+    // The former owner may have deleted it meanwhile.
+    ANDYX_TRY(get_existing(store_, backup_.name.key()));
+    Manifest manifest = backup_.manifest;
+    for (const LogBackup& log : damage.shortened_logs)
+      *std::ranges::lower_bound(manifest.logs, log.partition, {}, &LogBackup::partition) = log;
+    // A tail that is continued needs all later bundles, also those without a section of its log.
+    if (damage.has_damaged_bundle) {
+      for (LogBackup& log : manifest.logs) log.tail_began_us = 0;
+    }
+    BackupName copy = backup_.name;
     copy.id = {owner->first_backup, net::environment().random()};
     copy.is_root = true;
-    ANDYX_TRY(put_bytes(store, copy.key(), encode_object(manifest_)));
+    copy.consistent = copy.consistent && damage.shortened_logs.empty() &&
+                      !damage.has_damaged_bundle && backup_.image_damage.empty();
+    ANDYX_TRY(put_bytes(store_, copy.key(), encode_object(manifest)));
     return copy.id;
   }
 
-  void report_log(storage::StorageShard& shard, const RestoredLog& log) {
-    const Topic& topic = *image_.find_topic(log.owner.topic);
-    if (topic.internal()) return;
-    const RemoteRange range = PartitionTier::recover(shard, log.target).value_or(RemoteRange{});
-    const LogSource source(shard, data_log(log.target), {&remote_.cache, range});
-    std::string line = fmt::format("{}: starts at offset {}, continues at {}", log.owner.describe(),
-                                   log.source.start, source.state().end_offset);
-    if (!log.source.has_messages) line += "; its messages were not backed up";
-    if (const std::int64_t ms = topic.effective.retention.hard_ms; ms != kNotSet) {
+  std::vector<std::string> describe_logs() {
+    ChunkCache cache(store_, 16 * limits::kMiB, 1);
+    cache.wait_without_limit();
+    std::vector<std::string> lines = absent_;
+    for (const RestoredLog& log : logs_) {
+      const Topic& topic = *image_.find_topic(log.owner.topic);
+      if (topic.internal()) continue;
+      const RemoteRange range = PartitionTier::recover(shard(), log.target).value_or(RemoteRange{});
+      const LogSource source(shard(), data_log(log.target), {&cache, range});
+      std::string& line = lines.emplace_back(fmt::format("{}: starts at offset {}, continues at {}",
+                                                         log.owner.describe(), log.source.start,
+                                                         source.state().end_offset));
+      if (!log.source.has_messages) line += "; its messages were not backed up";
+      const std::int64_t ms = topic.effective.retention.hard_ms;
+      if (ms == kNotSet) continue;
       const Offset kept = source.coarse().find_time(net::wall_time_us() - ms * 1'000).value_or(0);
       if (kept > log.source.start)
         line += fmt::format(
             "; the offsets below {} have expired, and are deleted when the node starts", kept);
     }
-    output_.result(line);
+    cache.stop();
+    return lines;
   }
 
   const BackupArguments& arguments_;
-  RemoteStorage& remote_;
+  NodeStorage& storage_;
   const RestoreOutput& output_;
-  const BackupName name_;
-  const Manifest manifest_;
+  const RecoveryTarget target_;
+  Downloader downloader_;
+  ObjectStore& store_;
+  std::optional<StoppedNode> directory_;
+  BackupId unfinished_ = 0;  // the backup of an earlier attempt
+  std::vector<BackupName> backups_;
+  BackupName chosen_;
+  std::string manifest_damage_;  // if it is not empty, backup_ is older than chosen_
+  OpenedBackup backup_;
   Image image_;
   std::vector<RestoredLog> logs_;
-  net::Instant shown_ = net::steady_now();
+  std::vector<std::string> absent_, metadata_losses_;
 };
 
 }  // namespace
 
 Status restore_cluster(const BackupArguments& arguments, NodeStorage& storage,
                        const RestoreOutput& output) {
-  auto store = storage.open_objects(arguments.store);
+  const auto store = storage.open_objects(arguments.store);
   ANDYX_TRY(store);
-  RemoteStorage remote(std::move(*store), 1'024 * limits::kMiB);
-  remote.cache.wait_without_limit();
-  const auto name = choose_backup(*remote.store, arguments.backup);
-  ANDYX_TRY(name);
-  auto backup = load_backup(*remote.store, *name);
-  ANDYX_TRY(backup);
-  return ClusterRestore(arguments, remote, output, *name, std::move(*backup)).run(storage);
-}
-
-std::string backup_time_text(TimeUs time_us) {
-  return fmt::format("{:%FT%TZ}", fmt::gmtime(time_us / 1'000'000));
+  return ClusterRestore(arguments, storage, **store, output).run();
 }
 
 }  // namespace andyx::server

@@ -70,6 +70,22 @@ std::string restore_progress(const client::TopicInfo& topic) {
          (cause.empty() ? "" : "; " + escape_field(cause));
 }
 
+// In a large topic, only the replicas find corrupt objects, after the topic has been created.
+Status report_lost_messages(const client::TopicInfo& topic, const TopicRestoreOptions& options) {
+  bool has_lost = false;
+  for (const client::PartitionInfo& partition : topic.partitions) {
+    for (const client::OffsetRange& range : partition.lost_ranges) {
+      has_lost = true;
+      print_note(escape_field(options.new_name) + " partition " + number(partition.partition) +
+                 ": the offsets " + number(range.first) + " to " + number(range.last) +
+                 " are lost");
+    }
+  }
+  if (!has_lost || options.allow_missing_chunks) return {};
+  return fail(ErrorCode::kDataLoss, "the new topic exists, but some of its messages are lost",
+              "Keep it, or delete it and select an earlier backup with --backup.");
+}
+
 }  // namespace
 
 Outcome create_backup(Session& session, const BackupCreateOptions& options) {
@@ -92,7 +108,12 @@ Outcome show_backup_status(Session& session) {
 Outcome restore_topic(Session& session, const TopicRestoreOptions& options) {
   client::Admin admin = session.client.admin();
   const std::string name = session.full_name(options.new_name);
-  const auto source = admin.restore_topic(session.full_name(options.topic), name, options.backup);
+  const std::string original = session.full_name(options.topic);
+  auto source = admin.restore_topic(original, name, options.backup);
+  if (!source && source.error().code == ErrorCode::kDataLoss && options.allow_missing_chunks) {
+    print_note(escape_field(source.error().message));
+    source = admin.restore_topic(original, name, options.backup, true);
+  }
   ANDYX_TRY(source);
   print_note("the new topic has no subscriptions and no retention limit");
   ClusterWait wait(options.waiting);
@@ -100,7 +121,10 @@ Outcome restore_topic(Session& session, const TopicRestoreOptions& options) {
     const auto topic = admin.describe_topic(name);
     ANDYX_TRY(topic);
     const std::string progress = restore_progress(*topic);
-    if (progress.empty()) break;
+    if (progress.empty()) {
+      ANDYX_TRY(report_lost_messages(*topic, options));
+      break;
+    }
     if (!wait.pause(progress)) return tools::kTimedOut;
   }
   if (session.json()) return print(json_line(restored_topic_json(name, *source)));

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <utility>
 #include "server/broker/tiering/chunk_cache.h"
 #include "server/core/metadata/image.h"
@@ -33,6 +34,8 @@ struct RemoteStorage {
   // Fills a replica that is not open yet from its RestoreSource, and calls `done` on any thread.
   std::function<void(std::shared_ptr<const Topic>, std::uint32_t partition, StatusDone done)>
       restore_replica;
+  // Returns the progress of that work for people, or an empty string. Does not block.
+  std::function<std::string(TopicId)> describe_restore;
 };
 
 }  // namespace andyx::server

@@ -41,7 +41,14 @@ bool ReplicaRestores::delays(const std::shared_ptr<const Topic>& topic,
 Status ReplicaRestores::check_restored(PartitionId id) const {
   const auto found = running_.find(id);
   if (found == running_.end()) return {};
-  return fail(ErrorCode::kNotMain, "the partition is still being restored" + found->second,
+  const Node& node = loop_.node();
+  const PartitionRef* const ref = loop_.image().loads.replicas_of(node.config.node_id).find(id);
+  const std::string progress = ref != nullptr && node.remote && node.remote->describe_restore
+                                   ? node.remote->describe_restore(ref->topic)
+                                   : "";
+  return fail(ErrorCode::kNotMain,
+              "the partition is still being restored" + found->second +
+                  (progress.empty() ? "" : ": " + progress),
               "Try again later.");
 }
 

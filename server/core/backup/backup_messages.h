@@ -36,6 +36,7 @@ struct BackupRequest {
   bool is_urgent = false;         // the upload is not spread over time
   std::vector<LogBackup> logs{};  // of the previous backup
   std::string topic{}, new_name{};
+  bool allows_missing_chunks = false;
 };
 
 struct RecordedMain {

@@ -363,9 +363,12 @@ class Admin {
   // Creates the topic `new_name`, without subscriptions or a retention limit, and returns the
   // backup that fills it. `backup` 0 is the newest consistent one that has `topic`. A partition can
   // be read once describe_topic() reports its replica_offsets. The call can take two minutes longer
-  // than others, and is not repeated after an unknown outcome.
+  // than others, and is not repeated after an unknown outcome. If objects are missing or corrupt,
+  // it fails with kDataLoss and lists what would be lost, unless `allow_missing_chunks` is set.
   Result<BackupInfo> restore_topic(const std::string& topic, const std::string& new_name,
                                    std::uint64_t backup = 0);
+  Result<BackupInfo> restore_topic(const std::string& topic, const std::string& new_name,
+                                   std::uint64_t backup, bool allow_missing_chunks);
 
   // Sends a request of Confluent's Schema Registry API, such as GET /subjects, to the registry of a
   // namespace (empty: the user's). `target` is a percent-encoded path with its query. The API's own
