@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "protocol/base/system_ca.h"
+#include "protocol/base/try.h"
 #include "protocol/net/environment.h"
 
 namespace andyx::net {
@@ -12,12 +13,28 @@ namespace {
 
 constexpr long kBufferBytes = 128 << 10;
 constexpr curl_off_t kMinProgressBytes = 16 << 10;  // so that a trickle counts as a stall
+constexpr std::uint64_t kMaxRepeatedBytes = 2 << 20;
+constexpr long kMaxKeptConnections = 5;
 
 // The state of one request, and libcurl's callbacks for it.
 struct Transfer {
+  Transfer(const HttpClient& owner, const HttpRequest& sent, CURLM* connections)
+      : client(owner), request(sent), multi(connections) {}
+  Transfer(const Transfer&) = delete;
+  Transfer& operator=(const Transfer&) = delete;
+  ~Transfer() {
+    if (curl != nullptr) curl_multi_remove_handle(multi, curl);
+    curl_easy_cleanup(curl);
+    curl_slist_free_all(headers);
+  }
+
   const HttpClient& client;
   const HttpRequest& request;
-  CURL* curl;
+  CURLM* multi;
+  CURL* curl = curl_easy_init();
+  curl_slist* headers = nullptr;
+  char detail[CURL_ERROR_SIZE] = "";
+  std::optional<CURLcode> result;
   std::size_t part = 0, part_position = 0;
   SharedBytes buffer;
   std::uint64_t filled = 0, skipped = 0;
@@ -158,15 +175,15 @@ void set_connection_options(CURL* curl, const HttpRequest& request) {
   }
 }
 
-std::expected<HttpResponse, HttpFailure> perform(Transfer transfer) {
+std::expected<void, HttpFailure> start_transfer(Transfer& transfer, bool on_new_connection) {
+  if (transfer.curl == nullptr)
+    return std::unexpected(HttpFailure{.message = "cannot initialize libcurl"});
   const HttpRequest& request = transfer.request;
   const auto set = [&](CURLoption option, auto value) {
     curl_easy_setopt(transfer.curl, option, value);
   };
-  std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers(nullptr,
-                                                                      &curl_slist_free_all);
   const auto add = [&](const std::string& line) {
-    headers.reset(curl_slist_append(headers.release(), line.c_str()));
+    transfer.headers = curl_slist_append(transfer.headers, line.c_str());
   };
   for (const auto& [name, value] : request.headers) {
     if (value.find_first_of("\r\n") != std::string::npos)
@@ -187,11 +204,11 @@ std::expected<HttpResponse, HttpFailure> perform(Transfer transfer) {
     // A server that rejects a large body resets the connection, and its reason would be lost.
     add(bytes > kBufferBytes ? "Expect: 100-continue" : "Expect:");
   }
-  char detail[CURL_ERROR_SIZE] = "";
-  set(CURLOPT_ERRORBUFFER, detail);
+  set(CURLOPT_ERRORBUFFER, transfer.detail);
+  set(CURLOPT_FRESH_CONNECT, long{on_new_connection});
   set(CURLOPT_URL, request.url.c_str());
   set(CURLOPT_CUSTOMREQUEST, request.method.c_str());
-  set(CURLOPT_HTTPHEADER, headers.get());
+  set(CURLOPT_HTTPHEADER, transfer.headers);
   set(CURLOPT_PATH_AS_IS, long{request.keeps_dot_segments});
   set(CURLOPT_FAILONERROR, long{request.fails_on_error_status});
   set(CURLOPT_USERAGENT, request.user_agent);
@@ -206,38 +223,88 @@ std::expected<HttpResponse, HttpFailure> perform(Transfer transfer) {
        {CURLOPT_READDATA, CURLOPT_SEEKDATA, CURLOPT_WRITEDATA, CURLOPT_XFERINFODATA})
     set(option, &transfer);
   set_connection_options(transfer.curl, request);
+  if (const CURLMcode code = curl_multi_add_handle(transfer.multi, transfer.curl); code != CURLM_OK)
+    return std::unexpected(HttpFailure{.message = curl_multi_strerror(code)});
+  return {};
+}
 
-  const CURLcode code = curl_easy_perform(transfer.curl);
-  if (code != CURLE_OK && !transfer.range_complete)
-    return std::unexpected(transfer_failure(code, detail));
+std::expected<HttpResponse, HttpFailure> response_of(const Transfer& transfer) {
+  if (*transfer.result != CURLE_OK && !transfer.range_complete)
+    return std::unexpected(transfer_failure(*transfer.result, transfer.detail));
   HttpResponse response{.body = transfer.buffer.slice(0, transfer.filled)};
   curl_easy_getinfo(transfer.curl, CURLINFO_RESPONSE_CODE, &response.status);
-  for (const char* name : {"content-range", "date", "location", "x-amz-bucket-region"})
+  for (const char* name : {"content-range", "date", "location", "x-amz-bucket-region", "x-amz-id-2",
+                           "x-amz-request-id", "x-amzn-requestid"})
     if (curl_header* header = nullptr;
         curl_easy_header(transfer.curl, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK)
       response.headers[name] = header->value;
   return response;
 }
 
+std::expected<HttpResponse, HttpFailure> perform(const HttpClient& client,
+                                                 const HttpRequest& request, CURLM* multi) {
+  auto first = std::make_unique<Transfer>(client, request, multi);
+  std::unique_ptr<Transfer> repeated;
+  ANDYX_TRY(start_transfer(*first, false));
+  bool may_repeat = request.repeat_after_ms != 0;
+  for (;;) {
+    int count = 0;
+    if (const CURLMcode code = curl_multi_perform(multi, &count); code != CURLM_OK)
+      return std::unexpected(HttpFailure{.message = curl_multi_strerror(code)});
+    while (const CURLMsg* done = curl_multi_info_read(multi, &count))
+      (done->easy_handle == first->curl ? first : repeated)->result = done->data.result;
+    if (first->result) return response_of(*first);
+    if (repeated && repeated->result) {
+      if (auto response = response_of(*repeated); response && response->status < 500)
+        return response;
+      repeated.reset();  // The first request can still succeed.
+    }
+    // A large response is received only once.
+    if (repeated && repeated->filled > kMaxRepeatedBytes) std::swap(first, repeated);
+    if (first->filled > kMaxRepeatedBytes) {
+      may_repeat = false;
+      repeated.reset();
+    }
+    std::uint64_t wait_ms = 1'000;
+    if (may_repeat) {
+      const std::uint64_t idle_ms = (monotonic_ns() - first->progress_ns) / 1'000'000;
+      may_repeat = idle_ms < request.repeat_after_ms;
+      wait_ms = may_repeat ? std::min(wait_ms, request.repeat_after_ms - idle_ms) : 0;
+      if (!may_repeat) {
+        repeated = std::make_unique<Transfer>(client, request, multi);
+        ANDYX_TRY(start_transfer(*repeated, true));
+        if (request.on_repeat) request.on_repeat();
+      }
+    }
+    if (const CURLMcode code =
+            curl_multi_poll(multi, nullptr, 0, static_cast<int>(wait_ms), nullptr);
+        code != CURLM_OK)
+      return std::unexpected(HttpFailure{.message = curl_multi_strerror(code)});
+  }
+}
+
 }  // namespace
 
-HttpClient::Handle HttpClient::take_handle() {
+HttpClient::Connections HttpClient::take_connections() {
   static const CURLcode started = curl_global_init(CURL_GLOBAL_DEFAULT);
   const std::lock_guard lock(mutex_);
-  if (idle_.empty()) return {started == CURLE_OK ? curl_easy_init() : nullptr, &curl_easy_cleanup};
-  Handle handle = std::move(idle_.back());
+  if (idle_.empty()) {
+    CURLM* multi = started == CURLE_OK ? curl_multi_init() : nullptr;
+    if (multi != nullptr) curl_multi_setopt(multi, CURLMOPT_MAXCONNECTS, kMaxKeptConnections);
+    return {multi, [](void* handle) { curl_multi_cleanup(handle); }};
+  }
+  Connections connections = std::move(idle_.back());
   idle_.pop_back();
-  return handle;
+  return connections;
 }
 
 std::expected<HttpResponse, HttpFailure> HttpClient::send(const HttpRequest& request) {
   if (canceled_) return std::unexpected(HttpFailure{.message = "the request was canceled"});
-  Handle handle = take_handle();
-  if (!handle) return std::unexpected(HttpFailure{.message = "cannot initialize libcurl"});
-  auto response = perform({*this, request, handle.get()});
-  curl_easy_reset(handle.get());  // keeps the connection
+  Connections connections = take_connections();
+  if (!connections) return std::unexpected(HttpFailure{.message = "cannot initialize libcurl"});
+  auto response = perform(*this, request, connections.get());
   const std::lock_guard lock(mutex_);
-  idle_.push_back(std::move(handle));
+  idle_.push_back(std::move(connections));
   return response;
 }
 

@@ -1,5 +1,5 @@
-// Blocking HTTP requests on reused connections. It never retries. It uses the proxies that the
-// environment variables specify, and follows redirects only on request.
+// Blocking HTTP requests on reused connections. It never retries after a failure. It uses the
+// proxies that the environment variables specify, and follows redirects only on request.
 //
 // Thread: any but a loop, concurrently.
 #pragma once
@@ -45,6 +45,11 @@ struct HttpRequest {
   std::uint64_t stall_ms = 0;            // how long the request may make no progress; 0: no limit
   std::function<bool()> gives_up;        // is asked about once a second
 
+  // After this long without progress, the request is also sent on a new connection, and the first
+  // response counts. It happens once, and not for a large response. 0: never.
+  std::uint64_t repeat_after_ms = 0;
+  std::function<void()> on_repeat;
+
   std::string ca_file;  // replaces the CAs of the system
   bool bypass_proxy = false;
   int max_redirects = 0;  // They must lead to https:// URLs.
@@ -87,12 +92,12 @@ class HttpClient {
   bool is_canceled() const { return canceled_; }
 
  private:
-  using Handle = std::unique_ptr<void, void (*)(void*)>;
-  Handle take_handle();
+  using Connections = std::unique_ptr<void, void (*)(void*)>;  // a multi handle of libcurl
+  Connections take_connections();
 
   std::atomic<bool> canceled_ = false;
   std::mutex mutex_;
-  std::vector<Handle> idle_;  // at most one for each concurrent caller
+  std::vector<Connections> idle_;  // at most one for each concurrent caller
 };
 
 }  // namespace andyx::net
