@@ -12,6 +12,9 @@ struct ObjectStoreConfig {
   std::string url;  // empty: there is no store
   std::string endpoint, region, ca_file, addressing, credentials_file;
   bool instance_role = false;
+  std::string encryption, kms_key, storage_class;
+  // How long a request may make no progress. The second applies to reads and listings of S3.
+  std::uint64_t timeout_ms = 60'000, read_timeout_ms = 9'000;
 };
 
 struct BackupConfig {

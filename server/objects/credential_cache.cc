@@ -5,7 +5,7 @@
 namespace andyx::server::objects {
 namespace {
 
-constexpr std::int64_t kReloadIntervalS = 10, kMaxRenewalIntervalS = 3'600;
+constexpr std::int64_t kMaxRenewalIntervalS = 3'600;
 
 std::int64_t remaining_s(const Credentials& credentials) {
   return *credentials.expiry_s - net::wall_time_us() / 1'000'000;
@@ -14,7 +14,7 @@ std::int64_t remaining_s(const Credentials& credentials) {
 // Halving the remaining time leaves room for several attempts, and for an inaccurate clock.
 std::int64_t renewal_delay_s(const Result<Credentials>& credentials) {
   if (!credentials) return 1;
-  if (!credentials->expiry_s) return kReloadIntervalS;
+  if (!credentials->expiry_s) return credentials->reload_interval_s;
   return std::clamp<std::int64_t>(remaining_s(*credentials) / 2, 1, kMaxRenewalIntervalS);
 }
 

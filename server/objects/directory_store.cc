@@ -15,7 +15,9 @@
 
 #include "protocol/base/try.h"
 #include "protocol/net/environment.h"
+#include "server/objects/detached_calls.h"
 #include "server/objects/store_support.h"
+#include "server/objects/traffic_counter.h"
 
 namespace andyx::server::objects {
 namespace {
@@ -73,105 +75,16 @@ bool rename_file(int root, const char* from, const char* to, bool replace) {
   return (errno == EINVAL || errno == ENOSYS) && ::linkat(root, from, root, to, 0) == 0;
 }
 
-class DirectoryStore final : public ObjectStore {
+struct Directory {
+  const std::string path;
+  std::atomic<std::uint64_t> next_cleanup_ns = 0;
+};
+
+// The system calls of one request, any of which can hang.
+class DirectoryAccess {
  public:
-  explicit DirectoryStore(std::string directory) : directory_(std::move(directory)) {}
-
-  Status put(const std::string& key, std::span<const SharedBytes> parts) override {
-    ANDYX_TRY(store(key, parts, true));
-    return {};
-  }
-
-  Result<bool> put_if_absent(const std::string& key, const SharedBytes& content) override {
-    return store(key, {&content, 1}, false);
-  }
-
-  Result<std::optional<SharedBytes>> get(const std::string& key,
-                                         std::optional<ByteRange> range) override {
-    ANDYX_TRY(check_key(key));
-    const auto root = open_root();
-    ANDYX_TRY(root);
-    const Descriptor file(root->fd(), key, O_RDONLY);
-    if (!file && errno == ENOENT) return std::nullopt;
-    struct stat info{};
-    if (!file || ::fstat(file.fd(), &info) != 0) return failure("open", key);
-    const auto size = static_cast<std::uint64_t>(info.st_size);
-    const std::uint64_t start = range ? std::min(range->position, size) : 0;
-    const std::uint64_t bytes = range ? std::min(range->bytes, size - start) : size;
-    if (bytes > kMaxObjectBytes) return failure("read", key, EFBIG);
-    auto content = SharedBytes::allocate(bytes);
-    for (std::uint64_t done = 0; done < bytes;) {
-      if (canceled_) return canceled();
-      const ssize_t count = ::pread(file.fd(), content.mutable_data() + done,
-                                    std::min<std::uint64_t>(bytes - done, kStepBytes),
-                                    static_cast<off_t>(start + done));
-      if (count < 0 && errno == EINTR) continue;
-      if (count <= 0) return failure("read", key, count == 0 ? ENODATA : errno);
-      done += count;
-    }
-    return content;
-  }
-
-  Result<std::vector<ListedObject>> list(const std::string& folder,
-                                         const std::string& after) override {
-    ANDYX_TRY(check_folder(folder));
-    const auto root = open_root();
-    ANDYX_TRY(root);
-    std::vector<ListedObject> page;
-    ANDYX_TRY(fill_page(root->fd(), folder, after, page));
-    return page;
-  }
-
-  Status remove(const std::string& key) override {
-    ANDYX_TRY(check_key(key));
-    const auto root = open_root();
-    ANDYX_TRY(root);
-    if (::unlinkat(root->fd(), key.c_str(), 0) != 0 && errno != ENOENT)
-      return failure("remove", key);
-    // Only an empty folder can be removed, and publish() creates it again if necessary.
-    const auto folders = folders_of(key);
-    for (const auto& folder : std::views::reverse(folders))
-      if (::unlinkat(root->fd(), folder.c_str(), AT_REMOVEDIR) != 0 && errno != ENOENT)
-        return sync_folder(root->fd(), folder);
-    return sync_folder(root->fd(), ".");
-  }
-
-  void cancel() override { canceled_ = true; }
-
- private:
-  std::unexpected<Error> failure(std::string_view action, std::string_view path,
-                                 int error = errno) const {
-    const char* remedy =
-        "Check that the directory of --object-store exists, and that its file system is mounted on this node.";
-    if (error == ENOSPC || error == EDQUOT)
-      remedy = "Free space in the file system of --object-store.";
-    if (error == EACCES || error == EPERM || error == EROFS)
-      remedy =
-          "Allow the server's user to read and write the directory of --object-store. With systemd, also add it to ReadWritePaths=.";
-    // A network file system reports these while its server is unreachable.
-    const bool can_pass = error == EIO || error == ESTALE || error == ETIMEDOUT ||
-                          error == ENOTCONN || error == EHOSTDOWN || error == EAGAIN;
-    return (can_pass ? unavailable : refusal)(
-        fmt::format("cannot {} {}/{}: {}", action, directory_, path,
-                    std::generic_category().message(error)),
-        remedy);
-  }
-
-  // Each call opens the directory again, so that it notices mounts and unmounts.
-  Result<Descriptor> open_root() const {
-    if (canceled_) return canceled();
-    Descriptor root(AT_FDCWD, directory_, O_RDONLY | O_DIRECTORY);
-    if (!root) return failure("open the object store", "");
-    return root;
-  }
-
-  Status sync_folder(int root, const std::string& path) const {
-    const Descriptor folder(root, path, O_RDONLY | O_DIRECTORY);
-    if (!folder && errno == ENOENT) return {};  // Its last object has been removed.
-    // Some network file systems change directories synchronously, and return EINVAL.
-    if (!folder || (::fsync(folder.fd()) != 0 && errno != EINVAL)) return failure("sync", path);
-    return {};
-  }
+  DirectoryAccess(Directory& directory, CallProgress& progress)
+      : directory_(directory), progress_(progress) {}
 
   Result<bool> store(const std::string& key, std::span<const SharedBytes> parts, bool replace) {
     ANDYX_TRY(check_key(key));
@@ -190,11 +103,96 @@ class DirectoryStore final : public ObjectStore {
     return stored;
   }
 
+  Result<std::optional<SharedBytes>> get(const std::string& key,
+                                         std::optional<ByteRange> range) const {
+    ANDYX_TRY(check_key(key));
+    const auto root = open_root();
+    ANDYX_TRY(root);
+    const Descriptor file(root->fd(), key, O_RDONLY);
+    if (!file && errno == ENOENT) return std::nullopt;
+    struct stat info{};
+    if (!file || ::fstat(file.fd(), &info) != 0) return failure("open", key);
+    const auto size = static_cast<std::uint64_t>(info.st_size);
+    const std::uint64_t start = range ? std::min(range->position, size) : 0;
+    const std::uint64_t bytes = range ? std::min(range->bytes, size - start) : size;
+    if (bytes > kMaxObjectBytes) return failure("read", key, EFBIG);
+    auto content = SharedBytes::allocate(bytes);
+    for (std::uint64_t done = 0; done < bytes;) {
+      if (!progress_.advance()) return canceled();
+      const ssize_t count = ::pread(file.fd(), content.mutable_data() + done,
+                                    std::min<std::uint64_t>(bytes - done, kStepBytes),
+                                    static_cast<off_t>(start + done));
+      if (count < 0 && errno == EINTR) continue;
+      if (count <= 0) return failure("read", key, count == 0 ? ENODATA : errno);
+      done += count;
+    }
+    return content;
+  }
+
+  Result<std::vector<ListedObject>> list(const std::string& folder,
+                                         const std::string& after) const {
+    ANDYX_TRY(check_folder(folder));
+    const auto root = open_root();
+    ANDYX_TRY(root);
+    std::vector<ListedObject> page;
+    ANDYX_TRY(fill_page(root->fd(), folder, after, page));
+    return page;
+  }
+
+  Status remove(const std::string& key) const {
+    ANDYX_TRY(check_key(key));
+    const auto root = open_root();
+    ANDYX_TRY(root);
+    if (::unlinkat(root->fd(), key.c_str(), 0) != 0 && errno != ENOENT)
+      return failure("remove", key);
+    // Only an empty folder can be removed, and publish() creates it again if necessary.
+    const auto folders = folders_of(key);
+    for (const auto& folder : std::views::reverse(folders))
+      if (::unlinkat(root->fd(), folder.c_str(), AT_REMOVEDIR) != 0 && errno != ENOENT)
+        return sync_folder(root->fd(), folder);
+    return sync_folder(root->fd(), ".");
+  }
+
+ private:
+  std::unexpected<Error> failure(std::string_view action, std::string_view path,
+                                 int error = errno) const {
+    const char* remedy =
+        "Check that the directory of --object-store exists, and that its file system is mounted on this node.";
+    if (error == ENOSPC || error == EDQUOT)
+      remedy = "Free space in the file system of --object-store.";
+    if (error == EACCES || error == EPERM || error == EROFS)
+      remedy =
+          "Allow the server's user to read and write the directory of --object-store. With systemd, also add it to ReadWritePaths=.";
+    // A network file system reports these while its server is unreachable.
+    const bool can_pass = error == EIO || error == ESTALE || error == ETIMEDOUT ||
+                          error == ENOTCONN || error == EHOSTDOWN || error == EAGAIN;
+    return (can_pass ? unavailable : refusal)(
+        fmt::format("cannot {} {}/{}: {}", action, directory_.path, path,
+                    std::generic_category().message(error)),
+        remedy);
+  }
+
+  // Each call opens the directory again, so that it notices mounts and unmounts.
+  Result<Descriptor> open_root() const {
+    Descriptor root(AT_FDCWD, directory_.path, O_RDONLY | O_DIRECTORY);
+    if (!root) return failure("open the object store", "");
+    if (!progress_.advance()) return canceled();
+    return root;
+  }
+
+  Status sync_folder(int root, const std::string& path) const {
+    const Descriptor folder(root, path, O_RDONLY | O_DIRECTORY);
+    if (!folder && errno == ENOENT) return {};  // Its last object has been removed.
+    // Some network file systems change directories synchronously, and return EINVAL.
+    if (!folder || (::fsync(folder.fd()) != 0 && errno != EINVAL)) return failure("sync", path);
+    return {};
+  }
+
   Status write_file(int fd, const std::string& key, std::span<const SharedBytes> parts) const {
     off_t end = 0;
     for (const SharedBytes& part : parts) {
       for (ByteSpan rest = part.span(); !rest.empty();) {
-        if (canceled_) return canceled();
+        if (!progress_.advance()) return canceled();
         const ssize_t count = ::write(
             fd, rest.data(), std::min<std::size_t>(rest.size(), kStepBytes - end % kStepBytes));
         if (count < 0 && errno == EINTR) continue;
@@ -206,6 +204,7 @@ class DirectoryStore final : public ObjectStore {
     }
     if (::fsync(fd) != 0) return failure("sync", key);
     ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    if (!progress_.advance()) return canceled();
     return {};
   }
 
@@ -231,8 +230,8 @@ class DirectoryStore final : public ObjectStore {
   // Takes the time from `new_file`, because a file server's clock can differ from this node's.
   void remove_abandoned_files(int root, int new_file) {
     const std::uint64_t now_ns = net::environment().monotonic_ns();
-    if (now_ns < next_cleanup_ns_) return;
-    next_cleanup_ns_ = now_ns + kCleanupIntervalNs;
+    if (now_ns < directory_.next_cleanup_ns) return;
+    directory_.next_cleanup_ns = now_ns + kCleanupIntervalNs;
     const auto paths = read_folder(root, kIncoming, "");
     struct stat now{}, info{};
     if (!paths || ::fstat(new_file, &now) != 0) return;
@@ -254,7 +253,7 @@ class DirectoryStore final : public ObjectStore {
     if (!entries) return failure("list", folder);
     opened.release();
     for (errno = 0; const dirent* entry = ::readdir(entries.get()); errno = 0) {
-      if (canceled_) return canceled();
+      if (!progress_.advance()) return canceled();
       if (!is_key(entry->d_name)) continue;
       std::string path = folder + entry->d_name;
       struct stat info{};
@@ -276,6 +275,7 @@ class DirectoryStore final : public ObjectStore {
     ANDYX_TRY(paths);
     for (const auto& path : *paths) {
       if (page.size() == kPageObjects) break;
+      if (!progress_.advance()) return canceled();
       struct stat info{};
       if (path.ends_with('/'))
         ANDYX_TRY(fill_page(root, path, after, page));
@@ -287,15 +287,84 @@ class DirectoryStore final : public ObjectStore {
     return {};
   }
 
-  const std::string directory_;
-  std::atomic<bool> canceled_ = false;
-  std::atomic<std::uint64_t> next_cleanup_ns_ = 0;
+  Directory& directory_;
+  CallProgress& progress_;
+};
+
+// The calls copy their arguments and share their results, because they can outlive the caller.
+class DirectoryStore final : public ObjectStore {
+ public:
+  DirectoryStore(std::string path, std::chrono::milliseconds timeout)
+      : directory_(new Directory{std::move(path)}),
+        calls_("the object store's directory " + directory_->path, timeout) {}
+
+  Status put(const std::string& key, std::span<const SharedBytes> parts) override {
+    ANDYX_TRY(store(key, {parts.begin(), parts.end()}, true));
+    return {};
+  }
+
+  Result<bool> put_if_absent(const std::string& key, const SharedBytes& content) override {
+    return store(key, {content}, false);
+  }
+
+  Result<std::optional<SharedBytes>> get(const std::string& key,
+                                         std::optional<ByteRange> range) override {
+    auto content = run<std::optional<SharedBytes>>(
+        &StoreTraffic::get, 0,
+        [key, range](DirectoryAccess access) { return access.get(key, range); });
+    if (content && *content) traffic_.add(&StoreTraffic::get, {.bytes = (*content)->size()});
+    return content;
+  }
+
+  Result<std::vector<ListedObject>> list(const std::string& folder,
+                                         const std::string& after) override {
+    return run<std::vector<ListedObject>>(
+        &StoreTraffic::list, 0,
+        [folder, after](DirectoryAccess access) { return access.list(folder, after); });
+  }
+
+  Status remove(const std::string& key) override {
+    return run<void>(&StoreTraffic::remove, 0,
+                     [key](DirectoryAccess access) { return access.remove(key); });
+  }
+
+  StoreTraffic traffic() const override { return traffic_.totals(); }
+  void cancel() override { calls_.cancel(); }
+
+ private:
+  Result<bool> store(const std::string& key, std::vector<SharedBytes> parts, bool replace) {
+    const std::uint64_t bytes = total_bytes(parts);
+    auto stored = run<bool>(&StoreTraffic::put, bytes,
+                            [key, parts = std::move(parts), replace](DirectoryAccess access) {
+                              return access.store(key, parts, replace);
+                            });
+    if (stored && *stored) traffic_.add(&StoreTraffic::put, {.bytes = bytes});
+    return stored;
+  }
+
+  template <typename T>
+  Result<T> run(TrafficCounter::Operation operation, std::size_t held_bytes, auto call) {
+    const auto shared = std::make_shared<Result<T>>();
+    const Status returned = calls_.run(
+        held_bytes,
+        [directory = directory_, shared, call = std::move(call)](CallProgress& progress) {
+          *shared = call(DirectoryAccess(*directory, progress));
+        });
+    traffic_.add(operation, {.requests = 1, .errors = returned && *shared ? 0U : 1U});
+    ANDYX_TRY(returned);
+    return std::move(*shared);
+  }
+
+  const std::shared_ptr<Directory> directory_;
+  DetachedCalls calls_;
+  TrafficCounter traffic_;
 };
 
 }  // namespace
 
-std::unique_ptr<ObjectStore> open_directory_store(std::string directory) {
-  return std::make_unique<DirectoryStore>(std::move(directory));
+std::unique_ptr<ObjectStore> open_directory_store(std::string directory,
+                                                  std::chrono::milliseconds timeout) {
+  return std::make_unique<DirectoryStore>(std::move(directory), timeout);
 }
 
 }  // namespace andyx::server::objects

@@ -1,8 +1,12 @@
 objects_dep = declare_dependency(
   link_with: static_library('andyx_objects',
     files(
+      'aws_profiles.cc',
+      'command_output.cc',
       'credential_cache.cc',
+      'credential_chain.cc',
       'credential_sources.cc',
+      'detached_calls.cc',
       'directory_store.cc',
       'object_store.cc',
       'patient_store.cc',

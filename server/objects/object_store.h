@@ -2,7 +2,8 @@
 //
 // A key is a relative path of letters, digits, `-` and `/`. Every failure is
 // kObjectStoreUnavailable, with a message and a remedy that name the cause and never contain a
-// secret. A write that has failed may still take effect.
+// secret. A write that has failed may still take effect. patient_store.h tells which failures
+// are transient.
 //
 // Thread: any but a loop, concurrently. Calls block, and retry transient failures a few times.
 #pragma once
@@ -28,6 +29,16 @@ struct ListedObject {
   std::uint64_t bytes = 0;
 };
 
+// Each attempt is a request. A missing object, or an existing one for put_if_absent(), is no error.
+struct RequestCounts {
+  std::uint64_t requests = 0, errors = 0;
+  std::uint64_t bytes = 0;  // of the objects and listings that were transferred successfully
+};
+
+struct StoreTraffic {
+  RequestCounts get, put, list, remove;
+};
+
 class ObjectStore {
  public:
   virtual ~ObjectStore() = default;
@@ -46,6 +57,8 @@ class ObjectStore {
                                                  const std::string& after) = 0;
   // Succeeds also if the object does not exist.
   virtual Status remove(const std::string& key) = 0;
+  // Returns the totals since the store was opened. Does not block, so a loop may call it.
+  virtual StoreTraffic traffic() const { return {}; }
   // Lets the threads that serve clients run before the calling one from now on.
   virtual void lower_thread_priority() const;
   // Makes calls in progress fail soon, and all later ones immediately. Does not block.

@@ -52,6 +52,7 @@ class PatientStore final : public ObjectStore {
   Result<std::vector<ListedObject>> list(const std::string& folder,
                                          const std::string& after) override;
   Status remove(const std::string& key) override;
+  StoreTraffic traffic() const override { return store_.traffic(); }
   void lower_thread_priority() const override { store_.lower_thread_priority(); }
   // Also cancels the wrapped store. To end only the retries, use Patience::is_wanted.
   void cancel() override;

@@ -12,10 +12,29 @@
 namespace andyx::server::objects {
 namespace {
 
-// A hanging store gets two attempts. One that fails immediately gets all, within 750 ms.
-constexpr std::uint32_t kMaxAttempts = 5;
-constexpr std::uint64_t kStallMs = 9'000, kMinBackoffMs = 50, kMaxBackoffMs = 400;
-constexpr std::chrono::seconds kRetryPeriod{11};
+// Readers wait for these attempts, so the delays add up to at most 750 ms, or 3 s if the store is
+// throttling. Callers with more time use a PatientStore.
+constexpr std::uint32_t kDefaultAttempts = 5, kMaxRedirects = 4;
+constexpr std::uint64_t kMinBackoffMs = 50, kMinLongBackoffMs = 200, kMaxBackoffMs = 20'000;
+// Attempts begin for this much longer than one timeout, so a hanging store gets two.
+constexpr std::uint64_t kRetryMarginMs = 3'500;
+// Amazon recommends this for small reads, which normally take tens of milliseconds.
+constexpr std::uint64_t kRepeatReadAfterMs = 2'000;
+
+TrafficCounter::Operation operation_of(const S3Request& request) {
+  if (request.method == "PUT") return &StoreTraffic::put;
+  if (request.method == "DELETE") return &StoreTraffic::remove;
+  return request.key.empty() ? &StoreTraffic::list : &StoreTraffic::get;
+}
+
+void back_off(std::uint32_t failures, Retry retry, const net::HttpClient& http) {
+  constexpr std::chrono::milliseconds kStep{100};
+  std::uint64_t seed = net::environment().random();
+  const std::uint64_t min_ms = retry == Retry::kAfterBackoff ? kMinBackoffMs : kMinLongBackoffMs;
+  for (std::chrono::milliseconds left(backoff_ms(failures, min_ms, kMaxBackoffMs, seed));
+       left.count() > 0 && !http.is_canceled(); left -= kStep)
+    net::sleep_for(std::min(left, kStep));
+}
 
 // Amazon redirects requests for a new bucket until DNS is updated. Data and session tokens are
 // never sent to another party, or with another scheme.
@@ -32,9 +51,11 @@ std::optional<net::Url> redirect_target(const net::HttpResponse& response, const
 }  // namespace
 
 S3Client::S3Client(ObjectStoreConfig config, S3Location location)
-    : config_(std::move(config)),
-      location_(std::move(location)),
-      credentials_([this] { return load_credentials(config_, location_.region, http_); }) {}
+    : config_(std::move(config)), location_(std::move(location)) {}
+
+std::uint64_t S3Client::stall_ms(const S3Request& request) const {
+  return request.method == "GET" ? config_.read_timeout_ms : config_.timeout_ms;
+}
 
 Result<S3Response> S3Client::send(S3Request request,
                                   const std::function<bool(const S3Response&)>& is_expected) {
@@ -43,32 +64,47 @@ Result<S3Response> S3Client::send(S3Request request,
   net::Url url = location_.bucket;
   if (!request.key.empty()) url.path += "/" + uri_encode(prefix() + request.key, "/");
   if (url.path.empty()) url.path = "/";
-  const auto retry_until = net::steady_now() + kRetryPeriod;
-  bool renewed = false;
-  for (std::uint32_t attempt = 1;; ++attempt) {
+  const auto operation = operation_of(request);
+  const auto retry_until =
+      net::steady_now() + std::chrono::milliseconds(stall_ms(request) + kRetryMarginMs);
+  std::uint32_t failures = 0, redirects = 0;
+  for (bool renewed = false;;) {
     const auto credentials = credentials_.get();
+    if (!credentials) traffic_.add(operation, {.requests = 1, .errors = 1});
     ANDYX_TRY(credentials);
     auto response = send_once(request, url, *credentials);
-    if (response && is_expected(*response)) return std::move(*response);
+    if (response && is_expected(*response)) {
+      const std::uint64_t bytes = total_bytes(request.body) + response->body.size();
+      traffic_.add(operation, {.requests = 1, .bytes = response->succeeded() ? bytes : 0});
+      return std::move(*response);
+    }
     if (http_.is_canceled()) return canceled();
-
-    const Diagnosis diagnosis =
-        response ? diagnose(*response, response->xml, location_.region, credentials->source)
-                 : diagnose(response.error());
     const auto target = response ? redirect_target(*response, url) : std::nullopt;
-    const bool renew =
-        diagnosis.retry == Retry::kWithNewCredentials && !std::exchange(renewed, true);
-    if (renew) credentials_.reject(*credentials);
-    const bool retriable = target || renew || diagnosis.retry == Retry::kAfterBackoff;
-    if (!retriable || attempt == kMaxAttempts || net::steady_now() > retry_until)
-      return (diagnosis.retry == Retry::kAfterBackoff ? unavailable : refusal)(
-          fmt::format("{} {}{} failed: {}", request.method, url.origin(), url.path,
-                      diagnosis.cause),
-          diagnosis.remedy);
-    if (target) url = *target;
-    std::uint64_t seed = net::environment().random();
-    net::sleep_for(
-        std::chrono::milliseconds(backoff_ms(attempt, kMinBackoffMs, kMaxBackoffMs, seed)));
+    if (target && ++redirects <= kMaxRedirects) {
+      traffic_.add(operation, {.requests = 1});
+      url = *target;
+      continue;
+    }
+    traffic_.add(operation, {.requests = 1, .errors = 1});
+
+    const auto [cause, remedy, retry] =
+        response ? diagnose(*response, response->xml,
+                            {location_.region,
+                             credentials->source,
+                             {credentials->secret, credentials->token, response->signature}})
+                 : diagnose(response.error());
+    if ((retry == Retry::kWithNewCredentials || retry == Retry::kAfterDenial) &&
+        !std::exchange(renewed, true)) {
+      if (retry == Retry::kAfterDenial) chain_.report_denial(*credentials, cause);
+      credentials_.reject(*credentials);
+      continue;
+    }
+    const bool can_pass = retry == Retry::kAfterBackoff || retry == Retry::kAfterLongBackoff;
+    if (!can_pass || ++failures >= location_.max_attempts.value_or(kDefaultAttempts) ||
+        (!location_.max_attempts && net::steady_now() > retry_until))
+      return (can_pass ? unavailable : refusal)(
+          fmt::format("{} {}{} failed: {}", request.method, url.origin(), url.path, cause), remedy);
+    back_off(failures, retry, http_);
   }
 }
 
@@ -83,17 +119,22 @@ std::expected<S3Response, net::HttpFailure> S3Client::send_once(const S3Request&
                              net::wall_time_us() / 1'000'000};
   std::optional<net::HttpRange> range;
   if (request.range) range = {request.range->position, request.range->bytes};
-  auto received = http_.send({.method = request.method,
-                              .url = url.origin() + url.path + (query.empty() ? "" : "?") + query,
-                              .headers = sign(target, std::move(headers), credentials),
-                              .body = request.body,
-                              .range = range,
-                              .max_bytes = reads_object ? kMaxObjectBytes : net::kMaxDocumentBytes,
-                              .stall_ms = kStallMs,
-                              .ca_file = config_.ca_file,
-                              .bypass_proxy = url.is_loopback()});
+  headers = sign(target, std::move(headers), credentials);
+  auto received =
+      http_.send({.method = request.method,
+                  .url = url.origin() + url.path + (query.empty() ? "" : "?") + query,
+                  .headers = headers,
+                  .body = request.body,
+                  .range = range,
+                  .max_bytes = reads_object ? kMaxObjectBytes : net::kMaxDocumentBytes,
+                  .connect_timeout_ms = config_.read_timeout_ms,
+                  .stall_ms = stall_ms(request),
+                  .repeat_after_ms = reads_object ? kRepeatReadAfterMs : 0,
+                  .on_repeat = [this] { traffic_.add(&StoreTraffic::get, {.requests = 1}); },
+                  .ca_file = location_.ca_file,
+                  .bypass_proxy = url.is_loopback()});
   ANDYX_TRY(received);
-  S3Response response{std::move(*received)};
+  S3Response response{std::move(*received), {}, signature_of(headers)};
   if (!reads_object || !response.succeeded()) response.xml = parse_xml(response.text());
   return response;
 }

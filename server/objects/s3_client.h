@@ -4,7 +4,9 @@
 #pragma once
 
 #include "server/objects/credential_cache.h"
+#include "server/objects/credential_chain.h"
 #include "server/objects/s3_location.h"
+#include "server/objects/traffic_counter.h"
 #include "server/objects/xml.h"
 
 namespace andyx::server::objects {
@@ -17,7 +19,8 @@ struct S3Request {
 };
 
 struct S3Response : net::HttpResponse {
-  Xml xml;  // the body, unless that is an object
+  Xml xml;                // the body, unless that is an object
+  std::string signature;  // of the request
 };
 
 class S3Client {
@@ -28,17 +31,21 @@ class S3Client {
   Result<S3Response> send(S3Request request,
                           const std::function<bool(const S3Response&)>& is_expected);
   const std::string& prefix() const { return location_.prefix; }
+  StoreTraffic traffic() const { return traffic_.totals(); }
   void cancel() { http_.cancel(); }
 
  private:
   std::expected<S3Response, net::HttpFailure> send_once(const S3Request& request,
                                                         const net::Url& url,
                                                         const Credentials& credentials);
+  std::uint64_t stall_ms(const S3Request& request) const;
 
   const ObjectStoreConfig config_;
   const S3Location location_;
   net::HttpClient http_;
-  CredentialCache credentials_;
+  CredentialChain chain_{config_, location_, http_};
+  CredentialCache credentials_{[this] { return chain_.load(); }};
+  TrafficCounter traffic_;
 };
 
 }  // namespace andyx::server::objects

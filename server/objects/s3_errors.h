@@ -7,16 +7,35 @@
 
 namespace andyx::server::objects {
 
-enum class Retry { kNever, kAfterBackoff, kWithNewCredentials };
+enum class Retry {
+  kNever,
+  kAfterBackoff,
+  kAfterLongBackoff,    // The store is throttling or overloaded.
+  kWithNewCredentials,  // They have expired.
+  kAfterDenial,         // Other credentials may have been configured in the meantime.
+};
 
 struct Diagnosis {
   std::string cause, remedy;
   Retry retry = Retry::kNever;
 };
 
+struct FailedRequest {
+  std::string region, credential_source;
+  std::vector<std::string> secrets;  // A store can repeat parts of the request in its response.
+};
+
 Diagnosis diagnose(const net::HttpFailure& failure);
-// Does not quote the store's message, which can contain the session token.
-Diagnosis diagnose(const net::HttpResponse& response, const Xml& body, const std::string& region,
-                   const std::string& credential_source);
+// The cause includes the store's message and the id of the request.
+Diagnosis diagnose(const net::HttpResponse& response, const Xml& body,
+                   const FailedRequest& request);
+
+// Returns whether the AWS SDKs take this error code for throttling, whatever the HTTP status is.
+bool is_throttling(std::string_view code);
+
+// Returns the status, the code, the message and the ids of a response, for an error message. Any
+// part of `secrets` is removed. `error` is the XML element with the code and the message.
+std::string describe_response(const net::HttpResponse& response, const Xml& error,
+                              std::span<const std::string> secrets);
 
 }  // namespace andyx::server::objects

@@ -2,20 +2,75 @@
 
 #include <fmt/core.h>
 
-#include <cstdlib>
+#include <charconv>
 
+#include "protocol/base/try.h"
+#include "server/base/log.h"
+#include "server/objects/aws_profiles.h"
 #include "server/objects/store_support.h"
 
 namespace andyx::server::objects {
+namespace {
 
-std::string variable(const char* name, const std::string& fallback) {
-  const char* value = std::getenv(name);
-  return value != nullptr && *value != '\0' ? value : fallback;
+constexpr std::uint32_t kMaxConfiguredAttempts = 100;
+
+// The variant of Amazon's endpoints that the user has selected.
+struct AmazonEndpoints {
+  std::string region;
+  bool fips = false, dual_stack = false;
+
+  bool in_china() const { return region.starts_with("cn-"); }
+  const char* domain() const { return in_china() ? "amazonaws.com.cn" : "amazonaws.com"; }
+  std::string s3() const {
+    return fmt::format("https://s3{}{}.{}.{}", fips ? "-fips" : "", dual_stack ? ".dualstack" : "",
+                       region, domain());
+  }
+  std::string sts() const {
+    // In GovCloud, the ordinary endpoint is the one for FIPS.
+    const bool has_suffix = fips && (dual_stack || !region.starts_with("us-gov-"));
+    const char* dual_stack_domain = in_china() ? "api.amazonwebservices.com.cn" : "api.aws";
+    return fmt::format("https://sts{}.{}.{}", has_suffix ? "-fips" : "", region,
+                       dual_stack ? dual_stack_domain : domain());
+  }
+};
+
+// Version 0.4.0 did not read profiles here. So that its configurations keep their meaning, the
+// profile only supplies a region that would otherwise be missing.
+Result<std::string> find_region(const ObjectStoreConfig& config, const Profile& profile,
+                                bool has_endpoint) {
+  std::string region = config.region;
+  if (region.empty())
+    region =
+        variable("AWS_REGION", variable("AWS_DEFAULT_REGION", has_endpoint ? "us-east-1" : ""));
+  if (!has_endpoint && profile.values.contains("endpoint_url")) {
+    if (region.empty())
+      return fail(ErrorCode::kBadArgument, "endpoint_url in an AWS profile is not supported",
+                  "Specify --object-store-endpoint, or --object-store-region for Amazon S3.");
+    log::warn("ignoring endpoint_url in the AWS profile; use --object-store-endpoint instead");
+  }
+  if (region.empty()) region = profile.get("region");
+  if (region.empty() || !is_alphanumeric_or(region, "-_"))
+    return fail(
+        ErrorCode::kBadArgument, "the region of the object store is missing or invalid",
+        "Specify --object-store-region, such as eu-west-1, or --object-store-endpoint for a store other than Amazon S3.");
+  return region;
 }
 
-std::string amazon_endpoint(std::string_view service, std::string_view region) {
-  return fmt::format("https://{}.{}.amazonaws.com{}", service, region,
-                     region.starts_with("cn-") ? ".cn" : "");
+std::optional<std::uint32_t> find_max_attempts(const Profile& profile) {
+  const std::string text = profile.setting("AWS_MAX_ATTEMPTS", "max_attempts");
+  if (text.empty()) return std::nullopt;
+  std::uint32_t attempts = 0;
+  const char* end = text.data() + text.size();
+  if (std::from_chars(text.data(), end, attempts).ptr == end && attempts > 0)
+    return std::min(attempts, kMaxConfiguredAttempts);
+  log::warn("ignoring AWS_MAX_ATTEMPTS or max_attempts, because it is not a positive number");
+  return std::nullopt;
+}
+
+}  // namespace
+
+bool is_amazon_host(std::string_view host) {
+  return host.ends_with(".amazonaws.com") || host.ends_with(".amazonaws.com.cn");
 }
 
 // The errors do not repeat the URLs, because a user may have put a secret into them.
@@ -33,15 +88,18 @@ Result<S3Location> locate_bucket(const ObjectStoreConfig& config) {
   const auto endpoint = config.endpoint.empty()
                             ? variable("AWS_ENDPOINT_URL_S3", variable("AWS_ENDPOINT_URL"))
                             : config.endpoint;
-  const auto region = config.region.empty()
-                          ? variable("AWS_REGION", variable("AWS_DEFAULT_REGION",
-                                                            endpoint.empty() ? "" : "us-east-1"))
-                          : config.region;
-  if (region.empty() || !is_alphanumeric_or(region, "-_"))
-    return fail(
-        ErrorCode::kBadArgument, "the region of the object store is missing or invalid",
-        "Specify --object-store-region, such as eu-west-1, or --object-store-endpoint for a store other than Amazon S3.");
-  auto url = net::Url::parse(endpoint.empty() ? amazon_endpoint("s3", region) : endpoint);
+  const Profile profile = read_shared_profile(selected_profile());
+  const auto region = find_region(config, profile, !endpoint.empty());
+  ANDYX_TRY(region);
+  const AmazonEndpoints amazon{
+      *region, is_true(profile.setting("AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint")),
+      is_true(profile.setting("AWS_USE_DUALSTACK_ENDPOINT", "use_dualstack_endpoint"))};
+  if (endpoint.empty() && amazon.fips && amazon.in_china())
+    return fail(ErrorCode::kBadArgument, "the region " + *region + " has no FIPS endpoint",
+                "Unset AWS_USE_FIPS_ENDPOINT, and use_fips_endpoint in the profile.");
+  if (!endpoint.empty() && (amazon.fips || amazon.dual_stack))
+    log::warn("the FIPS and dual-stack settings of AWS do not change the object store's endpoint");
+  auto url = net::Url::parse(endpoint.empty() ? amazon.s3() : endpoint);
   if (!url || endpoint.find_first_of("?#") != std::string::npos)
     return fail(
         ErrorCode::kBadArgument, "the endpoint of the object store is not a valid URL",
@@ -63,7 +121,19 @@ Result<S3Location> locate_bucket(const ObjectStoreConfig& config) {
     url->host.insert(0, bucket + ".");
   else
     url->path += "/" + bucket;
-  return S3Location{*url, path.substr(bucket.size() + 1), region};
+
+  const std::string bundle = profile.setting("AWS_CA_BUNDLE", "ca_bundle");
+  const std::string ca_file = config.ca_file.empty() ? bundle : config.ca_file;
+  const std::string sts = variable("AWS_ENDPOINT_URL_STS", variable("AWS_ENDPOINT_URL"));
+  return S3Location{.bucket = *url,
+                    .prefix = path.substr(bucket.size() + 1),
+                    .region = *region,
+                    .is_amazon = is_amazon_host(url->host),
+                    .ca_file = ca_file,
+                    .sts_endpoint = sts.empty() ? amazon.sts() : sts,
+                    .sts_ca_file = sts.empty() ? bundle : ca_file,
+                    .has_own_sts = !sts.empty(),
+                    .max_attempts = find_max_attempts(profile)};
 }
 
 }  // namespace andyx::server::objects

@@ -1,4 +1,5 @@
-// The address of a bucket, from the options and the AWS_* variables. Thread: any.
+// The address of a bucket and the way to reach it, from the options, the AWS_* variables and the
+// profile. Thread: any but a loop.
 #pragma once
 
 #include "protocol/http/url.h"
@@ -10,14 +11,18 @@ struct S3Location {
   net::Url bucket;     // Its path does not end with a slash.
   std::string prefix;  // is empty, or ends with a slash
   std::string region;
+  bool is_amazon = false;
+  std::string ca_file;  // empty: the system's CAs
+
+  std::string sts_endpoint, sts_ca_file;
+  bool has_own_sts = false;  // `sts_endpoint` was specified, and is not Amazon's default
+
+  std::optional<std::uint32_t> max_attempts;  // of one call, if the user has specified a number
 };
 
 // Fails with kBadArgument.
 Result<S3Location> locate_bucket(const ObjectStoreConfig& config);
 
-std::string amazon_endpoint(std::string_view service, std::string_view region);
-
-// Returns the environment variable, or `fallback` if it is unset or empty.
-std::string variable(const char* name, const std::string& fallback = {});
+bool is_amazon_host(std::string_view host);
 
 }  // namespace andyx::server::objects

@@ -40,20 +40,49 @@ std::unexpected<Error> invalid_listing(const std::string& problem) {
       "Use a store that supports ListObjectsV2 with sorted keys. Amazon's directory buckets do not.");
 }
 
+Result<net::HttpFields> encryption_headers(const ObjectStoreConfig& config) {
+  const std::string method =
+      config.encryption.empty() && !config.kms_key.empty() ? "aws:kms" : config.encryption;
+  if (method.empty()) return {};
+  if (method != "AES256" && method != "aws:kms" && method != "aws:kms:dsse")
+    return fail(ErrorCode::kBadArgument, "unknown encryption method '" + method + "'",
+                "Set --object-store-encryption to AES256, aws:kms or aws:kms:dsse.");
+  net::HttpFields headers{{"x-amz-server-side-encryption", method}};
+  if (config.kms_key.empty()) return headers;
+  if (method == "AES256")
+    return fail(ErrorCode::kBadArgument, "the encryption method AES256 does not use a KMS key",
+                "Remove --object-store-kms-key, or set --object-store-encryption to aws:kms.");
+  if (!is_alphanumeric_or(config.kms_key, "-_:/."))
+    return fail(ErrorCode::kBadArgument, "--object-store-kms-key has invalid characters",
+                "Specify the id, the alias or the ARN of the key.");
+  headers["x-amz-server-side-encryption-aws-kms-key-id"] = config.kms_key;
+  return headers;
+}
+
+// Other stores have classes of their own, so an unknown name is left to the store.
+Status check_storage_class(const std::string& name) {
+  if (is_alphanumeric_or(name, "-_") && name != "GLACIER" && name != "DEEP_ARCHIVE") return {};
+  return fail(
+      ErrorCode::kBadArgument, "the storage class '" + name + "' is invalid, or archives objects",
+      "Set --object-store-storage-class to a class whose objects can be read immediately, such as STANDARD_IA or GLACIER_IR.");
+}
+
 class S3Store final : public ObjectStore {
  public:
-  S3Store(const ObjectStoreConfig& config, const S3Location& location)
-      : client_(config, location) {}
+  S3Store(const ObjectStoreConfig& config, const S3Location& location, net::HttpFields encryption)
+      : client_(config, location),
+        encryption_(std::move(encryption)),
+        storage_class_(config.storage_class) {}
 
   Status put(const std::string& key, std::span<const SharedBytes> parts) override {
     ANDYX_TRY(check_key(key));
-    ANDYX_TRY(client_.send({.method = "PUT", .key = key, .body = parts}, is_written));
+    ANDYX_TRY(client_.send(write_request(key, parts), is_written));
     return {};
   }
 
   Result<bool> put_if_absent(const std::string& key, const SharedBytes& content) override {
     ANDYX_TRY(check_key(key));
-    S3Request request{.method = "PUT", .key = key, .body = {&content, 1}};
+    S3Request request = write_request(key, {&content, 1});
     request.headers["if-none-match"] = "*";
     const auto sent = client_.send(request, [](const S3Response& response) {
       return is_written(response) || response.status == 412;
@@ -106,9 +135,18 @@ class S3Store final : public ObjectStore {
     return {};
   }
 
+  StoreTraffic traffic() const override { return client_.traffic(); }
   void cancel() override { client_.cancel(); }
 
  private:
+  S3Request write_request(const std::string& key, std::span<const SharedBytes> parts) const {
+    S3Request request{.method = "PUT", .key = key, .headers = encryption_, .body = parts};
+    // The cheaper classes bill a minimum size and a month or more, which only suits chunks.
+    if (!storage_class_.empty() && key.starts_with("chunks/"))
+      request.headers["x-amz-storage-class"] = storage_class_;
+    return request;
+  }
+
   Result<std::vector<ListedObject>> read_page(const Xml& listing, const std::string& folder,
                                               const std::string& after) const {
     std::vector<ListedObject> page;
@@ -127,6 +165,8 @@ class S3Store final : public ObjectStore {
   }
 
   S3Client client_;
+  const net::HttpFields encryption_;
+  const std::string storage_class_;
 };
 
 }  // namespace
@@ -134,7 +174,10 @@ class S3Store final : public ObjectStore {
 Result<std::unique_ptr<ObjectStore>> open_s3_store(const ObjectStoreConfig& config) {
   const auto location = locate_bucket(config);
   ANDYX_TRY(location);
-  return std::make_unique<S3Store>(config, *location);
+  const auto encryption = encryption_headers(config);
+  ANDYX_TRY(encryption);
+  ANDYX_TRY(check_storage_class(config.storage_class));
+  return std::make_unique<S3Store>(config, *location, *encryption);
 }
 
 }  // namespace andyx::server::objects

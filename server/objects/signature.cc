@@ -60,17 +60,22 @@ net::HttpFields sign(const SignedRequest& request, net::HttpFields headers,
   const auto canonical =
       fmt::format("{}\n{}\n{}\n{}\n{}\n{}", request.method, request.path, request.query, lines,
                   names, headers.at("x-amz-content-sha256"));
-  const auto scope = fmt::format("{}/{}/s3/aws4_request", date, request.region);
+  const auto scope = fmt::format("{}/{}/{}/aws4_request", date, request.region, request.service);
   const auto text = fmt::format("AWS4-HMAC-SHA256\n{}\n{}\n{}", timestamp, scope,
                                 to_hex(auth::sha256(canonical)));
   std::string key = "AWS4" + credentials.secret;
-  for (const auto step :
-       std::initializer_list<std::string_view>{date, request.region, "s3", "aws4_request"})
+  for (const auto step : std::initializer_list<std::string_view>{date, request.region,
+                                                                 request.service, "aws4_request"})
     key = auth::hmac_sha256(key, step);
   headers["authorization"] =
       fmt::format("AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}",
                   credentials.key_id, scope, names, to_hex(auth::hmac_sha256(key, text)));
   return headers;
+}
+
+std::string signature_of(const net::HttpFields& headers) {
+  const std::string& value = headers.at("authorization");
+  return value.substr(value.rfind('=') + 1);
 }
 
 }  // namespace andyx::server::objects

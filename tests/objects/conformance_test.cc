@@ -1,10 +1,13 @@
 #include <algorithm>
 
+#include "server/objects/aws_profiles.h"
 #include "tests/objects/fixture.h"
 #include "tests/skip.h"
 
 namespace andyx::test {
 namespace {
+
+using server::objects::variable;
 
 void in_parallel(const auto& run) {
   std::jthread threads[40];
@@ -37,7 +40,10 @@ void check_reads(ObjectStore& store) {
 }
 
 void check_listings(ObjectStore& store) {
-  std::vector<std::string> keys{"c/1-a", "c/1a"}, listed;
+  // SeaweedFS lists c/1/ before c/1-a, which is not byte order. No name in a backup extends the
+  // name of a folder like that.
+  const bool has_byte_order = variable("ANDYX_TEST_S3_LISTS_FOLDERS_FIRST").empty();
+  std::vector<std::string> keys{has_byte_order ? "c/1-a" : "c/1b", "c/1a"}, listed;
   for (int i = 0; i < 1010; ++i)
     keys.push_back("c/" + std::to_string(i % 12) + "/" + std::to_string(i));
   std::ranges::sort(keys);
@@ -78,32 +84,61 @@ TEST_CASE("a directory fulfills the contract") {
   check_contract(*open_store({"file://" + directory.path()}));
 }
 
-TEST_CASE_FIXTURE(MockedAws, "MinIO fulfills the contract, and wrong options are named" *
-                                 doctest::test_suite("minio")) {
-  const char* endpoint = std::getenv("ANDYX_MINIO_ENDPOINT");
-  if (endpoint == nullptr) return skip_case("it must be started by with_minio.py");
-  const std::string files = std::getenv("ANDYX_MINIO_DIRECTORY");
-  config = {.url = "s3://andyx/a=b/c_d",
-            .endpoint = endpoint,
-            .ca_file = files + "/public.crt",
-            .credentials_file = files + "/credentials"};
-  check_contract(*open_store(config));
-
-  const auto check_wrong = [&](auto option, const std::string& value, const char* hint) {
+// The server that with_minio.py or with_seaweedfs.py has started.
+struct RealS3 : MockedAws {
+  RealS3() {
+    config = {.url = "s3://andyx/a=b/c_d",
+              .endpoint = variable("ANDYX_TEST_S3_ENDPOINT"),
+              .ca_file = files + "/public.crt",
+              .credentials_file = files + "/credentials"};
+  }
+  void check_wrong(std::string ObjectStoreConfig::* option, const std::string& value,
+                   const char* hint) const {
     auto wrong = config;
     wrong.*option = value;
     const auto store = open_store(wrong);
     check_failure(store->get("a", {}), hint);
     check_failure(store->list("a/", ""), hint);
     check_failure(put(*store, "a", std::string(4 << 20, 'x')), hint);
-  };
-  check_wrong(&ObjectStoreConfig::url, "s3://other", "NoSuchBucket");
-  check_wrong(&ObjectStoreConfig::region, "eu-west-1", "--object-store-region us-east-1");
+  }
+  const std::string files = variable("ANDYX_TEST_S3_DIRECTORY");
+};
+
+TEST_CASE_FIXTURE(RealS3, "an S3 server fulfills the contract" * doctest::test_suite("minio")) {
+  if (config.endpoint.empty()) return skip_case("it must be started by with_minio.py");
+  check_contract(*open_store(config));
+
   check_wrong(&ObjectStoreConfig::ca_file, "", "--object-store-ca");
   write_file(directory.file("key"), profile("other"));
   check_wrong(&ObjectStoreConfig::credentials_file, directory.file("key"), "access key");
+  check_wrong(&ObjectStoreConfig::credentials_file, directory.file("key"), "request id");
   write_file(directory.file("key"), profile("andyx-test"));
   check_wrong(&ObjectStoreConfig::credentials_file, directory.file("key"), "secret key");
+
+  set("AWS_CA_BUNDLE", std::exchange(config.ca_file, ""));
+  config.storage_class = "REDUCED_REDUNDANCY";
+  CHECK(put(*open_store(config), "chunks/1"));
+}
+
+TEST_CASE_FIXTURE(RealS3, "MinIO's errors name the wrong option" * doctest::test_suite("minio")) {
+  if (config.endpoint.empty()) return skip_case("it must be started by with_minio.py");
+  check_wrong(&ObjectStoreConfig::url, "s3://other", "NoSuchBucket");
+  check_wrong(&ObjectStoreConfig::region, "eu-west-1", "--object-store-region us-east-1");
+  config.kms_key = "unknown";
+  check_failure(put(*open_store(config), "a"), "--object-store-kms-key");
+}
+
+// MinIO's STS verifies the signature, and issues credentials that its S3 accepts.
+TEST_CASE_FIXTURE(RealS3, "MinIO lets a profile assume a role" * doctest::test_suite("minio")) {
+  if (config.endpoint.empty()) return skip_case("it must be started by with_minio.py");
+  set("AWS_ENDPOINT_URL_STS", config.endpoint);
+  set("AWS_SHARED_CREDENTIALS_FILE", std::exchange(config.credentials_file, ""));
+  set("AWS_PROFILE", "role");
+  write_file(directory.file("config"),
+             "[profile role]\nrole_arn = arn:xxx:xxx:xxx:xxxx\nsource_profile = default\n");
+  const auto store = open_store(config);
+  CHECK(put(*store, "assumed"));
+  CHECK(get(*store, "assumed") == "x");
 }
 
 }  // namespace

@@ -3,7 +3,7 @@
 
 #include <cstdlib>
 
-#include "server/objects/object_store.h"
+#include "server/objects/patient_store.h"
 #include "tests/integration/support/temp_dir.h"
 #include "tests/objects/mock_server.h"
 
@@ -41,6 +41,24 @@ void check_failure(const auto& result, const std::string& hint) {
   CHECK(!text.contains("hidden"));
 }
 
+// Returns the requests, errors and bytes of each operation.
+inline std::string counts(const server::StoreTraffic& traffic) {
+  const auto text = [](const server::RequestCounts& one) {
+    return std::to_string(one.requests) + " " + std::to_string(one.errors) + " " +
+           std::to_string(one.bytes);
+  };
+  return "get " + text(traffic.get) + ", put " + text(traffic.put) + ", list " +
+         text(traffic.list) + ", remove " + text(traffic.remove);
+}
+
+// Waits for something that another thread does.
+void wait_until(const auto& is_done) {
+  const auto deadline = net::steady_now() + std::chrono::seconds(60);
+  for (; net::steady_now() < deadline; net::sleep_for(std::chrono::milliseconds(5)))
+    if (is_done()) return;
+  FAIL_CHECK("the condition has not become true");
+}
+
 inline std::string profile(const std::string& key_id, const std::string& name = "default") {
   return "[" + name + "]\r\naws_access_key_id = " + key_id + "\r\naws_secret_access_key=hidden\n";
 }
@@ -48,15 +66,18 @@ inline std::string profile(const std::string& key_id, const std::string& name = 
 // Replaces all AWS_* variables, so that no test can use real credentials or reach a real service.
 struct MockedAws {
   MockedAws() {
+    clear_variables();
+    set("AWS_SHARED_CREDENTIALS_FILE", directory.file("shared"));
+    set("AWS_CONFIG_FILE", directory.file("config"));
+    set("AWS_ENDPOINT_URL_STS", issuer.url);
+    set("AWS_EC2_METADATA_SERVICE_ENDPOINT", issuer.url);
+  }
+  static void clear_variables() {
     std::vector<std::string> names;
     for (char** entry = environ; *entry != nullptr; ++entry)
       if (const std::string text = *entry; text.starts_with("AWS_"))
         names.push_back(text.substr(0, text.find('=')));
     for (const auto& name : names) ::unsetenv(name.c_str());
-    set("AWS_SHARED_CREDENTIALS_FILE", directory.file("shared"));
-    set("AWS_CONFIG_FILE", directory.file("config"));
-    set("AWS_ENDPOINT_URL_STS", issuer.url);
-    set("AWS_EC2_METADATA_SERVICE_ENDPOINT", issuer.url);
   }
   static void set(const char* name, const std::string& value) { ::setenv(name, value.c_str(), 1); }
 

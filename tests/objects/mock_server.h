@@ -1,4 +1,4 @@
-// An HTTP server on loopback that sends scripted responses, on one connection at a time.
+// An HTTP server on loopback that sends scripted responses.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -48,21 +48,31 @@ class MockServer {
     const std::lock_guard lock(mutex_);
     responses_ = responses;
     requests_.clear();
+    hanging_.clear();
     if (thread_.joinable()) return;
     REQUIRE(::listen(listener_, 16) == 0);
     thread_ = std::thread([this] {
+      std::vector<std::jthread> servers;
       while (wait_for_input(listener_)) {
-        const int connection = ::accept(listener_, nullptr, nullptr);
         ++connections;
-        while (serve_request(connection)) {
-        }
-        ::close(connection);
+        servers.emplace_back([this, connection = ::accept(listener_, nullptr, nullptr)] {
+          while (serve_request(connection)) {
+          }
+          ::close(connection);
+        });
       }
     });
   }
   std::vector<std::string> requests() {
     const std::lock_guard lock(mutex_);
     return requests_;
+  }
+
+  // Responds to the oldest request that got kHang.
+  void release(const std::string& response) {
+    const std::lock_guard lock(mutex_);
+    ::send(hanging_.at(0), response.data(), response.size(), MSG_NOSIGNAL);
+    hanging_.pop_front();
   }
 
   std::string url;
@@ -90,6 +100,7 @@ class MockServer {
     requests_.push_back(request);
     const std::string response = responses_.front();
     if (responses_.size() > 1) responses_.pop_front();
+    if (response == kHang) hanging_.push_back(fd);
     return response != kDisconnect &&
            ::send(fd, response.data(), response.size(), MSG_NOSIGNAL) >= 0;
   }
@@ -99,6 +110,7 @@ class MockServer {
   std::mutex mutex_;
   std::deque<std::string> responses_;
   std::vector<std::string> requests_;
+  std::deque<int> hanging_;
   std::thread thread_;
 };
 

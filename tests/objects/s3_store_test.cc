@@ -35,6 +35,125 @@ TEST_CASE_FIXTURE(MockedAws, "options give the bucket's address, or are rejected
   }
 }
 
+TEST_CASE_FIXTURE(MockedAws, "the variables and the profile select Amazon's endpoints") {
+  ::unsetenv("AWS_ENDPOINT_URL_STS");  // Nothing is sent here.
+  const auto hosts = [](const ObjectStoreConfig& options) {
+    const auto location = server::objects::locate_bucket(options).value();
+    return location.bucket.host + " " + location.sts_endpoint;
+  };
+  write_file(directory.file("config"),
+             "[default]\nregion = r\ns3 =\n  region = nested\nca_bundle = p");
+  CHECK(hosts({"s3://b"}) == "b.s3.r.amazonaws.com https://sts.r.amazonaws.com");
+  CHECK(server::objects::locate_bucket(config).value().region == "us-east-1");
+  CHECK(server::objects::locate_bucket(config).value().ca_file == "p");
+  set("AWS_USE_FIPS_ENDPOINT", "True");
+  CHECK(hosts({"s3://b"}) == "b.s3-fips.r.amazonaws.com https://sts-fips.r.amazonaws.com");
+  CHECK(hosts({"s3://b", "", "us-gov-west-1"}).ends_with("//sts.us-gov-west-1.amazonaws.com"));
+  CHECK(!server::objects::locate_bucket({"s3://b", "", "cn-north-1"}));
+  set("AWS_USE_DUALSTACK_ENDPOINT", "true");
+  CHECK(hosts({"s3://b"}) == "b.s3-fips.dualstack.r.amazonaws.com https://sts-fips.r.api.aws");
+  CHECK(hosts(config).starts_with("127.0.0.1 "));
+  set("AWS_USE_FIPS_ENDPOINT", "false");
+  CHECK(hosts({"s3://b"}) == "b.s3.dualstack.r.amazonaws.com https://sts.r.api.aws");
+  write_file(directory.file("config"), "[default]\nregion = r\nendpoint_url = " + s3.url);
+  CHECK(!server::objects::locate_bucket({"s3://b"}));
+}
+
+TEST_CASE_FIXTURE(MockedS3, "writes request the encryption, and chunks the storage class") {
+  config.kms_key = "alias/k";
+  config.storage_class = "STANDARD_IA";
+  store = open_store(config);
+  s3.script({reply(200)});
+  CHECK((put(*store, "chunks/1") && store->put_if_absent("owner/1", {}) && store->get("a", {})));
+  const auto requests = s3.requests();
+  for (const auto& write : {requests.at(0), requests.at(1)}) {
+    CHECK(write.contains("x-amz-server-side-encryption: aws:kms\r"));
+    CHECK(write.contains("x-amz-server-side-encryption-aws-kms-key-id: alias/k\r"));
+    CHECK(write.contains(";x-amz-server-side-encryption;"));
+  }
+  CHECK(requests.at(0).contains("x-amz-storage-class: STANDARD_IA\r"));
+  CHECK(!requests.at(1).contains("storage-class"));
+  CHECK(!requests.at(2).contains("encryption"));  // Amazon rejects such a read.
+  for (const auto& wrong : std::vector<ObjectStoreConfig>{
+           {.url = "s3://b", .endpoint = s3.url, .encryption = "kms"},
+           {.url = "s3://b", .endpoint = s3.url, .encryption = "AES256", .kms_key = "k"},
+           {.url = "s3://b", .endpoint = s3.url, .storage_class = "GLACIER"},
+           {.url = "file:///a", .encryption = "AES256"}})
+    CHECK(!server::open_object_store(wrong));
+}
+
+TEST_CASE_FIXTURE(MockedS3, "a throttling code is retried with any status") {
+  for (const auto& response :
+       {error_reply(400, "ThrottlingException"), error_reply(403, "RequestThrottled"),
+        error_reply(400, "KMS.ThrottlingException")}) {
+    s3.script({response, response, reply(200)});
+    CHECK(put(*store, "a"));
+  }
+}
+
+TEST_CASE_FIXTURE(MockedS3, "AWS_MAX_ATTEMPTS sets the number of attempts") {
+  for (const auto& [value, attempts] : {std::pair{"1", 1U}, {"6", 6U}, {"many", 5U}}) {
+    set("AWS_MAX_ATTEMPTS", value);
+    s3.script({reply(500)});
+    CHECK(server::is_transient(put(*open_store(config), "a").error()));
+    CHECK(s3.requests().size() == attempts);
+  }
+}
+
+TEST_CASE_FIXTURE(MockedS3, "a denial shows the store's reason and request id, but no secret") {
+  write_file(directory.file("shared"),
+             profile("KEY") + "aws_session_token = hidden/0123456789+hidden");
+  s3.script({reply(
+      403,
+      "<Error><Code>AccessDenied</Code><Message>no kms:GenerateDataKey\nfor hidden/0123456... "
+      "hidden%2F0123456789%2Bhidden, hidden " +
+          std::string(9'000, 'x') + "</Message></Error>",
+      "x-amz-request-id: 4442587F\r\n")});
+  const Status denied = put(*store, "a");
+  check_failure(denied, "AccessDenied: no kms:GenerateDataKey");
+  check_failure(denied, "for [secret]... [secret], [secret] x");
+  check_failure(denied, "request id 4442587F");
+  check_failure(denied, "kms:Decrypt");
+  CHECK(denied.error().message.size() < 1'000);
+  CHECK(!denied.error().message.contains('\n'));
+  CHECK(!server::is_transient(denied.error()));
+}
+
+TEST_CASE_FIXTURE(MockedS3, "a slow read is repeated on a new connection, and either can win") {
+  s3.script({MockServer::kHang, reply(200, "second")});
+  CHECK(get(*store, "a") == "second");
+  CHECK(s3.connections == 2);
+  CHECK(store->traffic().get.errors == 0);  // The first one has not timed out.
+  s3.script({MockServer::kHang});
+  const std::jthread responder([&] {
+    wait_until([&] { return s3.requests().size() == 2; });
+    s3.release(reply(200, "first"));
+  });
+  CHECK(get(*store, "a") == "first");
+  CHECK(store->traffic().get.requests == 4);
+}
+
+TEST_CASE_FIXTURE(MockedS3, "a write has its own timeout") {
+  set("AWS_MAX_ATTEMPTS", "1");
+  config.read_timeout_ms = 500;
+  store = open_store(config);
+  s3.script({MockServer::kHang});
+  std::jthread writer([&] { CHECK(put(*store, "a")); });
+  wait_until([&] { return s3.requests().size() == 1; });
+  for (int i = 0; i < 2; ++i) check_failure(store->get("a", {}), "timed out");
+  s3.release(reply(200));
+  writer.join();
+}
+
+TEST_CASE_FIXTURE(MockedS3, "requests, errors and bytes are counted by operation") {
+  s3.script({reply(500), reply(200), reply(412), reply(200, "12345"), error_reply(404, "NoSuchKey"),
+             reply(204), error_reply(404, "NoSuchBucket")});
+  CHECK((put(*store, "a", "abc") && store->put_if_absent("a", bytes_of("x")) &&
+         store->get("a", {}) && store->get("b", {}) && store->remove("a") &&
+         !store->list("a/", "")));
+  CHECK(counts(store->traffic()) == "get 2 0 5, put 3 1 3, list 1 1 0, remove 1 0 0");
+}
+
 TEST_CASE_FIXTURE(MockedS3, "transient failures are retried with the whole body") {
   s3.script({error_reply(503, "SlowDown"), error_reply(200, "InternalError"),
              MockServer::kDisconnect, reply(500), reply(200)});
@@ -121,8 +240,11 @@ TEST_CASE_FIXTURE(MockedS3, "refused connections and canceled calls fail soon") 
 
 TEST_CASE_FIXTURE(MockedS3, "a hanging store fails a call" * doctest::test_suite("slow")) {
   s3.script({MockServer::kHang});
-  check_failure(put(*store, "a"), "timed out");
+  check_failure(store->get("a", {}), "timed out");
   CHECK(elapsed_s() < 25);
+  config.timeout_ms = 500;
+  check_failure(put(*open_store(config), "a"), "timed out");
+  CHECK(elapsed_s() < 40);
 }
 
 }  // namespace

@@ -14,5 +14,5 @@ if not Path(os.environ["ANDYX_MINIO"], "bin/minio").exists():
 from support.minio import Minio
 
 with tempfile.TemporaryDirectory() as directory, Minio(Path(directory), tls=True) as minio:
-    environment = os.environ | {"ANDYX_MINIO_ENDPOINT": minio.endpoint, "ANDYX_MINIO_DIRECTORY": directory}
+    environment = os.environ | {"ANDYX_TEST_S3_ENDPOINT": minio.endpoint, "ANDYX_TEST_S3_DIRECTORY": directory}
     sys.exit(subprocess.call(sys.argv[1:], env=environment))
