@@ -3,7 +3,11 @@
 import shutil
 import subprocess
 from pathlib import Path
+from typing import cast
 
+import pytest
+
+from support import bucket
 from support.nodes import ENVIRONMENT, Node
 from support.packages import SERVER
 from support.raw import record_batch
@@ -16,14 +20,23 @@ TIERED = ("--set", "tiering=true", "--set", "local-retention-ms=0")
 
 
 class Store:
-    """A directory that serves as the object store."""
+    """The object store of a test: a directory, or a prefix in the S3 server that bucket.py describes."""
 
     def __init__(self, directory: Path) -> None:
-        self.path = directory / "objects"
-        self.path.mkdir()
-        self.options = ["--object-store", f"file://{self.path}"]
+        self._path = directory / "objects"
+        self._path.mkdir()
+        self._bucket = bucket.Bucket() if bucket.ENDPOINT else None
+        self.options = self._bucket.options if self._bucket else ["--object-store", f"file://{self._path}"]
+
+    @property
+    def path(self) -> Path:
+        if self._bucket:
+            pytest.skip(bucket.NEEDS_DIRECTORY)
+        return self._path
 
     def objects(self, folder: str = "") -> list[Path]:
+        if self._bucket:
+            return cast("list[Path]", self._bucket.objects(folder))
         while True:
             try:
                 return sorted(path for path in (self.path / folder).rglob("*") if path.is_file())
