@@ -513,9 +513,24 @@ void add_object_store_options(CLI::App& app, ObjectStoreConfig& store) {
              "Where requests name the bucket: path (the default with an endpoint) or host.");
   group.text(
       "--object-store-credentials-file", "FILE", store.credentials_file,
-      "File with the credentials, in the INI format of AWS. Without it, the AWS_* environment variables, the profile, a web identity and the container endpoint are tried.");
+      "File with the credentials, in the INI format of AWS. Without it, they are found as in the AWS SDKs: in the AWS_* environment variables, a web identity, the profile or the container endpoint.");
   group.flag("--object-store-instance-role", store.instance_role,
              "Request credentials from the instance metadata service if there are no others.");
+  group.text(
+      "--object-store-encryption", "METHOD", store.encryption,
+      "Server-side encryption that each write requests: AES256, aws:kms or aws:kms:dsse. Without it, the bucket's default applies.");
+  group.text(
+      "--object-store-kms-key", "KEY", store.kms_key,
+      "Id or ARN of the KMS key that encrypts the objects. It makes aws:kms the default method.");
+  group.text(
+      "--object-store-storage-class", "CLASS", store.storage_class,
+      "Storage class of the chunks of messages, such as STANDARD_IA. The other objects are small or short-lived, and keep the default class.");
+  group.number("--object-store-timeout-ms", store.timeout_ms, 100, 3'600'000,
+               "How long a write to S3, or any access to a directory, may make no progress.",
+               &kInMilliseconds);
+  group.number("--object-store-read-timeout-ms", store.read_timeout_ms, 100, 3'600'000,
+               "How long a read from S3, or an attempt to connect, may make no progress.",
+               &kInMilliseconds);
 }
 
 void add_server_options(CLI::App& app, Config& config, RawOptions& raw) {

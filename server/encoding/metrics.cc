@@ -73,6 +73,28 @@ void write_backups(MetricText& text, const Node& node, const NodeMeasures& measu
   if (node.backups) text.add(number(remote));
 }
 
+void write_object_store(MetricText& text, const Node& node) {
+  const StoreTraffic traffic = node.remote ? node.remote->store->traffic() : StoreTraffic{};
+  const auto add = [&](std::uint64_t RequestCounts::* count) {
+    if (!node.remote) return;
+    text.add(number(traffic.get.*count), {{"operation", "get"}});
+    text.add(number(traffic.put.*count), {{"operation", "put"}});
+    text.add(number(traffic.list.*count), {{"operation", "list"}});
+    text.add(number(traffic.remove.*count), {{"operation", "delete"}});
+  };
+  text.family(
+      "andyx_object_store_requests", kCounter,
+      "Number of requests to the object store, including retries. The operation is get, put, list or delete.");
+  add(&RequestCounts::requests);
+  text.family(
+      "andyx_object_store_errors", kCounter,
+      "Number of requests to the object store that failed, even if a retry succeeded. A missing object does not count.");
+  add(&RequestCounts::errors);
+  text.family("andyx_object_store_bytes", kCounter,
+              "Bytes that successful requests transferred to or from the object store.");
+  add(&RequestCounts::bytes);
+}
+
 void write_disks(MetricText& text, const Node& node) {
   const std::vector<DiskReport> disks = report_disks(node);
   text.family("andyx_disk_writable", kGauge, "0 if the disk is offline or full, otherwise 1.");
@@ -549,6 +571,7 @@ void render_metrics(Admitted<Action::kMetrics> admitted, MetricsFormat format, R
             write_node(text, loop.node());
             write_disks(text, loop.node());
             write_backups(text, loop.node(), measures);
+            write_object_store(text, loop.node());
             write_cluster(text, loop.node(), loop.image());
             write_loops(text, loop.node(), measures);
             write_kafka(text, measures);
