@@ -170,6 +170,10 @@ void set_connection_options(CURL* curl, const HttpRequest& request) {
     set(CURLOPT_CAINFO, request.ca_file.c_str());
     set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
     set(CURLOPT_CA_CACHE_TIMEOUT, 0L);  // The file can be rotated.
+  } else if (!request.ca_text.empty()) {
+    std::string text(request.ca_text);
+    curl_blob blob{text.data(), text.size(), CURL_BLOB_COPY};
+    set(CURLOPT_CAINFO_BLOB, &blob);
   } else if (const std::string system_ca = system_ca_file(); !system_ca.empty()) {
     set(CURLOPT_CAINFO, system_ca.c_str());
   }

@@ -50,7 +50,8 @@ struct HttpRequest {
   std::uint64_t repeat_after_ms = 0;
   std::function<void()> on_repeat;
 
-  std::string ca_file;  // replaces the CAs of the system
+  std::string ca_file;       // replaces the CAs of the system
+  std::string_view ca_text;  // PEM certificates that replace them if there is no `ca_file`
   bool bypass_proxy = false;
   int max_redirects = 0;  // They must lead to https:// URLs.
   // These are not sent after a redirect to another host.

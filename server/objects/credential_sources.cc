@@ -101,7 +101,8 @@ Result<Credentials> from_sts(const std::string& action, net::HttpFields form, co
                            .url = location.sts_endpoint,
                            .headers = {{"content-type", "application/x-www-form-urlencoded"}},
                            .body = {&body, 1},
-                           .ca_file = location.sts_ca_file};
+                           .ca_file = location.sts_ca_file,
+                           .ca_text = location.ca_text};
   if (caller != nullptr) {
     request.headers.merge(digest_headers(request.body));
     request.headers["host"] = url->authority();

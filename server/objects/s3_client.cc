@@ -132,6 +132,7 @@ std::expected<S3Response, net::HttpFailure> S3Client::send_once(const S3Request&
                   .repeat_after_ms = reads_object ? kRepeatReadAfterMs : 0,
                   .on_repeat = [this] { traffic_.add(&StoreTraffic::get, {.requests = 1}); },
                   .ca_file = location_.ca_file,
+                  .ca_text = location_.ca_text,
                   .bypass_proxy = url.is_loopback()});
   ANDYX_TRY(received);
   S3Response response{std::move(*received), {}, signature_of(headers)};

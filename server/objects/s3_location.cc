@@ -3,6 +3,9 @@
 #include <fmt/core.h>
 
 #include <charconv>
+#include <fstream>
+#include <sstream>
+#include "protocol/base/system_ca.h"
 
 #include "protocol/base/try.h"
 #include "server/base/log.h"
@@ -15,6 +18,16 @@ namespace {
 constexpr std::uint32_t kMaxConfiguredAttempts = 100;
 
 // The variant of Amazon's endpoints that the user has selected.
+// The SDKs trust only the bundle. But 0.4.0 ignored it, so it may be meant for another program.
+std::string with_system_cas(const std::string& bundle) {
+  if (bundle.empty()) return {};
+  std::ostringstream text;
+  for (const std::string& path : {system_ca_file(), bundle}) {
+    if (std::ifstream file(path); file.peek() != EOF) text << file.rdbuf() << '\n';
+  }
+  return text.str();
+}
+
 struct AmazonEndpoints {
   std::string region;
   bool fips = false, dual_stack = false;
@@ -122,16 +135,15 @@ Result<S3Location> locate_bucket(const ObjectStoreConfig& config) {
   else
     url->path += "/" + bucket;
 
-  const std::string bundle = profile.setting("AWS_CA_BUNDLE", "ca_bundle");
-  const std::string ca_file = config.ca_file.empty() ? bundle : config.ca_file;
   const std::string sts = variable("AWS_ENDPOINT_URL_STS", variable("AWS_ENDPOINT_URL"));
   return S3Location{.bucket = *url,
                     .prefix = path.substr(bucket.size() + 1),
                     .region = *region,
                     .is_amazon = is_amazon_host(url->host),
-                    .ca_file = ca_file,
+                    .ca_file = config.ca_file,
+                    .ca_text = with_system_cas(profile.setting("AWS_CA_BUNDLE", "ca_bundle")),
                     .sts_endpoint = sts.empty() ? amazon.sts() : sts,
-                    .sts_ca_file = sts.empty() ? bundle : ca_file,
+                    .sts_ca_file = sts.empty() ? "" : config.ca_file,
                     .has_own_sts = !sts.empty(),
                     .max_attempts = find_max_attempts(profile)};
 }

@@ -12,7 +12,7 @@ struct S3Location {
   std::string prefix;  // is empty, or ends with a slash
   std::string region;
   bool is_amazon = false;
-  std::string ca_file;  // empty: the system's CAs
+  std::string ca_file, ca_text;  // See HttpRequest.
 
   std::string sts_endpoint, sts_ca_file;
   bool has_own_sts = false;  // `sts_endpoint` was specified, and is not Amazon's default

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "protocol/base/system_ca.h"
 #include "server/objects/aws_profiles.h"
 #include "tests/objects/fixture.h"
 #include "tests/skip.h"
@@ -118,6 +119,12 @@ TEST_CASE_FIXTURE(RealS3, "an S3 server fulfills the contract" * doctest::test_s
   set("AWS_CA_BUNDLE", std::exchange(config.ca_file, ""));
   config.storage_class = "REDUCED_REDUNDANCY";
   CHECK(put(*open_store(config), "chunks/1"));
+
+  const std::string unrelated_cas = system_ca_file();
+  set("SSL_CERT_FILE", variable("AWS_CA_BUNDLE"));
+  set("AWS_CA_BUNDLE", unrelated_cas);
+  CHECK(put(*open_store(config), "chunks/2"));
+  ::unsetenv("SSL_CERT_FILE");
 }
 
 TEST_CASE_FIXTURE(RealS3, "MinIO's errors name the wrong option" * doctest::test_suite("minio")) {

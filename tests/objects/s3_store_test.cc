@@ -41,11 +41,12 @@ TEST_CASE_FIXTURE(MockedAws, "the variables and the profile select Amazon's endp
     const auto location = server::objects::locate_bucket(options).value();
     return location.bucket.host + " " + location.sts_endpoint;
   };
+  write_file(directory.file("ca"), "certificate");
   write_file(directory.file("config"),
-             "[default]\nregion = r\ns3 =\n  region = nested\nca_bundle = p");
+             "[default]\nregion = r\ns3 =\n  region = nested\nca_bundle = " + directory.file("ca"));
   CHECK(hosts({"s3://b"}) == "b.s3.r.amazonaws.com https://sts.r.amazonaws.com");
   CHECK(server::objects::locate_bucket(config).value().region == "us-east-1");
-  CHECK(server::objects::locate_bucket(config).value().ca_file == "p");
+  CHECK(server::objects::locate_bucket(config).value().ca_text.ends_with("certificate\n"));
   set("AWS_USE_FIPS_ENDPOINT", "True");
   CHECK(hosts({"s3://b"}) == "b.s3-fips.r.amazonaws.com https://sts-fips.r.amazonaws.com");
   CHECK(hosts({"s3://b", "", "us-gov-west-1"}).ends_with("//sts.us-gov-west-1.amazonaws.com"));
