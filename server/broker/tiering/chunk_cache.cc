@@ -46,6 +46,7 @@ ChunkCache::ChunkCache(ObjectStore& store, std::size_t capacity_bytes, unsigned 
 Result<ChunkCache::Index> ChunkCache::index(const ChunkSpan& span) {
   const auto value =
       find_or_load({span.last, kIndexPosition}, [this, span] { return load_index(span); });
+  if (!value) note_outcome(span, value);
   ANDYX_TRY(value);
   return value->index;
 }
@@ -54,8 +55,15 @@ Result<SharedBytes> ChunkCache::block(const ChunkIndex& index, const ChunkBlock&
   const auto value =
       find_or_load({index.chunk.last, block.position},
                    [this, chunk = index.chunk, block] { return load_block(chunk, block); });
+  note_outcome(index.chunk, value);
   ANDYX_TRY(value);
   return value->block;
+}
+
+void ChunkCache::note_outcome(const ChunkSpan& chunk, const Result<Value>& value) {
+  const std::string key = chunk_key(kChunkFolder, chunk);
+  if (value) return unreadable_.remove(key);
+  unreadable_.add({.key = key, .chunk = chunk, .error = value.error().message});
 }
 
 bool ChunkCache::has(const ChunkIndex& index, const ChunkBlock& block) const {

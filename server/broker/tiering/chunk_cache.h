@@ -15,6 +15,7 @@
 #include <string>
 #include <utility>
 #include "protocol/net/threads.h"
+#include "server/broker/tiering/unreadable_objects.h"
 #include "server/core/backup/chunk_index.h"
 #include "server/objects/object_store.h"
 #include "server/runtime/read_pool.h"
@@ -41,6 +42,7 @@ class ChunkCache {
   bool prefetch(const Index& index, const ChunkBlock& block);
   // Adds the index of a chunk that is being uploaded.
   void add(const Index& index);
+  const UnreadableObjects& unreadable() const { return unreadable_; }
 
  private:
   using Key = std::pair<ObjectId, std::uint64_t>;  // with the block's position
@@ -62,6 +64,7 @@ class ChunkCache {
   void resize(Entry& entry, std::size_t bytes, bool is_unread);
   void erase(Key key);
   Result<std::optional<SharedBytes>> get(const std::string& key, std::optional<ByteRange> range);
+  void note_outcome(const ChunkSpan& chunk, const Result<Value>& value);
   Result<Value> load_index(const ChunkSpan& span);
   Result<Value> load_block(const ChunkSpan& chunk, const ChunkBlock& block);
 
@@ -77,6 +80,7 @@ class ChunkCache {
   unsigned downloads_ = 0;
   net::Instant next_probe_;
   bool has_time_limit_ = true;
+  UnreadableObjects unreadable_;
   ReadPool loaders_, prefetchers_;
 };
 
