@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
 #include <iterator>
 #include <utility>
 
@@ -29,6 +30,8 @@ constexpr std::size_t kMaxStorageReads = 32;
 constexpr std::size_t kMinStorageReadBytes = 128 * limits::kKiB;
 // Until a loop has read a batch, it expects the largest that Kafka producers send by default.
 constexpr std::size_t kExpectedBatchBytes = limits::kMiB;
+// A loop begins no download while it has this many tiered blocks in the cache or in flight.
+constexpr std::size_t kMaxOpenBlocks = 16;
 
 bool is_filler_batch(const SharedBytes& stored) {
   return batch::read_header(stored.span())->is_filler();
@@ -48,6 +51,7 @@ struct LongPoll::Report {
   PolledPartition polled{};
   bool has_more = false;  // the partition has readable batches that this poll will not read
   bool storage_read_began = false, storage_read_ended = false;
+  bool download_began = false, download_ended = false;
 };
 
 // Reads the poll's partitions on one loop. After start(), only that loop uses it.
@@ -63,6 +67,7 @@ class LongPoll::LoopReader final : public CommitWatcher,
     NodeId follower = 0;
     std::weak_ptr<CommitWatcher> watcher;
     bool has_asked_for_proof = false, is_main_proved = false;
+    bool is_tiered = false;
   };
 
   LoopReader(CoreLoop& loop, LongPoll& poll)
@@ -212,6 +217,12 @@ class LongPoll::LoopReader final : public CommitWatcher,
     if (!target.watcher.expired()) partition->reader().watch(std::exchange(target.watcher, {}), 0);
     const Offset end = readable_end(report.polled);
     const std::size_t room = std::min(target.room, room_);
+    if (const RemoteRange& remote = partition->tier().remote();
+        target.offset <= remote.end() && !remote.empty()) {
+      partition->reader().tiered().pass(target.offset);
+      if (target.offset < std::min(end, remote.end()))
+        return read_tiered(index, *partition, report);
+    }
     if (target.offset < end) {
       LogRun run;
       if (room > 0 || !has_read_)
@@ -232,6 +243,93 @@ class LongPoll::LoopReader final : public CommitWatcher,
       partition->reader().watch(weak_from_this(), index);
   }
 
+  // ---- Tiered batches. A block is downloaded as a whole, so the poll reads few partitions at a
+  // time, and finishes their blocks before it begins others. ----
+
+  void read_tiered(std::uint32_t index, Partition& partition, Report& report) {
+    Target& target = targets_[index];
+    TieredReads& tiered = partition.reader().tiered();
+    const std::size_t room = std::min(target.room, room_);
+    if (!std::exchange(target.is_tiered, true)) tiered_.push_back(index);
+    if (room == 0 && has_read_) {
+      report.has_more = true;
+      if (tiered.is_cached(target.offset)) {
+        ++open_blocks_;
+        return;
+      }
+    } else if (auto run = tiered.read_cached(target.offset, room, isolation_);
+               !run || !run->batches.empty()) {
+      if (run) ++open_blocks_;
+      has_read_ = has_read_ || run.has_value();
+      return use_run(index, partition, readable_end(report.polled), std::move(run), report);
+    }
+    report.download_began = true;
+    if (tiered.is_reading(tiered_read(target))) return download(index, partition);
+    undownloaded_.push_back(index);
+  }
+
+  TieredReads::Wanted tiered_read(const Target& target) const {
+    return {target.offset, std::clamp<std::size_t>(target.room, 1, kMinLoopBytes),
+            isolation_ == Isolation::kReadCommitted ? LogView::kStable : LogView::kCommitted};
+  }
+
+  // A poll can always have one block, so that other consumers cannot starve it.
+  void start_downloads() {
+    while (!undownloaded_.empty() && open_blocks_ < kMaxOpenBlocks) {
+      const std::uint32_t index = undownloaded_.front();
+      PolledPartition polled;
+      Partition* const partition = open(targets_[index], polled);
+      if (partition != nullptr && open_blocks_ > 0 && !partition->reader().tiered().has_room())
+        return;
+      undownloaded_.pop_front();
+      if (partition != nullptr)
+        download(index, *partition);
+      else
+        reports_.push_back(
+            {.slot = targets_[index].slot, .polled = polled, .download_ended = true});
+    }
+  }
+
+  // A partition with prefetched blocks is in every response, so none may be waiting behind it.
+  void prefetch() {
+    if (tiered_.size() > kMaxOpenBlocks / 2) return;
+    for (const std::uint32_t index : std::exchange(tiered_, {})) {
+      if (Partition* const partition = loop_.find_copy(targets_[index].id))
+        partition->reader().tiered().prefetch(targets_[index].offset);
+    }
+  }
+
+  void download(std::uint32_t index, Partition& partition) {
+    ++open_blocks_;
+    ++loop_.counters().stored_reads;
+    partition.reader().tiered().read(tiered_read(targets_[index]), weak_from_this(),
+                                     [this, index](Result<LogRun> run) {
+                                       download_ended(index, std::move(run));
+                                       send_reports();
+                                     });
+  }
+
+  void download_ended(std::uint32_t index, Result<LogRun> run) {
+    Target& target = targets_[index];
+    Report& report = report_on(target);
+    report.download_ended = true;
+    Partition* const partition = open(target, report.polled);
+    if (partition == nullptr) return;
+    const Offset end = readable_end(report.polled);
+    if (!run || run->batches.empty() ||
+        batch::read_header(run->batches.back().span())->end_offset() >=
+            partition->tier().remote().end())
+      --open_blocks_;
+    if (run && room_ == 0 && bytes_ > 0) {
+      report.has_more = true;
+      return;
+    }
+    has_read_ = has_read_ || run.has_value();
+    use_run(index, *partition, end, std::move(run), report);
+  }
+
+  // ---- Batches on the disks ----
+
   // Returns whether the reads in progress may fill the response, so that another would be wasted.
   bool must_postpone() const {
     if (storage_reads_ == 0) return false;
@@ -249,6 +347,7 @@ class LongPoll::LoopReader final : public CommitWatcher,
       PolledPartition polled;
       Partition* const partition = open(target, polled);
       if (partition == nullptr || target.offset >= readable_end(polled) ||
+          partition->reader().tiered().holds(target.offset) ||
           partition->reader().cached(target.offset) != nullptr)
         continue;
       ++partitions;
@@ -306,7 +405,12 @@ class LongPoll::LoopReader final : public CommitWatcher,
     Report& report = report_on(target);
     report.storage_read_ended = true;
     Partition* const partition = open(target, report.polled);
-    if (partition == nullptr) return;
+    if (partition != nullptr) use_run(index, *partition, end, std::move(run), report);
+  }
+
+  void use_run(std::uint32_t index, Partition& partition, Offset end, Result<LogRun> run,
+               Report& report) {
+    Target& target = targets_[index];
     if (!run) {
       report.polled.status = std::unexpected(std::move(run.error()));
       return;
@@ -322,7 +426,7 @@ class LongPoll::LoopReader final : public CommitWatcher,
     }
     for (const SharedBytes& stored : run->batches)
       largest_batch_bytes_ = std::max(largest_batch_bytes_, stored.size());
-    if (!run->batches.empty()) take(target, *partition, std::move(*run), report);
+    if (!run->batches.empty()) take(target, partition, std::move(*run), report);
     report.has_more = target.offset < end;
     if (!report.has_more && bytes_ < wanted_bytes_) read(index);
   }
@@ -339,6 +443,8 @@ class LongPoll::LoopReader final : public CommitWatcher,
   }
 
   void send_reports() {
+    start_downloads();
+    prefetch();
     home_.run_or_post([weak = poll_, reports = std::exchange(reports_, {}),
                        first = !std::exchange(has_reported_, true)]() mutable {
       if (const auto poll = weak.lock()) poll->merge(std::move(reports), first);
@@ -353,6 +459,9 @@ class LongPoll::LoopReader final : public CommitWatcher,
   std::vector<Target> targets_;
   std::vector<std::uint32_t> changed_;    // indexes into targets_
   std::vector<std::uint32_t> postponed_;  // from next_postponed_ on, they wait to read from storage
+  std::vector<std::uint32_t> tiered_;     // until prefetch() has seen them
+  std::deque<std::uint32_t> undownloaded_;  // they wait for room in the cache
+  std::size_t open_blocks_ = 0;             // in the cache or in flight
   std::size_t next_postponed_ = 0, storage_reads_ = 0;
   std::size_t reserved_bytes_ = 0;       // taken from room_ for the reads in progress
   std::size_t largest_batch_bytes_ = 0;  // of those from storage
@@ -408,6 +517,7 @@ void LongPoll::start(const Limits& limits, Finished finished) {
   finished_ = std::move(finished);
   min_bytes_ = limits.min_bytes;
   wait_over_ = wait_over_ || limits.max_wait_ms == 0;
+  may_wait_ = limits.max_wait_ms > 0 && min_bytes_ > 0;
   start_added();
   if (finished_ && !wait_over_ && !awaits_storage_)
     set_timer(std::min(limits.max_wait_ms, kMaxPollWaitMs), &LongPoll::wait_over_);
@@ -445,6 +555,8 @@ void LongPoll::merge(std::vector<Report> reports, bool first) {
   for (Report& report : reports) {
     if (report.storage_read_began) ++storage_reads_;
     if (report.storage_read_ended) --storage_reads_;
+    if (report.download_began) ++downloads_;
+    if (report.download_ended) --downloads_;
     if (report.has_more || !report.polled.status) wait_over_ = true;
     bytes_ += total_bytes(report.polled.batches);
     PolledPartition& polled = result_.partitions[report.slot];
@@ -462,6 +574,9 @@ void LongPoll::merge(std::vector<Report> reports, bool first) {
 void LongPoll::finish_if_ready() {
   if (bytes_ >= result_.max_bytes && bytes_ > 0) wait_over_ = true;
   if (!finished_ || silent_readers_ > 0 || (!wait_over_ && bytes_ < min_bytes_)) return;
+  // A client that does not wait, and asks only for tiered batches, would otherwise spin.
+  if (!may_wait_ && bytes_ == 0 && downloads_ > 0 && downloads_ == result_.partitions.size())
+    return;
   if (storage_reads_ > 0 && (!storage_overdue_ || bytes_ == 0)) {
     if (!std::exchange(awaits_storage_, true))
       set_timer(kStorageGraceMs, &LongPoll::storage_overdue_);

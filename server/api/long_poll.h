@@ -2,7 +2,9 @@
 // batches are returned as they are stored, whichever protocol wrote them.
 //
 // Each loop that owns some of the partitions gets one task, which reads them and watches those that
-// are at their end. The caller must keep the poll until it has finished or is cancelled.
+// are at their end. A download from the object store delays no other partition: it continues after
+// the poll has finished, and the client's next poll finds its batches in the cache. The caller must
+// keep the poll until it has finished or is cancelled.
 //
 // Thread: the session's loop.
 #pragma once
@@ -98,7 +100,8 @@ class LongPoll : public std::enable_shared_from_this<LongPoll> {
   std::size_t min_bytes_ = 0, bytes_ = 0;
   std::size_t silent_readers_ = 0;  // have not sent their first report
   std::size_t storage_reads_ = 0;   // in progress
-  bool wait_over_ = false;
+  std::size_t downloads_ = 0;       // the partitions that wait for the object store
+  bool wait_over_ = false, may_wait_ = false;
   bool awaits_storage_ = false, storage_overdue_ = false;
 };
 

@@ -97,9 +97,13 @@ broker_sources = files(
   'subscription/subscription_start.cc',
   'transaction/markers.cc',
   'schemas/batch_validation.cc',
+  'tiering/block_turn.cc',
   'tiering/chunk_cache.cc',
+  'tiering/fair_turns.cc',
   'tiering/partition_tier.cc',
   'tiering/remote_log.cc',
   'tiering/replica_restores.cc',
+  'tiering/tiered_reads.cc',
+  'tiering/unreadable_objects.cc',
   'transaction/transaction_calls.cc',
 )

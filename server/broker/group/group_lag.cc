@@ -77,6 +77,7 @@ GroupLag group_lag(Partition& partition, const GroupOnTopic& group) {
   std::string_view state = next == end ? "nothing to deliver" : "";
   // The transaction may be the reason why the group has had nothing to commit.
   if (!position && is_held_by_transaction(partition)) state = kWaitsForTransaction;
+  if (partition.reader().tiered().is_unreadable(next)) state = kWaitsForObjectStore;
   return {next, end - next, assigned ? state : "no consumer is attached"};
 }
 

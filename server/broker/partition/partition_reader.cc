@@ -239,14 +239,22 @@ void PartitionReader::read_stored_until(Offset offset, std::size_t max_bytes, Lo
 
 void PartitionReader::read_log(Offset offset, std::size_t max_bytes, LogView view, RunRead done,
                                SharedBytes cached) {
-  submit({.keep = partition_.shared_from_this(),
+  if (cached.empty() && tiered_.holds(offset))
+    return tiered_.read({offset, max_bytes, view}, partition_.shared_from_this(), std::move(done));
+  LogRead read = prepare(offset, max_bytes, view, std::move(done));
+  read.cached = std::move(cached);
+  submit(std::move(read));
+}
+
+PartitionReader::LogRead PartitionReader::prepare(Offset offset, std::size_t max_bytes,
+                                                  LogView view, RunRead done) const {
+  return {.keep = partition_.shared_from_this(),
           .offset = offset,
           .max_bytes = max_bytes,
           .view = view,
           .done = std::move(done),
-          .cached = std::move(cached),
           .stable = core_.stable_offset(),
-          .expansion = view == LogView::kNative ? expansion_ : 1});
+          .expansion = view == LogView::kNative ? expansion_ : 1};
 }
 
 void PartitionReader::post_result(LogRun run, RunRead done) {

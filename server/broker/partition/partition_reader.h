@@ -23,6 +23,7 @@
 #include "server/broker/partition/native_views.h"
 #include "server/broker/partition/read_ahead.h"
 #include "server/broker/partition/read_request.h"
+#include "server/broker/tiering/tiered_reads.h"
 #include "server/core/partition/hidden_offsets.h"
 #include "server/core/partition/tail_cache.h"
 #include "server/core/partition/traffic_meter.h"
@@ -103,6 +104,7 @@ class PartitionReader {
   void read_stored(Offset offset, std::size_t max_bytes, Isolation isolation,
                    const ReadAheadOptions& options, RunRead done);
   ReadAhead& read_ahead() { return read_ahead_; }
+  TieredReads& tiered() { return tiered_; }
   // Returns whether the view has a batch at `offset` that is not in memory.
   bool is_only_on_disk(Offset offset, LogView view) const;
   // Calls `watcher` once, when the committed offset advances or the partition stops serving.
@@ -113,6 +115,7 @@ class PartitionReader {
  private:
   friend class ClientReads;
   friend class ReadAhead;
+  friend class TieredReads;
 
   struct LogRead {
     std::shared_ptr<const Partition> keep;
@@ -145,6 +148,7 @@ class PartitionReader {
   // These call `done` on this loop, but never immediately, and keep the partition until then.
   void read_log(Offset offset, std::size_t max_bytes, LogView view, RunRead done,
                 SharedBytes cached = {});
+  LogRead prepare(Offset offset, std::size_t max_bytes, LogView view, RunRead done) const;
   void post_result(LogRun run, RunRead done);
   void submit(LogRead read);
   void read_in_pool(LogRead read);
@@ -156,6 +160,7 @@ class PartitionReader {
   TailCache& cache_;
   ClientReads client_reads_;
   ReadAhead read_ahead_{loop_, *this};
+  TieredReads tiered_{partition_, *this};
   HiddenOffsets hidden_;
   bool met_transaction_ = false;
   CommitWatches watches_;

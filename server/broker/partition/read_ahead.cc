@@ -30,7 +30,9 @@ auto first_batch_after(const std::deque<SharedBytes>& batches, Offset offset) {
 
 void ReadAhead::read(Offset offset, std::size_t max_bytes, LogView view,
                      const ReadAheadOptions& options, RunRead done) {
-  const WindowPtr window = find_or_open(offset, max_bytes, view);
+  // The cache of chunks prefetches tiered batches. A window that is dropped would waste downloads.
+  const bool needs_window = options.consecutive || !reader_.tiered().holds(offset);
+  const WindowPtr window = needs_window ? find_or_open(offset, max_bytes, view) : nullptr;
   if (!window) return reader_.read_log(offset, max_bytes, view, std::move(done));
   if (offset >= window->next || offset > window->begin) window->used_ms = loop_.net_loop().now_ms();
   if (window->waiting.empty()) drop_below(*window, offset);

@@ -373,7 +373,12 @@ StatusDone Subscription::postponing_failure(StatusDone done) {
 }
 
 std::string_view Subscription::blocked() {
-  return awaits_replicas_ ? "waiting for enough in-sync replicas" : core().blocked();
+  if (awaits_replicas_) return "waiting for enough in-sync replicas";
+  const TieredReads& tiered = partition_.reader().tiered();
+  const bool waits_for_store =
+      !partition_.tier().remote().empty() &&
+      (tiered.is_unreadable(core().next_fresh()) || tiered.is_unreadable(core().stats().floor));
+  return waits_for_store ? kWaitsForObjectStore : core().blocked();
 }
 
 // ---- Lag ----
@@ -481,9 +486,11 @@ void Subscription::pump() {
       if (!alive.expired()) pump();
     });
   }
-  // If no consumer can take the rest now, it is cheaper to read it again than to hold it.
+  if (block_turn_.is_held()) block_turn_.reach(streams_.empty() ? kNoOffset : core_.next_fresh());
+  // If no consumer can take the rest now, it is cheaper to read it again than to hold it, unless it
+  // had to be downloaded.
   const bool holds_memory = read_ahead_[0].memory.bytes() + read_ahead_[1].memory.bytes() > 0;
-  if (holds_memory && finished &&
+  if (holds_memory && finished && !block_turn_.is_held() &&
       (streams_.empty() || partition_.loop().node().governor->limits_read_ahead()))
     read_ahead_ = {};
   flush_all();
@@ -661,7 +668,19 @@ void Subscription::flush_all() {
   filled_.clear();
 }
 
+void Subscription::await_block_turn(const SubscriptionCore::Want& want) {
+  const auto granted = [this, want] {
+    if (!streams_.empty()) return fetch(want);
+    block_turn_.release();
+    core_.fetch_failed(want);
+  };
+  const std::uint64_t consumer = streams_.empty() ? 0 : streams_.begin()->second.key.connection;
+  block_turn_.request(partition_, consumer, granted, [this] { pump_later(); });
+}
+
 void Subscription::fetch(const SubscriptionCore::Want& want) {
+  if (!want.redelivery && !block_turn_.may_read(partition_, want.from))
+    return await_block_turn(want);
   partition_.reader().fetch(
       want.from, kReadAheadBytes,
       [this, alive = std::weak_ptr(alive_), want,
@@ -676,6 +695,7 @@ void Subscription::fetch(const SubscriptionCore::Want& want) {
 
 void Subscription::fetched(const SubscriptionCore::Want& want,
                            Result<std::vector<SharedBytes>> read) {
+  if (!want.redelivery && block_turn_.is_held()) block_turn_.has_read(partition_, want.from, read);
   if (read && !read->empty()) {
     std::size_t bytes = 0;
     for (const SharedBytes& batch : *read) bytes += batch.size();

@@ -23,6 +23,7 @@
 #include "server/broker/subscription/acquisition.h"
 #include "server/broker/subscription/dead_letters.h"
 #include "server/broker/subscription/stream_opened.h"
+#include "server/broker/tiering/block_turn.h"
 #include "server/core/metadata/image.h"
 #include "server/core/subscription/lag_search.h"
 #include "server/core/subscription/outgoing.h"
@@ -162,6 +163,7 @@ class Subscription {
   void flush(StreamId id, Stream& stream);
   void flush_all();
   void tell_taken_back();
+  void await_block_turn(const SubscriptionCore::Want& want);
   void fetch(const SubscriptionCore::Want& want);
   void fetched(const SubscriptionCore::Want& want, Result<std::vector<SharedBytes>> read);
 
@@ -214,6 +216,7 @@ class Subscription {
     MemoryCharge memory;
   };
   std::array<ReadAhead, 2> read_ahead_;
+  BlockTurn block_turn_;  // for the first deliveries of tiered messages
   std::vector<SubscriptionCore::DeliveredRange> taken_;         // reused
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // reads under way look at it
   std::uint64_t wake_at_ms_ = ~std::uint64_t{0};                // the earliest entry of Deadlines

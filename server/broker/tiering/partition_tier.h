@@ -44,8 +44,11 @@ class PartitionTier {
     return std::max(remote_.end(), backed_up_ ? backed_up_->chunks.to : 0);
   }
   std::uint64_t remote_bytes() const {
-    return backed_up_ ? backed_up_->chunk_bytes
-                      : source().remote().estimate_bytes_from(remote_.start);
+    return backed_up_ ? backed_up_->chunk_bytes : tiered_bytes();
+  }
+  // Estimates the size of the messages that are only in the store.
+  std::uint64_t tiered_bytes() const {
+    return source().remote().estimate_bytes_from(remote_.start);
   }
   bool is_uploaded() const;
   std::uint64_t pending_bytes() const;  // an estimate

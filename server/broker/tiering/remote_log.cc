@@ -4,16 +4,27 @@
 #include <cassert>
 #include <cstdint>
 #include <functional>
+#include <optional>
+#include <utility>
 #include <vector>
 #include "protocol/base/try.h"
 #include "protocol/batch/batch_builder.h"
 #include "protocol/batch/batch_reader.h"
+#include "server/core/backup/manifest.h"
 
 namespace andyx::server {
 namespace {
 
 auto block_holding(const ChunkIndex& index, Offset offset) {
   return std::ranges::upper_bound(index.blocks, offset, {}, &ChunkBlock::to);
+}
+
+AbortedTransactions aborted_in(const ChunkIndex& index, Offset from, Offset to) {
+  std::vector<AbortedTransaction> found;
+  for (const AbortedTransaction& one : index.aborted) {
+    if (one.first_offset < to && one.marker_offset >= from) found.push_back(one);
+  }
+  return AbortedTransactions(std::move(found));
 }
 
 }  // namespace
@@ -25,22 +36,34 @@ Result<ChunkCache::Index> RemoteLog::index_of(const ChunkSpan& span) const {
               "Start every node with the same --object-store.");
 }
 
-// A span must match if one of its chunks does. Without a match, it returns the last chunk.
-Result<ChunkCache::Index> RemoteLog::first_chunk(
-    const std::function<bool(const ChunkSpan&)>& matches) const {
+// A span must match if one of its chunks does. Without a match, it returns the last chunk. Without
+// `may_wait`, it returns null if an index is not in the cache.
+Result<ChunkCache::Index> RemoteLog::descend(const std::function<bool(const ChunkSpan&)>& matches,
+                                             bool may_wait, ChunkSpan& span) const {
   assert(!range_.empty());
-  for (ChunkSpan span = range_.chunks;;) {
-    auto index = index_of(span);
-    ANDYX_TRY(index);
+  for (span = range_.chunks;;) {
+    auto index = may_wait || cache_ == nullptr ? index_of(span) : cache_->cached_index(span);
+    if (!index || !*index) return index;
     const auto parts = (*index)->spans_from(std::max(span.from, range_.start));
     span = *std::find_if(parts.begin(), parts.end() - 1, matches);
     if (span.last == (*index)->chunk.last) return index;
   }
 }
 
-Result<ChunkCache::Index> RemoteLog::chunk_at(Offset offset) const {
+Result<ChunkCache::Index> RemoteLog::first_chunk(
+    const std::function<bool(const ChunkSpan&)>& matches) const {
+  ChunkSpan span;
+  return descend(matches, true, span);
+}
+
+Result<ChunkCache::Index> RemoteLog::locate(Offset offset, bool may_wait, ChunkSpan& span) const {
   assert(holds(offset));
-  return first_chunk([offset](const ChunkSpan& span) { return offset < span.to; });
+  return descend([offset](const ChunkSpan& part) { return offset < part.to; }, may_wait, span);
+}
+
+Result<ChunkCache::Index> RemoteLog::chunk_at(Offset offset) const {
+  ChunkSpan span;
+  return locate(offset, true, span);
 }
 
 Result<ChunkSpan> RemoteLog::chunks_below(Offset offset) const {
@@ -76,19 +99,75 @@ Status RemoteLog::for_each_chunk(const std::function<Status(const ChunkSpan&)>& 
 }
 
 Result<std::vector<SharedBytes>> RemoteLog::read(Offset from, std::size_t max_bytes) const {
-  const auto found = chunk_at(from);
-  ANDYX_TRY(found);
-  const ChunkIndex& index = **found;
-  auto block = block_holding(index, from);
-  const bool continues = block == index.blocks.begin() ? block->from == from && from > range_.start
-                                                       : cache_->has(index, *(block - 1));
-  if (continues && max_bytes > 1) prefetch(*found, block->to);
+  ChunkSpan span;
+  const auto index = locate(from, true, span);
+  if (!index) return unreadable(span, span.from, span.to, index.error());
+  pass(from);
+  if (max_bytes > 1) prefetch(*index, from);
+  return read_chunk(**index, from, max_bytes, true);
+}
+
+Result<RemoteLog::CachedRun> RemoteLog::read_cached(Offset from, std::size_t max_bytes) const {
+  ChunkSpan span;
+  const auto index = locate(from, false, span);
+  if (!index) return unreadable(span, span.from, span.to, index.error());
+  if (!*index) return CachedRun{};
+  auto batches = read_chunk(**index, from, max_bytes, false);
+  ANDYX_TRY(batches);
+  if (batches->empty()) return CachedRun{};
+  const Offset end = batch::read_header(batches->back().span())->end_offset();
+  return CachedRun{std::move(*batches), aborted_in(**index, from, end)};
+}
+
+void RemoteLog::prefetch_from(Offset offset) const {
+  if (!holds(offset) || offset == range_.start) return;
+  ChunkSpan span;
+  if (const ChunkCache::Index index = locate(offset - 1, false, span).value_or(nullptr))
+    prefetch(index, offset - 1);
+}
+
+std::optional<ChunkBlock> RemoteLog::cached_block(Offset offset) const {
+  ChunkSpan span;
+  const ChunkCache::Index index = locate(offset, false, span).value_or(nullptr);
+  if (!index) return std::nullopt;
+  const ChunkBlock& block = *block_holding(*index, offset);
+  if (cache_->cached_block(*index, block).value_or(SharedBytes()).empty()) return std::nullopt;
+  return block;
+}
+
+void RemoteLog::pass(Offset offset) const {
+  if (cache_ != nullptr && range_.start < offset && offset <= range_.end())
+    cache_->pass(range_.chunks.folder, offset);
+}
+
+bool RemoteLog::is_unreadable(Offset offset) const {
+  return cache_ != nullptr && holds(offset) &&
+         cache_->unreadable().contains(range_.chunks.folder, offset);
+}
+
+std::unexpected<Error> RemoteLog::unreadable(const ChunkSpan& chunk, Offset from, Offset to,
+                                             const Error& error) const {
+  if (cache_ != nullptr)
+    cache_->unreadable().add({.key = chunk_key(kChunkFolder, chunk),
+                              .chunk = chunk,
+                              .error = error.message,
+                              .from = from,
+                              .to = to});
+  return std::unexpected(error);
+}
+
+// Only the first block is downloaded.
+Result<std::vector<SharedBytes>> RemoteLog::read_chunk(const ChunkIndex& index, Offset from,
+                                                       std::size_t max_bytes, bool may_wait) const {
   std::vector<SharedBytes> batches;
   std::size_t bytes = 0;
-  do {
-    const auto content = cache_->block(index, *block);
-    if (!content && !batches.empty()) break;
-    ANDYX_TRY(content);
+  for (auto block = block_holding(index, from); block != index.blocks.end(); ++block) {
+    const auto content = may_wait && batches.empty() ? cache_->block(index, *block)
+                                                     : cache_->cached_block(index, *block);
+    if (!content && batches.empty())
+      return unreadable(index.chunk, block->from, block->to, content.error());
+    if (!content || content->empty()) break;
+    cache_->unreadable().remove(index.chunk.folder, block->from, block->to);
     const auto views = batch::split_batches(content->span());
     ANDYX_TRY(views);
     for (const ByteSpan view : *views) {
@@ -100,8 +179,7 @@ Result<std::vector<SharedBytes>> RemoteLog::read(Offset from, std::size_t max_by
                             ? SharedBytes::copy_of(view)
                             : content->slice(view.data() - content->data(), view.size()));
     }
-    ++block;
-  } while (block != index.blocks.end() && cache_->has(index, *block));
+  }
   return batches;
 }
 
@@ -119,24 +197,26 @@ Result<SharedBytes> RemoteLog::placeholder(Offset offset) const {
 Result<AbortedTransactions> RemoteLog::aborted(Offset from, Offset to) const {
   const auto index = chunk_at(from);
   ANDYX_TRY(index);
-  std::vector<AbortedTransaction> found;
-  for (const AbortedTransaction& one : (*index)->aborted) {
-    if (one.first_offset < to && one.marker_offset >= from) found.push_back(one);
-  }
-  return AbortedTransactions(std::move(found));
+  return aborted_in(**index, from, to);
 }
 
+// Prefetches the blocks after the one that holds `from`: the more, the longer the reader has kept
+// up. A chunk whose index is not here yet gets its blocks with a later read.
 void RemoteLog::prefetch(ChunkCache::Index index, Offset from) const {
-  constexpr int kPrefetchedBlocks = 32;
-  int new_chunks = 0;  // the reader waits for the index of each
-  for (int i = 0; i < kPrefetchedBlocks && from < range_.end() && new_chunks < 2; ++i) {
-    if (from == index->chunk.to) {
-      index = chunk_at(from).value_or(nullptr);
-      if (!index) return;
-      if (!cache_->has(*index, index->blocks.front())) ++new_chunks;
+  constexpr std::uint32_t kMaxPrefetchedBlocks = 32;
+  const ChunkBlock& current = *block_holding(*index, from);
+  const std::uint32_t streak = cache_->streak_before(index->chunk.folder, current.from);
+  from = current.to;
+  for (std::uint32_t i = 0; i < kMaxPrefetchedBlocks && i / 2 < streak && holds(from); ++i) {
+    ChunkSpan span;
+    if (!index || from == index->chunk.to) index = locate(from, false, span).value_or(nullptr);
+    if (!index) {
+      if (!cache_->prefetch(span) || span.level != 0) return;
+      from = span.to;
+      continue;
     }
     const ChunkBlock& block = *block_holding(*index, from);
-    if (!cache_->prefetch(index, block)) return;
+    if (!cache_->prefetch(*index, block)) return;
     from = block.to;
   }
 }

@@ -1,11 +1,12 @@
 // Reads and searches the chunks of a partition. A search needs one index for each factor of 16 in
 // their number. Every failure is kObjectStoreUnavailable, and every offset must be in the range.
 //
-// Thread: any but a loop, because the calls block. A small value that must not outlive its cache.
+// Thread: any but a loop, because most calls block. A small value that must not outlive its cache.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <vector>
 #include "server/broker/tiering/chunk_cache.h"
 #include "storage/storage_shard.h"
@@ -23,7 +24,7 @@ class RemoteLog {
   bool holds(Offset offset) const { return range_.start <= offset && offset < range_.end(); }
 
   // Returns batches of one chunk, from the one that holds `from`. Sequential reads cause
-  // prefetching.
+  // prefetching. A failure is added to the cache's unreadable objects.
   Result<std::vector<SharedBytes>> read(Offset from, std::size_t max_bytes) const;
   // Returns a batch with one empty message at `offset`, and the latest append time of its block.
   Result<SharedBytes> placeholder(Offset offset) const;
@@ -42,12 +43,37 @@ class RemoteLog {
   Result<storage::StorageShard::Sized> find_size(std::uint64_t min_bytes) const;
   Result<std::uint64_t> bytes_from(Offset offset) const;
   Result<std::vector<storage::TimedStretch>> producer_times(Offset from, Offset to) const;
-  // Assumes that all messages have the same size. Does not block.
+
+  // ---- These do not block, so a loop may call them.
+
+  struct CachedRun {
+    std::vector<SharedBytes> batches{};
+    AbortedTransactions aborted{};
+  };
+  // Works like read() and aborted(), but returns no batches if that needs a download.
+  Result<CachedRun> read_cached(Offset from, std::size_t max_bytes) const;
+  // Prefetches for a sequential reader that is going to continue at `offset`.
+  void prefetch_from(Offset offset) const;
+  // Returns the block that holds `offset` if it is in the cache.
+  std::optional<ChunkBlock> cached_block(Offset offset) const;
+  // Notes that a reader has received everything before `offset`, which may be outside the range.
+  void pass(Offset offset) const;
+  // Returns whether a reader has recently failed to get `offset`, which may be outside the range.
+  bool is_unreadable(Offset offset) const;
+  // Assumes that all messages have the same size.
   std::uint64_t estimate_bytes_from(Offset offset) const;
 
  private:
   Result<ChunkCache::Index> index_of(const ChunkSpan& span) const;
   Result<ChunkCache::Index> first_chunk(const std::function<bool(const ChunkSpan&)>& matches) const;
+  // These leave in `span` the one whose index they requested last.
+  Result<ChunkCache::Index> descend(const std::function<bool(const ChunkSpan&)>& matches,
+                                    bool may_wait, ChunkSpan& span) const;
+  Result<ChunkCache::Index> locate(Offset offset, bool may_wait, ChunkSpan& span) const;
+  Result<std::vector<SharedBytes>> read_chunk(const ChunkIndex& index, Offset from,
+                                              std::size_t max_bytes, bool may_wait) const;
+  std::unexpected<Error> unreadable(const ChunkSpan& chunk, Offset from, Offset to,
+                                    const Error& error) const;
   void prefetch(ChunkCache::Index index, Offset from) const;
 
   ChunkCache* cache_ = nullptr;

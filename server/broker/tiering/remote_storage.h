@@ -8,6 +8,7 @@
 #include <memory>
 #include <utility>
 #include "server/broker/tiering/chunk_cache.h"
+#include "server/broker/tiering/fair_turns.h"
 #include "server/core/metadata/image.h"
 #include "server/runtime/done.h"
 
@@ -21,6 +22,8 @@ struct RemoteStorage {
 
   void stop() {
     store->cancel();
+    read_turns.stop();
+    block_turns.stop();
     readers.stop();
     cache.stop();
   }
@@ -30,6 +33,8 @@ struct RemoteStorage {
   const std::unique_ptr<ObjectStore> store;
   ChunkCache cache{*store, buffer_bytes, threads};
   ReadPool readers{threads, 100'000, "andyx-remote"};
+  FairTurns read_turns{threads};                             // see TieredReads
+  FairTurns block_turns{buffer_bytes / (3 * limits::kMiB)};  // see BlockTurn
   // Fills a replica that is not open yet from its RestoreSource, and calls `done` on any thread.
   std::function<void(std::shared_ptr<const Topic>, std::uint32_t partition, StatusDone done)>
       restore_replica;

@@ -5,10 +5,9 @@
 
 #include <chrono>
 #include <cstddef>
-#include <map>
 #include <mutex>
+#include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 #include "protocol/net/threads.h"
 #include "server/core/backup/chunk_index.h"
@@ -20,41 +19,24 @@ struct UnreadableObject {
   ChunkSpan chunk{};  // has the offsets, and in `folder` the partition that uploaded them
   net::Instant since{};
   std::string error{};
+  Offset from = 0, to = 0;  // the part of `chunk` that a reader has asked for
 };
 
 class UnreadableObjects {
  public:
-  static constexpr std::size_t kMaxObjects = 100;
+  static constexpr std::size_t kMaxEntries = 100;
   // A reader that is still waiting asks again within this time.
   static constexpr std::chrono::seconds kWantedFor{60};
 
-  // Returns whether the object is new to the list.
-  bool add(UnreadableObject object) {
-    const std::scoped_lock lock(mutex_);
-    const net::Instant now = net::steady_now();
-    std::erase_if(entries_, [&](const auto& entry) { return entry.second.wanted_until <= now; });
-    const auto found = entries_.find(object.key);
-    const bool is_new = found == entries_.end();
-    if (is_new && entries_.size() == kMaxObjects) return false;
-    object.since = is_new ? now : found->second.object.since;
-    Entry& entry = entries_[object.key];
-    entry = {std::move(object), now + kWantedFor};
-    return is_new;
-  }
-
-  void remove(const std::string& key) {
-    const std::scoped_lock lock(mutex_);
-    entries_.erase(key);
-  }
-
-  std::vector<UnreadableObject> list() const {
-    const std::scoped_lock lock(mutex_);
-    std::vector<UnreadableObject> objects;
-    for (const auto& [key, entry] : entries_) {
-      if (entry.wanted_until > net::steady_now()) objects.push_back(entry.object);
-    }
-    return objects;
-  }
+  void add(UnreadableObject object);
+  // Removes the entries that overlap these offsets, which a reader has just received.
+  void remove(PartitionId folder, Offset from, Offset to);
+  // Returns each object once.
+  std::vector<UnreadableObject> list() const;
+  bool contains(PartitionId folder, Offset offset) const;
+  // Returns the object that has this offset, but only once per minute, and only for a limited
+  // number of objects.
+  std::optional<UnreadableObject> take_for_log(PartitionId folder, Offset offset);
 
  private:
   struct Entry {
@@ -63,7 +45,9 @@ class UnreadableObjects {
   };
 
   mutable std::mutex mutex_;
-  std::map<std::string, Entry> entries_;
+  std::vector<Entry> entries_;       // the oldest one first
+  std::vector<std::string> logged_;  // the keys of the current minute
+  net::Instant logged_until_;
 };
 
 }  // namespace andyx::server

@@ -350,6 +350,8 @@ class SubscriptionCore {
   Offset next_unanswered(Offset from) const;
   // Why nothing is delivered; empty when something is.
   std::string_view blocked() const;
+  // Returns the next offset that is going to be delivered for the first time.
+  Offset next_fresh() const;
 
   SubscriptionId id() const { return id_; }
   protocol::SubscriptionType type() const { return type_; }
@@ -477,7 +479,6 @@ class SubscriptionCore {
   CursorChange totals() const;
 
   // Delivery.
-  Offset next_fresh() const;
   std::uint64_t unanswered() const;
   std::uint64_t window() const;
   bool joins_answered(Offset first, Offset last) const;
