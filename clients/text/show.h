@@ -18,6 +18,10 @@ std::string topics_table(const std::vector<client::TopicInfo>& topics);
 Json topics_json(const std::vector<client::TopicInfo>& topics);
 std::string topic_names(const std::vector<client::TopicInfo>& topics);  // one a line
 
+// Estimates the size of the messages that are only in the object store. `remote_bytes` also
+// includes the backup of those on the disks.
+std::uint64_t tiered_bytes(const client::PartitionInfo& partition);
+
 struct TopicStats {
   client::TopicInfo topic;     // as described
   std::optional<double> rate;  // messages per second; nothing: not known

@@ -153,7 +153,7 @@ Json lost_ranges(const client::PartitionInfo& partition) {
 }
 
 struct Stored {
-  std::uint64_t messages = 0, bytes = 0;
+  std::uint64_t messages = 0, bytes = 0, tiered_bytes = 0;
 };
 
 // Nothing when a partition's are not known.
@@ -163,11 +163,27 @@ std::optional<Stored> stored_in(const client::TopicInfo& topic) {
     if (!p.note.empty()) return std::nullopt;
     stored.messages += p.committed_offset - p.start_offset;
     stored.bytes += p.bytes;
+    stored.tiered_bytes += tiered_bytes(p);
   }
   return stored;
 }
 
+std::string size_text(std::uint64_t local_bytes, std::uint64_t tiered) {
+  const std::string local = tools::short_bytes(static_cast<double>(local_bytes));
+  if (tiered == 0) return local;
+  return local + " + " + tools::short_bytes(static_cast<double>(tiered)) + " tiered";
+}
+
 }  // namespace
+
+std::uint64_t tiered_bytes(const client::PartitionInfo& partition) {
+  if (partition.local_start_offset <= partition.start_offset) return 0;
+  if (partition.uploaded_offset <= partition.local_start_offset) return partition.remote_bytes;
+  return static_cast<std::uint64_t>(
+      static_cast<double>(partition.remote_bytes) *
+      static_cast<double>(partition.local_start_offset - partition.start_offset) /
+      static_cast<double>(partition.uploaded_offset - partition.start_offset));
+}
 
 std::string topic_table(const client::TopicInfo& topic, bool wide) {
   tools::Table table({">PARTITION", ">MAIN", ">EPOCH", "REPLICAS", "IN-SYNC", "+>MIN", "+ELIGIBLE",
@@ -180,7 +196,7 @@ std::string topic_table(const client::TopicInfo& topic, bool wide) {
                list_or_none(p.observers), known(number(p.start_offset)),
                known(number(p.committed_offset)), durable_text(p),
                known(number(p.committed_offset - p.start_offset)),
-               known(tools::short_bytes(static_cast<double>(p.bytes)))});
+               known(size_text(p.bytes, tiered_bytes(p)))});
   }
   return topic_url(topic.topic) + "  id " + number(topic.topic_id) + "  created " +
          tools::format_time_s(topic.created_us) + '\n' + missing_lines(topic) +
@@ -252,7 +268,7 @@ std::string topic_stats_table(const std::vector<TopicStats>& topics, bool rates)
     std::vector<std::string> row{
         topic_name(stats.topic.topic), number(stats.topic.partitions.size()),
         tools::format_time_s(stats.topic.created_us), stored ? number(stored->messages) : "?",
-        stored ? tools::short_bytes(static_cast<double>(stored->bytes)) : "?"};
+        stored ? size_text(stored->bytes, stored->tiered_bytes) : "?"};
     if (rates)
       row.push_back(stats.rate ? number(static_cast<std::uint64_t>(std::llround(*stats.rate)))
                                : "-");
@@ -268,6 +284,7 @@ Json topic_stats_json(const std::vector<TopicStats>& topics) {
     Json one = summary(stats.topic);
     one["messages"] = stored ? Json(stored->messages) : Json(nullptr);
     one["bytes"] = stored ? Json(stored->bytes) : Json(nullptr);
+    one["tiered_bytes"] = stored ? Json(stored->tiered_bytes) : Json(nullptr);
     one["messages_per_s"] = stats.rate ? Json(*stats.rate) : Json(nullptr);
     json["topics"].push_back(std::move(one));
   }

@@ -94,6 +94,7 @@ void ActivityState::add(const ActivityState& other) {
   consumers += other.consumers;
   messages += other.messages;
   bytes += other.bytes;
+  tiered_bytes += other.tiered_bytes;
   waiting_dead_letters += other.waiting_dead_letters;
   lag_messages += other.lag_messages;
   per_second.add(other.per_second);

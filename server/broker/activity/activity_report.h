@@ -69,6 +69,7 @@ struct ActivityState {
   std::uint64_t messages = 0, bytes = 0, waiting_dead_letters = 0, lag_messages = 0;
   Activity per_second{};  // in the latest sample
   std::string blocked{};  // of a reader, in a partition where it has lag; see blocked_reason.h
+  std::uint64_t tiered_bytes = 0;  // not part of `bytes`
 
   void add(const ActivityState& other);
 };

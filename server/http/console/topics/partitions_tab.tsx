@@ -6,7 +6,7 @@ import { bytes, count } from "../shared/format";
 import { useDenial } from "../shared/permissions";
 import { Link } from "../shared/router";
 import { type Column, Table } from "../shared/table";
-import { type Partition, lossesIn } from "./topic_info";
+import { type Partition, lossesIn, sizeText, tieredBytes } from "./topic_info";
 
 function addPartitions(topic: string[], current: number) {
   const hint = "The number can only be increased. New messages with a given key may then go to a different partition.";
@@ -90,7 +90,7 @@ export function PartitionsTab({ topic, partitions }: { topic: string[]; partitio
       ),
     },
     { title: "Offsets", right: true, cell: (row) => `${count(row.start_offset)} to ${count(row.committed_offset)}` },
-    { title: "Size", right: true, cell: (row) => bytes(row.bytes) },
+    { title: "Size", right: true, cell: (row) => sizeText(row.bytes, tieredBytes(row)) },
     ...(partitions.some((row) => row.uploaded_offset > 0) ? [remote] : []),
     { title: "Note", long: true, cell: (row) => [row.note, ...lossesIn([row])].filter(Boolean).join(" ") },
     {

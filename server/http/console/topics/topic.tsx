@@ -9,14 +9,14 @@ import { pathOf, request } from "../shared/api";
 import { ErrorBox, PageHeading } from "../shared/boxes";
 import { Button } from "../shared/button";
 import { openDialog } from "../shared/dialog";
-import { bytes, count, shortName, subject } from "../shared/format";
+import { count, shortName, subject } from "../shared/format";
 import { useGet } from "../shared/polling";
 import { Link, goTo } from "../shared/router";
 import { SubscriptionsTab } from "../subscriptions/subscriptions_tab";
 import { Figures } from "./figures";
 import { PartitionsTab } from "./partitions_tab";
 import { ProducersTab } from "./producers";
-import { type Retention, type TopicInfo, lossesIn, retentionText, sum } from "./topic_info";
+import { type Retention, type TopicInfo, lossesIn, retentionText, sizeText, sum, tieredBytes } from "./topic_info";
 
 const kTabs = ["Messages", "Charts", "Partitions", "Subscriptions", "Producers", "Settings"];
 const kRateRangeMs = 10_000;
@@ -66,13 +66,14 @@ function Summary({ topic, info }: LoadedProps) {
     return typeof latest === "number" ? perSecond(latest) : "–";
   };
   const messages = count(sum(info.partitions, (partition) => partition.committed_offset - partition.start_offset));
+  const local = sum(info.partitions, (partition) => partition.bytes);
   const unavailable = info.partitions.filter((partition) => partition.note).length;
   return (
     <>
       <Figures
         figures={{
           Messages: info.compacted ? `up to ${messages}` : messages,
-          Size: bytes(sum(info.partitions, (partition) => partition.bytes)),
+          Size: sizeText(local, sum(info.partitions, tieredBytes)),
           Partitions: count(info.partition_count),
           "Rate in": rate("messages_in_per_s"),
           "Rate out": rate("messages_out_per_s"),

@@ -36,6 +36,18 @@ export function sum<T>(items: readonly T[], valueOf: (item: T) => number): numbe
   return items.reduce((total, item) => total + valueOf(item), 0);
 }
 
+// Estimates the size of the messages that are only in the object store. `remote_bytes` also includes the backup of those
+// on the disks.
+export function tieredBytes({ start_offset, local_start_offset, uploaded_offset, remote_bytes }: Partition): number {
+  if (local_start_offset <= start_offset) return 0;
+  const uploaded = Math.max(uploaded_offset, local_start_offset) - start_offset;
+  return Math.round((remote_bytes * (local_start_offset - start_offset)) / uploaded);
+}
+
+export function sizeText(local: number, tiered: number): string {
+  return tiered > 0 ? `${bytes(local)} + ${bytes(tiered)} tiered` : bytes(local);
+}
+
 // Returns one sentence for each cause of message loss in these partitions.
 export function lossesIn(partitions: Partition[]): string[] {
   const lost = sum(partitions, (partition) => partition.lost);

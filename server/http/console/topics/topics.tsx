@@ -10,7 +10,7 @@ import { type Identity, useDenial } from "../shared/permissions";
 import { useGet, usePolling } from "../shared/polling";
 import { setQuery, useQuery } from "../shared/router";
 import { type Column, type Sort, Table } from "../shared/table";
-import { type Retention, type TopicInfo, retentionText } from "./topic_info";
+import { type Retention, type TopicInfo, retentionText, sizeText } from "./topic_info";
 import { TopicLink } from "./topic_link";
 
 const kPageSize = 50;
@@ -23,6 +23,7 @@ export interface TopicRow {
   subscription_count: number;
   messages: number;
   size_bytes: number;
+  tiered_bytes: number;
   messages_in_per_s: number;
   bytes_in_per_s: number;
   lag_messages: number;
@@ -50,7 +51,7 @@ function messagesText(row: TopicRow): string {
 const kColumns: Column<TopicRow>[] = [
   { title: "Topic", sort: "name", cell: (row) => <TopicLink topic={row.topic} /> },
   { title: "Messages", sort: "messages", right: true, cell: messagesText },
-  { title: "Size", sort: "size", right: true, cell: (row) => atLeast(row, bytes(row.size_bytes)) },
+  { title: "Size", sort: "size", right: true, cell: (row) => atLeast(row, sizeText(row.size_bytes, row.tiered_bytes)) },
   {
     title: "Rate in",
     sort: "rate",
