@@ -82,6 +82,7 @@ class Look {
     topic.stored_messages += committed - start;
     topic.stored_bytes += partition.stored_bytes();
     topic.remote_bytes += partition.tier().remote_bytes();
+    topic.tiered_bytes += partition.tier().tiered_bytes();
     topic.backup_pending_bytes += partition.tier().pending_bytes();
     topic.lost_messages += partition.lost_messages().count();
     if (is_dead_letter_topic(partition.topic_name()) && start < committed)
@@ -192,6 +193,7 @@ void join(TopicMeasures& to, TopicMeasures&& from) {
   to.stored_messages += from.stored_messages;
   to.stored_bytes += from.stored_bytes;
   to.remote_bytes += from.remote_bytes;
+  to.tiered_bytes += from.tiered_bytes;
   to.backup_pending_bytes += from.backup_pending_bytes;
   to.replica_lag_messages = std::max(to.replica_lag_messages, from.replica_lag_messages);
   to.lost_messages += from.lost_messages;

@@ -388,8 +388,11 @@ void write_topics(MetricText& text, const std::vector<Shown>& topics) {
        [](Topic t) { return number(t.replica_lag_messages); });
   each("andyx_topic_stored_messages", kGauge, "Number of messages available for reading.",
        [](Topic t) { return number(t.stored_messages); });
-  each("andyx_topic_stored_bytes", kGauge, "Size of the record batches available for reading.",
+  each("andyx_topic_stored_bytes", kGauge, "Size of the record batches on the disks.",
        [](Topic t) { return number(t.stored_bytes); });
+  each("andyx_topic_tiered_bytes", kGauge,
+       "Estimated size of the record batches that are only in the object store.",
+       [](Topic t) { return number(t.tiered_bytes); });
   each("andyx_topic_lost_messages", kGauge,
        "Number of messages that were lost because they were corrupt on every replica.",
        [](Topic t) { return number(t.lost_messages); });

@@ -141,7 +141,8 @@ Result<std::string> excess_of(client::Admin& admin, const std::string& name,
     if (!soft) return std::unexpected(soft.error());
     const Offset start = std::max(*hard, std::min(*soft, floors.at(p.partition)));
     messages += start - std::min(start, p.start_offset);
-    if (policy.size_bytes >= 0 && p.bytes > max_bytes) bytes += p.bytes - max_bytes;
+    const std::uint64_t size = p.bytes + tiered_bytes(p);
+    if (policy.size_bytes >= 0 && size > max_bytes) bytes += size - max_bytes;
   }
   std::string text = messages > 0 ? "up to " + counted(messages, "message") + " by age" : "";
   if (bytes > 0) {

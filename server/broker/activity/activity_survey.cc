@@ -39,11 +39,12 @@ void survey_partition(Partition& partition, const GroupsByTopic& groups, StatesB
   const Offset end = std::max(start, partition.core().committed_offset());
   topic.messages += end - start;
   topic.bytes += partition.stored_bytes();
+  topic.tiered_bytes += partition.tier().tiered_bytes();
   if (is_dead_letter_topic(partition.topic_name()) && start < end)
     topic.waiting_dead_letters += handled_dead_letters(partition).add(start, end - 1);
   for (const auto& [reader, subscription] : partition.subscriptions()) {
     const SubscriptionCore& core = subscription->core();
-    ActivityState& state = count_in(reader, core.stats().lag > 0 ? core.blocked() : "");
+    ActivityState& state = count_in(reader, core.stats().lag > 0 ? subscription->blocked() : "");
     if (subscription->record().coordinator == partition.index()) {
       if (const Coordinator* coordinator = partition.loop().find_coordinator(reader))
         state.consumers += static_cast<std::uint32_t>(coordinator->core().consumers().size());

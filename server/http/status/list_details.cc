@@ -49,7 +49,7 @@ double topic_sort_value(TopicOrder::Key key, const ListedRow& row, std::size_t i
     case TopicOrder::Key::kMessages:
       return static_cast<double>(state.messages);
     case TopicOrder::Key::kSize:
-      return static_cast<double>(state.bytes);
+      return static_cast<double>(state.bytes + state.tiered_bytes);
     case TopicOrder::Key::kRate:
       return state.per_second.messages_in;
     case TopicOrder::Key::kLag:
@@ -85,6 +85,7 @@ void complete_topic_rows(AdminCall& call, Listing& listing, const TopicSurvey& s
     const ActivityState state = survey.of(row.topic);
     row.json.update({{"messages", state.messages},
                      {"size_bytes", state.bytes},
+                     {"tiered_bytes", state.tiered_bytes},
                      {"messages_in_per_s", rounded_json(state.per_second.messages_in)},
                      {"bytes_in_per_s", rounded_json(state.per_second.bytes_in)},
                      {"messages_out_per_s", rounded_json(state.per_second.messages_out)},
