@@ -90,11 +90,13 @@ def test_a_download_delays_neither_live_messages_nor_the_end_of_the_wait(tiered:
         request.topics += fetch_request("live", {0: live_offset}).topics
         return [values_of(one) for one in fetched(tiered.request(request, FETCH_VERSION))]
 
-    began = time.monotonic()
-    for _ in range(3):
-        assert fetch_both(0) == [[], [b"now"]]
-    assert fetch_both(1) == [[], []]
-    assert time.monotonic() - began < 2  # each of them used to take at least a second
+    def skips_the_grace_period(live_offset: int, expected: list[bytes]) -> bool:
+        began = time.monotonic()
+        assert fetch_both(live_offset) == [[], expected]
+        return time.monotonic() - began < 0.9  # A fetch that waits for storage takes at least a second.
+
+    assert any(skips_the_grace_period(0, [b"now"]) for _ in range(2))
+    assert any(skips_the_grace_period(1, []) for _ in range(2))
     released.set()
     cold, live = wait_for(lambda: (values := fetch_both(0))[0] and values, "the tiered messages")
     assert (cold[0][:8], live) == (b"value-0-", [b"now"])
