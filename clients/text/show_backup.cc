@@ -12,9 +12,16 @@
 namespace andyx::cli {
 namespace {
 
-std::uint64_t backup_age_ms(const client::BackupStatus& status) {
-  return static_cast<std::uint64_t>(std::max<TimeUs>(status.now_us - status.backed_up_us, 0)) /
-         1'000;
+std::uint64_t backup_age_ms(const client::BackupStatus& status, TimeUs time_us) {
+  return static_cast<std::uint64_t>(std::max<TimeUs>(status.now_us - time_us, 0)) / 1'000;
+}
+
+std::string check_age_text(const client::BackupStatus& status, TimeUs time_us) {
+  return time_us == 0 ? "-" : tools::short_duration_ms(backup_age_ms(status, time_us)) + " ago";
+}
+
+Json check_age_json(const client::BackupStatus& status, TimeUs time_us) {
+  return time_us == 0 ? Json() : Json(backup_age_ms(status, time_us));
 }
 
 }  // namespace
@@ -43,10 +50,12 @@ Json backups_json(const std::vector<client::BackupInfo>& backups) {
 
 std::string backup_status_table(const client::BackupStatus& status) {
   const bool has_backup = status.last_backup != 0;
-  tools::Table table({">LAST-BACKUP", ">AGE", ">PENDING"});
-  table.add({has_backup ? number(status.last_backup) : "-",
-             has_backup ? tools::short_duration_ms(backup_age_ms(status)) : "-",
-             tools::short_bytes(static_cast<double>(status.pending_bytes))});
+  tools::Table table({">LAST-BACKUP", ">AGE", ">PENDING", ">SIZES-CHECKED", ">VERIFIED"});
+  table.add(
+      {has_backup ? number(status.last_backup) : "-",
+       has_backup ? tools::short_duration_ms(backup_age_ms(status, status.backed_up_us)) : "-",
+       tools::short_bytes(static_cast<double>(status.pending_bytes)),
+       check_age_text(status, status.checked_us), check_age_text(status, status.verified_us)});
   if (!status.problem) return table.text();
   const Error& problem = *status.problem;
   return table.text() + "problem: " + std::string(problem.name()) + ": " + problem.message +
@@ -62,9 +71,11 @@ Json backup_status_json(const client::BackupStatus& status) {
                {"remedy", std::string(status.problem->borrowed_remedy())}};
   }
   return {{"last_backup", has_backup ? Json(status.last_backup) : Json()},
-          {"age_ms", has_backup ? Json(backup_age_ms(status)) : Json()},
+          {"age_ms", has_backup ? Json(backup_age_ms(status, status.backed_up_us)) : Json()},
           {"pending_bytes", status.pending_bytes},
-          {"problem", std::move(problem)}};
+          {"problem", std::move(problem)},
+          {"checked_age_ms", check_age_json(status, status.checked_us)},
+          {"verified_age_ms", check_age_json(status, status.verified_us)}};
 }
 
 Json restored_topic_json(const std::string& topic, const client::BackupInfo& source) {

@@ -22,10 +22,14 @@ std::vector<NodeWarning> warnings_of(const Node& node) {
                      std::abs(error_us) / 1'000'000, error_us > 0 ? "ahead of" : "behind"),
          std::string(kWrongClockRemedy)});
   }
-  if (const auto state = node.backups ? node.backups->controller().state() : std::nullopt;
-      state && !state->problem.empty())
-    warnings.push_back({"backup_failing", "", "*",
-                        "the latest backup has failed: " + state->problem, state->remedy});
+  if (const auto health = backup_health(node)) {
+    for (const auto& [kind, error] : health->problems) {
+      const char* const prefix =
+          kind.code == kBackupFailing.code ? "the latest backup has failed: " : "";
+      warnings.push_back({std::string(kind.code), "", "*", prefix + error.message,
+                          std::string(error.borrowed_remedy())});
+    }
+  }
   for (const LimitUse& use : node.limit_monitor.fullest()) {
     if (!is_nearly_reached(use) || warnings.size() >= kMaxWarnings) continue;
     const LimitText& text = limit_text(use.kind);

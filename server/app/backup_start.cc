@@ -7,7 +7,7 @@
 #include <utility>
 #include "protocol/base/try.h"
 #include "server/backup/backups.h"
-#include "server/backup/catalog.h"
+#include "server/backup/store_ownership.h"
 #include "server/base/log.h"
 #include "server/base/memory_limit.h"
 #include "server/core/metadata/backup_records.h"
@@ -20,16 +20,14 @@ std::string development_store(const Config& config) {
   return std::filesystem::absolute(config.data_dir + "/objects", ignored).string();
 }
 
+// If the store does not respond now, OwnerGuard asks it again while the node runs.
 Status reject_foreign_store(RemoteStorage& remote, const Uuid& cluster) {
-  const net::Promise<Result<StoreOwner>> read;
-  remote.readers.submit([&remote, read] { read.set(read_owner(*remote.store)); });
-  if (!read.wait_for(std::chrono::seconds(3))) return {};
-  const Result<StoreOwner> owner = read.get();
-  if (!owner || owner->number == 0 || owner->cluster == cluster.text()) return {};
-  return fail(
-      ErrorCode::kWrongCluster,
-      "--object-store has the backups of another cluster, " + owner->cluster,
-      "If that cluster is lost, run andyx-server backup restore with an empty data directory. Otherwise, specify another directory or prefix.");
+  const net::Promise<Status> checked;
+  remote.readers.submit(
+      [&remote, cluster, checked] { checked.set(check_store_is_free(*remote.store, cluster)); });
+  if (!checked.wait_for(std::chrono::seconds(3))) return {};
+  Status status = checked.get();
+  return status || status.error().code == ErrorCode::kWrongCluster ? status : Status();
 }
 
 }  // namespace

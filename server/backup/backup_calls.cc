@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 #include "server/backup/backups.h"
+#include "server/backup/chunk_rebuild.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/shared_call.h"
 #include "server/broker/core_loop.h"
@@ -22,6 +23,14 @@ void serve_backup_call(CoreLoop& here, const BackupRequest& request, Done<Backup
     return done(fail(ErrorCode::kBadArgument,
                      fmt::format("node {} has no object store", node.config.node_id),
                      "Start every node with the same --object-store."));
+  if (request.step == BackupStep::kRebuildChunk)
+    return serve_chunk_rebuild(here, request, std::move(done));
+  if (request.step == BackupStep::kPendingBytes) {
+    done = [&node, respond = std::move(done)](Result<BackupResponse> response) mutable {
+      if (response) response->state.reader_failures = reader_failures_of(node);
+      respond(std::move(response));
+    };
+  }
   if (request.step <= BackupStep::kPendingBytes)
     return node.backups->agent().handle(here, request, std::move(done));
   node.backups->controller().handle(request, std::move(done));

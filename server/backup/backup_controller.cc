@@ -6,11 +6,13 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <ranges>
 #include <utility>
 #include <vector>
 #include "protocol/base/try.h"
 #include "server/backup/backup_round.h"
 #include "server/backup/catalog.h"
+#include "server/backup/object_repair.h"
 #include "server/backup/topic_restore.h"
 #include "server/base/log.h"
 #include "server/broker/node.h"
@@ -40,12 +42,42 @@ std::vector<TopicId> completed_restores(const Image& image, const Manifest& mani
   return completed;
 }
 
+// Returns the manifest that the next backup continues: the owner's newest one that is intact.
+Result<Manifest> newest_intact_manifest(ObjectStore& store, const std::vector<BackupName>& backups,
+                                        const StoreOwner& owner) {
+  constexpr int kMaxDamagedManifests = 8;
+  for (const BackupName& name :
+       std::views::reverse(backups) | std::views::take(kMaxDamagedManifests)) {
+    // The backups of a former owner belong to another history, so they are not continued.
+    if (name.id.backup < owner.first_backup) break;
+    const auto bytes = get_existing(store, name.key());
+    ANDYX_TRY(bytes);
+    auto manifest = decode_object<Manifest>(bytes->span());
+    if (manifest) return manifest;
+    log::error("a backup is unusable, so the next one does not continue it",
+               {{"object", name.key()}, {"error", manifest.error().message}});
+  }
+  return Manifest{};
+}
+
 }  // namespace
 
-BackupController::BackupController(Node& node) : node_(node), store_(*node.remote->store) {}
+BackupController::BackupController(Node& node)
+    : node_(node),
+      store_(*node.remote->store),
+      guard_(node),
+      verifier_(*node.remote, node.config.backup,
+                [this] {
+                  const std::scoped_lock lock(mutex_);
+                  has_new_damage_ = true;
+                }),
+      sweeper_(node),
+      monitor_(node, verifier_, sweeper_) {}
 
 void BackupController::start() {
   thread_ = net::Thread("andyx-backup", [this] { run(); });
+  verifier_.start();
+  monitor_.start();
 }
 
 void BackupController::stop() {
@@ -55,6 +87,7 @@ void BackupController::stop() {
   }
   wake_.notify_all();
   thread_.join();
+  verifier_.stop();
   sweeper_.stop();
 }
 
@@ -63,12 +96,6 @@ bool BackupController::is_leading() const {
 }
 
 // ---- Clients ----
-
-std::optional<BackupState> BackupController::state() const {
-  const std::scoped_lock lock(mutex_);
-  if (!is_leading() || (state_.attempted_us == 0 && state_.last_backup == 0)) return std::nullopt;
-  return state_;
-}
 
 void BackupController::handle(const BackupRequest& request, Done<BackupResponse> done) {
   if (!is_leading()) return done(not_leading_backups());
@@ -81,28 +108,25 @@ void BackupController::handle(const BackupRequest& request, Done<BackupResponse>
     });
     return;
   }
-  std::unique_lock lock(mutex_);
-  if (request.step != BackupStep::kStatus) is_requested_ = true;
-  if (request.step == BackupStep::kTakeOver) takes_over_ = true;
+  // The state is older than the attempt that this request causes.
+  const auto current = monitor_.health();
+  if (!current) return done(not_leading_backups());
+  {
+    const std::scoped_lock lock(mutex_);
+    if (request.step != BackupStep::kStatus) is_requested_ = true;
+    if (request.step == BackupStep::kTakeOver) takes_over_ = true;
+  }
   wake_.notify_all();
-  BackupResponse response{.state = state_};
-  response.state.now_us = net::wall_time_us();
-  lock.unlock();
-  done(std::move(response));
+  done(BackupResponse{.state = current->state});
 }
 
 Result<BackupResponse> BackupController::restore_topic(const BackupRequest& request) {
   const auto command = plan_topic_restore(store_, *node_.controller->image(), request);
   ANDYX_TRY(command);
-  std::unique_lock lock(mutex_);
-  if (backups_.empty()) return not_leading_backups();
-  const auto source = find_backup(backups_, command->backup);  // a sweep may be deleting it
+  const auto source = sweeper_.pin(command->backup);
   ANDYX_TRY(source);
-  const auto pin = pinned_.insert(command->backup);
-  lock.unlock();
   const Status created = decide(*command);
-  lock.lock();
-  pinned_.erase(pin);
+  sweeper_.unpin(command->backup);
   ANDYX_TRY(created);
   return BackupResponse{.version = node_.controller->image()->position,
                         .state = {.backups = {*source}}};
@@ -111,57 +135,73 @@ Result<BackupResponse> BackupController::restore_topic(const BackupRequest& requ
 // ---- Backups ----
 
 void BackupController::run() {
-  const std::chrono::milliseconds interval(node_.config.backup.interval_ms), retry(10'000);
-  net::Instant due;
+  constexpr std::chrono::seconds kPauseBeforeRepair{1};  // each backup delays commits
+  net::Instant due, last_ended;
   for (std::unique_lock lock(mutex_); !is_stopping_;) {
     const bool is_possible =
         !node_.stopping && node_.controller->image()->feature_level >= FeatureLevel::kLongRunning;
     if (const ControllerEpoch epoch = is_possible ? node_.controller->epoch() : 0;
         epoch_.exchange(epoch) != epoch) {
-      term_.reset();
-      state_ = {};
-      backups_.clear();
+      end_term();
+      sweeper_.set_backups({});
+      monitor_.reset(epoch);
       is_requested_ = takes_over_ = false;
       due = {};
     }
-    if (epoch_ == 0 || (!is_requested_ && net::steady_now() < due)) {
+    if (std::exchange(has_new_damage_, false))
+      due = std::min<net::Instant>(due, last_ended + kPauseBeforeRepair);
+    if (epoch_ != 0 && (is_requested_ || net::steady_now() >= due)) {
+      const bool is_urgent = std::exchange(is_requested_, false),
+                 takes_over = std::exchange(takes_over_, false);
+      lock.unlock();
+      due = attempt(is_urgent, takes_over);
+      last_ended = net::steady_now();
+      lock.lock();
+    } else if (!node_.stopping && guard_.is_due()) {
+      lock.unlock();
+      guard_.check();
+      lock.lock();
+    } else {
       wake_.wait_for(lock, std::chrono::milliseconds(250),
                      [this] { return is_stopping_ || (is_requested_ && epoch_ != 0); });
-      continue;
     }
-    const bool is_urgent = std::exchange(is_requested_, false),
-               takes_over = std::exchange(takes_over_, false);
-    const net::Instant began = net::steady_now();
-    const TimeUs began_us = net::wall_time_us();
-    lock.unlock();
-    const Status outcome = back_up(is_urgent, takes_over);
-    if (is_leading()) report(began_us, outcome);
-    if (term_) start_sweep();
-    due =
-        began + (term_ || outcome.error().code == ErrorCode::kReadOnly ? interval
-                                                                       : std::min(interval, retry));
-    lock.lock();
   }
 }
 
-void BackupController::report(TimeUs began_us, const Status& outcome) {
-  const std::scoped_lock lock(mutex_);
-  if (outcome && !state_.problem.empty()) log::info("backups are working again");
-  if (!outcome && outcome.error().message != state_.problem)
-    log::warn("cannot take a consistent backup",
-              {{"error", outcome.error().message}, {"remedy", outcome.error().remedy()}});
-  if (outcome)
-    state_ = {.last_backup = term_->newest.id.backup, .backed_up_us = began_us};
-  else
-    state_.set_problem(outcome.error());
-  state_.attempted_us = began_us;
+void BackupController::end_term() {
+  term_.reset();
+  upkeep_owner_ = 0;
+  verifier_.reset({});
+  sweeper_.reset({});
+}
+
+net::Instant BackupController::attempt(bool is_urgent, bool takes_over) {
+  const std::chrono::milliseconds interval(node_.config.backup.interval_ms), retry(10'000);
+  const net::Instant began = net::steady_now();
+  const TimeUs began_us = net::wall_time_us();
+  monitor_.attempt_begins();
+  Result<BackupId> outcome = back_up(is_urgent, takes_over);
+  const bool is_read_only = !outcome && outcome.error().code == ErrorCode::kReadOnly;
+  if (is_read_only) end_term();
+  if (!node_.stopping && (is_read_only || guard_.is_due())) guard_.check();
+  // A cluster that accepts no writes cannot take the store over either.
+  if (!outcome && guard_.reason())
+    outcome =
+        fail(ErrorCode::kReadOnly, guard_.reason()->message, guard_.reason()->specific_remedy);
+  if (is_leading()) monitor_.attempt_ended(began_us, outcome);
+  if (term_) start_sweep();
+  return began + (term_ || is_read_only ? interval : std::min(interval, retry));
 }
 
 // After a failure of the store, the term is loaded again, because a write may have taken effect.
-Status BackupController::back_up(bool is_urgent, bool takes_over) {
+Result<BackupId> BackupController::back_up(bool is_urgent, bool takes_over) {
   if (takes_over || (term_ && !check_owner(store_, term_->owner.number, term_->owner.cluster)))
     term_.reset();
   if (!term_) ANDYX_TRY(load(takes_over));
+  const std::shared_ptr<const StoredBackup> previous = term_->newest;
+  ObjectRepair repair(node_, verifier_, [this] { return is_leading(); });
+  const Manifest continued = repair.prepare(*previous);
+
   const BackupId recorded =
       recorded_backup(*node_.controller->image()).value_or(RecordedBackup{}).backup;
   const BackupRequest request{.controller_epoch = epoch_,
@@ -171,96 +211,122 @@ Status BackupController::back_up(bool is_urgent, bool takes_over) {
                               .is_urgent = is_urgent};
   BackupRound round(node_, request, [this] { return is_leading(); });
   round.take_cut();
-  Manifest manifest = round.upload(term_->manifest);
-  const bool has_changed =
-      manifest.logs != term_->manifest.logs || round.image().position != term_->unchanged_at;
-  if (has_changed || (round.consistency() && (is_urgent || !term_->newest.consistent))) {
-    const Status written = write_manifest(round, request, std::move(manifest));
+  StoredBackup next{.name = {.id = {request.backup, net::environment().random()},
+                             .time_us = request.time_us,
+                             .is_root = !previous->is_own()},
+                    .manifest = round.upload(continued, repair.restarted_logs()),
+                    .image = previous->image};
+  const bool has_new_image = round.image().position != term_->unchanged_at;
+  if (has_new_image) next.manifest.image = next.name.id;
+  sweeper_.note_dependencies(request.backup, round.image());
+  StoreUpkeep& upkeep = next.manifest.upkeep;
+  upkeep = {upkeep_owner_, sweeper_.record(), verifier_.record()};
+  const Status is_intact = repair.check(next, upkeep.verification.damaged);
+  const Status consistency = round.consistency() ? is_intact : round.consistency();
+  next.name.image = next.manifest.image.backup;
+  next.name.consistent = consistency.has_value();
+  next.name.is_root = next.name.is_root || round.is_root();
+
+  if (has_new_image || next.manifest.logs != previous->manifest.logs ||
+      has_unsaved_upkeep(upkeep) || repair.has_replaced_objects() ||
+      (consistency && (is_urgent || !previous->name.consistent))) {
+    const Status written = write_backup(round.image(), std::move(next));
     if (!written) term_.reset();
     ANDYX_TRY(written);
+    repair.finish();
   }
   round.adopt();
-  return round.consistency();
+  ANDYX_TRY(consistency);
+  return term_->newest->name.id.backup;
+}
+
+// The next controller must know of damage, and must not lose much of the running time.
+bool BackupController::has_unsaved_upkeep(const StoreUpkeep& upkeep) const {
+  constexpr std::uint64_t kMaxUnsavedMs = 3'600'000;
+  const StoreUpkeep& saved = term_->newest->manifest.upkeep;
+  return upkeep.verification.damaged != saved.verification.damaged ||
+         upkeep.retention.running_ms > saved.retention.running_ms + kMaxUnsavedMs;
 }
 
 Status BackupController::load(bool takes_over) {
-  const auto recorded = recorded_backup(*node_.controller->image());
+  const auto image = node_.controller->image();
+  const auto recorded = recorded_backup(*image);
   const RecordedBackup last = recorded.value_or(RecordedBackup{});
   auto owner = takes_over && !last.is_drill() ? take_over(store_, node_.cluster_id, last.backup)
-                                              : read_owner(store_);
+                                              : read_or_repair_owner(store_, *image);
   if (owner && owner->number == 0)
     owner = recorded ? owner_is_missing() : claim_unused(store_, node_.cluster_id);
   ANDYX_TRY(owner);
   const auto backups = list_backups(store_);
   ANDYX_TRY(backups);
-  std::unique_lock lock(mutex_);
-  backups_ = *backups;
+  sweeper_.set_backups(*backups);
   if (last.is_drill())
     return fail(ErrorCode::kReadOnly,
                 "this cluster was restored with --read-only, so it never changes the object store",
                 "To replace a lost cluster, restore it again with --take-over.");
   if (owner->cluster != node_.cluster_id.text()) return owned_by_other(*owner);
-  Term term{.owner = *owner};
-  // The backups of a former owner belong to another history, so they are not continued.
+  StoredBackup newest;
   if (!backups->empty() && backups->back().id.backup >= owner->first_backup)
-    term.newest = backups->back();
-  const ObjectId newest = term.newest.id;
-  if (newest.backup > last.backup || (newest.backup == last.backup && newest.nonce != last.nonce))
+    newest.name = backups->back();
+  const ObjectId id = newest.name.id;
+  if (id.backup > last.backup || (id.backup == last.backup && id.nonce != last.nonce))
     return fail(
         ErrorCode::kReadOnly,
         fmt::format(
             "the object store has backup {}, which this cluster has not taken: its disks or metadata were rolled back, or a copy of it is running",
-            newest.backup),
+            id.backup),
         kTakeOverRemedy);
-  if (const auto consistent = newest_consistent(*backups);
-      consistent && consistent->id.backup > state_.last_backup) {
-    state_.last_backup = consistent->id.backup;
-    state_.backed_up_us = consistent->time_us;
-  }
-  lock.unlock();
-  if (newest.backup != 0) {
-    const auto bytes = get_existing(store_, term.newest.key());
-    ANDYX_TRY(bytes);
-    auto manifest = decode_object<Manifest>(bytes->span());
-    if (manifest)
-      term.manifest = std::move(*manifest);
-    else
-      log::error("the newest backup is unusable; uploading everything again",
-                 {{"object", term.newest.key()}, {"error", manifest.error().message}});
-  }
-  term_ = std::move(term);
+  if (const auto consistent = newest_consistent(*backups)) monitor_.found_backup(*consistent);
+  auto manifest = newest_intact_manifest(store_, *backups, *owner);
+  ANDYX_TRY(manifest);
+  newest.manifest = std::move(*manifest);
+  if (upkeep_owner_ != owner->number) resume_upkeep(newest.manifest.upkeep, owner->number);
+  monitor_.found_owner();
+  term_ = Term{*owner, std::make_shared<const StoredBackup>(std::move(newest))};
   return {};
 }
 
-Status BackupController::check_unchanged() {
-  ANDYX_TRY(check_owner(store_, term_->owner.number, term_->owner.cluster));
-  const auto later = list_backups(store_, term_->newest.key());
+// A new owner may have a copy of the store, so it verifies everything. It also keeps all backups
+// for a whole retention period.
+void BackupController::resume_upkeep(StoreUpkeep upkeep, std::uint64_t owner) {
+  if (upkeep.owner != owner) {
+    upkeep.retention = {.restores = std::move(upkeep.retention.restores)};
+    upkeep.verification = {.damaged = std::move(upkeep.verification.damaged)};
+    for (DamagedObject& object : upkeep.verification.damaged) object.is_lost = false;
+  }
+  upkeep_owner_ = owner;
+  sweeper_.reset(std::move(upkeep.retention));
+  verifier_.reset(std::move(upkeep.verification));
+}
+
+Status BackupController::check_unchanged(ObjectStore& store) const {
+  ANDYX_TRY(check_owner(store, term_->owner.number, term_->owner.cluster));
+  const auto later = list_backups(store, term_->newest->name.key());
   ANDYX_TRY(later);
   if (later->empty() || later->back().id.backup < term_->owner.first_backup) return {};
   return fail(ErrorCode::kOverloaded, "another controller has written a backup meanwhile",
               "The backup is repeated automatically.");
 }
 
-Status BackupController::write_manifest(const BackupRound& round, const BackupRequest& request,
-                                        Manifest manifest) {
+// It outlasts a throttled store, because a failure would discard the uploads of all nodes.
+Status BackupController::write_backup(const Image& image, StoredBackup backup) {
   if (!is_leading()) return not_leading_backups();
-  ANDYX_TRY(check_unchanged());
-  const Image& image = round.image();
-  const ObjectId id{request.backup, net::environment().random()};
-  if (image.position != term_->unchanged_at) {
-    manifest.image = id;
-    ANDYX_TRY(put_bytes(store_, object_key(kImageFolder, id),
-                        SharedBytes::copy_of(backup_of(image, request.time_us))));
+  PatientStore store(
+      store_, {.duration = std::chrono::minutes(2), .is_wanted = [this] { return is_leading(); }});
+  ANDYX_TRY(check_unchanged(store));
+  const BackupName& name = backup.name;
+  if (backup.manifest.image == name.id) {
+    backup.image = SharedBytes::copy_of(backup_of(image, name.time_us));
+    ANDYX_TRY(put_bytes(store, object_key(kImageFolder, name.id), backup.image));
   }
-  const RecordBackupCommand record{id.backup, id.nonce, completed_restores(image, term_->manifest)};
+  const RecordBackupCommand record{name.id.backup, name.id.nonce,
+                                   completed_restores(image, term_->newest->manifest)};
   ANDYX_TRY(decide(record));
-  const BackupName name{id, request.time_us, manifest.image.backup, round.consistency().has_value(),
-                        round.is_root() || !term_->has_written};
-  ANDYX_TRY(put_bytes(store_, name.key(), encode_object(manifest)));
-  term_ = Term{term_->owner, name, std::move(manifest), true,
-               record.restored.empty() ? image.position + 1 : 0};
-  const std::scoped_lock lock(mutex_);
-  backups_.push_back(name);
+  ANDYX_TRY(put_bytes(store, name.key(), encode_object(backup.manifest)));
+  sweeper_.add_backup(name);
+  term_->newest = std::make_shared<const StoredBackup>(std::move(backup));
+  term_->unchanged_at = record.restored.empty() ? image.position + 1 : 0;
+  verifier_.follow(term_->newest);
   return {};
 }
 
@@ -275,49 +341,14 @@ Status BackupController::decide(Wish wish) {
   return is_leading() ? decided.get() : not_leading_backups();
 }
 
-// ---- Sweeps ----
-
 void BackupController::start_sweep() {
-  const std::uint64_t retention_ms = node_.config.backup.retention_ms;
-  const TimeUs expired_before_us = net::wall_time_us() - static_cast<TimeUs>(retention_ms) * 1'000;
-  // After a take-over, the operator may still find that another backup was the right one.
-  if (term_->owner.since_us > expired_before_us) return;
-  if (is_sweeping_ || net::steady_now() < next_sweep_ || !node_.clock.is_trusted || !is_leading() ||
-      !check_unchanged())
-    return;
+  if (!sweeper_.is_due() || !is_leading() || !check_unchanged(store_)) return;
   // The listing also finds manifests whose write was reported as failed.
   const auto backups = list_backups(store_);
-  if (!backups) return;
-  next_sweep_ = net::steady_now() + std::chrono::milliseconds(retention_ms / 4);
-  const std::scoped_lock lock(mutex_);
-  std::multiset<BackupId> pinned = pinned_;
-  const auto image = node_.controller->image();
-  for (const Topic& topic : image->topics_by_id) {
-    if (const auto source = restore_source(topic)) pinned.insert(source->backup);
-  }
-  SweepPlan plan = plan_sweep(*backups, expired_before_us, pinned);
-  backups_.clear();
-  std::ranges::set_difference(*backups, plan.expired, std::back_inserter(backups_), {},
-                              &BackupName::id, &BackupName::id);
-  is_sweeping_ = true;
-  sweeper_.submit(
-      [this, plan = std::move(plan), owner = term_->owner, epoch = epoch_.load()]() mutable {
-        if (const Status swept = sweep(std::move(plan), owner, epoch); !swept && !is_stopping_)
-          log::warn("cannot delete obsolete objects from the object store",
-                    {{"error", swept.error().message}, {"remedy", swept.error().remedy()}});
-        is_sweeping_ = false;
-      });
-}
-
-Status BackupController::sweep(SweepPlan plan, const StoreOwner& owner, ControllerEpoch epoch) {
-  Sweep pass(*node_.remote, std::move(plan));
-  while (is_leading() && epoch_ == epoch) {
-    ANDYX_TRY(check_owner(store_, owner.number, owner.cluster));
-    const auto is_complete = pass.step(net::steady_now() + std::chrono::seconds(10));
-    ANDYX_TRY(is_complete);
-    if (*is_complete) break;
-  }
-  return {};
+  // Only the newest manifest protects the objects that the next backup needs.
+  if (!backups || backups->empty() || backups->back() != term_->newest->name) return;
+  sweeper_.start(*backups, term_->owner,
+                 [this, epoch = epoch_.load()] { return is_leading() && epoch_ == epoch; });
 }
 
 }  // namespace andyx::server

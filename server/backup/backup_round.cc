@@ -98,7 +98,7 @@ Status BackupRound::check_mains(const Image& at_positions) {
   return status;
 }
 
-Manifest BackupRound::upload(const Manifest& previous) {
+Manifest BackupRound::upload(const Manifest& previous, const std::set<PartitionId>& restarted) {
   constexpr std::uint32_t kUploadTimeoutMs = 3'600'000;
   std::map<PartitionId, LogBackup> logs;
   for (const Topic& topic : image_->topics_by_id) {
@@ -112,8 +112,8 @@ Manifest BackupRound::upload(const Manifest& previous) {
   for (const NodeId node : nodes_) requests[node] = request_;
   for (const auto& [id, main] : mains_) {
     const auto known = logs.find(id);
-    requests[main.second].logs.push_back(known == logs.end() ? LogBackup{.partition = id}
-                                                             : known->second);
+    requests[main.second].logs.push_back(
+        known == logs.end() || restarted.contains(id) ? LogBackup{.partition = id} : known->second);
     // If its upload fails, the bundles can have a part of it, so its tail cannot be continued.
     if (known != logs.end()) known->second.tail_began_us = 0;
   }

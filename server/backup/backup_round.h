@@ -21,8 +21,9 @@ class BackupRound {
 
   // Tries three times to get a consistent cut, and otherwise keeps the last one.
   void take_cut();
-  // Returns the new manifest, which still has the previous image.
-  Manifest upload(const Manifest& previous);
+  // Returns the new manifest, which still has the previous image. The logs in `restarted` are
+  // uploaded from their start.
+  Manifest upload(const Manifest& previous, const std::set<PartitionId>& restarted);
   // Tells the nodes that the manifest is stored.
   void adopt();
 

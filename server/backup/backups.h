@@ -33,4 +33,9 @@ class Backups {
   TopicRestorer restorer_;
 };
 
+// Returns nothing unless this node is the controller and has an object store.
+inline std::optional<BackupHealth> backup_health(const Node& node) {
+  return node.backups ? node.backups->controller().health() : std::nullopt;
+}
+
 }  // namespace andyx::server

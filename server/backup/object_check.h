@@ -14,17 +14,11 @@
 
 namespace andyx::server {
 
-enum class ObjectKind : std::uint8_t { kChunk, kIndex, kBundle, kImage, kManifest, kOwner };
-
-// An object whose size is not recorded is reported as corrupt if it is truncated, unless it is
-// empty.
-enum class ObjectCondition : std::uint8_t { kIntact, kMissing, kTruncated, kCorrupt };
 std::string_view condition_name(ObjectCondition condition);
 
 enum class CheckDepth : std::uint8_t {
-  // One request. It reads the footer of a chunk, which proves its size. The sizes of the other
-  // kinds
-  // are not recorded, so they are read completely.
+  // One request. It reads the footer of a chunk, which proves its size. Other objects are read
+  // completely, because their sizes are not recorded.
   kSize,
   kContents,  // every byte, a few MiB at a time
 };

@@ -13,37 +13,38 @@
 #include <string>
 #include <utility>
 #include <vector>
-#include "server/broker/tiering/remote_storage.h"
-#include "server/core/backup/manifest.h"
+#include "server/backup/backup_expiry.h"
+#include "server/broker/tiering/chunk_cache.h"
 
 namespace andyx::server {
 
-struct SweepPlan {
-  std::vector<BackupName> expired, roots;
-  BackupId below = 0;  // objects that were written for this backup or a later one stay
-};
-// Of the older backups, it keeps those in `pinned` and the last consistent one, so that a backup
-// outlives an outage by the whole retention period.
-SweepPlan plan_sweep(const std::vector<BackupName>& backups, TimeUs expired_before_us,
-                     const std::multiset<BackupId>& pinned);
-
 class Sweep {
  public:
-  Sweep(RemoteStorage& remote, SweepPlan plan) : remote_(remote), plan_(std::move(plan)) {}
+  Sweep(ObjectStore& store, ChunkCache& cache, SweepPlan plan)
+      : store_(store), cache_(cache), plan_(std::move(plan)) {}
 
-  // Returns whether the sweep is complete. A step that has failed can be repeated.
+  // Returns whether the sweep is complete. It skips an object that it cannot delete. After an
+  // error, the sweep must not continue.
   Result<bool> step(net::Instant deadline);
+  // Fails if it has skipped any.
+  Status check_leftovers() const;
 
  private:
   Status mark(const BackupName& root);
-  bool is_needed(const ChunkSpan& object) const;
+  Result<bool> is_needed(const ChunkSpan& object) const;
+  // Returns whether `status` is a success.
+  bool count_leftover(const std::string& key, const Status& status);
 
-  RemoteStorage& remote_;
+  ObjectStore& store_;
+  ChunkCache& cache_;
   SweepPlan plan_;
+  std::size_t next_expired_ = 0;
   std::set<ObjectId> objects_;                            // bundles and images
   std::map<PartitionId, std::vector<RemoteRange>> logs_;  // by folder
   std::size_t folder_ = 0;
   std::string after_;
+  std::uint64_t leftovers_ = 0;
+  Error first_leftover_;
 };
 
 }  // namespace andyx::server

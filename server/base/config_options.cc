@@ -451,6 +451,9 @@ void add_backup_options(CLI::App& app, BackupConfig& backup) {
   group.number("--backup-retention-ms", backup.retention_ms, 1'000, 31ULL * 86'400'000,
                "How long a backup is kept. The newest consistent one never expires.",
                &kInMilliseconds);
+  group.number("--backup-verify-interval-ms", backup.verify_interval_ms, 100, 365ULL * 86'400'000,
+               "How often the controller reads and checks every byte of the newest backup.",
+               &kInMilliseconds);
 }
 
 void add_storage_options(CLI::App& app, Config& config) {

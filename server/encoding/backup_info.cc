@@ -15,7 +15,7 @@ Made<protocol::BackupReply> make_info(flatbuffers::FlatBufferBuilder& builder,
   return protocol::CreateBackupReplyDirect(
       builder, state.last_backup, state.now_us, state.backed_up_us, state.attempted_us,
       state.pending_bytes, static_cast<std::uint16_t>(state.problem_code), state.problem.c_str(),
-      state.remedy.c_str(), &backups);
+      state.remedy.c_str(), &backups, state.checked_us, state.verified_us);
 }
 
 }  // namespace andyx::server

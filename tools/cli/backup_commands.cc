@@ -40,8 +40,10 @@ Outcome run_backup(Session& session, const BackupCreateOptions& options) {
     const bool has_ended = status->attempted_us >= requested->now_us;
     if (has_ended) {
       const auto& problem = status->problem;
-      if (!problem || status->backed_up_us >= requested->now_us)
+      if (!problem || status->backed_up_us >= requested->now_us) {
+        if (problem) print_note(escape_field(problem->message));
         return show_created_backup(session, status->last_backup);
+      }
       if (problem->code != ErrorCode::kOverloaded) return std::unexpected(*problem);
     }
     // A new controller starts an attempt by itself, but its clock may be behind.

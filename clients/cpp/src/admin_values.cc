@@ -179,7 +179,9 @@ BackupStatus backup_status_of(const protocol::BackupReply& in) {
                       .now_us = in.now_us(),
                       .backed_up_us = in.backed_up_us(),
                       .attempted_us = in.attempted_us(),
-                      .pending_bytes = in.pending_bytes()};
+                      .pending_bytes = in.pending_bytes(),
+                      .checked_us = in.checked_us(),
+                      .verified_us = in.verified_us()};
   if (in.problem_code() != 0) {
     status.problem = Error{.code = static_cast<ErrorCode>(in.problem_code()),
                            .message = text(in.problem()),

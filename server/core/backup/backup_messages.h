@@ -24,6 +24,8 @@ enum class BackupStep : std::uint8_t {
   kCreate,
   kTakeOver,
   kRestoreTopic,
+  // From the controller to a main, at FeatureLevel::kSecondFailure. `logs` names the chunk.
+  kRebuildChunk,
 };
 
 struct BackupRequest {
@@ -43,7 +45,22 @@ struct RecordedMain {
   MainEpoch epoch = 0;
 };
 
-// The fields are those of BackupReply in protocol/schema/cluster.fbs.
+enum class ChunkRebuild : std::uint8_t {
+  kWritten,
+  kDifferent,  // the disk has the partition's messages, but no longer the same batches
+  kTiered,     // the messages have left the disk
+};
+
+// An object that the readers of a node cannot get.
+struct ReaderFailure {
+  std::string key{};
+  PartitionId partition = 0;
+  Offset from = 0, to = 0;
+  std::string error{};
+};
+
+// The fields up to `verified_us` are those of BackupReply in protocol/schema/cluster.fbs. The
+// others are here because BackupResponse can grow only at its end.
 struct BackupState {
   BackupId last_backup = 0;
   TimeUs now_us = 0, backed_up_us = 0, attempted_us = 0;
@@ -51,6 +68,9 @@ struct BackupState {
   ErrorCode problem_code = ErrorCode::kOk;
   std::string problem{}, remedy{};
   std::vector<BackupName> backups{};
+  TimeUs checked_us = 0, verified_us = 0;
+  std::vector<ReaderFailure> reader_failures{};  // for kPendingBytes
+  ChunkRebuild rebuild{};
 
   void set_problem(const Error& error) {
     problem_code = error.code;

@@ -408,6 +408,7 @@ ClusterSummary summarize(const Image& image, const PartitionCounts& counts,
     for (const std::string& note : notes_of(image, node, facts))
       notes.push_back("node " + std::to_string(node.id) + ' ' + note);
   }
+  notes.insert(notes.end(), facts.backup_notes.begin(), facts.backup_notes.end());
   summary.note = joined(notes, "; ");
   summary.healthy = summary.status == "online" && unreported.empty() && !stopping &&
                     summary.zone_violations == 0 && !summary.voters_violate_zones;

@@ -26,6 +26,7 @@ struct ClusterFacts {
   std::uint64_t without_controller_ms = 0;  // since `self` last heard from a controller
   NodeId self = 0;                          // the node that responds
   std::optional<Error> hold{};              // why `self` does not serve clients
+  std::vector<std::string> backup_notes{};  // only the controller has any
 };
 
 // Removes what no longer holds from the controller's latest reports. Of an offline node, only the
@@ -56,6 +57,7 @@ struct ClusterSummary : PartitionCounts {
   bool voters_violate_zones = false;
   // The status is "online", every node has reported and none is stopping, and there are no zone
   // violations. Mixed versions and drains are healthy, because they are part of maintenance.
+  // Problems of backups are only notes, because they must not hold up a rolling restart.
   bool healthy = false;
 };
 ClusterSummary summarize(const Image& image, const PartitionCounts& counts,

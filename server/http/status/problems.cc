@@ -18,6 +18,7 @@
 #include "server/api/activity.h"
 #include "server/api/lagging.h"
 #include "server/api/transactions.h"
+#include "server/backup/backup_monitor.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/dead_letter_access.h"
 #include "server/broker/subscription/subscription_start.h"
@@ -173,6 +174,8 @@ void add_cluster_problems(const client::ClusterStatus& cluster, const std::vecto
          .remedy = "To prevent this, produce with acks quorum or set min-acks to "
                    "quorum, and do not use async topics."});
   }
+  // The controller's warnings have the details, for those who may see them.
+  if (std::ranges::count(silent, cluster.controller) == 0) take_notes(notes, kBackupNoteEnd);
   for (const std::string& note : notes)
     problems.push_back({.code = "cluster_note", .summary = as_sentence(note), .subject = note});
 }

@@ -90,13 +90,40 @@ TEST_CASE("the newest consistent backup and the source of a restore do not expir
                    .time_us = static_cast<TimeUs>(id),
                    .consistent = id <= 3,
                    .is_root = id == 7});
-  const SweepPlan plan = plan_sweep(all, 5, {1});
+  const SweepPlan plan = plan_sweep(all, 4, {1});
   CHECK(plan.expired == std::vector{all[1], all[3]});
   CHECK(plan.roots == std::vector{all[0], all[2], all[4], all[6], all[7]});
   CHECK(plan.below == 5);
   CHECK(plan_sweep(all, 100, {}).roots == std::vector{all[2], all[7]});
   all[7].consistent = true;  // after a long outage
-  CHECK(plan_sweep(all, 8, {}).roots == std::vector{all[2], all[7]});
+  CHECK(plan_sweep(all, 7, {}).roots == std::vector{all[2], all[7]});
+}
+
+TEST_CASE("the source of a restore stays for as long as a backup from during that restore") {
+  std::vector<BackupName> all;
+  for (BackupId id = 1; id <= 8; ++id) all.push_back({.id = {id, 0}, .consistent = true});
+  RetentionRecord record;
+  note_restore(record, 5, 2);
+  note_restore(record, 6, 2);
+  CHECK(plan_sweep(all, 4, {}, record.restores).expired == std::vector{all[0], all[2]});
+  CHECK(plan_sweep(all, 6, {}, record.restores).roots ==
+        std::vector{all[1], all[5], all[6], all[7]});
+  CHECK(plan_sweep(all, 7, {}, record.restores).retained == std::vector{all[6], all[7]});
+}
+
+TEST_CASE("backups expire by the running time, however often they are marked") {
+  constexpr std::uint64_t kRetentionMs = 1'000;
+  for (const std::uint64_t step_ms : {1, 250}) {
+    RetentionRecord record;
+    // Each backup has the time of its mark as its id.
+    for (record.running_ms = step_ms; record.running_ms < 10 * kRetentionMs;
+         record.running_ms += step_ms) {
+      const BackupId old_through = mark_backups(record, record.running_ms, kRetentionMs);
+      REQUIRE((old_through == 0 || old_through + kRetentionMs <= record.running_ms));
+      REQUIRE(record.running_ms <= old_through + (step_ms == 1 ? 2 : 1) * kRetentionMs);
+      REQUIRE(record.marks.size() <= 64);
+    }
+  }
 }
 
 TEST_CASE("keys of other programs and changed objects are not accepted") {

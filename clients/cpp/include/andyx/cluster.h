@@ -113,8 +113,13 @@ struct BackupStatus {
   TimeUs now_us = 0;
   TimeUs backed_up_us = 0;  // last_backup has everything that was acknowledged before this time
   TimeUs attempted_us = 0;  // when the latest finished attempt began
-  std::optional<Error> problem{};   // why it gave no consistent backup; kOverloaded: catching up
+  // Why it gave no consistent backup (kOverloaded: catching up), or else what is wrong with the
+  // store.
+  std::optional<Error> problem{};
   std::uint64_t pending_bytes = 0;  // an estimate, set by Admin::backup_status()
+  // When the cluster last began a complete check of the newest backup's objects; 0: never.
+  TimeUs checked_us = 0;   // their names and sizes
+  TimeUs verified_us = 0;  // their contents
 };
 
 struct StopAdvice {

@@ -105,7 +105,21 @@ class BackupReply(object):
         o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(20))
         return o == 0
 
-def BackupReplyStart(builder): builder.StartObject(9)
+    # BackupReply
+    def CheckedUs(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(22))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Int64Flags, o + self._tab.Pos)
+        return 0
+
+    # BackupReply
+    def VerifiedUs(self):
+        o = flatbuffers.number_types.UOffsetTFlags.py_type(self._tab.Offset(24))
+        if o != 0:
+            return self._tab.Get(flatbuffers.number_types.Int64Flags, o + self._tab.Pos)
+        return 0
+
+def BackupReplyStart(builder): builder.StartObject(11)
 def Start(builder):
     return BackupReplyStart(builder)
 def BackupReplyAddLastBackup(builder, lastBackup): builder.PrependUint64Slot(0, lastBackup, 0)
@@ -138,6 +152,12 @@ def AddBackups(builder, backups):
 def BackupReplyStartBackupsVector(builder, numElems): return builder.StartVector(4, numElems, 4)
 def StartBackupsVector(builder, numElems):
     return BackupReplyStartBackupsVector(builder, numElems)
+def BackupReplyAddCheckedUs(builder, checkedUs): builder.PrependInt64Slot(9, checkedUs, 0)
+def AddCheckedUs(builder, checkedUs):
+    return BackupReplyAddCheckedUs(builder, checkedUs)
+def BackupReplyAddVerifiedUs(builder, verifiedUs): builder.PrependInt64Slot(10, verifiedUs, 0)
+def AddVerifiedUs(builder, verifiedUs):
+    return BackupReplyAddVerifiedUs(builder, verifiedUs)
 def BackupReplyEnd(builder): return builder.EndObject()
 def End(builder):
     return BackupReplyEnd(builder)

@@ -1,0 +1,99 @@
+// Finds the damaged objects that the newest backup needs, while this node is the controller.
+//
+//   Check                                                How often
+//   the manifest, the image, and the bundles' sizes      every 10 minutes, and with the next row
+//   the names and sizes of all chunks and indexes        as often as the sweep, and 28 times per
+//   pass every byte, at 4 to 64 MiB/s (a *pass*)              every
+//   BackupConfig::verify_interval_ms
+//
+// A pass aims to take half of its interval. It keeps its position in the VerificationRecord.
+//
+// Thread-safe. It has its own thread, on which it calls `on_damage`.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include "server/backup/object_check.h"
+#include "server/backup/stored_backup.h"
+#include "server/broker/tiering/remote_storage.h"
+#include "server/objects/patient_store.h"
+
+namespace andyx::server {
+
+class BackupVerifier {
+ public:
+  // The limit for the lost objects that are listed, and for those that wait for their repair.
+  static constexpr std::size_t kMaxDamaged = 256;
+
+  BackupVerifier(RemoteStorage& remote, const BackupConfig& config,
+                 std::function<void()> on_damage);
+  void start();
+  void stop();  // blocks
+
+  // Abandons its work, and continues from `record` after the next call of follow().
+  void reset(VerificationRecord record);
+  void follow(std::shared_ptr<const StoredBackup> newest);
+  // Has a chunk and its index read soon, because a reader has failed on them.
+  void suspect(const std::string& key);
+
+  // The outcomes of a repair.
+  void forget(const std::string& key);
+  void mark_lost(const std::string& key);
+
+  VerificationRecord record() const;
+  // Fails if the checks have failed for a long time, or if the last complete pass is too old.
+  Status progress() const;
+
+ private:
+  using Backup = std::shared_ptr<const StoredBackup>;
+
+  void run();
+  Status run_due_checks();
+  Status check_suspects();
+  Status check_recent_objects(const StoredBackup& backup);
+  Status check_lost_objects();
+  Status compare_chunks(const StoredBackup& backup);
+  Status continue_pass(const StoredBackup& backup);
+  // These two return false if the time is up.
+  Result<bool> read_bundles(const StoredBackup& backup, VerificationRecord& pass,
+                            net::Instant deadline);
+  Result<bool> read_log(const LogBackup& log, VerificationRecord& pass, net::Instant deadline);
+  Status inspect(const NeededObject& object, CheckDepth depth);
+  Status add_damage(const NeededObject& object, ObjectCondition condition);
+  Status pace(std::uint64_t bytes);
+  // These three fail after reset() or stop().
+  Result<Backup> newest() const;
+  Status update(const std::function<void()>& change);
+  Status check_wanted() const;  // the caller holds the mutex
+
+  ChunkCache& cache_;
+  PatientStore store_;
+  const std::chrono::milliseconds pass_interval_, listing_interval_, recent_interval_;
+  const std::function<void()> on_damage_;
+  const CheckPace pace_ = [this](std::uint64_t bytes) { return pace(bytes); };
+
+  // Only its thread uses these.
+  net::Instant next_recent_, next_listing_, next_request_;
+  std::uint64_t bytes_per_s_ = 1;
+  std::size_t next_lost_ = 0;
+  std::map<std::string, std::uint64_t> bundle_bytes_;  // of the newest backup, as first listed
+
+  mutable std::mutex mutex_;
+  net::Condition changed_;
+  bool is_stopping_ = false, is_reset_ = false;
+  Backup newest_;
+  VerificationRecord record_;
+  std::set<std::string> suspects_, examined_;  // at most kMaxDamaged per `recent_interval_`
+  std::optional<Error> failure_;
+  net::Instant failing_since_;
+  net::Thread thread_;
+};
+
+}  // namespace andyx::server

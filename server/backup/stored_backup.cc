@@ -1,0 +1,46 @@
+#include "server/backup/stored_backup.h"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include <string>
+#include <vector>
+#include "server/backup/object_check.h"
+#include "server/broker/tiering/remote_log.h"
+
+namespace andyx::server {
+
+std::vector<PartitionId> logs_needing(ChunkCache& cache, const Manifest& manifest,
+                                      const ChunkSpan& chunk) {
+  std::vector<PartitionId> partitions;
+  for (const LogBackup& log : manifest.logs) {
+    if (log.chunks.folder == chunk.folder &&
+        RemoteLog(&cache, log.remote()).contains(chunk).value_or(true))
+      partitions.push_back(log.partition);
+  }
+  return partitions;
+}
+
+bool needs_object(ChunkCache& cache, const StoredBackup& backup, const DamagedObject& object) {
+  switch (object.kind) {
+    case ObjectKind::kChunk:
+    case ObjectKind::kIndex:
+      return !logs_needing(cache, backup.manifest, object.chunk).empty();
+    case ObjectKind::kBundle:
+      return std::ranges::any_of(backup.manifest.bundles, [&](ObjectId bundle) {
+        return object_key(kBundleFolder, bundle) == object.key;
+      });
+    case ObjectKind::kImage:
+      return object_key(kImageFolder, backup.manifest.image) == object.key;
+    case ObjectKind::kManifest:
+      return backup.name.key() == object.key;
+    case ObjectKind::kOwner:
+      break;
+  }
+  return false;
+}
+
+std::string describe_damage(const DamagedObject& object) {
+  return fmt::format("the object {} is {}", object.key, condition_name(object.condition));
+}
+
+}  // namespace andyx::server

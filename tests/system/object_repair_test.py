@@ -1,0 +1,170 @@
+"""A running cluster finds damaged objects, and uploads them again while it has their data."""
+
+import os
+import random
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from harness.seeds import seed
+
+from support.aging import metrics
+from support.backups import SMALL_CHUNKS, TIERED, Store, back_up, evict, fill, read, restore
+from support.nodes import Cluster, Node
+from support.servers import Servers
+from support.waiting import wait_for
+
+VERIFY_OFTEN = ("--backup-verify-interval-ms", "200")
+WAYS = ("missing", "truncated", "corrupt")
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Store:
+    return Store(tmp_path)
+
+
+def damage(path: Path, way: str, position: int) -> None:
+    content = bytearray(path.read_bytes())
+    if way == "missing":
+        path.unlink()
+    elif way == "truncated":
+        os.truncate(path, position)
+    else:
+        with path.open("r+b") as file:
+            file.seek(position)
+            file.write(bytes([content[position] ^ 1]))
+
+
+def problem(node: Node) -> str:
+    found = node.cli_json("backup", "status")["problem"]
+    return found["message"] if found else ""
+
+
+def has_content(path: Path, content: bytes) -> bool:
+    return path.exists() and path.read_bytes() == content
+
+
+def is_replaced(node: Node, path: Path) -> bool:
+    return any("no longer need" in line and path.name in line for line in node.log().splitlines())
+
+
+def test_each_damaged_object_is_repaired(servers: Servers, store: Store) -> None:
+    """The nightly run damages each object in all three ways, and other runs in one that the seed selects."""
+    rng = random.Random(seed())
+    node = servers.start_node(*store.options, *SMALL_CHUNKS, *VERIFY_OFTEN)
+    drill = servers.new_node(*store.options)
+    node.create_topic("t")
+    values = fill(node, "t", 14)
+    back_up(node)
+    permanent = store.objects("chunks") + store.objects("indexes")
+    assert len(permanent) >= 4
+    targets = [*permanent, "bundles", "metadata", "backups", "owner"]
+    first = rng.randrange(3)
+    cases = [
+        (target, way)
+        for index, target in enumerate(targets)
+        for way in (WAYS if os.environ.get("ANDYX_NIGHTLY") == "1" else [WAYS[(first + index) % 3]])
+    ]
+    rng.shuffle(cases)
+    for target, way in cases:
+        path = target if isinstance(target, Path) else store.objects(target)[-1]
+        content = path.read_bytes()
+        print(path.relative_to(store.path), way)
+        damage(path, way, rng.randrange(len(content)))
+        if target != "owner":  # which each backup checks
+            wait_for(lambda p=path, c=content: has_content(p, c) or is_replaced(node, p), "the repair")
+        assert all(each.exists() for each in permanent)
+        assert not isinstance(target, Path) or has_content(path, content)
+        backup = back_up(node)
+        assert problem(node) == ""
+        restore(drill, *store.options, "--read-only", "--backup", backup)
+        assert read(drill, "t") == values
+        drill.kill()
+
+
+def test_a_log_that_has_changed_is_uploaded_again(start_node: Callable[..., Node], store: Store) -> None:
+    node = start_node(*store.options, *SMALL_CHUNKS, *VERIFY_OFTEN)
+    node.create_topic("t")
+    values = fill(node, "t", 14)
+    back_up(node)
+    chunk, index = store.objects("chunks")[0], store.objects("indexes")[0]
+    node.stop()
+    chunk.unlink()
+    index.unlink()  # so nothing says what the chunk contained
+    node.start()
+    wait_for(lambda: is_replaced(node, chunk), "the new upload")
+    back_up(node)
+    restore(node, *store.options, "--take-over")
+    assert read(node, "t") == values
+
+
+def test_no_backup_is_consistent_until_the_repair(start_node: Callable[..., Node], store: Store) -> None:
+    node = start_node(*store.options, *SMALL_CHUNKS, *VERIFY_OFTEN)
+    node.create_topic("t")
+    values = fill(node, "t", 14)
+    back_up(node)
+    node.stop()
+    folder = store.objects("chunks")[0].parent
+    hidden = folder.rename(store.path.parent / "hidden")
+    folder.symlink_to("nowhere")  # its chunks are missing, and cannot be written
+    node.start()
+    wait_for(lambda: "cannot be written again" in problem(node), "the failed repair")
+    assert node.try_cli("backup", "create").returncode != 0
+    assert not node.cli_json("backup", "list")["backups"][-1]["consistent"]
+    assert metrics(node, "andyx_backup_problem", "object_damaged") == [1]
+    folder.unlink()
+    back_up(node)
+    assert [each.read_bytes() for each in sorted(folder.iterdir())] == [
+        each.read_bytes() for each in sorted(hidden.iterdir())
+    ]
+    restore(node, *store.options, "--take-over")
+    assert read(node, "t") == values
+
+
+def test_a_lost_tiered_chunk_is_reported_everywhere(start_node: Callable[..., Node], store: Store) -> None:
+    node = start_node(*store.options, *SMALL_CHUNKS)
+    node.create_topic("t", 1, *TIERED)
+    values = fill(node, "t", 14)
+    evict(node, "t")
+    node.restart()  # which empties its cache
+    wait_for(lambda: node.cli_json("backup", "status")["problem"] is None, "the first backup")
+    back_up(node)
+    chunk = store.objects("chunks")[0]
+    content = chunk.read_bytes()
+    damage(chunk, "corrupt", 100)  # only a reader notices this before the next pass
+    assert node.try_cli("--timeout", "1s", "read", "t").returncode != 0
+    assert "consumers on node 1 cannot read the offsets 0 to" in problem(node)
+    wait_for(lambda: "cannot be uploaded again" in problem(node), "the attempt to repair it")
+    assert chunk.name in node.log()
+    notes = " ".join(node.cli_json("cluster", "status")["notes"])
+    overview = [each["code"] for each in node.http("GET", "/api/v3/activities/problems")["problems"]]
+    for code, note in ("object_damaged", "damaged objects"), ("reader_stuck", "cannot read tiered messages"):
+        assert (note in notes, code in overview, metrics(node, "andyx_backup_problem", code)) == (True, True, [1])
+    assert "cluster_note" not in overview
+
+    # The other messages can still be restored, and the next controller knows of the damage.
+    assert chunk.name in node.try_cli("backup", "create").stderr
+    node.options += VERIFY_OFTEN
+    node.restart()
+    wait_for(lambda: "cannot be uploaded again" in problem(node), "the report")
+    assert node.log().count("an object of the newest backup is damaged") == 1
+    chunk.write_bytes(content)
+    wait_for(lambda: not problem(node), "the end of the problem")
+    assert read(node, "t") == values
+
+
+@pytest.mark.failover
+def test_the_next_controller_continues(start_cluster: Callable[..., Cluster], store: Store) -> None:
+    cluster = start_cluster(*store.options, *SMALL_CHUNKS)
+    cluster.create_topic("t", 1, "--replication-factor", "3")
+    fill(cluster.main_of("t"), "t", 14)
+    wait_for(lambda: cluster[1].cli_json("backup", "status")["verified_age_ms"] is not None, "the first pass")
+    back_up(cluster[1])
+    verified_ms = cluster[1].cli_json("backup", "status")["verified_age_ms"]
+    controller = cluster[cluster[1].cli_json("cluster", "status")["controller"]]
+    chunk = store.objects("chunks")[0]
+    content = chunk.read_bytes()
+    controller.kill()
+    chunk.unlink()
+    wait_for(lambda: has_content(chunk, content), "the repair")
+    assert cluster.running().cli_json("backup", "status")["verified_age_ms"] > verified_ms

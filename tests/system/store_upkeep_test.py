@@ -1,0 +1,121 @@
+"""Expiry with wrong clocks, sweeps that cannot delete, and empty clusters that find an owner late."""
+
+import os
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from compaction_settings_test import cli_error
+from support.aging import DAY_S, Clock, metrics
+from support.backups import SHORT_RETENTION, SMALL_CHUNKS, Store, back_up, fill, read, restore, wipe
+from support.nodes import Cluster, Node
+from support.servers import Servers
+from support.waiting import wait_for
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Store:
+    return Store(tmp_path)
+
+
+def backup_ids(node: Node) -> list[str]:
+    return [str(each["backup"]) for each in node.cli_json("backup", "list")["backups"]]
+
+
+def test_a_clock_that_is_ahead_expires_no_backup(servers: Servers, store: Store, tmp_path: Path) -> None:
+    node = servers.new_node(*store.options)
+    clock = Clock(tmp_path / "clock", node)
+    node.start()
+    taken = [back_up(node) for _ in range(3)]
+    node.stop()
+    # The sweep that follows the start deletes this, after the backups that it takes for expired.
+    stray = store.path / "metadata" / "000000000000-1"
+    stray.touch()
+    clock.set_ahead(365 * DAY_S)
+    node.start()
+    wait_for(lambda: not stray.exists(), "the sweep")
+    assert set(taken) <= set(backup_ids(node))
+
+
+@pytest.mark.parametrize("days", [365, -365])
+def test_backups_expire_after_a_wrong_clock(servers: Servers, store: Store, tmp_path: Path, days: int) -> None:
+    node = servers.new_node(*store.options, "--backup-interval-ms", "200", "--backup-retention-ms", "3s")
+    clock = Clock(tmp_path / "clock", node)
+    clock.set_ahead(days * DAY_S)
+    node.start()
+    began = time.monotonic()
+    wrong = back_up(node)
+    back_up(node)
+    clock.set_ahead(0)
+    later = back_up(node)
+    assert int(later) > int(wrong)
+    wait_for(lambda: wrong not in backup_ids(node), "the expiry")
+    assert time.monotonic() - began >= 3
+
+
+def test_a_sweep_skips_and_reports_a_protected_object(start_node: Callable[..., Node], store: Store) -> None:
+    held = store.path / "bundles" / "000000000000-1"
+    held.parent.mkdir()
+    held.touch()
+    if subprocess.run(["chattr", "+i", held], capture_output=True, check=False).returncode != 0:
+        pytest.skip("cannot make a file immutable")
+    try:
+        node = start_node(*store.options, *SMALL_CHUNKS, *SHORT_RETENTION)
+        node.create_topic("t")
+        fill(node, "t", 10, "personal")
+        back_up(node)
+        assert store.contains(b"personal")
+        node.cli("topic", "delete", "t", "--yes")
+        wait_for(lambda: not store.contains(b"personal"), "the sweep")
+        assert held.name in node.cli_json("backup", "status")["problem"]["message"]
+        assert held.name in node.log()
+        assert "deleted data is not leaving" in node.cli("cluster", "status")
+        assert "sweep_stalled" in [each["code"] for each in node.http("GET", "/api/v3/activities/problems")["problems"]]
+        assert metrics(node, "andyx_backup_problem", "sweep_stalled") == [1]
+        assert metrics(node, "andyx_backup_failing") == [0]
+    finally:
+        subprocess.run(["chattr", "-i", held], check=True)
+    wait_for(lambda: node.cli_json("backup", "status")["problem"] is None, "the end of the problem")
+    assert not held.exists()
+
+
+def test_a_damaged_manifest_does_not_stop_the_sweep(start_node: Callable[..., Node], store: Store) -> None:
+    node = start_node(*store.options, *SMALL_CHUNKS)
+    node.create_topic("t")
+    values = fill(node, "t", 10)
+    back_up(node)
+    node.stop()
+    for manifest in store.objects("backups"):
+        os.truncate(manifest, 30)
+    stray = store.path / "metadata" / "000000000000-1"
+    stray.touch()
+    node.start()
+    wait_for(lambda: not stray.exists(), "the sweep")
+    restore(node, *store.options, "--take-over")
+    assert read(node, "t") == values
+
+
+def test_an_empty_cluster_that_finds_the_owner_late_stops_writes(
+    servers: Servers, new_cluster: Callable[..., Cluster], store: Store, tmp_path: Path
+) -> None:
+    lost = servers.start_node(*store.options)
+    lost.create_topic("t")
+    values = fill(lost, "t", 3)
+    back_up(lost)
+    wipe(lost)
+    before = store.objects()
+    store.path.rename(tmp_path / "unmounted")
+    cluster = new_cluster(*store.options)
+    cluster.start()
+    cluster.create_topic("t", 3)
+    (tmp_path / "unmounted").rename(store.path)
+    for node in cluster:
+        wait_for(lambda one=node: "writes have stopped" in one.log(), "the check of the owner")
+        assert cli_error(node, "topic", "create", "other") == "wrong_cluster"
+        assert "backup restore" in node.try_cli("produce", "t", "new").stderr
+    assert store.objects() == before
+    restore(lost, *store.options, "--take-over")
+    assert read(lost, "t") == values
