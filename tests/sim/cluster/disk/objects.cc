@@ -18,6 +18,7 @@ namespace {
 
 struct Objects {
   std::map<std::string, SharedBytes> stored;
+  std::map<std::string, SharedBytes> damaged;  // with their correct contents
   StoreFault fault = StoreFault::kNone;
   Rng rng = random_stream("objects");
 };
@@ -34,8 +35,13 @@ class SimulatedStore final : public server::ObjectStore {
     for (const SharedBytes& part : parts)
       bytes.insert(bytes.end(), part.span().begin(), part.span().end());
     return write([key, content = SharedBytes::copy_of(bytes)] {
-      if (!objects().stored.emplace(key, content).second)
+      // A retry or a repair may write an object again, but only with the same contents.
+      Objects& store = objects();
+      const auto& known = store.damaged.contains(key) ? store.damaged : store.stored;
+      if (known.contains(key) && !std::ranges::equal(known.at(key).span(), content.span()))
         violation("object-overwritten", "{}", key);
+      count("objects.repaired", store.damaged.erase(key));
+      store.stored[key] = content;
       count("objects.written");
     });
   }
@@ -52,7 +58,9 @@ class SimulatedStore final : public server::ObjectStore {
     const auto found = objects().stored.find(key);
     if (found == objects().stored.end()) return std::nullopt;
     if (range) count("objects.blocks-read");
-    return range ? found->second.slice(range->position, range->bytes) : found->second;
+    if (!range) return found->second;
+    const std::uint64_t size = found->second.size(), start = std::min(range->position, size);
+    return found->second.slice(start, std::min(range->bytes, size - start));
   }
 
   Result<std::vector<server::ListedObject>> list(const std::string& folder,
@@ -78,6 +86,8 @@ class SimulatedStore final : public server::ObjectStore {
     if (!is_cancelled_) sleep(store.rng.below(5 * kMs));
     const bool responds =
         eventually(4 * kSecond, [&] { return is_cancelled_ || store.fault != StoreFault::kHang; });
+    if (store.fault == StoreFault::kThrottle && now() % (2'500 * kMs) < 1'500 * kMs)
+      return fail(ErrorCode::kObjectStoreUnavailable, "the simulated store is throttling");
     if (!responds || is_cancelled_ || store.fault == StoreFault::kOutage ||
         (store.fault == StoreFault::kFlaky && store.rng.one_in(15)))
       return fail(ErrorCode::kObjectStoreUnavailable, "the simulated store has failed");
@@ -86,7 +96,8 @@ class SimulatedStore final : public server::ObjectStore {
 
   Status write(const std::function<void()>& change) const {
     const Status arrived = travel();
-    if (!arrived && !is_cancelled_ && objects().rng.one_in(3))
+    if (!arrived && !is_cancelled_ && objects().fault != StoreFault::kThrottle &&
+        objects().rng.one_in(3))
       after(objects().rng.below(8 * kSecond), change);
     ANDYX_TRY(arrived);
     change();
@@ -99,6 +110,24 @@ class SimulatedStore final : public server::ObjectStore {
 }  // namespace
 
 void set_store_fault(StoreFault fault) { objects().fault = fault; }
+
+bool damage_object(const std::string& key, ObjectDamage damage) {
+  Objects& store = objects();
+  const auto found = store.stored.extract(key);
+  if (!found) return false;
+  store.damaged.emplace(key, found.mapped());
+  if (damage == ObjectDamage::kDelete) return true;
+  std::vector<std::uint8_t> bytes(found.mapped().span().begin(), found.mapped().span().end());
+  const std::size_t position = store.rng.below(bytes.size());
+  if (damage == ObjectDamage::kTruncate)
+    bytes.resize(position);
+  else
+    bytes[position] ^= 1U;
+  store.stored[key] = SharedBytes::copy_of(bytes);
+  return true;
+}
+
+bool is_object_damaged(const std::string& key) { return objects().damaged.contains(key); }
 
 std::unique_ptr<server::ObjectStore> connect_to_objects() {
   return std::make_unique<SimulatedStore>();

@@ -77,7 +77,9 @@ Choices choose_run(const ScenarioOptions& options) {
     if (kind.name.ends_with("one-of-disks") || kind.is_disk_drill()) plan.has_several_disks = true;
     if (kind.name == "removed-broker-returns") plan.has_spare_broker = true;
     if (kind.name == "reset-main" || kind.name == "probe-main") plan.probes_mains = true;
-    if (kind.name == "failing-store" || kind.name == "lost-cluster") plan.has_object_store = true;
+    if (kind.name == "failing-store" || kind.name == "damaged-object" ||
+        kind.name == "lost-cluster")
+      plan.has_object_store = true;
     if (kind.name == "two-wiped-disks") plan.recovers_metadata = true;
     if (kind.name == "idle" || kind.name == "long-stop") plan.skips_days = true;
     if (kind.name == "lost-follower") plan.hits_only_followers = choices.faults.size() == 1;

@@ -68,7 +68,8 @@ Cluster::Cluster(const Plan& plan)
     config.object_store.url = "s3://simulated";
     config.backup = {.chunk_bytes = rng.between(1'000, 20'000),
                      .interval_ms = rng.between(700, 4'000),
-                     .retention_ms = rng.one_in(2) ? rng.between(4'000, 30'000) : 86'400'000};
+                     .retention_ms = rng.one_in(2) ? rng.between(4'000, 30'000) : 86'400'000,
+                     .verify_interval_ms = random_stream("verification").between(5'000, 15'000)};
   }
   for (NodeId id = 1; id <= full_machines_ + (plan.has_spare_broker ? 1 : 0); ++id) {
     config.node_id = id;

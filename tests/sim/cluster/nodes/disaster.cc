@@ -9,6 +9,7 @@
 #include "tests/sim/cluster/disk/objects.h"
 #include "tests/sim/cluster/kafka/offset_checker.h"
 #include "tests/sim/cluster/kafka/topic_identities.h"
+#include "tests/sim/cluster/nodes/damaged_object.h"
 #include "tests/sim/cluster/runtime/history.h"
 
 namespace andyx::simulation {
@@ -29,6 +30,7 @@ void check_restores(Cluster& cluster, World& world, server::Position first_versi
   std::vector<server::BackupName> backups = server::list_backups(*connect_to_objects()).value();
   count("backups.inconsistent",
         std::erase_if(backups, [](const auto& name) { return !name.consistent; }));
+  count("backups.damaged", std::erase_if(backups, needs_damaged_object));
   count("backups.consistent", backups.size());
   while (server::load_backup(*connect_to_objects(), backups.front()).value().image->position <
          first_version)

@@ -7,6 +7,7 @@
 #include "server/broker/partition/partition.h"
 #include "tests/sim/cluster/disk/objects.h"
 #include "tests/sim/cluster/kafka/main_probe.h"
+#include "tests/sim/cluster/nodes/damaged_object.h"
 #include "tests/sim/cluster/nodes/disaster.h"
 #include "tests/sim/cluster/nodes/drills.h"
 #include "tests/sim/cluster/nodes/total_corruption.h"
@@ -468,7 +469,7 @@ bool wipe_two_disks(const Fault& fault) {
 }
 
 bool break_store(const Fault& fault) {
-  set_store_fault(static_cast<StoreFault>(fault.rng.between(1, 3)));
+  set_store_fault(static_cast<StoreFault>(fault.rng.between(1, 4)));
   fault.hold("the object store", 10 * kSecond);
   set_store_fault(StoreFault::kNone);
   return true;
@@ -669,6 +670,7 @@ std::span<const FaultKind> fault_kinds() {
       {"lost-follower", lose_follower, kFromHealthy, 0, kMany, 3},
       {"dead-node", replace_dead_node, kReplacement, 100, 2, 3},
       {"failing-store", break_store, kAny, 150},
+      {"damaged-object", damage_stored_object, kAlone, 80, 4},
       {"lost-cluster", lose_cluster, kDisaster, 150, 1, 1, true},
 
       {"move", operate<&Operator::move>, kAny, 500, kMany, 1, true},
