@@ -190,3 +190,38 @@ groups:
         annotations:
           summary: "No attempt has given a consistent backup for 15 minutes"
           action: "Run andyx-cli backup status for the cause and the remedy. See docs/operate/backups.md."
+      - alert: AndyXObjectDamaged
+        expr: max(andyx_backup_problem{job="andyx", problem="object_damaged"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The object store has a damaged object that the cluster has not repaired"
+          action: "Run andyx-cli backup status for the object and the remedy. See docs/operate/backups.md."
+      - alert: AndyXTieredReaderStuck
+        expr: max(andyx_backup_problem{job="andyx", problem="reader_stuck"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Consumers cannot read tiered messages"
+          action: "Run andyx-cli backup status for the object and its offsets. See docs/operate/backups.md."
+      - alert: AndyXSweepStalled
+        expr: max(andyx_backup_problem{job="andyx", problem="sweep_stalled"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Deleted data is not leaving the object store"
+          action: "Run andyx-cli backup status for the cause and the remedy. See docs/operate/backups.md."
+      - alert: AndyXVerificationStalled
+        expr: max(andyx_backup_problem{job="andyx", problem="verification_stalled"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The objects of the newest backup are not being verified"
+          action: "Run andyx-cli backup status for the cause and the remedy. See docs/operate/backups.md."
+      - alert: AndyXBackupStateUnknown
+        expr: max(andyx_backup_problem{job="andyx", problem="backup_state_unknown"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The controller does not know the whole state of backups"
+          action: "Run andyx-cli backup status to see what is missing. See docs/operate/backups.md."

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/api/released_calls.h"
+#include "server/backup/backups.h"
 #include "server/base/storage_trouble.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/loop_load.h"
@@ -84,6 +85,7 @@ ClusterOverview overview_of(CoreLoop& here, Members members, std::string silence
   view.facts.without_controller_ms = without_controller_ms(node);
   view.facts.self = node.config.node_id;
   view.facts.hold = node.hold.reason();
+  if (const auto health = backup_health(node)) view.facts.backup_notes = health->notes();
   view.metadata_store =
       node.metadata_store.empty() ? describe_voters(*view.image, view.facts) : node.metadata_store;
   if (node.cluster != nullptr) {

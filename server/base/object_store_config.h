@@ -21,6 +21,7 @@ struct BackupConfig {
   std::uint64_t chunk_bytes = 32 * limits::kMiB;
   std::uint64_t interval_ms = 60'000;
   std::uint64_t retention_ms = 86'400'000;
+  std::uint64_t verify_interval_ms = 7 * 86'400'000ULL;
 };
 
 // Returns the memory for the cache of chunks. Uploads get as much again.

@@ -51,15 +51,32 @@ void write_erasure(MetricText& text, const storage::ErasureStatus& erasure) {
 }
 
 void write_backups(MetricText& text, const Node& node, const NodeMeasures& measures) {
-  const auto state = node.backups ? node.backups->controller().state() : std::nullopt;
+  const auto health = backup_health(node);
+  const auto add_age = [&](TimeUs time_us) {
+    text.add(static_cast<double>(health->state.now_us - time_us) / 1e6);
+  };
   text.family("andyx_backup_age_seconds", kGauge,
               "Age of the newest consistent backup. Only the controller reports it.");
-  if (state && state->last_backup != 0)
-    text.add(static_cast<double>(net::wall_time_us() - state->backed_up_us) / 1e6);
+  if (health && health->state.last_backup != 0) add_age(health->state.backed_up_us);
   text.family(
       "andyx_backup_failing", kGauge,
       "1 if the latest attempt gave no consistent backup, otherwise 0. Only the controller reports it.");
-  if (state) text.add(state->problem.empty() ? 0 : 1);
+  if (health && (health->state.attempted_us != 0 || health->has(kBackupFailing)))
+    text.add(health->has(kBackupFailing) ? 1 : 0);
+  text.family(
+      "andyx_backup_problem", kGauge,
+      "1 if the backups or the object store have this problem, otherwise 0. Only the controller reports it.");
+  for (const BackupProblemKind& kind : kBackupProblemKinds) {
+    if (health) text.add(health->has(kind) ? 1 : 0, {{"problem", kind.code}});
+  }
+  text.family(
+      "andyx_backup_verified_age_seconds", kGauge,
+      "Time since the last complete reading of the newest backup began. Only the controller reports it.");
+  if (health && health->state.verified_us != 0) add_age(health->state.verified_us);
+  text.family(
+      "andyx_backup_sweep_age_seconds", kGauge,
+      "Time since a sweep last deleted all obsolete objects, without downtime. Only the controller reports it.");
+  if (health && health->sweep_age_ms) text.add(static_cast<double>(*health->sweep_age_ms) / 1e3);
   std::uint64_t pending = 0, remote = 0;
   for (const auto& [id, topic] : measures.topics) {
     pending += topic.backup_pending_bytes;

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 #include "server/core/backup/chunk_index.h"
+#include "server/core/backup/store_upkeep.h"
 
 namespace andyx::server {
 
@@ -38,6 +39,7 @@ struct Manifest {
   ObjectId image{};
   std::vector<LogBackup> logs{};    // by partition
   std::vector<ObjectId> bundles{};  // in the order in which a restore applies them
+  StoreUpkeep upkeep{};
 
   const LogBackup* find(PartitionId partition) const;
 };
