@@ -8,11 +8,9 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <string>
 #include <utility>
 #include <vector>
 #include "protocol/base/try.h"
-#include "server/backup/catalog.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/group/group_coordinator.h"
 #include "server/broker/over_mains.h"
@@ -21,12 +19,6 @@
 namespace andyx::server {
 
 struct BackupAgent::Cut {
-  struct Adoption {
-    MainEpoch main_epoch = 0;
-    LogBackup backup;
-    ChunkSpan evicted;
-  };
-
   std::uint64_t id = 0, controller_epoch = 0;
   std::atomic<bool> is_cancelled = false;
   std::atomic<std::uint64_t> pending_bytes = 0;
@@ -72,8 +64,7 @@ std::vector<std::shared_ptr<GroupCoordinator>> coordinators_on(CoreLoop& loop) {
 
 }  // namespace
 
-BackupAgent::BackupAgent(Node& node)
-    : node_(node), writers_(node.remote->threads / 2, 100'000, "andyx-put") {}
+BackupAgent::BackupAgent(Node& node) : node_(node), uploads_(*node.remote) {}
 
 void BackupAgent::stop() {
   std::unique_lock lock(mutex_);
@@ -81,7 +72,7 @@ void BackupAgent::stop() {
   lock.unlock();
   if (last) cancel(*last);
   uploader_.stop();
-  writers_.stop();
+  uploads_.writers.stop();
 }
 
 void BackupAgent::cancel(Cut& cut) {
@@ -206,111 +197,24 @@ std::function<Status(std::size_t)> BackupAgent::pace_for(Cut& cut, bool is_urgen
   };
 }
 
-// A backlog can use up the time of an upload, so the partitions with the fewest in-sync replicas go
-// first, and those that keep failing go last.
-std::vector<const LogBackup*> BackupAgent::upload_order(const BackupRequest& request) const {
-  const auto image = node_.controller->image();
-  std::vector<const LogBackup*> order;
-  order.reserve(request.logs.size());
-  for (const LogBackup& log : request.logs) order.push_back(&log);
-  std::ranges::stable_sort(order, {}, [&](const LogBackup* log) {
-    const PartitionRef* const ref =
-        image->loads.replicas_of(node_.config.node_id).find(log->partition);
-    return std::pair(failures_.has(log->partition),
-                     ref == nullptr ? 0 : image->partition(*ref).in_sync.size());
-  });
-  return order;
-}
-
 Result<BackupResponse> BackupAgent::upload(Cut& cut, const BackupRequest& request) {
-  constexpr std::uint64_t kMaxTailAgeMs = 3'600'000;
   std::unique_lock lock(cut.mutex);
   std::map<PartitionId, LogCut> logs = std::exchange(cut.logs, {});
   lock.unlock();
-  RemoteStorage& remote = *node_.remote;
-  remote.store->lower_thread_priority();
-  ANDYX_TRY(check_owner(*remote.store, request.owner, node_.cluster_id.text()));
-  UploadQueue queue(remote, writers_, request.backup);
-  const TimeUs tail_us =
-      static_cast<TimeUs>(std::min(node_.config.backup.retention_ms, kMaxTailAgeMs)) * 1'000;
-  const UploadContext context{
-      .shard = *node_.shard,
-      .store = *remote.store,
-      .cache = remote.cache,
-      .queue = queue,
-      .chunk_bytes = std::min(node_.config.backup.chunk_bytes, remote.buffer_bytes / 4),
-      .now_us = request.time_us,
-      .tails_from_us = request.time_us / tail_us * tail_us,
-      .copies_from_us =
-          request.time_us - static_cast<TimeUs>(node_.config.erase_within_ms / 2) * 1'000,
-      .deadline = net::steady_now() + kUploadTime,
-      .pace = pace_for(cut, request.is_urgent)};
-  BackupResponse response;
-  std::map<PartitionId, Cut::Adoption> adoptions;
-  std::map<PartitionId, Offset> evictions;
-  std::map<PartitionId, std::pair<std::string, std::chrono::nanoseconds>> attempts;  // names, times
-  const auto report = [&](const std::string& name, const Error& error) {
-    response.state.set_problem(error);
-    response.state.problem.insert(0, "cannot back up " + name + ": ");
-  };
-  failures_.keep_only(request.logs);
-  for (const LogBackup* next : upload_order(request)) {
-    if (!queue.status()) break;
-    const LogBackup& previous = *next;
-    const auto taken = logs.extract(previous.partition);  // which unpins it after its upload
+  node_.remote->store->lower_thread_priority();
+  NodeUpload round(
+      node_, uploads_, request, [&cut] { return !cut.is_cancelled; },
+      pace_for(cut, request.is_urgent));
+  ANDYX_TRY(round.check_store_owner());
+  for (const LogBackup* previous : round.order()) {
+    auto taken = logs.extract(previous->partition);
     if (!taken || cut.is_cancelled) return backup_was_cancelled();
-    const LogCut& log = taken.mapped();
-    const net::Instant began = net::steady_now();
-    const Status is_due = request.is_urgent ? Status() : failures_.check_due(log.partition, began);
-    if (failures_.has(log.partition)) queue.expect_failure(log.partition);
-    const Result<UploadedLog> uploaded =
-        is_due ? upload_log(context, log, previous) : std::unexpected(is_due.error());
-    const net::Instant ended = net::steady_now();
-    if (uploaded) attempts[log.partition] = {log.name, ended - began};
-    if (!uploaded) {
-      if (is_due && !cut.is_cancelled)
-        failures_.add(log.partition, uploaded.error(), ended - began, ended);
-      report(log.name, uploaded.error());
-      // A corrupt range may wait for a repair from the chunks.
-      if (uploaded.error().code == ErrorCode::kCorrupt && previous.start <= log.start)
-        adoptions[log.partition] = {log.main_epoch, previous, {}};
-      continue;
-    }
-    if (uploaded->backup.end < log.end)
-      response.state.set_problem(
-          {.code = ErrorCode::kOverloaded,
-           .message = "the upload of " + log.name + " is still catching up",
-           .specific_remedy =
-               "Wait while the pending bytes fall. If they rise, the store is too slow."});
-    response.logs.push_back(uploaded->backup);
-    response.is_root = response.is_root || uploaded->is_root;
-    adoptions[log.partition] = {log.main_epoch, uploaded->backup, {}};
-    if (log.pin && uploaded->evict_below > log.pin->start)
-      evictions[log.partition] = uploaded->evict_below;
+    round.add(std::move(taken.mapped()), *previous);
   }
-  const std::map<PartitionId, Error>& failed = queue.failed();
-  for (const auto& [id, attempt] : attempts) {
-    const auto failure = failed.find(id);
-    if (failure == failed.end()) {
-      failures_.forget(id);
-      continue;
-    }
-    failures_.add(id, failure->second, attempt.second, net::steady_now());
-    report(attempt.first, failure->second);
-    adoptions.erase(id);
-    evictions.erase(id);
-  }
-  std::erase_if(response.logs,
-                [&](const LogBackup& log) { return failed.contains(log.partition); });
-  const auto bundles = queue.finish();
-  ANDYX_TRY(bundles);
-  response.bundles = *bundles;
-  for (const auto& [id, below] : evictions)
-    adoptions[id].evicted = RemoteLog(&remote.cache, adoptions[id].backup.remote())
-                                .chunks_below(below)
-                                .value_or(ChunkSpan{});
+  BackupResponse response = round.finish();
   lock.lock();
-  cut.adoptions = std::move(adoptions);
+  if (cut.is_cancelled) return backup_was_cancelled();
+  cut.adoptions = round.take_adoptions();
   return response;
 }
 

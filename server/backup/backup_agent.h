@@ -4,22 +4,17 @@
 // Thread: any core loop, where `done` is called too. The upload has its own threads.
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
-#include "server/backup/log_upload.h"
-#include "server/backup/upload_failures.h"
+#include "server/backup/node_upload.h"
 #include "server/core/backup/backup_messages.h"
 
 namespace andyx::server {
 
 class CoreLoop;
 struct Node;
-
-// How long an upload works on a backlog before it reports its progress.
-inline constexpr std::chrono::minutes kUploadTime{2};
 
 class BackupAgent {
  public:
@@ -38,15 +33,14 @@ class BackupAgent {
                        const std::shared_ptr<Gathering>& gathering);
   static void visit_main(Partition& main, BackupStep step, Cut* cut, BackupResponse& response);
   Result<BackupResponse> upload(Cut& cut, const BackupRequest& request);
-  std::vector<const LogBackup*> upload_order(const BackupRequest& request) const;
   std::function<Status(std::size_t)> pace_for(Cut& cut, bool is_urgent);
 
   Node& node_;
   std::mutex mutex_;
   net::Condition cancelled_;
   std::shared_ptr<Cut> cut_;
-  UploadFailures failures_;  // of the uploader
-  ReadPool writers_, uploader_{1, 16, "andyx-upload"};
+  UploadState uploads_;  // of the uploader
+  ReadPool uploader_{1, 16, "andyx-upload"};
 };
 
 }  // namespace andyx::server

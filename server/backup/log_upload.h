@@ -4,6 +4,9 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <vector>
+#include "server/backup/block_reader.h"
 #include "server/backup/log_cut.h"
 #include "server/backup/upload_queue.h"
 
@@ -11,11 +14,15 @@ namespace andyx::server {
 
 struct UploadContext {
   storage::StorageShard& shard;
-  ObjectStore& store;
+  ObjectStore& store;  // for reading
   ChunkCache& cache;
   UploadQueue& queue;
+  BlockBuffers& buffers;
+  std::uint64_t& merge_bytes;  // what this backup may still upload a second time
   std::size_t chunk_bytes = 0;
+  bool is_urgent = false;  // an operator has requested the backup
   TimeUs now_us = 0;
+  TimeUs tail_us = 0;         // how long a tail lasts, which is normally an hour
   TimeUs tails_from_us = 0;   // an older tail is replaced, so that old bundles are not needed
   TimeUs copies_from_us = 0;  // an older copy of a log that was compacted since is replaced
   net::Instant deadline;      // after which a log with a backlog stays incomplete
@@ -24,11 +31,18 @@ struct UploadContext {
 
 struct UploadedLog {
   LogBackup backup;
-  Offset evict_below = 0;
-  bool is_root = false;  // see BackupName
+  // The chunks whose batches may leave the disks once they have been verified, or none.
+  ChunkSpan evicted{};
+  bool is_root = false;            // see BackupName
+  std::vector<LogBackup> steps{};  // the state after each new chunk, without a tail
+
+  // Returns what counts if the chunks from `stored_below` on or a bundle have not been stored, or
+  // nothing if `previous` has more.
+  std::optional<LogBackup> stored_part(const LogBackup& previous, Offset stored_below) const;
 };
 
-// `previous` is what the last backup has of the partition, if anything.
+// `previous` is what the last backup has of the partition, if anything. The result is valid only if
+// the queue reports no failure for the partition.
 Result<UploadedLog> upload_log(const UploadContext& context, const LogCut& cut,
                                const LogBackup& previous);
 

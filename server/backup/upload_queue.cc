@@ -1,94 +1,134 @@
 #include "server/backup/upload_queue.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <mutex>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
-#include "protocol/base/try.h"
+#include "server/base/log.h"
 #include "server/core/backup/object_encoding.h"
+#include "server/objects/patient_store.h"
 
 namespace andyx::server {
 
-void UploadQueue::expect_failure(PartitionId partition) {
-  const std::scoped_lock lock(mutex_);
-  expected_.insert(partition);
+std::vector<SharedBytes> encode_chunk(const ChunkIndex& index, std::vector<SharedBytes> blocks) {
+  const std::uint64_t footer_bytes = blocks.emplace_back(encode_object(index)).size();
+  blocks.push_back(SharedBytes::copy_of(
+      {reinterpret_cast<const std::uint8_t*>(&footer_bytes), sizeof footer_bytes}));
+  return blocks;
 }
 
 Status UploadQueue::add_chunk(PartitionId partition, const ChunkIndex& index,
                               std::vector<SharedBytes> blocks) {
-  const SharedBytes footer = encode_object(index);
-  const std::uint64_t footer_bytes = footer.size();
-  blocks.push_back(footer);
-  blocks.push_back(SharedBytes::copy_of(
-      {reinterpret_cast<const std::uint8_t*>(&footer_bytes), sizeof footer_bytes}));
-  ANDYX_TRY(put(partition, chunk_key(kChunkFolder, index.chunk), std::move(blocks)));
-  return put(partition, chunk_key(kIndexFolder, index.chunk), {footer});
-}
-
-Status UploadQueue::add_section(BundleSection section) {
-  bundle_bytes_ += sizeof section + section.batches.size() + section.positions.size();
-  bundle_.sections.push_back(std::move(section));
-  // Encoding needs several copies.
-  return bundle_bytes_ < remote_.buffer_bytes / 32 ? Status() : close_bundle();
-}
-
-Status UploadQueue::close_bundle() {
-  if (std::exchange(bundle_bytes_, 0) == 0) return {};
-  bundles_.push_back(new_id());
-  return put(0, object_key(kBundleFolder, bundles_.back()),
-             {encode_object(std::exchange(bundle_, {}))});
-}
-
-Result<std::vector<ObjectId>> UploadQueue::finish() {
-  ANDYX_TRY(close_bundle());
-  ANDYX_TRY(wait_for(0));
-  return bundles_;
-}
-
-// The caller of these two holds the mutex.
-Status UploadQueue::status_of(PartitionId partition) const {
-  const auto found = failed_.find(partition);
-  return found == failed_.end() ? status_ : Status(std::unexpected(found->second));
-}
-
-void UploadQueue::record_failure(PartitionId partition, const Error& error) {
-  constexpr int kMaxUnexpectedFailures = 3;
-  if (!status_) return;
-  if (partition != 0 && failed_.emplace(partition, error).second && !expected_.contains(partition))
-    ++unexpected_failures_;
-  if (partition == 0 || unexpected_failures_ == kMaxUnexpectedFailures)
-    status_ = std::unexpected(error);
-}
-
-Status UploadQueue::put(PartitionId partition, std::string key, std::vector<SharedBytes> parts) {
-  std::size_t bytes = 64 * limits::kKiB;  // so that the number of small objects is limited too
-  for (const SharedBytes& part : parts) bytes += part.size();
-  ANDYX_TRY(wait_for(remote_.buffer_bytes / 2));
-  const std::scoped_lock lock(mutex_);
-  const bool is_queued = writers_.submit(
-      [this, partition, bytes, key = std::move(key), parts = std::move(parts)]() mutable {
-        remote_.store->lower_thread_priority();
-        std::unique_lock held(mutex_);
-        Status stored = status_of(partition);
-        held.unlock();
-        if (stored) stored = remote_.store->put(key, std::exchange(parts, {}));
-        held.lock();
-        if (!stored) record_failure(partition, stored.error());
-        bytes_in_flight_ -= bytes;
-        written_.notify_all();
-      });
-  if (is_queued)
-    bytes_in_flight_ += bytes;
-  else
-    status_ = fail(ErrorCode::kShuttingDown, "the node is shutting down");
+  const ChunkSpan& chunk = index.chunk;
+  submit(chunk.end_byte - chunk.first_byte, [this, partition, chunk,
+                                             may_fail = expected_.contains(partition),
+                                             parts = encode_chunk(index, std::move(blocks))] {
+    Status stored = status_of(partition);
+    if (stored) stored = status();
+    const bool is_tried = stored.has_value();
+    if (stored) stored = put(chunk_key(kChunkFolder, chunk), parts, may_fail);
+    if (stored)
+      stored = put(chunk_key(kIndexFolder, chunk), std::span(parts).last(2).first(1), may_fail);
+    if (stored) return;
+    const std::scoped_lock lock(mutex_);
+    Failure& failure = failed_.try_emplace(partition, Failure{stored.error()}).first->second;
+    failure.stored_below = std::min(failure.stored_below, chunk.from);
+    if (is_tried && !std::exchange(failure.is_own, true) && !may_fail)
+      count_failure(stored.error());
+  });
   return status_of(partition);
 }
 
-Status UploadQueue::wait_for(std::size_t max_bytes_in_flight) {
+Status UploadQueue::add_section(BundleSection section) {
+  const PartitionId partition = section.partition;
+  if (Status failed = status_of(partition); !failed) return failed;
+  bundle_bytes_ += sizeof section + section.batches.size() + section.positions.size();
+  bundle_.sections.push_back(std::move(section));
+  // Encoding needs several copies.
+  if (bundle_bytes_ >= remote_.buffer_bytes / 32) close_bundle();
+  return status_of(partition);
+}
+
+void UploadQueue::close_bundle() {
+  if (std::exchange(bundle_bytes_, 0) == 0) return;
+  std::set<PartitionId> partitions;
+  for (const BundleSection& section : bundle_.sections) partitions.insert(section.partition);
+  const ObjectId id = new_id();
+  std::unique_lock lock(mutex_);
+  bundles_.push_back(id);
+  lock.unlock();
+  SharedBytes bytes = encode_object(std::exchange(bundle_, {}));
+  const std::size_t size = bytes.size();
+  submit(size, [this, id, partitions = std::move(partitions), bytes = std::move(bytes)] {
+    const Status stored = put(object_key(kBundleFolder, id), std::span(&bytes, 1), false);
+    if (stored) return;
+    const std::scoped_lock held(mutex_);
+    std::erase(bundles_, id);
+    for (const PartitionId partition : partitions)
+      failed_.try_emplace(partition, Failure{stored.error()});
+    count_failure(stored.error());
+  });
+}
+
+std::vector<ObjectId> UploadQueue::finish() {
+  close_bundle();
+  wait_for(0);
+  return bundles_;
+}
+
+Status UploadQueue::status_of(PartitionId partition) {
+  const std::scoped_lock lock(mutex_);
+  const auto found = failed_.find(partition);
+  return found == failed_.end() ? Status() : std::unexpected(found->second.error);
+}
+
+Status UploadQueue::status() {
+  const std::scoped_lock lock(mutex_);
+  return status_;
+}
+
+// The caller holds the mutex.
+void UploadQueue::count_failure(const Error& error) {
+  constexpr int kMaxUnexpectedFailures = 3;
+  if (++unexpected_failures_ == kMaxUnexpectedFailures) status_ = std::unexpected(error);
+}
+
+Status UploadQueue::put(const std::string& key, std::span<const SharedBytes> parts, bool may_fail) {
+  const auto warn = [this](const StoreRetry& retry) {
+    if (retry.elapsed >= kShortUploadPatience && !has_warned_.exchange(true))
+      log::warn("a backup is waiting for the object store",
+                {{"error", retry.error.message}, {"remedy", retry.error.remedy()}});
+  };
+  PatientStore store(*remote_.store,
+                     {.duration = may_fail ? kShortUploadPatience : kWritePatience,
+                      .is_wanted = [this] { return is_wanted_() && status().has_value(); },
+                      .on_retry = warn});
+  return store.put(key, parts);
+}
+
+void UploadQueue::submit(std::size_t bytes, ReadPool::Job write) {
+  bytes += 64 * limits::kKiB;  // so that the number of small objects is limited too
+  wait_for(remote_.buffer_bytes / 2);
+  std::unique_lock lock(mutex_);
+  bytes_in_flight_ += bytes;
+  lock.unlock();
+  ReadPool::Job job = [this, bytes, write = std::move(write)]() mutable {
+    remote_.store->lower_thread_priority();
+    std::exchange(write, nullptr)();  // which also releases its buffers
+    const std::scoped_lock held(mutex_);
+    bytes_in_flight_ -= bytes;
+    written_.notify_all();
+  };
+  // The pool stops only after the store was canceled, so the job then fails immediately.
+  if (!writers_.submit(std::move(job))) job();  // NOLINT(bugprone-use-after-move): see ReadPool
+}
+
+void UploadQueue::wait_for(std::size_t max_bytes_in_flight) {
   std::unique_lock lock(mutex_);
   written_.wait(lock, [&] { return bytes_in_flight_ <= max_bytes_in_flight; });
-  return status_;
 }
 
 }  // namespace andyx::server

@@ -1,10 +1,14 @@
 // Writes the objects of one node's part of a backup, several at a time, within a number of bytes.
-// A failed chunk fails only its partition. After any other failure, or if the chunks of several
-// partitions fail unexpectedly, it writes nothing more.
+// A write is repeated for minutes while the store throttles or fails. If it still fails, that
+// affects only the partitions in its object. After several unexpected failures, the queue accepts
+// no more chunks, and repeats no write.
 //
 // Thread: one that may block. It waits for its writes when it is destroyed.
 #pragma once
 
+#include <atomic>
+#include <chrono>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <set>
@@ -15,50 +19,66 @@
 
 namespace andyx::server {
 
+// How long a request is repeated. The second applies to reads, and to the chunks of a partition
+// that failed in the previous backup, so that it does not delay every backup for minutes.
+inline constexpr std::chrono::seconds kWritePatience{180}, kShortUploadPatience{15};
+
 class UploadQueue {
  public:
-  UploadQueue(RemoteStorage& remote, ReadPool& writers, BackupId backup)
-      : remote_(remote), writers_(writers), backup_(backup) {}
-  ~UploadQueue() { (void)wait_for(0); }
+  struct Failure {
+    Error error{};
+    Offset stored_below = kNoOffset;  // the partition's chunks that end up to here are stored
+    bool is_own = false;              // the store has rejected one of these chunks
+  };
+
+  UploadQueue(RemoteStorage& remote, ReadPool& writers, BackupId backup,
+              std::function<bool()> is_wanted)
+      : remote_(remote), writers_(writers), backup_(backup), is_wanted_(std::move(is_wanted)) {}
+  ~UploadQueue() { wait_for(0); }
   UploadQueue(const UploadQueue&) = delete;
   UploadQueue& operator=(const UploadQueue&) = delete;
 
   BackupId backup() const { return backup_; }
   ObjectId new_id() const { return {backup_, net::environment().random()}; }
 
-  void expect_failure(PartitionId partition);  // before its first chunk
+  void expect_failure(PartitionId partition) { expected_.insert(partition); }  // before its chunks
+  // These two return the partition's status, which can still change.
   Status add_chunk(PartitionId partition, const ChunkIndex& index, std::vector<SharedBytes> blocks);
   Status add_section(BundleSection section);
-  // Returns the bundles once everything is stored.
-  Result<std::vector<ObjectId>> finish();
-  // Waits for the writes in flight, and returns the partitions whose chunks have failed.
-  const std::map<PartitionId, Error>& failed() {
-    (void)wait_for(0);
-    return failed_;
-  }
-  Status status() { return wait_for(SIZE_MAX); }
+  Status status_of(PartitionId partition);
+  // Returns the reason if the queue accepts no more chunks.
+  Status status();
+
+  // Waits for all writes, and returns the bundles that are stored.
+  std::vector<ObjectId> finish();
+  // Returns the partitions of which something is not stored. Call it after finish().
+  const std::map<PartitionId, Failure>& failed() const { return failed_; }
 
  private:
-  Status put(PartitionId partition, std::string key,
-             std::vector<SharedBytes> parts);  // 0: a bundle
-  Status status_of(PartitionId partition) const;
-  void record_failure(PartitionId partition, const Error& error);
-  Status close_bundle();
-  Status wait_for(std::size_t max_bytes_in_flight);
+  void close_bundle();
+  void submit(std::size_t bytes, ReadPool::Job write);
+  Status put(const std::string& key, std::span<const SharedBytes> parts, bool may_fail);
+  void count_failure(const Error& error);
+  void wait_for(std::size_t max_bytes_in_flight);
 
   RemoteStorage& remote_;
   ReadPool& writers_;
   const BackupId backup_;
+  const std::function<bool()> is_wanted_;
   Bundle bundle_;
   std::size_t bundle_bytes_ = 0;
-  std::vector<ObjectId> bundles_;
-  std::mutex mutex_;
+  std::set<PartitionId> expected_;
+  std::atomic<bool> has_warned_ = false;
+  std::mutex mutex_;  // for the following
   net::Condition written_;
   std::size_t bytes_in_flight_ = 0;
+  std::vector<ObjectId> bundles_;
   Status status_;
-  std::map<PartitionId, Error> failed_;
-  std::set<PartitionId> expected_;
+  std::map<PartitionId, Failure> failed_;
   int unexpected_failures_ = 0;
 };
+
+// Returns the parts of the object in chunks/. The last but one is also the object in indexes/.
+std::vector<SharedBytes> encode_chunk(const ChunkIndex& index, std::vector<SharedBytes> blocks);
 
 }  // namespace andyx::server

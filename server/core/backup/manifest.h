@@ -11,6 +11,24 @@
 
 namespace andyx::server {
 
+// How current the backup of a compacted log is. Other members follow it, so none can be added.
+struct CompactedCopy {
+  Offset clean = 0;      // see CompactionMarks
+  TimeUs copied_us = 0;  // when the log was last uploaded from its start
+  bool operator==(const CompactedCopy&) const = default;
+};
+
+// The last chunks of a log, if a later backup is going to replace them with one. No replica evicts
+// their batches, so a merge reads only the disk, and never changes a remote range. A node of
+// version 0.4.0 drops these fields, which makes the chunks permanent.
+struct SmallChunks {
+  std::uint32_t count = 0;
+  Offset from = 0;
+  std::uint64_t bytes = 0;
+  TimeUs since_us = 0;  // the start of the hour in which the first one was written
+  bool operator==(const SmallChunks&) const = default;
+};
+
 // What a backup has of one partition: chunks, and then a tail in bundles.
 struct LogBackup {
   PartitionId partition = 0;
@@ -24,8 +42,8 @@ struct LogBackup {
   TimeUs tail_began_us = 0;  // 0: the next backup must begin another tail
   std::uint64_t positions_hash = 0;
   Offset local_from = 0;  // a replica needs the batches from here on on its disk
-  Offset clean = 0;       // see CompactionMarks
-  TimeUs copied_us = 0;   // when the log was last uploaded from its start
+  CompactedCopy compacted{};
+  SmallChunks small_chunks{};
 
   RemoteRange remote() const { return {start, chunks}; }
   bool needs(ObjectId bundle) const {
