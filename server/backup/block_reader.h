@@ -35,14 +35,13 @@ class BlockBuffers {
  public:
   explicit BlockBuffers(std::size_t max_bytes) : max_bytes_(max_bytes) {}
 
+  SharedBytes allocate(std::size_t bytes);
   // Returns the concatenation of `parts`.
   SharedBytes join(std::span<const SharedBytes> parts);
   // Frees the memory that has not been used since the previous call.
   void trim();
 
  private:
-  SharedBytes allocate(std::size_t bytes);
-
   const std::size_t max_bytes_;
   std::vector<SharedBytes> buffers_;  // within `max_bytes_`; the first free one is reused
   std::size_t used_buffers_ = 0;

@@ -412,10 +412,7 @@ class LogUpload {
     while (log_.end < cut_.end) {
       const auto read = read_block(log_.end, cut_.end, cut_.end);
       ANDYX_TRY(read);
-      BundleSection section{cut_.partition};
-      section.batches.reserve(read->block.bytes);
-      for (const SharedBytes& part : read->batches) section.batches += as_text(part.span());
-      ANDYX_TRY(context_.queue.add_section(std::move(section)));
+      ANDYX_TRY(context_.queue.add_section(cut_.partition, read->batches, ""));
       log_.end = read->block.to;
       log_.last_bundle = context_.queue.backup();
     }
@@ -424,13 +421,13 @@ class LogUpload {
 
   // The queue reports a failure later.
   void upload_positions() {
-    std::vector<std::string> records = encode_positions(cut_.positions);
+    const std::vector<std::string> records = encode_positions(cut_.positions);
     std::uint64_t hash = 1;
     for (const std::string& record : records) hash += batch::checksum64(as_byte_span(record));
     if (std::exchange(log_.positions_hash, hash) == hash) return;
     log_.last_bundle = context_.queue.backup();
-    for (std::string& record : records)
-      (void)context_.queue.add_section({cut_.partition, {}, std::move(record)});
+    for (const std::string& record : records)
+      (void)context_.queue.add_section(cut_.partition, {}, record);
   }
 
   const UploadContext& context_;

@@ -30,7 +30,7 @@ NodeUpload::NodeUpload(Node& node, UploadState& state, const BackupRequest& requ
       state_(state),
       request_(request),
       store_(*node.remote->store, {.duration = kShortUploadPatience, .is_wanted = is_wanted}),
-      queue_(*node.remote, state.writers, request.backup, is_wanted),
+      queue_(*node.remote, state.writers, state.buffers, state.bundle, request.backup, is_wanted),
       context_{
           .shard = *node.shard,
           .store = store_,
@@ -161,6 +161,7 @@ BackupResponse NodeUpload::finish() {
   check_evictions();
   attempts_.clear();
   state_.buffers.trim();
+  state_.bundle.trim();
   return std::move(response_);
 }
 

@@ -39,6 +39,7 @@ struct UploadState {
   UploadFailures failures;
   std::set<PartitionId> damaged;  // mains whose local messages must be uploaded again
   BlockBuffers buffers;
+  BundleEncoder bundle;
   ReadPool writers;
 };
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 #include <vector>
+#include "protocol/base/try.h"
 #include "server/base/log.h"
 #include "server/core/backup/object_encoding.h"
 #include "server/objects/patient_store.h"
@@ -42,35 +43,33 @@ Status UploadQueue::add_chunk(PartitionId partition, const ChunkIndex& index,
   return status_of(partition);
 }
 
-Status UploadQueue::add_section(BundleSection section) {
-  const PartitionId partition = section.partition;
-  if (Status failed = status_of(partition); !failed) return failed;
-  bundle_bytes_ += sizeof section + section.batches.size() + section.positions.size();
-  bundle_.sections.push_back(std::move(section));
-  // Encoding needs several copies.
-  if (bundle_bytes_ >= remote_.buffer_bytes / 32) close_bundle();
+Status UploadQueue::add_section(PartitionId partition, std::span<const SharedBytes> batches,
+                                std::string_view positions) {
+  ANDYX_TRY(status_of(partition));
+  bundle_.add(partition, batches, positions);
+  in_bundle_.insert(partition);
+  // A restore needs several copies to decode it.
+  if (bundle_.bytes() >= remote_.buffer_bytes / 32) close_bundle();
   return status_of(partition);
 }
 
 void UploadQueue::close_bundle() {
-  if (std::exchange(bundle_bytes_, 0) == 0) return;
-  std::set<PartitionId> partitions;
-  for (const BundleSection& section : bundle_.sections) partitions.insert(section.partition);
+  if (in_bundle_.empty()) return;
   const ObjectId id = new_id();
   std::unique_lock lock(mutex_);
   bundles_.push_back(id);
   lock.unlock();
-  SharedBytes bytes = encode_object(std::exchange(bundle_, {}));
-  const std::size_t size = bytes.size();
-  submit(size, [this, id, partitions = std::move(partitions), bytes = std::move(bytes)] {
-    const Status stored = put(object_key(kBundleFolder, id), std::span(&bytes, 1), false);
-    if (stored) return;
-    const std::scoped_lock held(mutex_);
-    std::erase(bundles_, id);
-    for (const PartitionId partition : partitions)
-      failed_.try_emplace(partition, Failure{stored.error()});
-    count_failure(stored.error());
-  });
+  const std::size_t bytes = bundle_.bytes();
+  submit(bytes,
+         [this, id, partitions = std::exchange(in_bundle_, {}), parts = bundle_.finish(buffers_)] {
+           const Status stored = put(object_key(kBundleFolder, id), parts, false);
+           if (stored) return;
+           const std::scoped_lock held(mutex_);
+           std::erase(bundles_, id);
+           for (const PartitionId partition : partitions)
+             failed_.try_emplace(partition, Failure{stored.error()});
+           count_failure(stored.error());
+         });
 }
 
 std::vector<ObjectId> UploadQueue::finish() {

@@ -14,6 +14,7 @@
 #include <set>
 #include <string>
 #include <vector>
+#include "server/backup/bundle_encoder.h"
 #include "server/broker/tiering/remote_storage.h"
 #include "server/core/backup/manifest.h"
 
@@ -31,9 +32,16 @@ class UploadQueue {
     bool is_own = false;              // the store has rejected one of these chunks
   };
 
-  UploadQueue(RemoteStorage& remote, ReadPool& writers, BackupId backup,
-              std::function<bool()> is_wanted)
-      : remote_(remote), writers_(writers), backup_(backup), is_wanted_(std::move(is_wanted)) {}
+  UploadQueue(RemoteStorage& remote, ReadPool& writers, BlockBuffers& buffers,
+              BundleEncoder& bundle, BackupId backup, std::function<bool()> is_wanted)
+      : remote_(remote),
+        writers_(writers),
+        buffers_(buffers),
+        bundle_(bundle),
+        backup_(backup),
+        is_wanted_(std::move(is_wanted)) {
+    bundle_.clear();  // of a canceled upload
+  }
   ~UploadQueue() { wait_for(0); }
   UploadQueue(const UploadQueue&) = delete;
   UploadQueue& operator=(const UploadQueue&) = delete;
@@ -44,7 +52,8 @@ class UploadQueue {
   void expect_failure(PartitionId partition) { expected_.insert(partition); }  // before its chunks
   // These two return the partition's status, which can still change.
   Status add_chunk(PartitionId partition, const ChunkIndex& index, std::vector<SharedBytes> blocks);
-  Status add_section(BundleSection section);
+  Status add_section(PartitionId partition, std::span<const SharedBytes> batches,
+                     std::string_view positions);
   Status status_of(PartitionId partition);
   // Returns the reason if the queue accepts no more chunks.
   Status status();
@@ -63,11 +72,11 @@ class UploadQueue {
 
   RemoteStorage& remote_;
   ReadPool& writers_;
+  BlockBuffers& buffers_;
+  BundleEncoder& bundle_;
   const BackupId backup_;
   const std::function<bool()> is_wanted_;
-  Bundle bundle_;
-  std::size_t bundle_bytes_ = 0;
-  std::set<PartitionId> expected_;
+  std::set<PartitionId> expected_, in_bundle_;
   std::atomic<bool> has_warned_ = false;
   std::mutex mutex_;  // for the following
   net::Condition written_;

@@ -1,25 +1,16 @@
 #include "server/core/backup/object_encoding.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <cstring>
 #include <string>
 #include <utility>
 #include "protocol/batch/checksum.h"
 #include "server/core/backup/backup_messages.h"
+#include "server/core/backup/object_header.h"
 #include "server/core/metadata/table_bytes.h"
 
 namespace andyx::server {
-namespace {
-
-struct ObjectHeader {
-  std::array<char, 8> magic{'A', 'N', 'D', 'Y', 'X', 'O', 'B', 'J'};
-  std::uint32_t version = 1, key_id = 0;
-  std::uint64_t checksum = 0;
-};
-
-}  // namespace
 
 template <typename T>
 SharedBytes encode_object(const T& value) {
