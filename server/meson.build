@@ -50,13 +50,14 @@ broker_dep = declare_dependency(
     dependencies: [control_dep, registry_dep]),
   dependencies: [control_dep, registry_dep])
 # These libraries call each other, so they are always linked together. The operations have their own, so
-# that a change to one of them is rebuilt quickly. The library `admin` is on no path of messages.
+# that a change to one of them is rebuilt quickly. `backup` and `admin` are on no path of messages.
 requests_libs = []
 foreach name, library : {
   'api': {'sources': api_sources, 'options': one_unity_file},
   'frontends': {'sources': native_sources + kafka_sources, 'options': large_library},
+  'backup': {'sources': backup_sources, 'options': quickly_built + one_unity_file},
   'admin': {
-    'sources': backup_sources + encoding_sources + kafka_admin_sources,
+    'sources': encoding_sources + kafka_admin_sources,
     'options': quickly_built + one_unity_file,
   },
 }

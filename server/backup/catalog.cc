@@ -21,14 +21,6 @@ constexpr BackupId kOwnerIdStep = 1'000'000;
 
 std::string owner_key(std::uint64_t number) { return fmt::format("{}{}", kOwnerFolder, number); }
 
-Result<std::uint64_t> latest_owner_number(ObjectStore& store) {
-  std::uint64_t latest = 0;
-  ANDYX_TRY(list_all(store, kOwnerFolder, {}, [&](const ListedObject& object) {
-    latest = std::max(latest, number_of(object.key.substr(object.key.find('/') + 1)));
-  }));
-  return latest;
-}
-
 Result<StoreOwner> write_owner(ObjectStore& store, const StoreOwner& owner) {
   const std::string key = owner_key(owner.number);
   ANDYX_TRY(store.put_if_absent(key, encode_object(owner)));
@@ -43,6 +35,14 @@ Result<StoreOwner> write_owner(ObjectStore& store, const StoreOwner& owner) {
 }
 
 }  // namespace
+
+Result<std::uint64_t> latest_owner_number(ObjectStore& store) {
+  std::uint64_t latest = 0;
+  ANDYX_TRY(list_all(store, kOwnerFolder, {}, [&](const ListedObject& object) {
+    latest = std::max(latest, number_of(object.key.substr(object.key.find('/') + 1)));
+  }));
+  return latest;
+}
 
 std::unexpected<Error> owned_by_other(const StoreOwner& owner) {
   return fail(ErrorCode::kReadOnly,

@@ -15,6 +15,8 @@ namespace andyx::server {
 inline constexpr const char* kTakeOverRemedy =
     "If no other cluster uses the store, and you do not want to restore its backups, run andyx-cli backup create --take-over.";
 
+// Returns the number of the last object in the folder of owners, or 0.
+Result<std::uint64_t> latest_owner_number(ObjectStore& store);
 Result<StoreOwner> read_owner(ObjectStore& store);
 // Returns what is wrong with the latest owner's object, or an empty string.
 Result<std::string> find_owner_damage(ObjectStore& store);

@@ -55,7 +55,7 @@ class RestoreProgress {
 // A log keeps this time until it is uploaded from its start again, as after an unclean election or
 // the removal of tombstones. With another one, the same offsets can have other messages.
 bool is_same_copy(const LogBackup& older, const LogBackup& log) {
-  return older.has_messages && older.copied_us == log.copied_us;
+  return older.has_messages && older.compacted.copied_us == log.compacted.copied_us;
 }
 
 class LogsRestore {

@@ -25,10 +25,9 @@ struct LatestOwner {
 };
 
 Result<LatestOwner> find_latest_owner(ObjectStore& store) {
-  LatestOwner latest;
-  ANDYX_TRY(list_all(store, kOwnerFolder, {}, [&](const ListedObject& object) {
-    latest.number = std::max(latest.number, number_of(object.key.substr(object.key.find('/') + 1)));
-  }));
+  const auto number = latest_owner_number(store);
+  ANDYX_TRY(number);
+  LatestOwner latest{*number, {}};
   if (latest.number == 0) return latest;
   const auto bytes = store.get(fmt::format("{}{}", kOwnerFolder, latest.number), std::nullopt);
   ANDYX_TRY(bytes);
