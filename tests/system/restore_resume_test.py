@@ -51,7 +51,7 @@ def check_does_not_start(node):
 
 def test_a_restore_waits_for_a_throttling_store(servers, original, s3):
     is_open = threading.Event()
-    s3.rule = lambda key: s3_error(503, "SlowDown") if key.startswith("bundles/") and not is_open.is_set() else None
+    s3.rule = lambda _, key: s3_error(503, "SlowDown") if key.startswith("bundles/") and not is_open.is_set() else None
     node = servers.new_node(*s3.options)
     with start_restore(node, *s3.options, "--read-only") as process:
         reason = next((line for line in process.stderr if "retrying" in line), "")
@@ -63,7 +63,7 @@ def test_a_restore_waits_for_a_throttling_store(servers, original, s3):
 def test_sixteen_objects_are_downloaded_at_a_time(servers, s3):
     lock, running, is_full = threading.Lock(), [0], threading.Event()
 
-    def hold_bundles(key):
+    def hold_bundles(_method, key):
         if key.startswith("bundles/"):
             with lock:
                 running[0] += 1
@@ -83,7 +83,7 @@ def test_a_killed_restore_continues(servers, original, s3, folder):
     paths = [path for path in original.store.objects(folder) if b"price-" in path.read_bytes()]
     held = str(paths[-2].relative_to(original.store.path))
     release = threading.Event()
-    s3.rule = lambda key: s3_error(503, "SlowDown") if key == held and not release.is_set() else None
+    s3.rule = lambda _, key: s3_error(503, "SlowDown") if key == held and not release.is_set() else None
     node = servers.new_node(*s3.options)
     with start_restore(node, *s3.options, "--read-only") as process:
         # Progress is printed and saved once a second, so all that precedes a repeated line has been saved.
@@ -97,11 +97,11 @@ def test_a_killed_restore_continues(servers, original, s3, folder):
     assert len(counts) >= 3
     check_does_not_start(node)
     release.set()
-    s3.downloads.clear()
+    s3.exchanges.clear()
     result = run_server("backup", "restore", "--data-dir", node.data, *s3.options, "--read-only")
     assert result.returncode == 0, result.stderr
     earlier = {str(path.relative_to(original.store.path)) for path in paths[:-2]}
-    assert (held in s3.downloads, earlier & set(s3.downloads)) == (True, set())
+    assert (held in s3.keys("GET"), earlier & set(s3.keys("GET"))) == (True, set())
     check_restored(node, original)
 
 
@@ -130,7 +130,7 @@ def test_a_restore_can_be_killed_at_any_time(servers, original, tmp_path):
 
 def test_an_unfinished_restore_of_another_backup_leaves_nothing(servers, original, s3):
     last = str(original.store.objects("bundles")[-1].relative_to(original.store.path))
-    s3.rule = lambda key: s3_error(503, "SlowDown") if key == last else None
+    s3.rule = lambda _, key: s3_error(503, "SlowDown") if key == last else None
     node = servers.new_node(*s3.options)
     with start_restore(node, *s3.options, "--read-only") as process:
         progress = (line for line in process.stderr if line.startswith("downloaded"))
@@ -152,15 +152,15 @@ def test_the_restore_of_a_topic_waits_and_continues(servers, tmp_path):
         back_up(node)
         *earlier, held = [str(path.relative_to(store.path)) for path in store.objects("chunks")]
         # The controller reads the chunk first, and then the replica.
-        s3.rule = lambda key: s3_error(503, "SlowDown") if key == held and held in s3.downloads else None
-        s3.downloads.clear()
+        s3.rule = lambda _, key: s3_error(503, "SlowDown") if key == held and held in s3.keys("GET") else None
+        s3.exchanges.clear()
         waiting = node.try_cli("backup", "restore-topic", "t", "--as", "copy", "--wait-timeout", "4s")
         assert (waiting.returncode, " left" in waiting.stderr) == (4, True), waiting.stderr
         wait_for(lambda: "SlowDown" in node.log(), "the reason in the log")
         node.kill()
-        s3.rule = lambda _: None
-        s3.downloads.clear()
+        s3.rule = lambda *_: None
+        s3.exchanges.clear()
         node.start()
         wait_for(lambda: node.partitions("copy")[0]["replica_offsets"], "the restore")
-        assert (held in s3.downloads, set(earlier) & set(s3.downloads)) == (True, set())
+        assert (held in s3.keys("GET"), set(earlier) & set(s3.keys("GET"))) == (True, set())
         assert read(node, "copy") == values

@@ -1,7 +1,6 @@
 """Expiry with wrong clocks, sweeps that cannot delete, and empty clusters that find an owner late."""
 
 import os
-import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -12,6 +11,7 @@ from compaction_settings_test import cli_error
 from support.aging import DAY_S, Clock, metrics
 from support.backups import SHORT_RETENTION, SMALL_CHUNKS, Store, back_up, fill, read, restore, wipe
 from support.nodes import Cluster, Node
+from support.served_store import ServedStore, s3_error
 from support.servers import Servers
 from support.waiting import wait_for
 
@@ -60,10 +60,9 @@ def test_a_sweep_skips_and_reports_a_protected_object(start_node: Callable[..., 
     held = store.path / "bundles" / "000000000000-1"
     held.parent.mkdir()
     held.touch()
-    if subprocess.run(["chattr", "+i", held], capture_output=True, check=False).returncode != 0:
-        pytest.skip("cannot make a file immutable")
-    try:
-        node = start_node(*store.options, *SMALL_CHUNKS, *SHORT_RETENTION)
+    with ServedStore(store) as s3:
+        s3.rule = lambda method, key: s3_error(403, "AccessDenied") if method == "DELETE" and held.name in key else None
+        node = start_node(*s3.options, *SMALL_CHUNKS, *SHORT_RETENTION)
         node.create_topic("t")
         fill(node, "t", 10, "personal")
         back_up(node)
@@ -76,9 +75,8 @@ def test_a_sweep_skips_and_reports_a_protected_object(start_node: Callable[..., 
         assert "sweep_stalled" in [each["code"] for each in node.http("GET", "/api/v3/activities/problems")["problems"]]
         assert metrics(node, "andyx_backup_problem", "sweep_stalled") == [1]
         assert metrics(node, "andyx_backup_failing") == [0]
-    finally:
-        subprocess.run(["chattr", "-i", held], check=True)
-    wait_for(lambda: node.cli_json("backup", "status")["problem"] is None, "the end of the problem")
+        s3.rule = lambda _method, _key: None
+        wait_for(lambda: node.cli_json("backup", "status")["problem"] is None, "the end of the problem")
     assert not held.exists()
 
 

@@ -9,21 +9,47 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
-from support.backups import SMALL_CHUNKS, TIERED, evict, fill, read
+from support.backups import SMALL_CHUNKS, TIERED, Store, evict, fill, read
 from support.nodes import Node
 from support.raw import record_batch
 from support.records import FETCH_VERSION, fetch, fetch_request, fetched, produce, values_of
+from support.served_store import Response, ServedStore, s3_error
 from support.waiting import PATIENCE_S, wait_for
-from support.watched_store import WatchedStore
 
 ONLY_MANUAL_BACKUPS = ("--backup-interval-ms", "1h")
+
+
+class WatchedStore(ServedStore):
+    """Counts the downloads of chunks and indexes, and can delay them."""
+
+    def __init__(self, directory: Path) -> None:
+        self.files = Store(directory)
+        super().__init__(self.files)
+        self.before_download: Callable[[str], object] = lambda _: None  # may block
+        self.denies_manifests = False
+        self.rule = self._watch
+
+    @property
+    def downloads(self) -> list[tuple[str, int]]:
+        reads = (each for each in self.exchanges if each.method == "GET")
+        return [(each.key, each.response_bytes) for each in reads if each.key.startswith(("chunks/", "indexes/"))]
+
+    def chunks_with(self, text: str) -> list[str]:
+        paths = (path for path in self.files.objects("chunks") if text.encode() in path.read_bytes())
+        return [str(path.relative_to(self.files.path)) for path in paths]
+
+    def _watch(self, method: str, key: str) -> Response | None:
+        if method == "GET" and key.startswith(("chunks/", "indexes/")):
+            self.before_download(key)
+        is_denied = method == "GET" and self.denies_manifests and key.startswith("backups/")
+        return s3_error(403, "AccessDenied") if is_denied else None
 
 
 def restart_for_readers(node: Node, store: WatchedStore) -> None:
     """Empties the cache, and leaves only readers to download chunks, because background work needs a manifest."""
     store.denies_manifests = True
     node.restart()
-    store.downloads.clear()
+    store.exchanges.clear()
 
 
 @pytest.fixture
@@ -137,7 +163,8 @@ def test_a_tenant_with_slow_downloads_leaves_threads_for_others(start_node, stor
 
 def test_a_stuck_consumer_is_reported_and_backs_off(tiered: Node, store: WatchedStore) -> None:
     (key,) = store.chunks_with("value-0-")
-    intact = store.objects.pop(key)
+    lost = store.files.path / key
+    kept = lost.rename(store.files.path.with_name("kept"))
     tiered.cli("subscription", "create", "t", "s", "--from", "earliest")
     consumer = Consumer({"bootstrap.servers": tiered.kafka, "group.id": "billing", "enable.auto.commit": False})
     consumer.commit(offsets=[TopicPartition("t", 0, 0)], asynchronous=False)
@@ -155,7 +182,7 @@ def test_a_stuck_consumer_is_reported_and_backs_off(tiered: Node, store: Watched
     wait_for(lambda: state_of("kafka:billing") == "awaiting_object_store", "the state of the group")
     (line,) = [line for line in tiered.log().splitlines() if "a consumer cannot read tiered messages" in line]
     assert all(part in line for part in (key, "t partition 0", "first_offset=0"))
-    store.objects[key] = intact
+    kept.rename(lost)
     wait_for(lambda: fetch(tiered, "t").error_code == 0, "the next attempt")
     assert state_of("s") == "no_consumer"
     consumer.close()

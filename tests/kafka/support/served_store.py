@@ -3,8 +3,10 @@
 import http.server
 import threading
 import urllib.parse
+import uuid
 from collections.abc import Callable
-from typing import Self
+from http import HTTPStatus
+from typing import NamedTuple, Self
 
 from support.backups import Store
 
@@ -15,12 +17,19 @@ def s3_error(status: int, code: str) -> Response:
     return status, f"<Error><Code>{code}</Code></Error>".encode(), {}
 
 
+class Exchange(NamedTuple):
+    method: str
+    key: str
+    status: int
+    response_bytes: int
+
+
 class ServedStore:
-    """`rule` gets the key of each request, or "" for a listing. It can block, and returns a response or None."""
+    """`rule` gets the method and the key ("" for a listing) of each request. It can block, and can return a response."""
 
     def __init__(self, store: Store) -> None:
-        self.rule: Callable[[str], Response | None] = lambda _: None
-        self.downloads: list[str] = []
+        self.rule: Callable[[str, str], Response | None] = lambda _method, _key: None
+        self.exchanges: list[Exchange] = []
         self._store = store
         respond = self._respond
 
@@ -36,8 +45,7 @@ class ServedStore:
                 self.end_headers()
                 self.wfile.write(content)
 
-            def do_PUT(self) -> None:
-                self.do_GET()
+            do_PUT = do_DELETE = do_GET  # noqa: N815
 
             def log_message(self, *_: object, **__: object) -> None:
                 pass
@@ -63,33 +71,44 @@ class ServedStore:
         self._server.shutdown()
         self._server.server_close()
 
+    def keys(self, method: str) -> list[str]:
+        """Returns the key of each successful request for an object."""
+        return [each.key for each in self.exchanges if each.method == method and each.key and each.status < HTTPStatus.BAD_REQUEST]
+
     def _respond(self, request: http.server.BaseHTTPRequestHandler) -> Response:
-        url = urllib.parse.urlsplit(request.path)
-        key = urllib.parse.unquote(url.path)[len("/bucket/") :]
+        key = urllib.parse.unquote(urllib.parse.urlsplit(request.path).path)[len("/bucket/") :]
         body = request.rfile.read(int(request.headers.get("content-length", 0)))
-        if response := self.rule(key):
-            return response
+        response = self.rule(request.command, key) or self._serve(request, key, body)
+        self.exchanges.append(Exchange(request.command, key, response[0], len(response[1])))
+        return response
+
+    def _serve(self, request: http.server.BaseHTTPRequestHandler, key: str, body: bytes) -> Response:
         if not key:
-            return self._list(dict(urllib.parse.parse_qsl(url.query)))
+            return self._list(dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(request.path).query)))
         if request.command == "GET":
             return self._get(key, request.headers.get("range"))
         path = self._store.path / key
+        if request.command == "DELETE":
+            path.unlink(missing_ok=True)
+            return 204, b"", {}
         if request.headers.get("if-none-match") and path.exists():
             return s3_error(412, "PreconditionFailed")
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(body)
+        unfinished = self._store.path.with_name(uuid.uuid4().hex)
+        unfinished.write_bytes(body)
+        unfinished.replace(path)
         return 200, b"", {}
 
     def _list(self, query: dict[str, str]) -> Response:
         sizes = {str(path.relative_to(self._store.path)): path.stat().st_size for path in self._store.objects(query["prefix"])}
         keys = sorted(key for key in sizes if key > query.get("start-after", ""))
-        text = "".join(f"<Contents><Key>{key}</Key><Size>{sizes[key]}</Size></Contents>" for key in keys)
-        return 200, f"<ListBucketResult>{text}<IsTruncated>false</IsTruncated></ListBucketResult>".encode(), {}
+        text = "".join(f"<Contents><Key>{key}</Key><Size>{sizes[key]}</Size></Contents>" for key in keys[:1_000])
+        more = "true" if keys[1_000:] else "false"
+        return 200, f"<ListBucketResult>{text}<IsTruncated>{more}</IsTruncated></ListBucketResult>".encode(), {}
 
     def _get(self, key: str, byte_range: str | None) -> Response:
         if not (self._store.path / key).exists():
             return s3_error(404, "NoSuchKey")
-        self.downloads.append(key)
         content = (self._store.path / key).read_bytes()
         if not byte_range:
             return 200, content, {}
