@@ -70,6 +70,6 @@ inline bool is_intact(const SharedBytes& frame) {
   return true;
 }
 
-using Pair = net::ConnectedPair<End>;
+using Pair = net::ConnectedEnds<End>;
 
 }  // namespace andyx::link

@@ -39,7 +39,7 @@ SharedBytes bytes_of(std::string_view text) {
   return SharedBytes::copy_of({reinterpret_cast<const std::uint8_t*>(text.data()), text.size()});
 }
 
-struct BytePair : ConnectedPair<ByteEnd> {
+struct BytePair : ConnectedEnds<ByteEnd> {
   void say(std::string_view text) {
     client_loop.on(
         [&] { client.connection->send({.head = bytes_of(text), .body = {}, .tail = {}}); });

@@ -77,7 +77,7 @@ class Slot {
 
 // A server end and a client end on two loops.
 template <typename End>
-struct ConnectedPair {
+struct ConnectedEnds {
   LoopThread server_loop, client_loop;
   End server, client;
   std::unique_ptr<Listener> listener;
@@ -106,7 +106,7 @@ struct ConnectedPair {
     connected.take();
     accepted.take();
   }
-  ~ConnectedPair() {
+  ~ConnectedEnds() {
     client_loop.stop();
     server_loop.stop();
   }

@@ -45,7 +45,9 @@ Result<Json> read_profiles() {
   if (!file.is_open()) return Json::object();
   std::ostringstream text;
   text << file.rdbuf();
-  Json profiles = formats::parse_json(text.view(), formats::kMaxNesting).value_or(Json());
+  std::string_view json = text.view();
+  if (json.starts_with("\xEF\xBB\xBF")) json.remove_prefix(3);  // a byte order mark
+  Json profiles = formats::parse_json(json, formats::kMaxNesting).value_or(Json());
   if (profiles.is_object()) return profiles;
   return fail(ErrorCode::kBadArgument, path.string() + " is not a valid profiles file",
               "Correct or delete the file.");
