@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <deque>
 #include <iterator>
 #include <utility>
 
@@ -275,13 +274,13 @@ class LongPoll::LoopReader final : public CommitWatcher,
 
   // A poll can always have one block, so that other consumers cannot starve it.
   void start_downloads() {
-    while (!undownloaded_.empty() && open_blocks_ < kMaxOpenBlocks) {
-      const std::uint32_t index = undownloaded_.front();
+    while (next_undownloaded_ < undownloaded_.size() && open_blocks_ < kMaxOpenBlocks) {
+      const std::uint32_t index = undownloaded_[next_undownloaded_];
       PolledPartition polled;
       Partition* const partition = open(targets_[index], polled);
       if (partition != nullptr && open_blocks_ > 0 && !partition->reader().tiered().has_room())
         return;
-      undownloaded_.pop_front();
+      ++next_undownloaded_;
       if (partition != nullptr)
         download(index, *partition);
       else
@@ -419,6 +418,7 @@ class LongPoll::LoopReader final : public CommitWatcher,
     if (!run->batches.empty() && std::ranges::all_of(run->batches, is_filler_batch)) {
       const Offset next = batch::read_header(run->batches.back().span())->end_offset();
       if (next < end) {
+        if (target.is_tiered && open_blocks_ > 0) --open_blocks_;  // The response keeps none of it.
         target.offset = next;
         has_read_ = bytes_ > 0;
         return read(index);
@@ -460,8 +460,9 @@ class LongPoll::LoopReader final : public CommitWatcher,
   std::vector<std::uint32_t> changed_;    // indexes into targets_
   std::vector<std::uint32_t> postponed_;  // from next_postponed_ on, they wait to read from storage
   std::vector<std::uint32_t> tiered_;     // until prefetch() has seen them
-  std::deque<std::uint32_t> undownloaded_;  // they wait for room in the cache
-  std::size_t open_blocks_ = 0;             // in the cache or in flight
+  std::vector<std::uint32_t> undownloaded_;  // they wait for room in the cache
+  std::size_t next_undownloaded_ = 0;
+  std::size_t open_blocks_ = 0;  // in the cache or in flight
   std::size_t next_postponed_ = 0, storage_reads_ = 0;
   std::size_t reserved_bytes_ = 0;       // taken from room_ for the reads in progress
   std::size_t largest_batch_bytes_ = 0;  // of those from storage
