@@ -197,6 +197,9 @@ class ClusterRestore {
                        .is_compacted = is_compacted,
                        .keeps_positions = !is_added,
                        .has_subscriptions = !topic.subscriptions.empty()});
+      // The original cluster of a drill is going to merge and delete the small chunks.
+      if (log->small_chunks.count != 0)
+        logs_.back().source.local_from = std::min(log->local_from, log->small_chunks.from);
       if (!log->remote().empty() && !is_compacted && !topic.internal()) note_remote_messages(topic);
       if (!manifest_damage_.empty() && !topic.internal())
         metadata_losses_.push_back(fmt::format("{}: any offsets from {} on are lost, because {}",

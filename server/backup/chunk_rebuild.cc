@@ -9,11 +9,12 @@
 #include "protocol/batch/checksum.h"
 #include "server/backup/log_upload.h"
 #include "server/backup/object_check.h"
+#include "server/backup/upload_queue.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/partition/log_ids.h"
 #include "server/broker/partition/partition.h"
 #include "server/broker/tiering/remote_storage.h"
-#include "server/core/backup/object_encoding.h"
+#include "server/broker/tiering/stored_objects.h"
 
 namespace andyx::server {
 namespace {
@@ -31,6 +32,7 @@ Result<std::optional<SharedBytes>> block_from_disk(const LogSource& log, const C
     const storage::LogState state = log.state();
     if (next < state.start_offset || next >= state.end_offset) return std::nullopt;
     const auto batches = log.read(next, block.bytes);
+    if (!batches && batches.error().code == ErrorCode::kCorrupt) return std::nullopt;
     ANDYX_TRY(batches);
     const Offset from = next;
     for (const SharedBytes& stored : *batches) {
@@ -42,11 +44,27 @@ Result<std::optional<SharedBytes>> block_from_disk(const LogSource& log, const C
   return SharedBytes::copy_of(bytes);
 }
 
-// Returns false if a block is intact neither on the disk nor in the store.
-Result<bool> write_chunk_again(ObjectStore& store, const LogSource& log, const ChunkSpan& chunk) {
-  const auto index = read_stored_index(store, chunk);
+Result<BackupResponse> rebuild_chunk(const Node& node, const LogBackup& wanted, Offset tiered_end) {
+  const auto is_written =
+      write_chunk_again(*node.remote->store, node.remote->cache,
+                        LogSource(*node.shard, data_log(wanted.partition)), wanted.chunks);
+  ANDYX_TRY(is_written);
+  const ChunkRebuild otherwise =
+      wanted.chunks.to <= tiered_end ? ChunkRebuild::kTiered : ChunkRebuild::kDifferent;
+  return BackupResponse{.state = {.rebuild = *is_written ? ChunkRebuild::kWritten : otherwise}};
+}
+
+}  // namespace
+
+Result<bool> write_chunk_again(ObjectStore& store, ChunkCache& cache, const LogSource& log,
+                               const ChunkSpan& chunk) {
+  auto index = read_stored_index(store, chunk);
   ANDYX_TRY(index);
-  if (!*index) return false;
+  if (!*index) {
+    const auto cached = cache.index(chunk);
+    if (!cached) return false;
+    *index = **cached;
+  }
   const std::string key = chunk_key(kChunkFolder, chunk);
   std::vector<SharedBytes> parts;
   for (const ChunkBlock& block : (*index)->blocks) {
@@ -56,24 +74,11 @@ Result<bool> write_chunk_again(ObjectStore& store, const LogSource& log, const C
     if (!bytes || !*bytes || batch::checksum64((*bytes)->span()) != block.checksum) return false;
     parts.push_back(std::move(**bytes));
   }
-  parts.push_back(encode_object(**index));
-  const std::uint64_t index_bytes = parts.back().size();
-  parts.push_back(SharedBytes::copy_of(
-      {reinterpret_cast<const std::uint8_t*>(&index_bytes), sizeof index_bytes}));
+  parts = encode_chunk(**index, std::move(parts));
   ANDYX_TRY(store.put(key, parts));
+  ANDYX_TRY(put_bytes(store, chunk_key(kIndexFolder, chunk), parts[parts.size() - 2]));
   return true;
 }
-
-Result<BackupResponse> rebuild_chunk(const Node& node, const LogBackup& wanted, Offset tiered_end) {
-  const auto is_written = write_chunk_again(
-      *node.remote->store, LogSource(*node.shard, data_log(wanted.partition)), wanted.chunks);
-  ANDYX_TRY(is_written);
-  const ChunkRebuild otherwise =
-      wanted.chunks.to <= tiered_end ? ChunkRebuild::kTiered : ChunkRebuild::kDifferent;
-  return BackupResponse{.state = {.rebuild = *is_written ? ChunkRebuild::kWritten : otherwise}};
-}
-
-}  // namespace
 
 void serve_chunk_rebuild(LoopContext& here, const BackupRequest& request,
                          Done<BackupResponse> done) {

@@ -10,7 +10,15 @@
 
 namespace andyx::server {
 
+class ChunkCache;
+class LogSource;
 class LoopContext;
+class ObjectStore;
+
+// Writes the chunk and its index. Returns false if the index is lost, or if a block is intact
+// neither on the disk nor in the store. It blocks, so it must not run on a loop.
+Result<bool> write_chunk_again(ObjectStore& store, ChunkCache& cache, const LogSource& log,
+                               const ChunkSpan& chunk);
 
 // Serves BackupStep::kRebuildChunk on the main of the partition.
 void serve_chunk_rebuild(LoopContext& here, const BackupRequest& request,

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 #include "protocol/base/try.h"
-#include "protocol/batch/checksum.h"
+#include "server/backup/chunk_rebuild.h"
 #include "server/backup/object_check.h"
 #include "server/base/log.h"
 #include "server/broker/partition/log_ids.h"
@@ -55,7 +55,11 @@ void EvictionCheck::submit(PartitionId partition, const ChunkSpan& chunk) {
     std::unique_lock held(mutex_);
     const Status available = outage_;
     held.unlock();
-    const Result<bool> intact = available ? is_intact(chunk) : std::unexpected(available.error());
+    Result<bool> intact = available ? is_intact(chunk) : std::unexpected(available.error());
+    // If the store responds to other requests, writing the object again may make it readable.
+    if (available && !intact && is_transient(intact.error()) &&
+        context_.store.list(kOwnerFolder, {}))
+      intact = false;
     held.lock();
     Progress& progress = logs_[partition];
     if (!intact) {
@@ -84,33 +88,10 @@ Result<bool> EvictionCheck::is_intact(const ChunkSpan& chunk) const {
   return true;
 }
 
-// The objects keep their keys and bytes, so this also repairs the older backups. Returns false if
-// that is impossible, for example because retention has deleted the chunk's first batches.
 Result<bool> EvictionCheck::repair(const LogCut& cut, const ChunkSpan& chunk) const {
-  auto stored = read_stored_index(context_.store, chunk);
-  ANDYX_TRY(stored);
-  if (!*stored) {
-    const auto cached = context_.cache.index(chunk);
-    if (!cached) return false;
-    *stored = **cached;
-  }
-  const LogSource local(context_.shard, data_log(cut.partition));
-  std::vector<SharedBytes> blocks;
-  for (const ChunkBlock& block : (*stored)->blocks) {
-    std::vector<SharedBytes> batches;
-    for (Offset next = block.from; next < block.to;) {
-      const auto read = read_local_block(local, {next, block.to, block.to}, block.bytes, 0);
-      if (!read && read.error().code == ErrorCode::kOffsetOutOfRange) return false;
-      ANDYX_TRY(read);
-      batches.insert(batches.end(), read->batches.begin(), read->batches.end());
-      next = read->block.to;
-    }
-    blocks.push_back(context_.buffers.join(batches));
-    if (batch::checksum64(blocks.back().span()) != block.checksum) return false;
-  }
-  blocks = encode_chunk(**stored, std::move(blocks));
-  ANDYX_TRY(context_.store.put(chunk_key(kChunkFolder, chunk), blocks));
-  ANDYX_TRY(put_bytes(context_.store, chunk_key(kIndexFolder, chunk), blocks[blocks.size() - 2]));
+  auto written = write_chunk_again(context_.store, context_.cache,
+                                   LogSource(context_.shard, data_log(cut.partition)), chunk);
+  if (!written.value_or(false)) return written;
   auto intact = is_intact(chunk);
   if (intact.value_or(false))
     log::info("uploaded a damaged chunk again",

@@ -120,14 +120,15 @@ Result<ObjectCondition> check_object(ObjectStore& store, const NeededObject& obj
 
 Result<std::optional<ChunkIndex>> read_stored_index(ObjectStore& store, const ChunkSpan& span) {
   const auto copy = store.get(chunk_key(kIndexFolder, span), std::nullopt);
-  ANDYX_TRY(copy);
-  if (*copy) {
+  if (copy && *copy) {
     if (auto index = decode_index_of(span, (*copy)->span())) return index;
   }
   const NeededObject chunk = NeededObject::of_chunk(ObjectKind::kChunk, span);
   const auto end = store.get(chunk.key, footer_range(chunk));
   ANDYX_TRY(end);
-  return *end ? decode_footer_of(span, (*end)->span()) : std::nullopt;
+  auto footer = *end ? decode_footer_of(span, (*end)->span()) : std::nullopt;
+  if (!footer) ANDYX_TRY(copy);
+  return footer;
 }
 
 Status for_each_object(ObjectStore& store, const RemoteRange& range, PartitionId partition,

@@ -82,7 +82,7 @@ Result<bool> ObjectRepair::repair_chunk(const Manifest& manifest, const DamagedO
   for (const PartitionId id : logs_needing(node_.remote->cache, manifest, object.chunk)) {
     const auto rebuilt = ask_for_rebuild(id, object.chunk);
     ANDYX_TRY(rebuilt);
-    if (*rebuilt == ChunkRebuild::kWritten) return object.kind == ObjectKind::kChunk;
+    if (*rebuilt == ChunkRebuild::kWritten) return true;
     if (*rebuilt == ChunkRebuild::kDifferent) different.insert(id);
     is_tiered = is_tiered || *rebuilt == ChunkRebuild::kTiered;
   }
@@ -102,8 +102,11 @@ Result<ChunkRebuild> ObjectRepair::ask_for_rebuild(PartitionId partition,
   for (const Topic& topic : image->topics_by_id) {
     for (const PartitionRecord& record : topic.partitions()) {
       if (record.partition_id != partition) continue;
-      if (image->feature_level < FeatureLevel::kSecondFailure)
-        return may_have_remote_messages(topic) ? ChunkRebuild::kTiered : ChunkRebuild::kDifferent;
+      if (image->feature_level < FeatureLevel::kSecondFailure) {
+        if (!may_have_remote_messages(topic)) return ChunkRebuild::kDifferent;
+        return fail(ErrorCode::kUnsupportedVersion, "nodes of version 0.4.0 cannot rebuild chunks",
+                    "Finish the upgrade of all nodes.");
+      }
       const BackupRequest request{.step = BackupStep::kRebuildChunk,
                                   .logs = {{.partition = partition, .chunks = chunk}}};
       // A main that has been replaced may never respond.
