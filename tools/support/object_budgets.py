@@ -17,7 +17,7 @@ import sys
 
 # In KB, by the name of the library.
 BUDGETS = {
-    "admin": 1700,
+    "admin": 1200,
     "api": 2350,
     "base": 2000,
     "broker": 4000,
