@@ -23,6 +23,7 @@ namespace {
 constexpr std::size_t kCacheEntryBytes = 512, kUsualBlockBytes = limits::kMiB;
 constexpr std::chrono::milliseconds kMaxDownloadWait(4'000), kMaxProbeWait(500);
 constexpr std::chrono::seconds kBlockWantedFor(10);
+constexpr unsigned kImmediateRetries = 4;
 
 std::unexpected<Error> store_does_not_respond() {
   return fail(ErrorCode::kObjectStoreUnavailable, "the object store does not respond");
@@ -99,7 +100,13 @@ std::optional<Result<ChunkCache::Value>> ChunkCache::find(const Key& key) {
 
 Result<ChunkCache::Value> ChunkCache::find_or_load(const Request& request) {
   Lock lock(mutex_);
-  if (auto found = find(request.key)) return std::move(*found);
+  if (auto found = find(request.key)) {
+    // A short outage may have ended, so the first readers after it do not wait for the back-off.
+    const bool tries_again = !*found && !failed_in_a_row_.empty() &&
+                             !overdue_.contains(request.key.chunk) &&
+                             entries_.at(request.key)->failures < kImmediateRetries;
+    if (!tries_again) return std::move(*found);
+  }
   const bool is_probe = has_time_limit_ && outage_;
   if (is_probe && downloads_ > 0 && now_ < next_probe_) return std::unexpected(*outage_);
   if (is_probe) next_probe_ = now_ + kMaxDownloadWait;
