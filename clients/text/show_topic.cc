@@ -169,7 +169,7 @@ std::optional<Stored> stored_in(const client::TopicInfo& topic) {
 }
 
 std::string size_text(std::uint64_t local_bytes, std::uint64_t tiered) {
-  const std::string local = tools::short_bytes(static_cast<double>(local_bytes));
+  std::string local = tools::short_bytes(static_cast<double>(local_bytes));
   if (tiered == 0) return local;
   return local + " + " + tools::short_bytes(static_cast<double>(tiered)) + " tiered";
 }

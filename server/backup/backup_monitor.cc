@@ -26,7 +26,7 @@ constexpr const char* kLostObjectRemedy =
     "Put the object back from a copy of the store, or give up its messages: move consumers past them, or remove them with andyx-cli topic purge. Until then, a restore needs --allow-missing-chunks.";
 
 std::string offsets_text(const Image& image, PartitionId partition, Offset from, Offset to) {
-  const std::string offsets = fmt::format("the offsets {} to {}", from, to - 1);
+  std::string offsets = fmt::format("the offsets {} to {}", from, to - 1);
   for (const Topic& topic : image.topics_by_id) {
     for (const PartitionRecord& record : topic.partitions()) {
       if (record.partition_id == partition)

@@ -188,10 +188,9 @@ class LogsRestore {
         if (!is_wanted(log, chunk)) continue;
         ANDYX_TRY(indexes.add(
             kIndexBytes, [this, &chunk] { return read_stored_index(store_, chunk.span); },
-            [this, &blocks, &log, &chunk](std::optional<ChunkIndex>& index) {
-              return add_chunk(
-                  blocks, log, chunk.span,
-                  index ? std::make_shared<const ChunkIndex>(std::move(*index)) : nullptr);
+            [this, &blocks, &log, &chunk](const std::optional<ChunkIndex>& index) {
+              return add_chunk(blocks, log, chunk.span,
+                               index ? std::make_shared<const ChunkIndex>(*index) : nullptr);
             }));
       }
     }

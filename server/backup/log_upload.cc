@@ -169,7 +169,7 @@ class LogUpload {
           fmt::format("it and its index are missing or corrupt; they lead to the offsets before {}",
                       span.to));
     }
-    const auto index = std::make_shared<const ChunkIndex>(std::move(**stored));
+    auto index = std::make_shared<const ChunkIndex>(std::move(**stored));
     context_.cache.add(index);
     return index;
   }

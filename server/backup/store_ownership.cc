@@ -87,7 +87,7 @@ Result<StoreOwner> read_or_repair_owner(ObjectStore& store, const Image& image) 
     return unusable_object(fmt::format("{}{}", kOwnerFolder, latest->number), "it is corrupt");
   }
   // The write is conditional, so a cluster that takes the store over at this moment wins or loses.
-  const StoreOwner owner{latest->number + 1, cluster, *newest};
+  StoreOwner owner{latest->number + 1, cluster, *newest};
   const std::string key = fmt::format("{}{}", kOwnerFolder, owner.number);
   ANDYX_TRY(store.put_if_absent(key, encode_object(owner)));
   ANDYX_TRY(check_owner(store, owner.number, cluster));

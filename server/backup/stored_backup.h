@@ -14,7 +14,7 @@ struct StoredBackup {
   Manifest manifest{};
   SharedBytes image{};  // the stored bytes; empty unless this controller has written the backup
 
-  bool is_own() const { return image.size() != 0; }
+  bool is_own() const { return !image.empty(); }
 };
 
 // Returns the logs that need a chunk and its index, or whose indexes cannot be read.

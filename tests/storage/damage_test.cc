@@ -329,7 +329,7 @@ TEST_CASE("a MANIFEST that is damaged in both copies is made anew, where that wa
   const Killed shard;
   const std::string work = shard.fresh();
   for (const std::string& path : files_in(work, "")) {
-    if (path.find("MANIFEST-") != std::string::npos) flip_bit(path, 100, 0);
+    if (path.contains("MANIFEST-")) flip_bit(path, 100, 0);
   }
   CHECK(outcome_of(work) == Outcome::kRefused);
   (void)open_or_fail(
@@ -354,7 +354,7 @@ TEST_CASE("a MANIFEST is made anew beside a WAL file whose rows are in a table a
                                std::filesystem::copy_options::overwrite_existing);
   }
   for (const std::string& path : files_in(source.path(), "")) {
-    if (path.find("MANIFEST-") != std::string::npos) flip_bit(path, 100, 0);
+    if (path.contains("MANIFEST-")) flip_bit(path, 100, 0);
   }
   const auto opened = open_or_fail(
       {.directory = source.path(), .accept_data_loss = true, .generation_bytes = kGeneration});

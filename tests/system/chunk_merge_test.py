@@ -47,7 +47,8 @@ def test_a_day_of_chunks_becomes_one(start_node: StartNode, store: Store) -> Non
 def test_no_message_is_merged_twice_and_a_restored_topic_keeps_its_chunks(start_node: StartNode, store: Store) -> None:
     node = start_node(*store.options, *MERGES_AT_8_KIB)
     node.create_topic("t", 1, "--set", "dedup-window-ms=0")
-    values, written = [], {}
+    values: list[str] = []
+    written: dict[str, bytes] = {}
     for hour in range(8):
         values += add_hour(node, "t", f"hour-{hour}")
         written |= {path.name: path.read_bytes() for path in store.objects("chunks") if int(path.name.split("-")[0]) == len(values)}

@@ -18,7 +18,11 @@ def flip_a_byte(path: Path) -> None:
     path.write_bytes(content)
 
 
-DAMAGES = {"missing": Path.unlink, "truncated": lambda path: path.write_bytes(b""), "corrupt": flip_a_byte}
+DAMAGES: dict[str, Callable[[Path], object]] = {
+    "missing": Path.unlink,
+    "truncated": lambda path: path.write_bytes(b""),
+    "corrupt": flip_a_byte,
+}
 
 
 @pytest.fixture

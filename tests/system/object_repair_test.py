@@ -58,7 +58,7 @@ def test_each_damaged_object_is_repaired(servers: Servers, store: Store) -> None
     back_up(node)
     permanent = store.objects("chunks") + store.objects("indexes")
     assert len(permanent) >= 4
-    targets = [*permanent, "bundles", "metadata", "backups", "owner"]
+    targets: list[Path | str] = [*permanent, "bundles", "metadata", "backups", "owner"]
     first = rng.randrange(3)
     cases = [
         (target, way)
@@ -66,13 +66,17 @@ def test_each_damaged_object_is_repaired(servers: Servers, store: Store) -> None
         for way in (WAYS if os.environ.get("ANDYX_NIGHTLY") == "1" else [WAYS[(first + index) % 3]])
     ]
     rng.shuffle(cases)
+
+    def wait_for_repair(path: Path, content: bytes) -> None:
+        wait_for(lambda: has_content(path, content) or is_replaced(node, path), "the repair")
+
     for target, way in cases:
         path = target if isinstance(target, Path) else store.objects(target)[-1]
         content = path.read_bytes()
         print(path.relative_to(store.path), way)
         damage(path, way, rng.randrange(len(content)))
         if target != "owner":  # which each backup checks
-            wait_for(lambda p=path, c=content: has_content(p, c) or is_replaced(node, p), "the repair")
+            wait_for_repair(path, content)
         assert all(each.exists() for each in permanent)
         assert not isinstance(target, Path) or has_content(path, content)
         backup = back_up(node)

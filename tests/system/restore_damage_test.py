@@ -9,11 +9,13 @@ import random
 import re
 import shutil
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from harness.seeds import seed
 
 from support.backups import SMALL_CHUNKS, Store, back_up, fill, read, restore, run_server, try_restore
+from support.nodes import Node
 from support.records import fetch
 from support.restored_logs import BackedUp, back_up_small_cluster, committed, end_offset
 from support.servers import Servers
@@ -30,14 +32,14 @@ def original(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRe
     servers.close()
 
 
-def copy_of(original, directory):
+def copy_of(original: BackedUp, directory: Path) -> Store:
     directory.mkdir(exist_ok=True)
     store = Store(directory)
     shutil.copytree(original.store.path, store.path, dirs_exist_ok=True)
     return store
 
 
-def damage(path, way, rng):
+def damage(path: Path, way: str, rng: random.Random) -> None:
     content = bytearray(path.read_bytes())
     path.unlink()
     if way == "truncated":
@@ -47,23 +49,23 @@ def damage(path, way, rng):
         path.write_bytes(content)
 
 
-def verified(store, *options):
+def verified(store: Store, *options: str) -> tuple[str | None, str]:
     """Returns the id of the complete backup or None, and the messages."""
     result = run_server("backup", "verify", *store.options, *options)
     assert result.returncode == (0 if result.stdout else 3), result.stderr
     return (str(json.loads(result.stdout)["backup"]) if result.stdout else None), result.stderr
 
 
-def contents(store):
+def contents(store: Store) -> dict[Path, bytes]:
     return {path: path.read_bytes() for path in store.objects()}
 
 
-def listed(output, topic, what):
+def listed(output: str, topic: str, what: str) -> set[int]:
     pattern = rf"/{topic} partition 0: the (?:unfinished transactions in the )?offsets (\d+) to (\d+) {what}"
     return {offset for first, last in re.findall(pattern, output) for offset in range(int(first), int(last) + 1)}
 
 
-def check_messages(node, original, output, own_bytes):
+def check_messages(node: Node, original: BackedUp, output: str, own_bytes: bytes) -> None:
     """Checks that exactly the listed messages are gone, and that the damaged object had them."""
     for topic, expected in original.messages.items():
         if node.try_cli("topic", "describe", topic).returncode != 0:
@@ -77,7 +79,7 @@ def check_messages(node, original, output, own_bytes):
             lost |= set(range(int(later[1]), original.ends[topic]))
         assert all(expected[offset] in own_bytes for offset in lost if offset in expected), topic
         gone = lost | listed(output, topic, "are aborted")
-        actual = {}
+        actual: dict[int, bytes] = {}
         for offset in set(range(end)) - lost:
             actual |= committed(node, topic, range(offset, offset + 1))
         assert actual.items() <= expected.items(), f"{topic} has an aborted or changed message"
@@ -85,7 +87,7 @@ def check_messages(node, original, output, own_bytes):
         assert fetch(node, topic, end, isolation_level=1).last_stable_offset == end
 
 
-def check_one_object(servers, original, directory, key, way, rng):
+def check_one_object(servers: Servers, original: BackedUp, directory: Path, key: Path, way: str, rng: random.Random) -> None:
     store = copy_of(original, directory)
     newest, path = original.backups[-1], store.path / key
     own_bytes = path.read_bytes()
@@ -141,7 +143,7 @@ def check_one_object(servers, original, directory, key, way, rng):
 
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_damaged_object_costs_only_its_own_messages(servers, original, tmp_path, kind, way):
+def test_a_damaged_object_costs_only_its_own_messages(servers: Servers, original: BackedUp, tmp_path: Path, kind: str, way: str) -> None:
     rng = random.Random(f"{seed()} {kind} {way}")
     paths = original.store.objects(kind)
     if not os.environ.get("ANDYX_EVERY_OBJECT"):
@@ -152,11 +154,11 @@ def test_a_damaged_object_costs_only_its_own_messages(servers, original, tmp_pat
         check_one_object(servers, original, tmp_path / str(index), key, way, rng)
 
 
-def holding(store, folder, text):
+def holding(store: Store, folder: str, text: str) -> list[Path]:
     return [path for path in store.objects(folder) if text.encode() in path.read_bytes()]
 
 
-def test_the_tail_of_an_earlier_backup_replaces_a_lost_chunk(servers, original, tmp_path):
+def test_the_tail_of_an_earlier_backup_replaces_a_lost_chunk(servers: Servers, original: BackedUp, tmp_path: Path) -> None:
     store = copy_of(original, tmp_path)
     holding(store, "chunks", "price-0-a")[0].unlink()
     node = servers.new_node(*store.options)
@@ -165,7 +167,7 @@ def test_the_tail_of_an_earlier_backup_replaces_a_lost_chunk(servers, original, 
     assert not listed(output, "prices", "are lost") & {0, 1, 2}
 
 
-def test_an_aborted_transaction_stays_hidden_without_its_marker(servers, original, tmp_path):
+def test_an_aborted_transaction_stays_hidden_without_its_marker(servers: Servers, original: BackedUp, tmp_path: Path) -> None:
     store = copy_of(original, tmp_path)
     for path in holding(store, "bundles", "price-5-b"):
         path.unlink()
@@ -179,7 +181,7 @@ def test_an_aborted_transaction_stays_hidden_without_its_marker(servers, origina
     assert committed(node, "prices", range(18, 21)) == {offset: original.messages["prices"][offset] for offset in (18, 19)}
 
 
-def test_messages_survive_the_loss_of_all_metadata(servers, original, tmp_path):
+def test_messages_survive_the_loss_of_all_metadata(servers: Servers, original: BackedUp, tmp_path: Path) -> None:
     store = copy_of(original, tmp_path)
     shutil.rmtree(store.path / "metadata")
     node = servers.new_node(*store.options)
@@ -191,7 +193,7 @@ def test_messages_survive_the_loss_of_all_metadata(servers, original, tmp_path):
     assert back_up(node) == verified(store, "--contents")[0]
 
 
-def test_an_object_that_is_put_back_is_used(servers, original, tmp_path):
+def test_an_object_that_is_put_back_is_used(servers: Servers, original: BackedUp, tmp_path: Path) -> None:
     store = copy_of(original, tmp_path)
     path = holding(store, "bundles", "price-6-b")[0]
     content = path.read_bytes()
@@ -205,7 +207,7 @@ def test_an_object_that_is_put_back_is_used(servers, original, tmp_path):
     check_messages(node, original, "", b"")
 
 
-def test_a_standby_restores_the_backup_that_verify_names(servers, original, tmp_path):
+def test_a_standby_restores_the_backup_that_verify_names(servers: Servers, original: BackedUp, tmp_path: Path) -> None:
     store = copy_of(original, tmp_path)
     result = run_server("backup", "verify", *store.options, "--max-age", "1h")
     assert (result.returncode, list(json.loads(result.stdout))) == (0, ["backup", "time", "age_ms"])
@@ -221,7 +223,7 @@ def test_a_standby_restores_the_backup_that_verify_names(servers, original, tmp_
 
 
 @pytest.mark.parametrize("way", WAYS)
-def test_the_restore_of_a_topic_lists_its_losses(servers, tmp_path, way):
+def test_the_restore_of_a_topic_lists_its_losses(servers: Servers, tmp_path: Path, way: str) -> None:
     store = Store(tmp_path)
     node = servers.start_node(*store.options, *SMALL_CHUNKS, "--backup-interval-ms", "1h")
     node.create_topic("t", 1, "--set", "dedup-window-ms=10m")

@@ -6,15 +6,16 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from harness.seeds import seed
 
 from support.backups import SMALL_CHUNKS, Store, back_up, fill, read, run_server, try_restore
-from support.nodes import ENVIRONMENT, free_address
+from support.nodes import ENVIRONMENT, Node, free_address
 from support.packages import SERVER
 from support.restored_logs import BackedUp, back_up_small_cluster, committed
-from support.served_store import ServedStore, s3_error
+from support.served_store import Response, ServedStore, s3_error
 from support.servers import Servers
 from support.waiting import PATIENCE_S, wait_for
 
@@ -32,38 +33,38 @@ def s3(original: BackedUp) -> Iterator[ServedStore]:
         yield served
 
 
-def start_restore(node, *options):
-    command = [SERVER, "backup", "restore", "--data-dir", node.data, *options]
+def start_restore(node: Node, *options: str) -> subprocess.Popen[str]:
+    command: list[str | Path] = [SERVER, "backup", "restore", "--data-dir", node.data, *options]
     return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, env=ENVIRONMENT)
 
 
-def check_restored(node, original):
+def check_restored(node: Node, original: BackedUp) -> None:
     node.start()
     assert {topic: committed(node, topic, range(end)) for topic, end in original.ends.items()} == original.messages
     floor = node.cli_json("subscription", "describe", "orders", "billing")["partitions"][0]["floor"]
     assert floor == original.acknowledged
 
 
-def check_does_not_start(node):
+def check_does_not_start(node: Node) -> None:
     result = run_server("--data-dir", node.data, "--listen", free_address(), "--http-listen", "off", "--kafka-listen", "off")
     assert (result.returncode, "is unfinished" in result.stderr) == (1, True), result.stderr
 
 
-def test_a_restore_waits_for_a_throttling_store(servers, original, s3):
+def test_a_restore_waits_for_a_throttling_store(servers: Servers, original: BackedUp, s3: ServedStore) -> None:
     is_open = threading.Event()
     s3.rule = lambda _, key: s3_error(503, "SlowDown") if key.startswith("bundles/") and not is_open.is_set() else None
     node = servers.new_node(*s3.options)
     with start_restore(node, *s3.options, "--read-only") as process:
-        reason = next((line for line in process.stderr if "retrying" in line), "")
+        reason = next((line for line in process.stderr or () if "retrying" in line), "")
         is_open.set()
         assert (process.wait(PATIENCE_S), "SlowDown" in reason) == (0, True)
     check_restored(node, original)
 
 
-def test_sixteen_objects_are_downloaded_at_a_time(servers, s3):
+def test_sixteen_objects_are_downloaded_at_a_time(servers: Servers, s3: ServedStore) -> None:
     lock, running, is_full = threading.Lock(), [0], threading.Event()
 
-    def hold_bundles(_method, key):
+    def hold_bundles(_method: str, key: str) -> Response | None:
         if key.startswith("bundles/"):
             with lock:
                 running[0] += 1
@@ -79,7 +80,7 @@ def test_sixteen_objects_are_downloaded_at_a_time(servers, s3):
 
 
 @pytest.mark.parametrize("folder", ["chunks", "bundles"])
-def test_a_killed_restore_continues(servers, original, s3, folder):
+def test_a_killed_restore_continues(servers: Servers, original: BackedUp, s3: ServedStore, folder: str) -> None:
     paths = [path for path in original.store.objects(folder) if b"price-" in path.read_bytes()]
     held = str(paths[-2].relative_to(original.store.path))
     release = threading.Event()
@@ -88,7 +89,7 @@ def test_a_killed_restore_continues(servers, original, s3, folder):
     with start_restore(node, *s3.options, "--read-only") as process:
         # Progress is printed and saved once a second, so all that precedes a repeated line has been saved.
         counts = []
-        for line in process.stderr:
+        for line in process.stderr or ():
             if line.startswith("downloaded") and " left" in line:
                 counts.append(line.split(";")[0])
             if len(counts) >= 3 and len(set(counts[-3:])) == 1:
@@ -105,7 +106,7 @@ def test_a_killed_restore_continues(servers, original, s3, folder):
     check_restored(node, original)
 
 
-def test_a_restore_can_be_killed_at_any_time(servers, original, tmp_path):
+def test_a_restore_can_be_killed_at_any_time(servers: Servers, original: BackedUp, tmp_path: Path) -> None:
     rng = random.Random(seed())
     store = Store(tmp_path)
     shutil.copytree(original.store.path, store.path, dirs_exist_ok=True)
@@ -128,12 +129,12 @@ def test_a_restore_can_be_killed_at_any_time(servers, original, tmp_path):
     back_up(node)
 
 
-def test_an_unfinished_restore_of_another_backup_leaves_nothing(servers, original, s3):
+def test_an_unfinished_restore_of_another_backup_leaves_nothing(servers: Servers, original: BackedUp, s3: ServedStore) -> None:
     last = str(original.store.objects("bundles")[-1].relative_to(original.store.path))
     s3.rule = lambda _, key: s3_error(503, "SlowDown") if key == last else None
     node = servers.new_node(*s3.options)
     with start_restore(node, *s3.options, "--read-only") as process:
-        progress = (line for line in process.stderr if line.startswith("downloaded"))
+        progress = (line for line in process.stderr or () if line.startswith("downloaded"))
         assert all(next(progress) for _ in range(3))
         process.kill()
     result = run_server("backup", "restore", "--data-dir", node.data, *s3.options, "--read-only", "--backup", original.backups[1])
@@ -143,7 +144,7 @@ def test_an_unfinished_restore_of_another_backup_leaves_nothing(servers, origina
     assert "keeping logs" not in node.log()
 
 
-def test_the_restore_of_a_topic_waits_and_continues(servers, tmp_path):
+def test_the_restore_of_a_topic_waits_and_continues(servers: Servers, tmp_path: Path) -> None:
     store = Store(tmp_path)
     with ServedStore(store) as s3:
         node = servers.start_node(*s3.options, *SMALL_CHUNKS, "--backup-interval-ms", "1h")

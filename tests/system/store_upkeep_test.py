@@ -110,8 +110,8 @@ def test_an_empty_cluster_that_finds_the_owner_late_stops_writes(
     cluster.start()
     cluster.create_topic("t", 3)
     (tmp_path / "unmounted").rename(store.path)
+    wait_for(lambda: all("writes have stopped" in node.log() for node in cluster), "the check of the owner")
     for node in cluster:
-        wait_for(lambda one=node: "writes have stopped" in one.log(), "the check of the owner")
         assert cli_error(node, "topic", "create", "other") == "wrong_cluster"
         assert "backup restore" in node.try_cli("produce", "t", "new").stderr
     assert store.objects() == before

@@ -69,7 +69,7 @@ def tiered(start_node: Callable[..., Node], store: WatchedStore) -> Node:
     return node
 
 
-def test_a_wide_replay_downloads_each_byte_once(start_node, store: WatchedStore) -> None:
+def test_a_wide_replay_downloads_each_byte_once(start_node: Callable[..., Node], store: WatchedStore) -> None:
     partitions, count, size = 80, 1_600, 50_000  # the cache has 32 MiB
     node = start_node(*store.options, *ONLY_MANUAL_BACKUPS, "--memory-limit", "512MiB")
     node.create_topic("t", partitions, *TIERED)
@@ -124,8 +124,9 @@ def test_a_download_delays_neither_live_messages_nor_the_end_of_the_wait(tiered:
     assert any(skips_the_grace_period(0, [b"now"]) for _ in range(2))
     assert any(skips_the_grace_period(1, []) for _ in range(2))
     released.set()
-    cold, live = wait_for(lambda: (values := fetch_both(0))[0] and values, "the tiered messages")
-    assert (cold[0][:8], live) == (b"value-0-", [b"now"])
+    wait_for(lambda: fetch_both(0)[0], "the tiered messages")
+    cold, live = fetch_both(0)
+    assert ((cold[0] or b"")[:8], live) == (b"value-0-", [b"now"])
 
 
 def test_a_hanging_object_does_not_affect_others(tiered: Node, store: WatchedStore) -> None:
@@ -134,12 +135,12 @@ def test_a_hanging_object_does_not_affect_others(tiered: Node, store: WatchedSto
     store.before_download = lambda key: key in hanging and released.wait(PATIENCE_S)
     for _ in range(2):
         assert fetch(tiered, "t").error_code == KafkaError.KAFKA_STORAGE_ERROR
-    assert values_of(fetch(tiered, "t", 20))[0].startswith(b"value-20-")
+    assert (values_of(fetch(tiered, "t", 20))[0] or b"").startswith(b"value-20-")
     released.set()
     wait_for(lambda: fetch(tiered, "t").error_code == 0, "the download")
 
 
-def test_a_tenant_with_slow_downloads_leaves_threads_for_others(start_node, store: WatchedStore) -> None:
+def test_a_tenant_with_slow_downloads_leaves_threads_for_others(start_node: Callable[..., Node], store: WatchedStore) -> None:
     node = start_node(*store.options, *ONLY_MANUAL_BACKUPS, "--memory-limit", "256MiB")  # four threads
     busy, quiet = "busy/p/c/t", "quiet/p/c/t"
     for topic, partitions in ((busy, 40), (quiet, 1)):

@@ -61,6 +61,9 @@ def back_up_small_cluster(servers: Servers, store: Store, rounds: int) -> Backed
     producer = Producer({"bootstrap.servers": node.kafka, "transactional.id": "prices", "linger.ms": 0})
     producer.init_transactions(PATIENCE_S)
 
+    def wait_for_marker(end: int) -> None:
+        wait_for(lambda: fetch(node, "prices").last_stable_offset == end, "the marker")
+
     def send_price(name: str) -> None:
         producer.produce("prices", f"price-{name}-".ljust(700, "x").encode(), key=name)
         assert producer.flush(PATIENCE_S) == 0
@@ -77,7 +80,7 @@ def back_up_small_cluster(servers: Servers, store: Store, rounds: int) -> Backed
         backups.append(back_up(node))
         send_price(f"{turn}-b")
         (producer.abort_transaction if turn % 2 else producer.commit_transaction)(PATIENCE_S)
-        wait_for(lambda end=3 * turn + 3: fetch(node, "prices").last_stable_offset == end, "the marker")
+        wait_for_marker(3 * turn + 3)
     backups.append(back_up(node))
     ends = {topic: end_offset(node, topic) for topic in ("orders", "prices", "tiered", "late")}
     messages = {topic: committed(node, topic, range(end)) for topic, end in ends.items()}
