@@ -676,6 +676,7 @@ func (c *consumerImpl) attached(topicID uint32) {
 
 func (c *consumerImpl) assigned(partitions wire.Assignment) {
 	c.assignment = partitions
+	c.buffer.allAnswersDue() // This drops those of a partition that left before its stream opened.
 	if c.options.OnAssigned != nil {
 		c.options.OnAssigned(c.assignedPartitions())
 	}

@@ -322,6 +322,7 @@ void ConsumerImpl::detached() {
 void ConsumerImpl::assigned(Attachment::Assignment partitions) {
   const auto keep = shared_from_this();  // the callback may drop the consumer
   assignment_ = std::move(partitions);
+  buffer_.all_answers_due();  // This drops those of a partition that left before its stream opened.
   if (options_.on_assigned) {
     std::vector<std::uint32_t> numbers;
     for (const auto& [partition, epoch] : assignment_) numbers.push_back(partition);

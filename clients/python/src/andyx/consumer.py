@@ -990,9 +990,6 @@ class Consumer:
             renew_at = self._subscribe_sent + self._session_ms / 1000 / _SIGNS_OF_LIFE
             self._call_later(max(renew_at - time.monotonic(), 0), self._renew_leases)
         self._retries.clear()
-        for inbox in self._inboxes:  # those of partitions that are not ours any more are dropped
-            if inbox.answers:
-                self.work_due(inbox)
         self.assigned_now(assignment_in(table))
 
     def _adopt(self, kind: SubscriptionType, key_ordered: bool) -> None:
@@ -1084,6 +1081,9 @@ class Consumer:
     def assigned_now(self, partitions: dict[int, int]) -> None:
         """For internal use."""
         self._assignment = partitions
+        for inbox in self._inboxes:  # those of partitions that are not ours any more are dropped
+            if inbox.answers:
+                self.work_due(inbox)
         self._stream_opens = None
         streams = self._streams
         self._missing = {
