@@ -52,11 +52,11 @@ TEST_CASE("a failed sync is said with its remedy, and the node begins anew when 
   CHECK(wait_until([&] { return server.log().contains(named); }));
   CHECK(server.log().contains("check the disk"));
   const Json storage = cli.json({"node", "status"}).at("storage")[0];
-  CHECK(storage.at("problem").contains(named));
-  CHECK(storage.at("remedy").contains("check the disk"));
+  CHECK(storage.at("problem").get<std::string>().contains(named));
+  CHECK(storage.at("remedy").get<std::string>().contains("check the disk"));
   const Json cluster = cli.json({"cluster", "status"});
   CHECK(cluster.at("status") != "online");
-  CHECK(cluster.at("note").contains(named));
+  CHECK(cluster.at("note").get<std::string>().contains(named));
   CHECK(cli.ok({"cluster", "nodes"}).contains(named));
 
   const pid_t process = server.process().pid();
