@@ -16,6 +16,7 @@
 #include <vector>
 #include "protocol/net/threads.h"
 #include "server/core/backup/backup_messages.h"
+#include "server/core/metadata/image.h"
 
 namespace andyx::server {
 
