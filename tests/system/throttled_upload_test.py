@@ -108,7 +108,7 @@ def test_messages_stay_on_the_disk_while_their_chunks_cannot_be_read(source: Nod
 def test_an_unreadable_object_is_written_again_before_an_eviction(source: Node, s3: ServedStore, folder: str) -> None:
     values = fill(source, "t", 30)
     back_up(source)
-    broken = next(key for key in s3.keys("PUT") if key.startswith(folder))
+    broken = min(key for key in s3.keys("PUT") if key.startswith(folder))
 
     def fail_until_rewritten(method: str, key: str) -> Response | None:
         is_broken = method == "GET" and key == broken and s3.keys("PUT").count(broken) == 1
