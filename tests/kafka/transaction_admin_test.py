@@ -38,8 +38,13 @@ def test_readers_are_shown_as_waiting_for_the_transaction(node: Node, topic: str
     waiting[f"kafka:{group}"] = ("open_transaction", 6)
     wait_for(lambda: consumer.poll(0.1) is None and states() == waiting, "the lag behind the committed offset")
     assert "andyx-cli transaction list" in node.cli("subscription", "describe", topic, "native")
-    lagging = node.http("GET", "/api/v3/activities/subscriptions/lagging?limit=500")["subscriptions"]
-    assert [one["blocked_code"] for one in lagging if one["subscription"] == f"kafka:{group}"] == ["open_transaction"]
+
+    def reasons_for_lag() -> list[str]:
+        lagging = node.http("GET", "/api/v3/activities/subscriptions/lagging?limit=500")["subscriptions"]
+        return [one["blocked_code"] for one in lagging if one["subscription"] == f"kafka:{group}"]
+
+    # The overview may use group offsets that are a second old.
+    assert wait_for(reasons_for_lag, "the overview") == ["open_transaction"]
 
     hanging.commit_transaction(PATIENCE_S)
     wait_for(lambda: states()["native"] == ("no_consumer", 6), "the messages to count as lag")
