@@ -27,6 +27,7 @@ namespace andyx::test::upgrade_test {
 namespace {
 
 constexpr int kSkipped = 77;  // the exit status that meson reports as a skip
+constexpr int kCurrentLevel = 4;
 
 // Unpacks a program of a release and returns its path. The programs are not in the repository;
 // without them the suite is skipped.
@@ -112,7 +113,7 @@ TEST_CASE_FIXTURE(MixedCluster, "new features are used only after the last node 
   CHECK(status().at("feature_level") == 0);
 
   prepare(3, Version::kCurrent).start();
-  REQUIRE(wait_until([&] { return status().at("feature_level") == 3; }));
+  REQUIRE(wait_until([&] { return status().at("feature_level") == kCurrentLevel; }));
   cli().ok(new_setting);
   wait_online();
   write("after");
@@ -122,7 +123,7 @@ TEST_CASE_FIXTURE(MixedCluster, "new features are used only after the last node 
   CHECK(status().at("nodes").size() == 3);
 }
 
-TEST_CASE_FIXTURE(MixedCluster, "a node can be downgraded until the feature level rises to 3") {
+TEST_CASE_FIXTURE(MixedCluster, "a node can be downgraded until the feature level rises") {
   std::string commit;
   int level = 0;
   SUBCASE("to 0.3.0") {
@@ -132,6 +133,10 @@ TEST_CASE_FIXTURE(MixedCluster, "a node can be downgraded until the feature leve
   SUBCASE("to 0.4.0") {
     commit = "92ecf9c";
     level = 2;
+  }
+  SUBCASE("to 0.5.0") {
+    commit = "4c318a91";
+    level = 3;
   }
   start_released(commit);
   REQUIRE(wait_until([&] { return status().at("feature_level") == level; }));
@@ -152,8 +157,29 @@ TEST_CASE_FIXTURE(MixedCluster, "a node can be downgraded until the feature leve
     prepare(id, Version::kCurrent).start();
     wait_online();
   }
-  REQUIRE(wait_until([&] { return status().at("feature_level") == 3; }));
+  REQUIRE(wait_until([&] { return status().at("feature_level") == kCurrentLevel; }));
   check_released_node_cannot_join();
+}
+
+TEST_CASE("the last release rejects an upgraded data directory, and leaves it intact") {
+  const TempDir directory;
+  const std::string data = directory.file("data");
+  ServerProcess current({.flags = {}, .environment = {}, .data_dir = data});
+  current.start();
+  Cli(current).ok({"produce", "t"}, "kept\n");
+  REQUIRE(Cli(current).json({"cluster", "status"}).at("feature_level") == kCurrentLevel);
+  REQUIRE(current.terminate() == 0);
+
+  ServerProcess released({.flags = {},
+                          .environment = {},
+                          .data_dir = data,
+                          .program = unpack_released("4c318a91", "andyx-server", directory)});
+  released.launch();
+  CHECK(released.process().wait().value_or(0) != 0);
+  CHECK(released.log().contains("unsupported_version"));
+
+  current.start();
+  CHECK(Cli(current).ok({"read", "t"}) == "kept\n");
 }
 
 // The longest wait since it was last taken. Any thread.
@@ -294,6 +320,7 @@ TEST_CASE_FIXTURE(MixedCluster, "a rolling upgrade under load loses and duplicat
   SUBCASE("from 0.2.0") { commit = "9cef01d"; }
   SUBCASE("from 0.3.0") { commit = "5b45825"; }
   SUBCASE("from 0.4.0") { commit = "92ecf9c"; }
+  SUBCASE("from 0.5.0") { commit = "4c318a91"; }
   start_released(commit);
   const Cli admin(addresses());
   for (const char* topic : {"orders", "timed"}) {
@@ -315,7 +342,7 @@ TEST_CASE_FIXTURE(MixedCluster, "a rolling upgrade under load loses and duplicat
   }
   REQUIRE(wait_until([&] {
     const Json now = status();
-    return now.at("feature_level") == 3 &&
+    return now.at("feature_level") == kCurrentLevel &&
            std::ranges::all_of(now.at("nodes"), [](const Json& one) {
              return one.at("server_version") == ANDYX_VERSION;
            });

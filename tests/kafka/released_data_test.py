@@ -54,7 +54,7 @@ def state_of(node: Node) -> dict[str, Any]:
     return state
 
 
-@pytest.mark.parametrize("release", ["5b45825", "92ecf9c"])
+@pytest.mark.parametrize("release", ["5b45825", "92ecf9c", "4c318a91"])
 def test_records_transactions_offsets_and_acls_survive_the_upgrade(servers: Servers, release: str) -> None:
     node = servers.new_node("--kafka-offsets-retention-ms", str(CENTURY_MS))
     folder = node.data.parent

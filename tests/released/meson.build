@@ -5,6 +5,7 @@ released_suites = {
   '9cef01d': ['data', 'metadata', 'cli', 'cpp', 'python', 'go'],
   '5b45825': ['data', 'metadata', 'cli', 'cpp', 'python', 'go'],
   '92ecf9c': ['data', 'metadata', 'tiered', 'cli', 'cpp', 'python', 'go'],
+  '4c318a91': ['data', 'metadata', 'tiered', 'keys', 'cli', 'cpp', 'python', 'go'],
 }
 released_tests = executable('released_tests', files('released_test.cc'),
   override_options: test_options,

@@ -249,6 +249,40 @@ TEST_CASE("a cluster can be restored from its object store alone" * doctest::tes
   check_tiered_orders(server);
 }
 
+TEST_CASE("sorted extents, keys, outputs and controls keep their state" *
+          doctest::test_suite("keys")) {
+  const Released released;
+  ServerProcess server(
+      {.flags = {}, .environment = {}, .data_dir = released.directory.file("keys")});
+  for (const char* subscription : {"first-start", "second-start"}) {
+    CAPTURE(subscription);
+    server.start();
+    const Cli cli(server);
+    const auto numbers_in = [&](const std::string& topic) {
+      std::vector<int> numbers;
+      for (const std::string& line : split_lines(cli.ok({"read", topic})))
+        numbers.push_back(std::stoi(line));
+      std::ranges::sort(numbers);
+      return numbers;
+    };
+    cli.ok({"apply", released.directory.file("exp/keys.toml"), "--dry-run", "--check"});
+    CHECK(numbers_in("wide") == numbers_between(0, 11'999));
+    CHECK(numbers_in("outputs") == numbers_between(1, 10));
+    CHECK(cli.ok({"key", "get", "settings", "k5"}) == "v2005\n");
+    cli.refused(ErrorCode::kUnknownKey, {"key", "get", "settings", "k7"});
+    cli.refused(ErrorCode::kProtected, {"topic", "delete", "settings"});
+    CHECK(cli.json({"subscription", "describe", "jobs", "paused"}).at("paused") == true);
+    CHECK(cli.ok({"consume", "reminders", "-s", subscription, "--from", "earliest", "--count",
+                  "1"}) == "kept\n");
+    CHECK(wait_until([&] {
+      return cli.json({"subscription", "describe", "reminders", subscription}).at("lag_messages") ==
+             0;
+    }));
+    cli.ok({"subscription", "delete", "reminders", subscription});
+    CHECK(server.terminate() == 0);
+  }
+}
+
 TEST_CASE("its command line works with this server" * doctest::test_suite("cli")) {
   const std::string archive = find_cli_archive();
   const TempDir directory;

@@ -61,6 +61,7 @@ TEST_CASE("a rolling upgrade shares the entries and snapshots of a metadata stor
   SUBCASE("from 0.2.0") { commit = "9cef01d"; }
   SUBCASE("from 0.3.0") { commit = "5b45825"; }
   SUBCASE("from 0.4.0") { commit = "92ecf9c"; }
+  SUBCASE("from 0.5.0") { commit = "4c318a91"; }
   const std::string archive =
       andyx::test::required_variable("ANDYX_RELEASED_PROGRAMS") + "/" + commit + "/andyx-server.xz";
   skip_unless_exists(archive,

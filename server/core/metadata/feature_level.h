@@ -19,9 +19,11 @@ enum class FeatureLevel : std::uint32_t {
   kLongRunning = 2,
   // Version 0.5.0. docs/operate/upgrade.md lists what it enables.
   kSecondFailure = 3,
+  // Version 0.6.0. docs/operate/upgrade.md lists what it enables.
+  kVisibleProblems = 4,
 };
 
 // The highest level that this program supports.
-inline constexpr FeatureLevel kSupportedFeatureLevel = FeatureLevel::kSecondFailure;
+inline constexpr FeatureLevel kSupportedFeatureLevel = FeatureLevel::kVisibleProblems;
 
 }  // namespace andyx::server
