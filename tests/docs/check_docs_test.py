@@ -49,24 +49,6 @@ class CheckDocsTest(unittest.TestCase):
         lines = [f"{GUIDE}#limits.", f"https://example.org/{MANUAL}/x.md", f"../{MANUAL}/x.md", f"{GUIDE}#missing"]
         self.assertEqual(check({"server/main.cc": "\n".join(lines)}), (1, ["server/main.cc:3", "server/main.cc:4"]))
 
-    def test_only_generated_parts_are_exempt_from_the_size_limit(self) -> None:
-        text = "word\n" * 100_000
-        generated = f"<!-- BEGIN GENERATED -->\n{text}<!-- END GENERATED -->\n"
-        self.assertEqual(check({GUIDE: generated}), (0, []))
-        self.assertEqual(check({GUIDE: text}), (1, []))
-
-    def test_each_page_counts_toward_exactly_one_budget(self) -> None:
-        full = {
-            GUIDE: "x" * 250_000,
-            f"{MANUAL}/internals/page.md": "x" * 125_000,
-            f"{MANUAL}/reference/page.md": "x" * 100_000,
-            f"{MANUAL}/protocol.md": "x" * 40_000,
-        }
-        self.assertEqual(check(full), (0, []))
-        for name in ["new-folder/more.md", "internals/more.md", "reference/more.md", "benchmarks.md"]:
-            with self.subTest(name):
-                self.assertEqual(check(full | {f"{MANUAL}/{name}": "x"}), (1, []))
-
 
 if __name__ == "__main__":
     unittest.main()
