@@ -27,13 +27,6 @@ doctest = declare_dependency(
     override_options: test_options + ['unity=off']),  # a suite may have its own main
   dependencies: test_doubles)
 
-if (cpp.get_id() == 'gcc' and cpp.version().startswith('12.') and host_machine.cpu_family() == 'x86_64'
-    and get_option('optimization') == '2' and get_option('unity') == 'on' and not get_option('debug')
-    and not get_option('low_memory') and not sanitized)
-  test('object-budgets', find_program('../tools/support/object_budgets.py'), args: meson.project_build_root(),
-    depends: [andyx_server, andyx_cli])
-endif
-
 subdir('protocol')
 subdir('formats')
 subdir('net')

@@ -1,7 +1,6 @@
 base_sources = files(
   'audit_log.cc',
   'backup_arguments.cc',
-  'cold_sort.cc',
   'log.cc',
   'log_output.cc',
   'config_file.cc',

@@ -184,7 +184,6 @@ node_suites = {
     'broker/replication/sole_copy_test.cc',
   ],
   'config-file': [
-    'base/cold_sort_test.cc',
     'base/config_file_test.cc',
   ],
   'jwt': [

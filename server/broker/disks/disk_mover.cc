@@ -7,7 +7,6 @@
 #include <tuple>
 
 #include "protocol/base/try.h"
-#include "server/base/cold_sort.h"
 #include "server/base/log.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/disks/disk_reports.h"
@@ -101,7 +100,7 @@ void DiskMover::note_outcome(const Move& move, const Status& moved) {
 // Replicas that accept no messages go first, and then those with the fewest replicas in sync.
 void DiskMover::sort_by_danger(std::vector<Move>& moves, const Image& image) const {
   const std::vector<DiskState> states = set_.states();
-  cold_sort(moves, [&](const Move& move) {
+  std::ranges::stable_sort(moves, {}, [&](const Move& move) {
     const PartitionRef* const ref = image.loads.replicas_of(node_.config.node_id).find(move.id);
     return std::tuple(
         states[move.from].status.error != ErrorCode::kDiskFull, !move.is_required,

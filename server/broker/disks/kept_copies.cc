@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "protocol/base/try.h"
-#include "server/base/cold_sort.h"
 #include "server/base/log.h"
 #include "server/broker/disks/replica_data.h"
 #include "server/broker/node.h"
@@ -96,7 +95,7 @@ std::vector<std::string> find_replaced_stores(const std::string& data_dir) {
     if (entry->path().filename().string().starts_with("raft.replaced"))
       paths.push_back(entry->path());
   }
-  cold_sort(paths);
+  std::ranges::sort(paths);
   return paths;
 }
 

@@ -5,7 +5,6 @@
 #include <limits>
 
 #include "protocol/base/try.h"
-#include "server/base/cold_sort.h"
 #include "server/broker/core_loop.h"
 #include "server/broker/disks/disk_reports.h"
 #include "server/broker/disks/disk_set.h"
@@ -179,7 +178,7 @@ void LoopDisks::reopen_unopened() {
         loop_.image().loads.replicas_of(loop_.node().config.node_id).find(id);
     if (ref != nullptr && !offline_.contains(id) && set_->disk_of(id) != 0) refs.push_back(*ref);
   }
-  cold_sort(refs);
+  std::ranges::sort(refs);
   for (const PartitionRef& ref : refs) loop_.reopen(ref.topic, ref.index);
 }
 

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "protocol/base/try.h"
-#include "server/base/cold_sort.h"
 #include "server/base/log.h"
 #include "server/core/partition/state_keys.h"
 #include "server/runtime/durable_rows.h"
@@ -133,7 +132,8 @@ class RoutingShard final : public storage::StorageShard {
         if (set_->disk_of(stretch.log / 2) == disk) all.push_back(stretch);
       }
     }
-    cold_sort(all, [](const auto& stretch) { return std::pair(stretch.log, stretch.from); });
+    std::ranges::stable_sort(
+        all, {}, [](const auto& stretch) { return std::pair(stretch.log, stretch.from); });
     return all;
   }
 

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "protocol/base/kafka_group_name.h"
-#include "server/base/cold_sort.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
 #include "server/broker/core_loop.h"
@@ -163,7 +162,7 @@ void collect_local_groups(CoreLoop& here, const GroupQuery& query,
   };
   auto finish = [groups, done = std::move(done)](const Status& read) mutable {
     if (!read) return done(std::unexpected(read.error()));
-    cold_sort(*groups, &GroupView::key);
+    std::ranges::stable_sort(*groups, {}, &GroupView::key);
     done(std::move(*groups));
   };
   std::make_shared<GroupCollection>(here, add, std::move(finish))->start(std::move(reads));

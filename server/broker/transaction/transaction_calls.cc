@@ -7,7 +7,6 @@
 #include <optional>
 #include <utility>
 
-#include "server/base/cold_sort.h"
 #include "server/broker/calls/ask.h"
 #include "server/broker/calls/broker_calls.h"
 #include "server/broker/core_loop.h"
@@ -53,7 +52,7 @@ struct TransactionCollection : std::enable_shared_from_this<TransactionCollectio
     assert(unfinished > 0);
     if (--unfinished > 0) return;
     if (error) return done(std::unexpected(std::move(*error)));
-    cold_sort(found, &StoredTransaction::key);
+    std::ranges::stable_sort(found, {}, &StoredTransaction::key);
     done(std::move(found));
   }
 
