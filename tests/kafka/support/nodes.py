@@ -107,7 +107,11 @@ class Node(harness.node.Node):
 
     def partitions(self, topic: str) -> list[dict[str, Any]]:
         """Returns the partitions as `andyx-cli topic describe` prints them: main, in_sync, committed_offset, ..."""
-        return list(self.cli_json("topic", "describe", topic)["partitions"])
+        return list((self.poll_topic(topic) or self.cli_json("topic", "describe", topic))["partitions"])
+
+    def poll_topic(self, topic: str) -> Any:
+        """Returns the description of a topic, or None if it is not available."""
+        return self.poll_json(f"topics/{topic}", "topic", "describe", topic)
 
 
 class Cluster:
@@ -142,7 +146,7 @@ class Cluster:
 
     def settle(self) -> None:
         """Waits until all nodes have the same metadata, and all voters, mains and in-sync replicas are in place."""
-        settle(self.running().data / "admin.sock", len(self.nodes))
+        settle(self.running(), len(self.nodes))
 
     def running(self) -> Node:
         """Returns a node that is running."""
@@ -157,8 +161,8 @@ class Cluster:
         """Waits until a running node is the main of the partition, and returns it."""
 
         def running_main() -> Node | None:
-            result = self.running().try_cli("--output", "json", "topic", "describe", topic)
-            main = json.loads(result.stdout)["partitions"][partition]["main"] if result.returncode == 0 else 0
+            described = self.running().poll_topic(topic)
+            main = described["partitions"][partition]["main"] if described else 0
             return self[main] if main and self[main].is_running() else None
 
         return wait_for(running_main, f"a main of {topic}/{partition}")

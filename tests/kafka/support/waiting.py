@@ -11,13 +11,20 @@ PATIENCE_S = 60.0
 
 
 def wait_for(
-    condition: Callable[[], T | None], what: str = "the condition", seconds: float = PATIENCE_S, pause_s: float = 0.05
+    condition: Callable[[], T | None],
+    what: str = "the condition",
+    seconds: float = PATIENCE_S,
+    pause_s: float | None = None,
 ) -> T:
-    """Calls `condition` until it returns something true, and returns that."""
-    deadline = time.monotonic() + seconds
+    """Calls `condition` until it returns something true, and returns that.
+
+    Many conditions start andyx-cli, so by default the pauses grow to a tenth of the time waited.
+    """
+    start = time.monotonic()
     while not (result := condition()):
-        assert time.monotonic() < deadline, f"waited {seconds} s for {what}"
-        time.sleep(pause_s)
+        waited = time.monotonic() - start
+        assert waited < seconds, f"waited {seconds} s for {what}"
+        time.sleep(min(max(0.05, waited / 10), 0.25) if pause_s is None else pause_s)
     return result
 
 

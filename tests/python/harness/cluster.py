@@ -1,29 +1,26 @@
 """Starts a cluster, and waits until a cluster has settled."""
 
 import contextlib
-import json
-import subprocess
 import time
 from pathlib import Path
 from typing import Any
 
 from harness.node import Node
-from harness.process import CLI, ENVIRONMENT, PATIENCE_S, ServerFailed
+from harness.process import PATIENCE_S, ServerFailed
 
 # On a busy machine, the default can cause a failover that the test does not expect.
 LONG_FAILURE_TIMEOUT = ("--failure-timeout-ms", "10000")
 
 
-def settle(server: str | Path, size: int, cli: Path = CLI) -> None:
+def settle(node: Node, size: int) -> None:
     """Waits for `size` nodes with equal metadata versions, all voters, all mains and full in-sync sets."""
-    command = [str(cli), "--server", str(server), "--timeout", "3000", "--output", "json", "cluster", "status"]
     deadline = time.monotonic() + PATIENCE_S
     while True:
-        result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S, env=ENVIRONMENT)
-        if result.returncode == 0 and _is_settled(json.loads(result.stdout), size):
+        status = node.poll_json("clusters", "cluster", "status")
+        if status and _is_settled(status, size):
             return
         if time.monotonic() > deadline:
-            raise ServerFailed(f"the cluster did not settle:\n{result.stdout}{result.stderr}")
+            raise ServerFailed(f"the cluster did not settle:\n{status or 'the node did not report a status'}")
         time.sleep(0.1)
 
 
@@ -66,4 +63,4 @@ class Cluster:
         self._launched.close()
 
     def _settle(self) -> None:
-        settle(self.addresses[0], len(self.nodes))
+        settle(self.nodes[0], len(self.nodes))

@@ -1,10 +1,20 @@
 """Starts a node. All Python tests and the scripts of tools/measure use this class."""
 
+import contextlib
+import http.client
+import json
+import re
 import signal
+import subprocess
+import urllib.parse
 from pathlib import Path
+from typing import Any
 
 from harness.ports import HOST, free_port, release_ports
-from harness.process import ENVIRONMENT, PATIENCE_S, SERVER, ServerProcess
+from harness.process import CLI, ENVIRONMENT, PATIENCE_S, SERVER, ServerProcess
+
+# With these options, an anonymous HTTP request might be rejected, which the node would log and count.
+RESTRICTS_HTTP = re.compile(r"--.*(auth|tls|http|cert|config)")
 
 
 class Node:
@@ -81,6 +91,22 @@ class Node:
         if self.process:
             self.process.close()
         release_ports(self._ports)
+
+    def poll_json(self, route: str, *words: str) -> Any:
+        """Returns what andyx-cli prints as JSON for these words, or None if the command fails.
+
+        The HTTP route has the same fields, and is requested instead if possible, because starting the CLI costs far more.
+        """
+        if self.environment == ENVIRONMENT and not any(RESTRICTS_HTTP.match(str(option)) for option in self.options):
+            connection = http.client.HTTPConnection(HOST, self.http_port, timeout=PATIENCE_S)
+            with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
+                connection.request("GET", urllib.parse.quote(f"/api/v3/{route}"))
+                response = connection.getresponse()
+                if response.status == http.client.OK:
+                    return json.load(response)
+        command = [str(CLI), "--server", str(self.data / "admin.sock"), "--timeout", "3000", "--output", "json", *words]
+        result = subprocess.run(command, capture_output=True, timeout=PATIENCE_S, env=ENVIRONMENT, check=False)
+        return json.loads(result.stdout) if result.returncode == 0 else None
 
     def log(self) -> str:
         return self.log_file.read_text(errors="replace") if self.log_file.exists() else ""
