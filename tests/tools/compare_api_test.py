@@ -55,6 +55,17 @@ class CompareApiTest(unittest.TestCase):
         }
         self.assertEqual((status, set(changes)), (1, expected))
 
+    def test_python_reports_a_tuple_that_has_grown(self):
+        edits = [
+            ("src/andyx/values.py", "    ttl_ms: float", "    added: int = 0\n    ttl_ms: float"),
+            ("src/andyx/values.py", "    duplicate: bool = False\n", "    duplicate: bool = False\n    added: int = 0\n"),
+            ("src/andyx/key_writes.py", "    topic_id: int = 0\n\n\n@", "    topic_id: int = 0\n    added: int = 0\n\n\n@"),
+            ("src/andyx/values.py", "Header = tuple[str, bytes]", "Header = tuple[str, bytes, int]"),
+        ]
+        status, changes = self.compare("python", edits)
+        self.assertEqual(status, 1)
+        self.assertLessEqual({f"- andyx.{name}" for name in ("OutMessage", "Delivered", "KeyWritten", "Header")}, set(changes))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -6,7 +6,9 @@ griffe from tools/setup --dev. The exit status is 1 if there is such a change, a
 """
 
 import argparse
+import ast
 import importlib
+import json
 import os
 import re
 import subprocess
@@ -21,6 +23,11 @@ GO_MODULE = "github.com/andyx/andyx/clients/go"
 GO_VERSION_CHANGE = re.compile(r"- Version: value changed from ")
 # The package exports everything else that is public from its top level.
 PUBLIC_PYTHON_MODULES = {"blocking"}
+PRINT_NAMED_TUPLES = """
+import json, andyx
+classes = {name: each for name, each in vars(andyx).items() if isinstance(each, type) and issubclass(each, tuple)}
+print(json.dumps({f"andyx.{name}": [len(each._fields)] for name, each in classes.items()}))
+"""
 
 
 def give_up(reason: str) -> NoReturn:
@@ -78,6 +85,42 @@ def enum_values(package: Any) -> dict[str, str]:
     }
 
 
+def tuple_lengths(package: Any) -> dict[str, list[int]]:
+    """Returns the lengths of the tuples in the types of public results, attributes and aliases."""
+    lengths: dict[str, list[int]] = {}
+
+    def add(path: str, member: Any) -> None:
+        if member.is_class:
+            for each in member.all_members.values():
+                if not each.name.startswith("_"):
+                    add(f"{path}.{each.name}", each)
+        elif member.is_function:
+            lengths[path] = lengths_in_type(member.returns)
+        elif member.is_attribute:
+            lengths[path] = lengths_in_type(member.annotation or member.value)
+
+    for module in (package, *(package[name] for name in PUBLIC_PYTHON_MODULES)):
+        for name, member in module.members.items():
+            if member.is_public and not member.is_module:
+                add(f"{module.path}.{name}", member)
+    return lengths
+
+
+def lengths_in_type(annotation: object) -> list[int]:
+    return [
+        len(node.slice.elts)
+        for node in ast.walk(ast.parse(str(annotation)))
+        if isinstance(node, ast.Subscript) and ast.unparse(node.value) == "tuple" and isinstance(node.slice, ast.Tuple)
+    ]
+
+
+def named_tuple_lengths(client: Path) -> dict[str, list[int]]:
+    """Imports the package, because some of these classes get their fields at run time."""
+    path = os.pathsep.join([str(client / "src"), str(installed("python-packages"))])
+    printed = run("env", f"PYTHONPATH={path}", "/usr/bin/python3", "-B", "-c", PRINT_NAMED_TUPLES)
+    return dict(json.loads(printed))
+
+
 def python_changes(released: Path, current: Path) -> Iterator[str]:
     sys.path.insert(0, str(installed("griffe")))
     griffe = importlib.import_module("griffe")
@@ -90,6 +133,11 @@ def python_changes(released: Path, current: Path) -> Iterator[str]:
     for name, value in enum_values(old).items():
         if values.get(name, value) != value:
             yield f"- andyx.{name}: Value was changed: {value} -> {values[name]}"
+    # Programs unpack tuples, so an added field breaks them even if it has a default.
+    lengths = tuple_lengths(new) | named_tuple_lengths(current)
+    for name, before in (tuple_lengths(old) | named_tuple_lengths(released)).items():
+        if before and lengths.get(name, before) != before:
+            yield f"- {name}: Tuple length was changed: {before} -> {lengths[name]}"
 
 
 def main() -> int:
