@@ -36,7 +36,8 @@ if cpp.get_id() == 'gcc'
     language: 'cpp')
 elif cpp.get_id() == 'clang'
   # std::stable_sort of libstdc++ 12 calls a deprecated function, and clang reports that at each use.
-  add_project_arguments('-Wno-deprecated-declarations', language: 'cpp')
+  # Unlike g++, it also reports the braces that an initializer may omit.
+  add_project_arguments('-Wno-deprecated-declarations', '-Wno-missing-braces', language: 'cpp')
 endif
 if (cpp.get_id() == 'clang' and get_option('b_sanitize').contains('undefined')
     and not get_option('fuzzers') and not meson.is_subproject())
@@ -58,14 +59,20 @@ openssl = dependency('openssl', version: '>= 3', include_type: 'system')
 threads = dependency('threads')
 flatc = find_program('flatc')
 
-# Compiles a target as one unit. Libraries that go into others as a whole need this, because meson 1.0
-# expects an object too many of them when their sources fill the last unity file.
-one_unity_file = ['unity_size=256']
+# The build of tools/development.ini has small units, which share precompiled headers, so that an edit is compiled
+# quickly. Without optimization, storage and the network would be too slow to test with, so it optimizes those.
+development = get_option('development')
+precompiled_header = development ? {'cpp_pch': meson.project_source_root() / 'tools/support/precompiled.h'} : {}
+always_optimized = development ? ['optimization=1'] : []
+# Libraries that go into others as a whole are one unit in every build, because meson 1.0 expects an object too
+# many of them when their sources fill the last unity file.
+linked_as_a_whole = ['unity_size=256']
+one_unity_file = development ? [] : linked_as_a_whole
 if meson.is_subproject()
   # Warnings are for who works on Andy X. What else the options above say is up to the project around this
   # one: assertions and common headers are asked for once more.
   add_project_arguments('-w', '-UNDEBUG', language: 'cpp')
-  one_unity_file += ['unity=on']
+  linked_as_a_whole += ['unity=on']
 endif
 
 # The folders, in the order of their dependencies:

@@ -24,6 +24,13 @@ no_reports() {
   return 1
 }
 
+sanitized_simulator=tests/sim/cluster/cluster-sim
+
+build_sanitized_programs() {
+  configure_asan
+  compile asan-programs "$build-asan" server/andyx-server $sanitized_simulator
+}
+
 # on_sanitized_server COMMAND...: runs tests of the release build against the sanitized server. The reports
 # go to files, because a test that expects its server to fail would not notice them.
 on_sanitized_server() {
@@ -31,8 +38,6 @@ on_sanitized_server() {
   reports=$(realpath "$logs")/sanitizer-reports
   rm -rf -- "$reports"
   mkdir "$reports"
-  configure_asan
-  compile asan-server "$build-asan" server/andyx-server
   ANDYX_SERVER_BIN=$(realpath "$build-asan/server/andyx-server") ANDYX_SANITIZED=1 \
     ASAN_OPTIONS="log_path='$reports/report':abort_on_error=1:quarantine_size_mb=64" \
     LSAN_OPTIONS="suppressions='$PWD/.ci/leak-suppressions':print_suppressions=0" \
@@ -42,10 +47,8 @@ on_sanitized_server() {
 
 # sanitized_simulation RUNS
 sanitized_simulation() {
-  local program=tests/sim/cluster/cluster-sim
-  compile asan-simulator "$build-asan" $program
   ASAN_OPTIONS=abort_on_error=1:quarantine_size_mb=64 UBSAN_OPTIONS=halt_on_error=1:abort_on_error=1:print_stacktrace=1 \
-    step asan-simulation "$build-asan/$program" --runs "$1" --jobs "$jobs" --seconds 20
+    step asan-simulation "$build-asan/$sanitized_simulator" --runs "$1" --jobs "$jobs" --seconds 20
 }
 
 # These take a name for the step, and a selection of tests.

@@ -1,20 +1,46 @@
-# shellcheck shell=bash
-# Runs as many slices as fit into the time limit of CI. .ci/run sources this file.
+# shellcheck shell=bash disable=SC2154  # tools/support/steps.sh sets the variables
+# Decides how many slices run, and limits the CPU time of the optimized build. .ci/run sources this file.
 
-# CI stops a run after 90 minutes. The difference is the margin for a slice that is slower than usual.
-limit_minutes=80
-slice_minutes=10
+required_slices=2
+limit_minutes=60
 
-# run_slices SLICE...: a slice that might end after the limit does not start, and counts as skipped.
+# run_slices: reads lines with a slice and its minutes. The first slices always run, and each further one
+# runs if it is expected to end within the limit.
 run_slices() {
-  local slice
-  heading "slices: $*"
-  for slice; do
-    if ((SECONDS <= (limit_minutes - slice_minutes) * 60)); then
+  local lines line slice minutes started=0 others=()
+  mapfile -t lines
+  for line in "${lines[@]}"; do
+    read -r slice minutes <<<"$line"
+    if ((started < required_slices || SECONDS + minutes * 60 <= limit_minutes * 60)); then
+      started=$((started + 1))
       heading "$slice"
-      "part_${slice//-/_}"
+      "part_${slice//-/_}" </dev/null
     else
-      skip "$slice" "NOT RUN for lack of time, after $((SECONDS / 60)) of $limit_minutes minutes; run .ci/run --only $slice"
+      others+=("$slice")
     fi
   done
+  heading "slices whose turn is in another run: ${others[*]:-none}"
+}
+
+# The CPU time of the optimized server and CLI, as a multiple of that of the reference below. Raise it if the product
+# has grown: 10,000 lines add about 5%. Otherwise, -ftime-report shows where a unit spends its time.
+max_build_cost=400
+
+compile_reference() {
+  g++ -std=c++23 -O2 -x c++ -c -o /dev/null - <<<'#include <regex>
+    bool matches(const char* text) { return std::regex_match(text, std::regex(text)); }'
+}
+
+# check_build_cost: compares the steps build-programs and build-reference of this run, so that the speed of the
+# machine does not matter. Units that were up to date or in the compiler cache cost almost nothing.
+check_build_cost() {
+  awk -v limit=$max_build_cost '
+    $4 == "build-programs" { programs += $2 + $3 }
+    $4 == "build-reference" { reference = $2 + $3 }
+    END {
+      cost = programs / reference
+      printf "compiling the server and the CLI took %d CPU seconds, or %d times the reference; the limit in .ci/time-limit.sh is %d\n",
+        programs, cost, limit
+      exit cost > limit
+    }' "$times"
 }

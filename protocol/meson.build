@@ -55,7 +55,7 @@ protocol_lib = static_library('andyx_protocol',
   schema_headers,
   cpp_args: xxh_dispatch ? ['-DANDYX_XXH_DISPATCH'] : [],
   include_directories: [root_inc, include_directories('.')],
-  override_options: one_unity_file,
+  override_options: always_optimized + linked_as_a_whole,
   dependencies: [flatbuffers, xxhash, lz4, zstd])
 
 protocol_dep = declare_dependency(

@@ -41,6 +41,7 @@ control_dep = declare_dependency(
   link_with: static_library('andyx_control', metadata_sources, cluster_sources, stores_sources,
     cpp_args: stores_args,
     override_options: quickly_built + one_unity_file,
+    kwargs: precompiled_header,
     dependencies: [base_dep, raft_host_dep, curl, hiredis, odbc]),
   dependencies: [base_dep, raft_host_dep])
 # The broker and the operations never ask for a dynamic type, and would otherwise describe that of every
@@ -50,6 +51,7 @@ broker_dep = declare_dependency(
     cpp_args: without_exceptions + without_rtti,
     pic: false,
     override_options: large_library,
+    kwargs: precompiled_header,
     dependencies: [control_dep, registry_dep]),
   dependencies: [control_dep, registry_dep])
 # These libraries call each other, so they are always linked together. The operations have their own, so
@@ -68,6 +70,7 @@ foreach name, library : {
     cpp_args: without_exceptions + library.get('args', []),
     pic: false,
     override_options: library['options'],
+    kwargs: precompiled_header,
     dependencies: [broker_dep, objects_dep, kafka_wire_dep, re2])
 endforeach
 requests_dep = declare_dependency(link_with: requests_libs,
@@ -75,6 +78,7 @@ requests_dep = declare_dependency(link_with: requests_libs,
 server_lib = static_library('andyx_server', http_sources, app_sources,
   link_with: console_lib,
   override_options: quickly_built + large_library,
+  kwargs: precompiled_header,
   dependencies: [requests_dep, shown_dep, boost])
 server_dep = declare_dependency(link_with: server_lib, dependencies: [requests_dep, shown_dep])
 

@@ -65,7 +65,8 @@ storage_lib = static_library('andyx_storage',
     'watermark.cc',
   ),
   cpp_args: rocksdb_args,
-  override_options: one_unity_file,
+  override_options: always_optimized + one_unity_file,
+  kwargs: precompiled_header,
   include_directories: root_inc,
   dependencies: [files_dep, protocol_dep, rocksdb, xxhash, threads])
 

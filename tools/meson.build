@@ -98,6 +98,7 @@ cli_lib = static_library('andyx_cli',
   include_directories: root_inc,
   implicit_include_directories: false,
   override_options: quickly_built + one_unity_file,
+  kwargs: precompiled_header,
   dependencies: [tools_common_dep, formats_dep, http_client_dep, mirror_dep, cli11, json, threads, toml])
 cli_dep = declare_dependency(
   link_with: cli_lib,

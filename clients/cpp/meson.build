@@ -52,7 +52,7 @@ clients_lib = static_library('andyx_clients',
     'src/users.cc',
   ),
   include_directories: [root_inc, clients_inc],
-  override_options: one_unity_file,
+  override_options: linked_as_a_whole,
   dependencies: [clients_core_dep, link_dep, threads])
 
 clients_dep = declare_dependency(

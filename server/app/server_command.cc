@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "protocol/base/version.h"
 #include "protocol/net/descriptor_reserve.h"
 #include "server/app/server.h"
 #include "server/app/service_notifier.h"
@@ -115,6 +116,8 @@ int run_server_command(int argc, char** argv) {
                          {"memory_limit", memory_limit_bytes(parsed.config)},
                          {"open_files", files},
                          {"max_connections", parsed.config.max_connections}});
+  if (!kIsOptimized)
+    log::info("this build is unoptimized; do not measure it or use it in production");
   const TlsConfig& tls = parsed.config.tls;
   const bool serves_anybody =
       !parsed.config.access.required && (!tls.required || tls.client_authorities.empty());

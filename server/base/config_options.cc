@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 
 #include "protocol/base/size_text.h"
+#include "protocol/base/version.h"
 #include "server/base/help_formatter.h"
 #include "server/base/usage_error.h"
 #include "server/core/metadata/zone_map.h"
@@ -557,7 +558,7 @@ void add_server_options(CLI::App& app, Config& config, RawOptions& raw) {
   app.failure_message(usage_error);
   app.option_defaults()->multi_option_policy(CLI::MultiOptionPolicy::TakeLast);
   app.set_help_flag("-h,--help", "Print this help and exit.");
-  app.set_version_flag("--version", "andyx-server " ANDYX_VERSION, "Print the version and exit.");
+  app.set_version_flag("--version", version_line("andyx-server"), "Print the version and exit.");
   add_general_options(app, raw);
   add_node_options(app, config, raw);
   add_cluster_options(app, config, raw);

@@ -25,11 +25,13 @@ data_core_dep = declare_dependency(
   link_with: static_library('andyx_data_core', data_core_sources,
     cpp_args: without_exceptions,
     override_options: one_unity_file,
+    kwargs: precompiled_header,
     dependencies: core_headers_dep),
   dependencies: core_headers_dep)
 core_dep = declare_dependency(
   link_with: static_library('andyx_control_core', control_core_sources,
     cpp_args: without_exceptions,
     override_options: quickly_built + large_library,
+    kwargs: precompiled_header,
     dependencies: data_core_dep),
   dependencies: data_core_dep)

@@ -14,7 +14,7 @@ files_lib = static_library('andyx_files',
   ),
   cpp_args: rocksdb_args,
   include_directories: root_inc,
-  override_options: one_unity_file,
+  override_options: always_optimized + one_unity_file,
   dependencies: [protocol_dep, rocksdb, xxhash, threads])
 files_dep = declare_dependency(
   link_with: files_lib,

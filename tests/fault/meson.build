@@ -49,18 +49,17 @@ fault_programs = {
 fault_parts_tests = executable('fault_parts_tests',
   files(
     'cluster/cut_proxy_test.cc',
+    'cluster/disk_shim_test.cc',
     'history/checker_test.cc',
     'history/gaps_test.cc',
     'settings_test.cc',
   ),
   override_options: test_options,
   dependencies: [fault_parts_dep, integration_dep])
-test('fault-parts', fault_parts_tests, suite: 'integration', timeout: 120)
+test('fault-parts', fault_parts_tests, args: '--source-file-exclude=*/disk_shim_test.cc', suite: 'integration',
+  timeout: 120)
 # No unit suite: those also run under sanitizers, whose libraries cannot be preloaded after the program.
-test('disk_shim',
-  executable('disk_shim_tests', files('cluster/disk_shim_test.cc'),
-    override_options: test_options,
-    dependencies: [fault_parts_dep, integration_dep]),
+test('disk_shim', fault_parts_tests, args: '--source-file=*/disk_shim_test.cc',
   suite: 'integration', env: fault_programs, depends: disk_shim, timeout: 120, is_parallel: false)
 
 # build/tests/fault-test is where people look for it: tests/meson.build makes the executable.

@@ -13,7 +13,7 @@ integration_support = static_library('integration_support',
     'support/topic_reader.cc',
   ),
   include_directories: root_inc,
-  override_options: test_options + one_unity_file,
+  override_options: test_options + linked_as_a_whole,
   dependencies: [protocol_dep, doctest, json, threads])
 # Without an entry point, for a program that has its own.
 integration_support_dep = declare_dependency(link_with: integration_support,
@@ -25,12 +25,6 @@ integration_main = static_library('integration_main', files('support/main.cc'),
   dependencies: [doctest])
 integration_dep = declare_dependency(link_whole: [integration_support, integration_main],
   dependencies: [protocol_dep, doctest, json, threads])
-
-# Producers and consumers of the client library.
-integration_load = static_library('integration_load', files('support/load.cc'),
-  include_directories: root_inc,
-  override_options: test_options,
-  dependencies: [clients_dep, doctest])
 
 holding_consumer = executable('holding_consumer', files('support/holding_consumer.cc'),
   include_directories: root_inc,
@@ -147,16 +141,16 @@ suites = {
   'deployment': 300,
   'support': 300,
 }
-# CI runs these suites, which mostly use one node, on a server with ASan and UBSan instead of the release build.
-sanitized_suites = [
+# These suites mostly use one node, so CI also runs a sample of them on a server with ASan and UBSan.
+single_node_suites = [
   'access', 'access_matrix', 'batch_faults', 'cached', 'certificates', 'cli_admin', 'cli_consume',
   'cli_messages', 'cli_scopes', 'consumers', 'dead_letter', 'delivery', 'delivery_protocol', 'front_door',
   'grow', 'http', 'http_api', 'http_operations', 'http_proxy', 'http_queue', 'http_syntax', 'isolation',
   'jwt', 'mistakes', 'moving', 'producers', 'protocol_faults', 'queue', 'quota', 'remedy', 'stop',
+  # These skip their checks of memory and CPU use on that server.
+  'http_credentials', 'http_limits', 'memory', 'slow_clients', 'vanish',
 ]
-# It runs these on both, because their checks of memory and CPU use need the release build.
-resource_suites = ['http_credentials', 'http_limits', 'memory', 'slow_clients', 'vanish']
-# These take the longest, so CI runs them as a slice.
+# These are the part `recovery` of CI.
 recovery_suites = ['file_damage', 'kill', 'membership']
 
 suite_sources = []
@@ -164,15 +158,13 @@ foreach suite, seconds : suites
   suite_sources += files(suite + '_test.cc')
 endforeach
 integration_tests = executable('integration_tests',
-  suite_sources, files('support/divert_image.cc', 'support/raw_consumer.cc'),
-  link_with: integration_load,
-  override_options: test_options + ['unity_size=26'],
+  suite_sources, files('support/divert_image.cc', 'support/load.cc', 'support/raw_consumer.cc'),
+  override_options: test_options + half_unity_file,
+  kwargs: precompiled_header,
   dependencies: [integration_dep, clients_dep, server_dep, fault_fs_dep, cjose])
 foreach suite, seconds : suites
   labels = ['integration']
-  if suite in sanitized_suites
-    labels += ['single-node', 'sanitized-only']
-  elif suite in resource_suites
+  if suite in single_node_suites
     labels += 'single-node'
   elif suite in recovery_suites
     labels += 'recovery'

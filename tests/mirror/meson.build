@@ -1,6 +1,7 @@
 # The pure parts of tools/mirror. tests/kafka/mirror_test.py and mirror_kafka_test.py run its commands.
-mirror_tests = executable('mirror_tests',
-  files('batch_plan_test.cc', 'decisions_test.cc', 'fetch_session_test.cc', 'source_config_test.cc'),
-  override_options: test_options,
-  dependencies: [mirror_dep, doctest])
-test('mirror', mirror_tests, suite: 'unit')
+mirror_test_sources = files(
+  'batch_plan_test.cc',
+  'decisions_test.cc',
+  'fetch_session_test.cc',
+  'source_config_test.cc',
+)

@@ -10,7 +10,7 @@ namespace {
 TEST_CASE("signatures match Amazon's examples") {
   const auto signature = [](const char* method, const char* path, const net::HttpFields& query,
                             net::HttpFields headers = {}, const char* body = "") {
-    headers.merge(digest_headers(std::vector{test::bytes_of(body)}));
+    headers.merge(digest_headers(std::vector{andyx::test::bytes_of(body)}));
     headers.erase("content-md5");
     headers["host"] = "examplebucket.s3.amazonaws.com";
     const auto value =

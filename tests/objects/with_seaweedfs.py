@@ -5,7 +5,7 @@ usage: with_seaweedfs.py WEED COMMAND...
 
 WEED is the program from conda-forge's package seaweedfs. Examples of COMMAND:
 
-    build/tests/objects/objects_tests '--test-case=an S3 server*'
+    build/tests/server/server_tests '--test-case=an S3 server*'
     tests/kafka/run tests/system/backup_test.py tests/kafka/tiering_test.py
 
 The tests that use Store from tests/kafka/support/backups.py then use the server instead of a directory.

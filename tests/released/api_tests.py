@@ -66,8 +66,13 @@ def remove_internal_tests(tests: Path, modules: set[str]) -> None:
                     tree.body.remove(statement)
         return sum(map(len, internal.values())) > known
 
+    def count_tests() -> int:
+        return sum(getattr(each, "name", "").startswith("test_") for tree in trees.values() for each in tree.body)
+
+    total = count_tests()
     while remove_once():
         pass
+    print(f"{count_tests()} of the release's {total} test functions use only the public API.", flush=True)
     for name, tree in trees.items():
         (tests / f"{name}.py").write_text(ast.unparse(tree))
 

@@ -4,69 +4,63 @@ if get_option('b_sanitize') != 'thread'
   rocksdb_tests = files('app/applied_metadata_test.cc', 'broker/partition/due_restart_test.cc', 'app/metadata_start_test.cc')
 endif
 
-server_tests = executable('server_tests',
-  files(
-    'broker/activity/activity_history_test.cc',
-    'http/search_governor_test.cc',
-    'native/relay_route_test.cc',
-    'core/subscription/coordinator_core_random_test.cc',
-    'core/subscription/coordinator_core_test.cc',
-    'broker/allowance_test.cc',
-    'broker/memory/memory_gate_test.cc',
-    'broker/memory/write_window_test.cc',
-    'broker/partition/due_index_test.cc',
-    'broker/subscription/filter_pace_test.cc',
-    'core/partition/due_summary_test.cc',
-    'core/partition/dedup_window_test.cc',
-    'core/partition/lost_messages_test.cc',
-    'core/metadata/metadata_apply_test.cc',
-    'metadata/metadata_controller_core_test.cc',
-    'metadata/metadata_controller_test.cc',
-    'core/metadata/metadata_identity_test.cc',
-    'core/metadata/metadata_index_test.cc',
-    'metadata/metadata_log_conformance.cc',
-    'metadata/metadata_log_test.cc',
-    'core/metadata/metadata_partition_list_test.cc',
-    'metadata/metadata_scope_controller_test.cc',
-    'core/metadata/metadata_protection_test.cc',
-    'core/metadata/metadata_scope_test.cc',
-    'core/metadata/metadata_setting_keys_test.cc',
-    'core/metadata/metadata_producer_test.cc',
-    'core/metadata/metadata_usage_test.cc',
-    'core/metadata/schema_registry_test.cc',
-    'stores/chain_archive_test.cc',
-    'stores/repairing_store_test.cc',
-    'metadata/metadata_snapshot_test.cc',
-    'metadata/metadata_bytes_test.cc',
-    'broker/partition/abort_index_test.cc',
-    'core/partition/participant_test.cc',
-    'core/partition/partition_core_test.cc',
-    'broker/partition/partition_damage_test.cc',
-    'broker/partition/partition_retention_test.cc',
-    'broker/partition/produce_queue_test.cc',
-    'broker/partition/producer_fence_test.cc',
-    'broker/partition/producer_places_test.cc',
-    'core/partition/producer_table_test.cc',
-    'metadata/proposal_relay_test.cc',
-    'metadata/raft_controllers_test.cc',
-    'metadata/raft_metadata_log_test.cc',
-    'broker/kept_disk.cc',
-    'core/partition/retention_core_test.cc',
-    'core/partition/tail_cache_test.cc',
-    'broker/schemas/tenant_lanes_test.cc',
-    'registry/schema_cache_test.cc',
-    'runtime/deadlines_test.cc',
-    'broker/partition/bounded_recovery_test.cc',
-    'broker/partition/log_reads_test.cc',
-    'core/partition/producer_deltas_test.cc',
-    'runtime/read_pool_test.cc',
-    'runtime/write_queue_test.cc',
-  ),
-  rocksdb_tests,
-  override_options: test_options,
-  link_with: raft_host_test_support,
-  dependencies: [server_dep, metadata_memory_dep, doctest])
-test('server', server_tests, workdir: meson.project_source_root(), timeout: 300, suite: ['unit', 'tsan'])
+server_test_sources = files(
+  'broker/activity/activity_history_test.cc',
+  'http/search_governor_test.cc',
+  'native/relay_route_test.cc',
+  'core/subscription/coordinator_core_random_test.cc',
+  'core/subscription/coordinator_core_test.cc',
+  'broker/allowance_test.cc',
+  'broker/memory/memory_gate_test.cc',
+  'broker/memory/write_window_test.cc',
+  'broker/partition/due_index_test.cc',
+  'broker/subscription/filter_pace_test.cc',
+  'core/partition/due_summary_test.cc',
+  'core/partition/dedup_window_test.cc',
+  'core/partition/lost_messages_test.cc',
+  'core/metadata/metadata_apply_test.cc',
+  'metadata/metadata_controller_core_test.cc',
+  'metadata/metadata_controller_test.cc',
+  'core/metadata/metadata_identity_test.cc',
+  'core/metadata/metadata_index_test.cc',
+  'metadata/metadata_log_conformance.cc',
+  'metadata/metadata_log_test.cc',
+  'core/metadata/metadata_partition_list_test.cc',
+  'metadata/metadata_scope_controller_test.cc',
+  'core/metadata/metadata_protection_test.cc',
+  'core/metadata/metadata_scope_test.cc',
+  'core/metadata/metadata_setting_keys_test.cc',
+  'core/metadata/metadata_producer_test.cc',
+  'core/metadata/metadata_usage_test.cc',
+  'core/metadata/schema_registry_test.cc',
+  'stores/chain_archive_test.cc',
+  'stores/repairing_store_test.cc',
+  'metadata/metadata_snapshot_test.cc',
+  'metadata/metadata_bytes_test.cc',
+  'broker/partition/abort_index_test.cc',
+  'core/partition/participant_test.cc',
+  'core/partition/partition_core_test.cc',
+  'broker/partition/partition_damage_test.cc',
+  'broker/partition/partition_retention_test.cc',
+  'broker/partition/produce_queue_test.cc',
+  'broker/partition/producer_fence_test.cc',
+  'broker/partition/producer_places_test.cc',
+  'core/partition/producer_table_test.cc',
+  'metadata/proposal_relay_test.cc',
+  'metadata/raft_controllers_test.cc',
+  'metadata/raft_metadata_log_test.cc',
+  'broker/kept_disk.cc',
+  'core/partition/retention_core_test.cc',
+  'core/partition/tail_cache_test.cc',
+  'broker/schemas/tenant_lanes_test.cc',
+  'registry/schema_cache_test.cc',
+  'runtime/deadlines_test.cc',
+  'broker/partition/bounded_recovery_test.cc',
+  'broker/partition/log_reads_test.cc',
+  'core/partition/producer_deltas_test.cc',
+  'runtime/read_pool_test.cc',
+  'runtime/write_queue_test.cc',
+)
 
 # Several suites share each of the following programs, because most of the compile time goes into the
 # headers that they have in common. A suite consists of the test cases in its files.
@@ -161,6 +155,10 @@ core_suites = {
     'core/keys/key_cache_test.cc',
     'core/keys/key_tail_test.cc',
   ],
+  'key-checker': [
+    '../sim/cluster/keys/checker.cc',
+    '../sim/cluster/keys/checker_test.cc',
+  ],
   'compaction-core': [
     'core/compaction/compaction_core_test.cc',
     'core/compaction/compaction_pass_test.cc',
@@ -174,9 +172,10 @@ foreach name, sources : core_suites
 endforeach
 core_tests = executable('core_tests', core_sources,
   override_options: test_options + one_unity_file,
+  kwargs: precompiled_header,
   dependencies: [metadata_memory_dep, sim_kit_dep, doctest])
 foreach name, sources : core_suites
-  test(name, core_tests, args: '--source-file=*/' + ',*/'.join(sources), timeout: 300, suite: ['unit', 'tsan'])
+  test(name, core_tests, args: '--source-file=*/' + ',*/'.join(sources).replace('../', ''), timeout: 300, suite: ['unit', 'tsan'])
 endforeach
 
 node_suites = {
@@ -186,7 +185,7 @@ node_suites = {
   'config-file': [
     'base/config_file_test.cc',
   ],
-  'jwt': [
+  'jwt-keys': [
     'base/jwt_keys_test.cc',
   ],
   'backup': ['backup/remote_log_test.cc', 'backup/upload_failures_test.cc'],
@@ -213,12 +212,22 @@ node_sources = []
 foreach name, sources : node_suites
   node_sources += sources
 endforeach
-node_tests = executable('node_tests', node_sources,
-  override_options: test_options,
-  dependencies: [server_dep, metadata_memory_dep, cjose, doctest])
+server_tests = executable('server_tests', server_test_sources, rocksdb_tests, node_sources, objects_test_sources,
+  override_options: test_options + half_unity_file,
+  kwargs: precompiled_header,
+  link_with: raft_host_test_support,
+  dependencies: [server_dep, objects_dep, metadata_memory_dep, cjose, doctest])
 foreach name, sources : node_suites
-  test(name, node_tests, args: '--source-file=*/' + ',*/'.join(sources), timeout: 300, suite: ['unit', 'tsan'])
+  test(name, server_tests, args: '--source-file=*/' + ',*/'.join(sources), timeout: 300, suite: ['unit', 'tsan'])
 endforeach
+test('server', server_tests, args: '--source-file-exclude=*tests/objects/*,*/' + ',*/'.join(node_sources),
+  workdir: meson.project_source_root(), timeout: 300, suite: ['unit', 'tsan'])
+
+objects_cases = '--source-file=*tests/objects/*'
+test('objects', server_tests, args: [objects_cases, '--test-suite-exclude=minio,slow'], suite: 'unit', timeout: 300)
+test('objects-slow', server_tests, args: [objects_cases, '--test-suite=slow'], suite: 'integration', timeout: 300)
+test('objects-minio', with_minio, args: [server_tests, objects_cases, '--test-suite=minio'],
+  env: minio_env, suite: 'integration', timeout: 300)
 
 # These cases run in the server simulator.
 scripted_suites = {
@@ -265,8 +274,9 @@ endif
 
 # It counts allocations, which needs a dedicated program.
 controller_cost_test = executable('controller_cost_test',
-  files('core/cluster/controller_cost_test.cc', '../raft/core/allocations.cc'),
-  override_options: test_options + ['unity=off'],
+  files('core/cluster/controller_cost_test.cc'),
+  override_options: test_options,
+  link_with: allocations_lib,
   dependencies: [control_dep, doctest])
 test('controller-cost', controller_cost_test, timeout: 300, suite: 'unit')
 

@@ -41,8 +41,8 @@ endif
 raft_sim_main = files('main.cc')
 raft_sensitivity_main = files('sensitivity.cc')
 
-raft_sim_tests = executable('raft_sim_tests',
-  files('checker_test.cc', 'disk_test.cc', 'world_test.cc'),
-  override_options: test_options,
-  dependencies: [raft_sim_dep, doctest])
-test('raft-sim-parts', raft_sim_tests, suite: 'raft', timeout: 300)
+raft_sim_test_sources = files(
+  'checker_test.cc',
+  'disk_test.cc',
+  'world_test.cc',
+)

@@ -55,10 +55,13 @@ storage_tests = executable('storage_tests',
     'wal_syncer_test.cc',
     'watermark_test.cc',
   ),
-  override_options: test_options,
-  dependencies: [storage_dep, fault_fs_dep, doctest])
+  files_test_sources,
+  override_options: test_options + one_unity_file,
+  kwargs: precompiled_header,
+  dependencies: [storage_dep, files_dep, fault_fs_dep, doctest])
 # Several processes, so that the slow files run side by side.
 storage_parts = {
+  'storage-files': '*tests/storage/files/*',
   'storage-damage': '*/damage_test.cc',
   'storage-power': '*/power_failure_test.cc,*/replacement_test.cc',
   'storage-sorting': '*/copier_test.cc,*/sorting_test.cc',

@@ -74,12 +74,12 @@ TEST_CASE("each byte of a batch is written once, to the WAL") {
     const TempDir directory;
     const auto disk = std::make_shared<FaultFileSystem>(directory.path() + "/grave");
     const std::string data = directory.path() + "/data";
-    constexpr std::size_t kPayload = 16'000;
-    const Offset rounds = (long_tests() ? 400'000'000 : 60'000'000) / kPayload / logs;
+    constexpr std::size_t kPayloadBytes = 16'000;
+    const Offset rounds = (long_tests() ? 400'000'000 : 60'000'000) / kPayloadBytes / logs;
     std::uint64_t payload = 0;
     {
       auto shard = open_or_fail({.directory = data, .generation_bytes = 8 << 20}, disk);
-      payload = append_many(*shard, logs, 0, rounds, kPayload);
+      payload = append_many(*shard, logs, 0, rounds, kPayloadBytes);
       REQUIRE(shard->close());
     }
     std::uint64_t written = 0;
@@ -98,58 +98,58 @@ TEST_CASE("each byte of a batch is written once, to the WAL") {
 
 TEST_CASE("the space of a dropped log comes back, though it lies between the batches of another") {
   const TempDir directory;
-  constexpr std::size_t kGeneration = 1 << 20;
-  constexpr std::size_t kPayload = 8'000;
+  constexpr std::size_t kGenerationBytes = 1 << 20;
+  constexpr std::size_t kPayloadBytes = 8'000;
   constexpr Offset kEnd = 1'000;
-  const ShardOptions options{.directory = directory.path(), .generation_bytes = kGeneration};
+  const ShardOptions options{.directory = directory.path(), .generation_bytes = kGenerationBytes};
   {
     auto shard = open_or_fail(options);
-    const std::uint64_t bytes = append_interleaved(*shard, 2, kEnd, kPayload);
+    const std::uint64_t bytes = append_interleaved(*shard, 2, kEnd, kPayloadBytes);
     CHECK(bytes_on_disk(directory.path()) > bytes * 9 / 10);
     REQUIRE(shard->drop_log(1));
-    const std::uint64_t bound = bytes / 2 * 3 / 2 + 2 * kGeneration;
+    const std::uint64_t bound = bytes / 2 * 3 / 2 + 2 * kGenerationBytes;
     REQUIRE(andyx::test::wait_until([&] { return bytes_on_disk(directory.path()) <= bound; },
                                     andyx::test::Millis(60'000)));
-    CHECK(read_all(*shard, 2, 0, kPayload) == kEnd);
-    CHECK(append(*shard, 2, kEnd, {.payload_bytes = kPayload}) == ErrorCode::kOk);
+    CHECK(read_all(*shard, 2, 0, kPayloadBytes) == kEnd);
+    CHECK(append(*shard, 2, kEnd, {.payload_bytes = kPayloadBytes}) == ErrorCode::kOk);
     CHECK(shard->status().copied_bytes > 0);
-    CHECK(shard->status().copied_bytes <= bytes / 2 + kGeneration);
+    CHECK(shard->status().copied_bytes <= bytes / 2 + kGenerationBytes);
     const TempDir copies;
     copy_as_killed(directory.path(), copies.path() + "/copy");
     auto killed =
-        open_or_fail({.directory = copies.path() + "/copy", .generation_bytes = kGeneration});
+        open_or_fail({.directory = copies.path() + "/copy", .generation_bytes = kGenerationBytes});
     CHECK(killed->logs() == std::vector<LogId>{2});
-    CHECK(read_all(*killed, 2, 0, kPayload) == kEnd + 1);
+    CHECK(read_all(*killed, 2, 0, kPayloadBytes) == kEnd + 1);
   }
   auto shard = open_or_fail(options);
-  CHECK(read_all(*shard, 2, 0, kPayload) == kEnd + 1);
+  CHECK(read_all(*shard, 2, 0, kPayloadBytes) == kEnd + 1);
 }
 
 TEST_CASE("a dropped or expired log leaves the disk although its generation is far from full") {
   const TempDir directory;
-  constexpr std::size_t kPayload = 8'000;
+  constexpr std::size_t kPayloadBytes = 8'000;
   auto shard = open_or_fail({.directory = directory.path(), .generation_bytes = 32 << 20});
-  const std::uint64_t bytes = append_many(*shard, 1, 0, 1'000, kPayload);
-  REQUIRE(append(*shard, 2, 0, {.payload_bytes = kPayload}) == ErrorCode::kOk);
+  const std::uint64_t bytes = append_many(*shard, 1, 0, 1'000, kPayloadBytes);
+  REQUIRE(append(*shard, 2, 0, {.payload_bytes = kPayloadBytes}) == ErrorCode::kOk);
   REQUIRE(bytes_on_disk(directory.path()) >= bytes);
   SUBCASE("dropped") { REQUIRE(shard->drop_log(1)); }
   SUBCASE("expired") { REQUIRE(shard->advance_start(1, 1'000)); }
   CHECK(andyx::test::wait_until([&] { return bytes_on_disk(directory.path()) < bytes / 4; },
                                 andyx::test::Millis(60'000)));
-  CHECK(read_all(*shard, 2, 0, kPayload) == 1);
+  CHECK(read_all(*shard, 2, 0, kPayloadBytes) == 1);
 }
 
 TEST_CASE("a full disk gives what is dead back without room for copies, and what is not stays") {
   const TempDir directory;
   const auto disk = std::make_shared<FaultFileSystem>(directory.path() + "/grave");
   const std::string data = directory.path() + "/data";
-  constexpr std::size_t kPayload = 30'000;
+  constexpr std::size_t kPayloadBytes = 30'000;
   constexpr Offset kEnd = 300;
   const ShardOptions options{
       .directory = data, .generation_bytes = 2 << 20, .min_free_bytes = 1'000'000};
   {
     auto shard = open_or_fail(options, disk);
-    const std::uint64_t bytes = append_many(*shard, 3, 0, kEnd, kPayload);
+    const std::uint64_t bytes = append_many(*shard, 3, 0, kEnd, kPayloadBytes);
     disk->set_free_bytes(0);
     REQUIRE(andyx::test::wait_until([&] { return shard->status().error == ErrorCode::kDiskFull; },
                                     andyx::test::Millis(60'000)));
@@ -161,16 +161,16 @@ TEST_CASE("a full disk gives what is dead back without room for copies, and what
     CHECK(shard->status().copied_bytes == 0);
     // A hole is counted only after it has been punched.
     CHECK(andyx::test::wait_until([&] { return shard->status().disk_bytes < bytes * 6 / 10; }));
-    CHECK(read_all(*shard, 2, 0, kPayload) == kEnd);
-    CHECK(read_all(*shard, 3, kEnd / 2, kPayload) == kEnd);
+    CHECK(read_all(*shard, 2, 0, kPayloadBytes) == kEnd);
+    CHECK(read_all(*shard, 3, kEnd / 2, kPayloadBytes) == kEnd);
     const TempDir copies;
     copy_as_killed(data, copies.path() + "/copy");
     auto killed = open_or_fail({.directory = copies.path() + "/copy"});
-    CHECK(read_all(*killed, 2, 0, kPayload) == kEnd);
-    CHECK(read_all(*killed, 3, kEnd / 2, kPayload) == kEnd);
+    CHECK(read_all(*killed, 2, 0, kPayloadBytes) == kEnd);
+    CHECK(read_all(*killed, 3, kEnd / 2, kPayloadBytes) == kEnd);
   }
   auto shard = open_or_fail(options);
-  CHECK(read_all(*shard, 2, 0, kPayload) == kEnd);
+  CHECK(read_all(*shard, 2, 0, kPayloadBytes) == kEnd);
   REQUIRE(shard->drop_log(2));
   REQUIRE(shard->drop_log(3));
   REQUIRE(andyx::test::wait_until([&] { return bytes_on_disk(data) < 1'000'000; },
@@ -179,19 +179,19 @@ TEST_CASE("a full disk gives what is dead back without room for copies, and what
 
 TEST_CASE("advancing the start gives generations back, down to nothing") {
   const TempDir directory;
-  constexpr std::size_t kGeneration = 1 << 20;
-  auto shard = open_or_fail({.directory = directory.path(), .generation_bytes = kGeneration});
+  constexpr std::size_t kGenerationBytes = 1 << 20;
+  auto shard = open_or_fail({.directory = directory.path(), .generation_bytes = kGenerationBytes});
   append_many(*shard, 2, 0, 600, 8'000);
   REQUIRE(shard->advance_start(1, 500));
   REQUIRE(shard->advance_start(2, 500));
   REQUIRE(andyx::test::wait_until(
-      [&] { return bytes_on_disk(directory.path()) < 200 * 8'100 * 3 / 2 + 2 * kGeneration; },
+      [&] { return bytes_on_disk(directory.path()) < 200 * 8'100 * 3 / 2 + 2 * kGenerationBytes; },
       andyx::test::Millis(60'000)));
   CHECK(read_all(*shard, 1, 500, 8'000) == Offset{600});
   REQUIRE(shard->advance_start(1, 600));
   REQUIRE(shard->advance_start(2, 600));
   REQUIRE(andyx::test::wait_until(
-      [&] { return bytes_on_disk(directory.path()) < 2 * kGeneration + 500'000; },
+      [&] { return bytes_on_disk(directory.path()) < 2 * kGenerationBytes + 500'000; },
       andyx::test::Millis(60'000)));
   CHECK(append(*shard, 1, 600) == ErrorCode::kOk);
   CHECK(read_all(*shard, 1, 600, 20) == Offset{601});

@@ -43,6 +43,7 @@ class CompareApiTest(unittest.TestCase):
             ("src/andyx/infos.py", "held_back_by: str", "holder: str"),
             ("src/andyx/values.py", "QUEUE = ", "QUEUE = 2 * "),
             ("src/andyx/subscription_settings.py", "def delivery_table(", "def table("),
+            ("src/andyx/admin.py", "delivery_table", "table"),
             ("src/andyx/version.py", '__version__ = "', '__version__ = "1'),
         ]
         status, changes = self.compare("python", edits)
@@ -60,11 +61,11 @@ class CompareApiTest(unittest.TestCase):
             ("src/andyx/values.py", "    ttl_ms: float", "    added: int = 0\n    ttl_ms: float"),
             ("src/andyx/values.py", "    duplicate: bool = False\n", "    duplicate: bool = False\n    added: int = 0\n"),
             ("src/andyx/key_writes.py", "    topic_id: int = 0\n\n\n@", "    topic_id: int = 0\n    added: int = 0\n\n\n@"),
-            ("src/andyx/values.py", "Header = tuple[str, bytes]", "Header = tuple[str, bytes, int]"),
+            ("src/andyx/admin.py", "tuple[str, UserChange]", "tuple[str, UserChange, int]"),
         ]
         status, changes = self.compare("python", edits)
-        self.assertEqual(status, 1)
-        self.assertLessEqual({f"- andyx.{name}" for name in ("OutMessage", "Delivered", "KeyWritten", "Header")}, set(changes))
+        expected = {f"- andyx.{name}" for name in ("OutMessage", "Delivered", "KeyWritten", "Users.create_token")}
+        self.assertEqual((status, set(changes)), (1, expected))
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 """Tests how tools/support/steps.sh counts the steps of tools/test and .ci/run."""
 
 import os
+import re
 import subprocess
 import tempfile
 import unittest
@@ -36,7 +37,7 @@ class StepsTest(unittest.TestCase):
     def test_failures_are_repeated_at_the_end(self) -> None:
         nested = "bash -c '. tools/support/steps.sh; begin .ci/run all; step b false' >/dev/null || true"
         output = self.check(f"step a sh -c 'echo why; false'; {nested}; step c true", "1 passed, 1 failed", 1)
-        self.assertRegex(output, r"ok     c .*\n\n== failures\n  FAILED a: .*\n    why\n  FAILED b: .*\n\ntook ")
+        self.assertRegex(output, r"in total\n\n== failures\n  FAILED a: .*\n    why\n  FAILED b: .*\n\ntook ")
 
     def test_the_failed_assertions_of_pytest_are_repeated_before_the_end_of_its_output(self) -> None:
         report = "for n in a b c d; do echo ___ test_\\$n ___; echo 'E   assert 1 == 2'; seq -f 'E     %g' 99; done"
@@ -60,13 +61,40 @@ class StepsTest(unittest.TestCase):
         output = self.check(f"{listing}; {steps}", "1 passed, 2 failed", 1)
         self.assertIn("1 skipped", output)
 
-    def test_a_slice_that_does_not_fit_is_reported_and_does_not_count_as_passed(self) -> None:
-        slices = ". .ci/time-limit.sh; ANDYX_ALLOWED_SKIPS=.ci/allowed-skips"
-        for name in ("a", "b_c", "d"):
-            slices += f"; part_{name}() {{ step {name} true; SECONDS=$((SECONDS + 600)); }}"
-        self.check(f"{slices}; SECONDS=$((33 * 60)); run_slices a b-c d", "3 passed, 0 failed", 0)
-        output = self.check(f"{slices}; SECONDS=$((66 * 60)); run_slices a b-c d", "1 passed, 0 failed", 0)
-        self.assertRegex(output, r"skip   b-c: NOT RUN .*\n  skip   d: NOT RUN .*\n\ntook 76 min .* 2 skipped")
+    def test_two_slices_run_however_late_it_is_and_others_only_if_they_fit(self):
+        slices = ". .ci/time-limit.sh"
+        for name in ("a", "b_c", "d", "e"):
+            slices += f"; part_{name}() {{ cat; step {name} true; SECONDS=$((SECONDS + 600)); }}"
+        for minute, expected in {10: "a b_c d e", 35: "a b_c e", 85: "a b_c"}.items():
+            steps = f"{slices}; SECONDS=$(({minute} * 60)); run_slices <<<$'a 10\\nb-c 10\\nd 10\\ne 4'"
+            output = self.check(steps, f"{len(expected.split())} passed, 0 failed", 0)
+            self.assertEqual(re.findall(r"ok     (\w+)", output), expected.split())
+
+    def test_ci_does_not_accept_that_a_part_had_no_time(self):
+        steps = "ANDYX_ALLOWED_SKIPS=.ci/allowed-skips; step a true; skip faults 'NOT RUN for lack of time'"
+        self.check(steps, "1 passed, 1 failed", 1)
+
+    def test_the_largest_steps_are_listed_with_the_cpu_time_of_their_children(self):
+        busy = "python3 -c 'import time; any(time.process_time() > 1 for _ in iter(int, 1))'"
+        nested = f"bash -c \". tools/support/steps.sh; begin .ci/run all; step busy {busy}\" >/dev/null"
+        output = self.check(f"for n in {{1..11}}; do step idle$n true; done; {nested}", "11 passed, 0 failed", 0)
+        self.assertRegex(output, r"wall +CPU\n +\d+ +1  busy\n( +\d+ +0  idle\d+\n){9} +\d+ +1  in total\n")
+
+    def test_the_cost_of_the_build_is_judged_against_the_reference(self):
+        def steps(reference_seconds):
+            times = f"printf '9 900 100 build-programs\\n9 {reference_seconds} 0 build-reference\\n' >$times"
+            return f". .ci/time-limit.sh; max_build_cost=300; {times}; step a true; step cost check_build_cost"
+
+        self.check(steps(4), "2 passed, 0 failed", 0)
+        self.check(steps(3), "1 passed, 1 failed", 1)
+
+    def test_work_in_idle_time_has_the_lowest_priority_and_keeps_its_status(self):
+        self.check("step a .ci/when-idle sh -c 'chrt --pid $$ | grep SCHED_IDLE'; step b .ci/when-idle false", "1 passed, 1 failed", 1)
+
+    def test_a_go_step_fails_if_no_test_ran(self):
+        self.check("step a go_test printf -- '--- PASS: TestA\\n--- PASS: TestB\\nok\\n'", "2 passed, 0 failed", 0)
+        self.check("step a go_test echo 'ok [no tests to run]'", "0 passed, 1 failed", 1)
+        self.check("step a go_test sh -c 'echo --- PASS: TestA; exit 1'", "1 passed, 1 failed", 1)
 
     def test_a_meson_that_dies_after_a_passed_test_fails_the_run(self):
         passed = """echo '{"name": "a", "result": "OK"}' >$build/meson-logs/unit-env.json"""
@@ -86,7 +114,7 @@ class StepsTest(unittest.TestCase):
         self.check("step a sh -c 'echo 1 failed, 40 passed in 9s; false'", "40 passed, 1 failed", 1)
 
     def test_a_sanitizer_report_fails_the_run_although_all_tests_pass(self):
-        build = ". .ci/sanitizers.sh; configure_asan() { :; }; compile() { :; }; build+=/b; mkdir -p $build-asan/server"
+        build = ". .ci/sanitizers.sh; build+=/b; mkdir -p $build-asan/server"
         self.check(f"{build}; on_sanitized_server step a true", "2 passed, 0 failed", 0)
         self.check(f"{build}; on_sanitized_server step a touch $logs/sanitizer-reports/r", "1 passed, 1 failed", 1)
 
@@ -96,6 +124,7 @@ class StepsTest(unittest.TestCase):
 
     def test_a_failed_build_stops_the_steps_in_the_background(self) -> None:
         # The step keeps the output open, so the run would time out if the step survived.
+        self.check("in_background step a .ci/when-idle sleep 600; must build false", "0 passed, 1 failed", 1)
         self.check("in_background step a sleep 600; must build false", "0 passed, 1 failed", 1)
 
 

@@ -7,6 +7,7 @@
 
 #include "protocol/base/limits.h"
 #include "protocol/base/size_text.h"
+#include "protocol/base/version.h"
 #include "tools/bench/workload/payloads.h"
 #include "tools/common/options.h"
 
@@ -362,7 +363,7 @@ std::variant<Options, tools::ExitStatus> parse_options(int argc, const char* con
   app.fallthrough();  // --server and --timeout may follow the command
   Options options;
   options.server = tools::kDefaultServer;
-  app.set_version_flag("--version", "andyx-bench " ANDYX_VERSION);
+  app.set_version_flag("--version", version_line("andyx-bench"));
   app.add_option("--server", options.server, "Addresses of one or more nodes of the cluster")
       ->envname("ANDYX_SERVER")
       ->capture_default_str()

@@ -5,6 +5,7 @@
 
 #include "protocol/base/limits.h"
 #include "protocol/base/unconfirmed_acks.h"
+#include "protocol/base/version.h"
 #include "tools/cli/acl_commands.h"
 #include "tools/cli/backup_options.h"
 #include "tools/cli/cluster_options.h"
@@ -356,7 +357,7 @@ void add_subscription_commands(CLI::App& app, Values& values) {
 }
 
 void add_global_options(CLI::App& app, GlobalOptions& global) {
-  app.set_version_flag("--version", "andyx-cli " ANDYX_VERSION);
+  app.set_version_flag("--version", version_line("andyx-cli"));
   app.add_option(
          "--server", global.server,
          "Addresses of one or more nodes of the cluster. The first node that responds is used")

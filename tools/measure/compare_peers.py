@@ -251,7 +251,10 @@ class AndyX(System):
         for program in (self.tools.server, self.tools.bench, self.tools.cli):
             if not program.exists():
                 raise Failed(f"{program} is not built")
-        return run([str(self.tools.server), "--version"]).split()[-1]
+        version = run([str(self.tools.server), "--version"])
+        if "unoptimized" in version:
+            raise Failed(f"{self.tools.server} is unoptimized, so its speed means nothing; use the build of tools/quickstart")
+        return version.split()[-1]
 
     def start(self, contestant, directory):
         deployment = deploy(self.tools, contestant, directory)

@@ -93,6 +93,7 @@ class Node(node.Node, Deployment):
     def __init__(self, programs: Programs, directory: pathlib.Path, *options: str) -> None:
         super().__init__(directory, *options)
         self.programs, self.program, self.nodes = programs, programs.server, [self]
+        self.cli_program = programs.cli
 
     def wait_until_ready(self, seconds: float = READY_WITHIN_S) -> None:
         with as_failure():
@@ -132,7 +133,7 @@ class Cluster(Deployment):
             for each in self.nodes:
                 each.wait_until_ready()
             with as_failure():
-                cluster.settle(self.nodes[0].address, len(self.nodes), self.programs.cli)
+                cluster.settle(self.nodes[0], len(self.nodes))
         except BaseException:
             self.stop()
             raise

@@ -43,6 +43,9 @@ def installed_files(build: pathlib.Path) -> dict[pathlib.Path, pathlib.Path]:
 
 
 def collect(build: pathlib.Path, folder: pathlib.Path) -> None:
+    built = build / "server/andyx-server"
+    if built.exists() and "unoptimized" in run(built, "--version"):
+        raise Failed(f"the programs in {build} are unoptimized; package the build of tools/quickstart instead")
     for source, target in installed_files(build).items():
         copy(source, folder / target)
     server = folder / "bin/andyx-server"

@@ -7,6 +7,8 @@ logs=$build/test-logs
 jobs=$(tools/support/compiler-jobs)
 nightly=false
 parts=()
+launcher=() # the command that starts ninja
+progress_seconds=30
 unit_suites=(--no-suite integration --no-suite install --no-suite kafka --no-suite faulty)
 skip_status=77 # as in meson
 
@@ -44,15 +46,19 @@ begin() {
   done
   [ ${#parts[@]} -gt 0 ] || read -ra parts <<<"${default_parts:-$known}"
   mkdir -p "$logs"
-  # A script that another one calls, as .ci/run calls tools/test, adds its failures to the caller's list.
+  # A script that another one calls, as .ci/run calls tools/test, adds its failures and times to the caller's.
   failures=$logs/failures
+  times=$logs/times
+  is_outermost=false
   if [ "${FAILURES_OF_STEPS:-}" != "$failures" ]; then
+    is_outermost=true
     exec 9>"$logs/lock"
     if ! flock -n 9; then
       echo "another run is using $build; wait for it, or set ANDYX_BUILD_DIR" >&2
       exit 2
     fi
     : >"$failures"
+    : >"$times"
   fi
   export FAILURES_OF_STEPS=$failures
   # The counts are in a file, so that steps in the background can add to them.
@@ -83,12 +89,21 @@ list_failures() {
   awk '/^  FAILED / { left = 28 } /^  (ok|skip) / { left = 0 } NF && left-- > 0 { print substr($0, 1, 304) }' "$failures"
 }
 
+list_largest_steps() {
+  [ -s "$times" ] || return 0
+  printf '\n== the steps with the most CPU time, in seconds; %s has all\n' "$times"
+  printf '  %6s %6s\n' wall CPU
+  awk '{ printf "  %6.0f %6.0f  %s\n", $1, $2 + $3, $4 }' "$times" | sort -k 2,2nr | sed -n 1,10p
+  awk -v wall=$SECONDS '{ cpu += $2 + $3 } END { printf "  %6d %6.0f  in total\n", wall, cpu }' "$times"
+}
+
 finish() {
   local status=$? job passed failed skipped
   trap - EXIT
   for job in $(jobs -p); do stop_process_tree "$job"; done
   read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$counts")
   [ $status -eq 0 ] || [ "$failed" -gt 0 ] || failed=1 # the script itself failed
+  ! $is_outermost || list_largest_steps
   list_failures
   printf '\ntook %d min %d s; %d skipped; logs are in %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$skipped" "$logs"
   echo "$passed passed, $failed failed"
@@ -116,12 +131,21 @@ skip() {
   count 0 0 1
 }
 
-# show_progress NAME LOG: prints the last line of the log every 30 seconds, until its input is closed.
+# show_progress NAME LOG: prints the last line of the log at intervals, until its input is closed.
 show_progress() {
   local started=$SECONDS
-  while read -rt 30 || [ $? -gt 128 ]; do
+  while read -rt $progress_seconds || [ $? -gt 128 ]; do
     echo "  ...    $1 ($((SECONDS - started)) s): $(tail -n 1 "$2" | tr -cd '[:print:]' | cut -c 1-100)"
   done
+}
+
+# timed NAME COMMAND...: adds a line with the wall, user and system seconds and the name to the file of times. A process
+# counts only if its parent waits for it, which leaves out daemons such as PostgreSQL.
+timed() {
+  local TIMEFORMAT="%2R %2U %2S $1" status=0 line
+  { line=$({ time ("${@:2}" >&3 2>&3 3>&-); } 2>&1); } 3>&1 || status=$?
+  echo "${line//,/.}" | tail -n 1 >>"$times" # The locale may have a decimal comma.
+  return $status
 }
 
 # logged NAME COMMAND...: writes the command's output to a log, and shows its progress.
@@ -129,7 +153,7 @@ logged() {
   local name=$1 process progress status=0
   shift
   # A signal interrupts `wait`, whereas it would have to wait for a command in the foreground.
-  in_background "$@" >"$logs/$name.log" 2>&1 9>&-
+  in_background timed "$name" "$@" >"$logs/$name.log" 2>&1 9>&-
   process=$!
   exec {progress}> >(show_progress "$name" "$logs/$name.log" 9>&-)
   wait "$process" || status=$?
@@ -172,6 +196,13 @@ step() {
   done < <(grep -aE '^ *--- SKIP: |^SKIPPED[ :]|^skipped case: |\): left out$' "$logs/$1.log")
 }
 
+# go_test COMMAND...: runs `go test -v`, which succeeds even if it finds no test, and ends with the number that passed.
+go_test() {
+  local -
+  set -o pipefail
+  "$@" | awk '{ print; fflush() } /^--- PASS/ { passed++ } END { print passed + 0, "passed"; exit !passed }'
+}
+
 # must NAME COMMAND...: a run that the following steps depend on.
 must() { run "$@" || exit 1; }
 
@@ -201,7 +232,7 @@ configure_release() {
 }
 
 # compile NAME DIRECTORY TARGET...: compilers run faster with huge pages.
-compile() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1 must "build-$1" ninja -C "$2" -j "$jobs" -k 0 "${@:3}"; }
+compile() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1 must "build-$1" "${launcher[@]}" ninja -C "$2" -j "$jobs" -k 0 "${@:3}"; }
 
 # compile_suites NAME DIRECTORY SELECTION...: builds the programs that some meson tests need.
 compile_suites() {

@@ -99,7 +99,8 @@ def plan(units: list[Unit], changed: set[str]) -> list[Unit]:
     planned = [
         Unit(unit.flags, [file for file in unit.files if (index, file) in chosen]) for index, unit in enumerate(units)
     ]
-    outside_the_build = [Unit([f"-I{root.resolve()}" for root in INCLUDE_ROOTS], [file]) for file in sorted(left)]
+    flags = [*(f"-I{root.resolve()}" for root in INCLUDE_ROOTS), "-Iprotocol"]  # The last one has the generated headers.
+    outside_the_build = [Unit(flags, [file]) for file in sorted(left)]
     return [unit for unit in planned if unit.files] + outside_the_build
 
 

@@ -9,6 +9,7 @@
 #include "server/broker/disks/disk_reports.h"
 #include "server/broker/disks/disk_set.h"
 #include "server/broker/disks/isolated_shard.h"
+#include "server/broker/memory/memory_governor.h"
 #include "server/broker/partition/partition.h"
 #include "server/metadata/controller.h"
 

@@ -12,6 +12,7 @@ kafka_wire_lib = static_library('andyx_kafka_wire',
   ),
   kafka_messages,
   cpp_args: without_exceptions,
+  override_options: always_optimized,
   include_directories: root_inc,
   dependencies: protocol_dep)
 kafka_wire_dep = declare_dependency(

@@ -7,7 +7,7 @@
 #include "tests/fault/cluster/disk_control.h"
 #include "tests/integration/support/process.h"
 
-namespace andyx::test::fault {
+namespace andyx::test::fault::disk_shim_test {
 namespace {
 
 struct Fixture {
@@ -106,4 +106,4 @@ TEST_CASE("a slow sync takes as long as it is told") {
 }
 
 }  // namespace
-}  // namespace andyx::test::fault
+}  // namespace andyx::test::fault::disk_shim_test

@@ -15,12 +15,14 @@ If a test fails, the report shows what the nodes logged during it, and their dat
 A node that crashes fails the test. So does an attempt to end or pause a shared node. pytest.ini describes the markers.
 """
 
+import os
 import re
 import uuid
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 
 import pytest
+from harness.process import REPOSITORY
 from harness.seeds import seed
 
 from support import compiled
@@ -106,6 +108,8 @@ def pytest_sessionstart() -> None:
 def pytest_itemcollected(item: pytest.Function) -> None:
     if CLUSTER_FIXTURES.intersection(item.fixturenames):
         item.add_marker("cluster")
+    if os.path.relpath(item.path, REPOSITORY) in os.environ.get("ANDYX_SAMPLE", "").split():
+        item.add_marker("sample")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -120,7 +124,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Compiles before this worker reports its tests. No test starts until every worker has done so."""
-    if not session.config.option.collectonly and not all(item.get_closest_marker("basic") for item in session.items):
+    is_worker = "PYTEST_XDIST_WORKER" in os.environ  # A single process compiles only what its tests need.
+    if is_worker and not all(item.get_closest_marker("basic") for item in session.items):
         compiled.compile_all(engines=any(item.get_closest_marker("engines") for item in session.items))
 
 

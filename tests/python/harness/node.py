@@ -29,7 +29,7 @@ class Node:
         self.data, self.log_file = directory / "data", directory / "log"
         self.options = [str(option) for option in options]
         self.defaults: dict[str, str] = {}
-        self.program = SERVER
+        self.program, self.cli_program = SERVER, CLI
         self.environment = dict(ENVIRONMENT)
         self.protection = ""  # why the test must not end or pause this node
         self.process: ServerProcess | None = None
@@ -98,13 +98,13 @@ class Node:
         The HTTP route has the same fields, and is requested instead if possible, because starting the CLI costs far more.
         """
         if self.environment == ENVIRONMENT and not any(RESTRICTS_HTTP.match(str(option)) for option in self.options):
-            connection = http.client.HTTPConnection(HOST, self.http_port, timeout=PATIENCE_S)
+            connection = http.client.HTTPConnection(HOST, self.http_port, timeout=3)
             with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
                 connection.request("GET", urllib.parse.quote(f"/api/v3/{route}"))
                 response = connection.getresponse()
                 if response.status == http.client.OK:
                     return json.load(response)
-        command = [str(CLI), "--server", str(self.data / "admin.sock"), "--timeout", "3000", "--output", "json", *words]
+        command = [str(self.cli_program), "--server", str(self.data / "admin.sock"), "--timeout", "3000", "--output", "json", *words]
         result = subprocess.run(command, capture_output=True, timeout=PATIENCE_S, env=ENVIRONMENT, check=False)
         return json.loads(result.stdout) if result.returncode == 0 else None
 

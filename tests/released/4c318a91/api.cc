@@ -50,7 +50,7 @@ void use_keys(client::Client& connected) {
   const client::KeyWritten first = must(keys.put("mode", "a", andyx::kKeyAbsent));
   check(first.offset == 0 && first.topic_id != 0);
   const client::KeyWriteError conflict = keys.put("mode", "b", andyx::kKeyAbsent).error();
-  check(conflict.error.code == ErrorCode::kConditionFailed && conflict.offset == 0 &&
+  check(conflict.code == ErrorCode::kConditionFailed && conflict.offset == 0 &&
         conflict.index == 0U);
   must(keys.update("mode", [](const client::KeyEntry& current) {
     return andyx::Result<std::optional<std::string>>(std::string(current.value()) + "b");

@@ -13,7 +13,7 @@
 #include "tests/server/metadata/raft_logs.h"
 #include "tests/storage/support/memory_shard.h"
 
-namespace andyx::server::test {
+namespace andyx::server::test::metadata_start_test {
 namespace {
 
 struct Fixture {
@@ -165,4 +165,4 @@ TEST_CASE_FIXTURE(Fixture, "a node that joins never begins a group, not even wit
 }
 
 }  // namespace
-}  // namespace andyx::server::test
+}  // namespace andyx::server::test::metadata_start_test

@@ -10,26 +10,22 @@ cluster_sim_parts = {
     'disk/device.cc', 'disk/disk.cc', 'disk/raft_store.cc', 'disk/shard.cc', 'disk/shard_content.cc',
     'disk/objects.cc',
   ),
-  'nodes': files(
+  'workloads': files(
     'nodes/choices.cc', 'nodes/clients.cc', 'nodes/cluster.cc', 'nodes/coordinator_checker.cc',
     'nodes/faults.cc', 'nodes/image_checker.cc',
     'nodes/log_checker.cc', 'nodes/machine.cc', 'nodes/operator.cc', 'nodes/scenario.cc',
     'nodes/total_corruption.cc', 'nodes/node_calls.cc',
     'nodes/scale.cc', 'nodes/disaster.cc', 'nodes/damaged_object.cc',
     'nodes/accepted_loss.cc', 'nodes/failed_disks.cc', 'nodes/recreated_topic.cc', 'nodes/removed_node.cc',
-  ),
-  'native': files(
     'native/cancels.cc', 'native/clients.cc', 'native/deliveries.cc', 'native/ledger.cc',
     'native/outputs.cc', 'native/positions.cc', 'native/subscription.cc', 'native/topic.cc', 'native/workloads.cc',
-  ),
-  'kafka': files(
     'kafka/client.cc', 'kafka/compaction_workload.cc', 'kafka/connection.cc', 'kafka/fetcher.cc',
     'kafka/group.cc', 'kafka/group_member.cc', 'kafka/group_workload.cc', 'kafka/log_workload.cc',
     'kafka/producer.cc', 'kafka/records.cc', 'kafka/share_workload.cc',
     'kafka/transaction_workload.cc', 'kafka/transactional_producer.cc', 'kafka/workloads.cc',
     'kafka/main_probe.cc', 'kafka/offset_checker.cc', 'kafka/recorded_topic.cc', 'kafka/topic_identities.cc',
+    'keys/checker.cc', 'keys/workload.cc',
   ),
-  'keys': files('keys/checker.cc', 'keys/workload.cc'),
   'main': files('main.cc'),
 }
 cluster_sim_args = {
@@ -42,7 +38,8 @@ foreach name, sources : cluster_sim_parts
   is_hot = name == 'runtime' and not sanitized
   cluster_sim_libs += static_library('andyx_simulated_' + name, sources, kafka_client_codecs,
     cpp_args: cluster_sim_args.get(name, []),
-    override_options: is_hot ? sim_options : test_options,
+    override_options: (is_hot ? sim_options : test_options) + one_unity_file,
+    kwargs: name == 'workloads' ? precompiled_header : {},
     dependencies: [server_dep, clients_dep, sim_kit_dep, cli11, openssl, spdlog])
 endforeach
 cluster_sim_dep = declare_dependency(
@@ -51,7 +48,7 @@ cluster_sim_dep = declare_dependency(
   dependencies: [server_dep, sim_kit_dep])
 
 # The linker keeps the first copy of each template, so the optimized server must precede the simulator.
-server_objects = server_lib.extract_all_objects(recursive: false)
+server_objects = development ? [] : server_lib.extract_all_objects(recursive: false)
 cluster_sim = executable('cluster-sim',
   objects: server_objects,
   override_options: sim_options,
@@ -59,12 +56,6 @@ cluster_sim = executable('cluster-sim',
   dependencies: cluster_sim_dep)
 test('cluster-sim', find_program('seeds_test.py'), args: cluster_sim, suite: ['unit', 'sim'], timeout: 1200,
   priority: 1200)
-
-test('key-checker',
-  executable('key_checker_tests', files('keys/checker.cc', 'keys/checker_test.cc'),
-    override_options: test_options,
-    dependencies: [protocol_dep, sim_kit_dep, fmt, doctest]),
-  suite: ['unit', 'sim'])
 
 if with_injected_faults
   # The faulty cores are linked as a whole, so the linker takes nothing from the regular ones.

@@ -18,8 +18,8 @@
 #include "tests/integration/support/temp_dir.h"
 #include "tests/skip.h"
 
-using namespace andyx;
-using namespace andyx::files;
+namespace andyx::files::page_cache_test {
+
 using namespace andyx::test;
 
 namespace {
@@ -167,3 +167,5 @@ TEST_CASE("a file that is whole stays as it is, in memory and on a disk") {
   CHECK(read_from_disk(folder.file("none")));
   CHECK_FALSE(read_from_disk(folder.file("file/none")));
 }
+
+}  // namespace andyx::files::page_cache_test

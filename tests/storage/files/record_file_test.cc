@@ -9,8 +9,8 @@
 #include "tests/integration/support/temp_dir.h"
 #include "tests/storage/files/support/log_format.h"
 
-using namespace andyx;
-using namespace andyx::files;
+namespace andyx::files::record_file_test {
+
 using namespace andyx::files::test;
 using namespace andyx::test;
 
@@ -185,3 +185,5 @@ TEST_CASE(
     CHECK(end_of(zeroed_from(long_one, at)) == whole.size());
   }
 }
+
+}  // namespace andyx::files::record_file_test

@@ -11,8 +11,8 @@
 #include "tests/integration/support/temp_dir.h"
 #include "tests/storage/files/support/damage.h"
 
-using namespace andyx;
-using namespace andyx::files;
+namespace andyx::files::twin_files_test {
+
 using namespace andyx::files::test;
 using namespace andyx::test;
 
@@ -221,3 +221,5 @@ TEST_CASE("a database without copies gets them, after its tables were checked") 
   std::filesystem::remove_all(folder + "/db");
   CHECK_FALSE(open_whole(folder).empty());
 }
+
+}  // namespace andyx::files::twin_files_test
