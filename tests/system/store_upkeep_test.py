@@ -62,6 +62,8 @@ def test_compacted_values_leave_the_store_after_a_clock_that_was_ahead(servers: 
     node.start()
     node.create_topic("t", 1, "--compacted", "--set", "backup=false")
     node.cli("produce", "t", "--key-separator", ":", stdin=f"key:{'personal' * 1_000}\n")  # too large for a merge
+    # Otherwise the jump makes a pass due, after which the log might be uploaded again with the correct time.
+    node.cli("topic", "compact", "t")
     clock.set_ahead(365 * DAY_S)
     back_up(node)  # so that no backup from before the jump uploads the topic
     node.cli("topic", "settings", "t", "--set", "backup=true")
