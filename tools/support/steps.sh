@@ -103,8 +103,10 @@ finish() {
   for job in $(jobs -p); do stop_process_tree "$job"; done
   read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$counts")
   [ $status -eq 0 ] || [ "$failed" -gt 0 ] || failed=1 # the script itself failed
-  ! $is_outermost || list_largest_steps
-  list_failures
+  if $is_outermost; then
+    list_largest_steps
+    list_failures
+  fi
   printf '\ntook %d min %d s; %d skipped; logs are in %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$skipped" "$logs"
   echo "$passed passed, $failed failed"
   [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ] || exit 1
