@@ -53,7 +53,8 @@ sanitized_simulation() {
 
 # These take a name for the step, and a selection of tests.
 sanitized_suites() { suites "$1" "$build" -t $slowdown "${@:2}"; }
-sanitized_kafka_tests() { kafka_tests "$@" --timeout $((240 * slowdown)); }
+# Three workers keep the cores busy, because a sanitized server rarely waits.
+sanitized_kafka_tests() { kafka_tests "$@" --numprocesses 3 --timeout $((240 * slowdown)); }
 
 # asan_units SELECTION...
 asan_units() {

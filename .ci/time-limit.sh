@@ -24,7 +24,7 @@ run_slices() {
 
 # The CPU time of the optimized server and CLI, as a multiple of that of the reference below. Raise it if the product
 # has grown: 10,000 lines add about 5%. Otherwise, -ftime-report shows where a unit spends its time.
-max_build_cost=400
+max_build_cost=300
 
 compile_reference() {
   g++ -std=c++23 -O2 -x c++ -c -o /dev/null - <<<'#include <regex>

@@ -206,7 +206,8 @@ TEST_CASE("passwords are hashed outside the event loop, and responses stay in or
   send_request(connection, basic("slow:correct"), false);
   send_request(connection, basic("slow:wrong again"), false);
   send_request(connection, basic("slow:correct"));
-  CHECK(statuses(connection.receive_text()) == std::vector{401, 401, 200, 401, 200});
+  // The sanitized server can need a quarter of a minute for each of these slow hashes.
+  CHECK(statuses(connection.receive_text(4 * kGenerous)) == std::vector{401, 401, 200, 401, 200});
   if (can_check_resource_use()) {
     CHECK(4 * (cpu_ticks(served.server(), "andyx-http") - loop_before) <
           cpu_ticks(served.server(), "") - all_before);

@@ -1,5 +1,6 @@
 // The headers that the development build precompiles for each large target. They are slow to parse,
-// and rarely change. No source file includes this one.
+// and rarely change. No source file includes this one. <filesystem> is left out, because its
+// std::quoted would take precedence over the project's functions of that name.
 #pragma once
 
 #include <flatbuffers/flatbuffers.h>
@@ -12,7 +13,6 @@
 #include <condition_variable>
 #include <deque>
 #include <expected>
-#include <filesystem>
 #include <functional>
 #include <map>
 #include <memory>
