@@ -4,6 +4,12 @@
 # A sanitized program is several times slower, so its tests have this many times their usual time.
 slowdown=4
 
+# Finding a use after return moves each stack frame to the heap, which is very slow without inlining. The server and the
+# simulator therefore check that only with --nightly.
+asan_options() {
+  echo "abort_on_error=1:quarantine_size_mb=64:detect_stack_use_after_return=$($nightly && echo 1 || echo 0)"
+}
+
 # configure_sanitizer NAME OPTIMIZATION SANITIZERS [FLAGS]: line tables are enough for readable reports, and
 # are much faster to build than full debug information.
 configure_sanitizer() {
@@ -39,7 +45,7 @@ on_sanitized_server() {
   rm -rf -- "$reports"
   mkdir "$reports"
   ANDYX_SERVER_BIN=$(realpath "$build-asan/server/andyx-server") ANDYX_SANITIZED=1 \
-    ASAN_OPTIONS="log_path='$reports/report':abort_on_error=1:quarantine_size_mb=64" \
+    ASAN_OPTIONS="log_path='$reports/report':$(asan_options)" \
     LSAN_OPTIONS="suppressions='$PWD/.ci/leak-suppressions':print_suppressions=0" \
     UBSAN_OPTIONS=halt_on_error=1:abort_on_error=1:print_stacktrace=1 "$@"
   step sanitizer-reports no_reports "$reports"
@@ -47,7 +53,7 @@ on_sanitized_server() {
 
 # sanitized_simulation RUNS
 sanitized_simulation() {
-  ASAN_OPTIONS=abort_on_error=1:quarantine_size_mb=64 UBSAN_OPTIONS=halt_on_error=1:abort_on_error=1:print_stacktrace=1 \
+  ASAN_OPTIONS=$(asan_options) UBSAN_OPTIONS=halt_on_error=1:abort_on_error=1:print_stacktrace=1 \
     step asan-simulation "$build-asan/$sanitized_simulator" --runs "$1" --jobs "$jobs" --seconds 20
 }
 

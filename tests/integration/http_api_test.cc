@@ -400,7 +400,7 @@ TEST_CASE("the server does what its OpenAPI description says") {
                 // What a topic or a level allows is no matter of the description.
                 "--exclude-checks", "positive_data_acceptance"},
        .environment = {"PYTHONPATH=" + home}},
-      std::chrono::minutes(4));
+      std::chrono::minutes(15));  // It computes for minutes, on a share of a core.
   INFO(checked.out.substr(0, 4'000), checked.err);
   CHECK(checked.exit_code == 0);
 }

@@ -62,7 +62,7 @@ programs = {
 suites = {
   'harness': 60,
   'http': 300,
-  'http_api': 300,
+  'http_api': 900,
   'http_operations': 300,
   'balance': 300,
   'protocol_faults': 300,

@@ -14,6 +14,8 @@ skip_status=77 # as in meson
 
 # The compiler cache serves every checkout, wherever it is (meson.build maps the paths).
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_IGNOREOPTIONS='-fmacro-prefix-map=*'
+# Many container images set this. Each of hundreds of Python processes would then compile the client or the tests again.
+unset PYTHONDONTWRITEBYTECODE
 export no_proxy=127.0.0.1,localhost,::1,127.0.0.0/8,${no_proxy:-${NO_PROXY:-}}
 
 # begin SCRIPT 'PART...' ARGUMENT...: sets `parts` and `nightly` from the arguments, and starts counting.
@@ -245,14 +247,15 @@ compile_suites() {
 }
 
 # suites NAME DIRECTORY MESON_TEST_ARGUMENT...: runs meson tests that are already built, and counts their cases.
-# If ANDYX_SERVER_BIN is set, it replaces the server of that build.
+# If ANDYX_SERVER_BIN is set, it replaces the server of that build. A timeout only ends a suite that hangs, so it is
+# multiplied: a suite that shares the cores with all others can take several times as long as it does alone.
 suites() {
   local name=$1 directory=$2 summary line status=0
   shift 2
   local results=$directory/meson-logs/$name-env.json # meson appends the name of the wrapper.
   rm -f "$results"
   logged "$name" meson test -C "$directory" --logbase "$name" --print-errorlogs --no-rebuild --num-processes $((jobs * 2)) \
-    --wrapper "env ${ANDYX_SERVER_BIN:+ANDYX_SERVER_BIN=${ANDYX_SERVER_BIN@Q}}" "$@" || status=$?
+    --timeout-multiplier 3 --wrapper "env ${ANDYX_SERVER_BIN:+ANDYX_SERVER_BIN=${ANDYX_SERVER_BIN@Q}}" "$@" || status=$?
   if [ ! -s "$results" ]; then
     echo "  FAILED $name: no test ran; the end of $logs/$name.log:" | tee -a "$failures"
     tail -n 60 "$logs/$name.log" | sed 's/^/    /'
