@@ -74,6 +74,19 @@ def test_pages_return_each_match_once_and_in_order(node: Node, topic: str, order
 
 
 @pytest.mark.parametrize("order", ["newest", "oldest"])
+def test_a_request_that_reaches_its_limit_keeps_the_order_of_partitions(node: Node, topic: str, order: str) -> None:
+    node.create_topic(topic, 3)
+    send(node, topic, range(1), partition=0)
+    send(node, topic, range(1, 2), partition=1)
+    node.cli("produce", topic, "--partition", "1", "--compression", "zstd", stdin=("x" * 100_000 + "\n") * 2_900)
+    send(node, topic, range(2, 3), partition=1)
+    send(node, topic, range(3, 4), partition=2)
+    results = list(pages(node, topic, order=order, text="name"))
+    assert len(results) > 1
+    assert [n for page in results for n in numbers(page["messages"])] == sorted(range(4), reverse=order == "newest")
+
+
+@pytest.mark.parametrize("order", ["newest", "oldest"])
 def test_large_messages_among_small_ones_are_neither_lost_nor_repeated(node: Node, topic: str, order: str) -> None:
     sizes = [1] * 500 + [600_000] * 40 + [1] * 500
     lines = "".join(json.dumps({"n": n, "fill": "x" * size}) + "\n" for n, size in enumerate(sizes))

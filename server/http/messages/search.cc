@@ -175,10 +175,18 @@ class SearchRequest : public std::enable_shared_from_this<SearchRequest> {
     while (const auto read = scan_->next_read()) {
       const Status scanned = read_and_scan(admin, *read, caller.workers().memory);
       // If there is progress to report, the next request encounters the error again.
-      if (!scanned) return has_advanced() ? result() : problem(scanned.error());
+      if (!scanned) {
+        scan_->keep_order();
+        return has_advanced() ? result() : problem(scanned.error());
+      }
       memory_.resize(scan_->memory_bytes());
       const std::uint64_t now_us = search_clock_us();
-      if (is_over_budget(now_us) && has_advanced()) break;
+      // The order is exact only if every partition is visited, so the time counts from then on.
+      if (!scan_->has_visited_all()) started_us_ = now_us;
+      if (is_over_budget(now_us) && has_advanced()) {
+        scan_->keep_order();
+        break;
+      }
       if (ticket_ && now_us - begin_us >= kSearchSliceUs) return std::nullopt;
     }
     return result();
@@ -242,8 +250,7 @@ class SearchRequest : public std::enable_shared_from_this<SearchRequest> {
 
   bool is_over_budget(std::uint64_t now_us) const {
     if (scan_->scanned_bytes() >= kSearchRequestBytes) return true;
-    // Without a filter, the order is exact only if the request visits every partition.
-    if (!ticket_) return false;
+    if (!ticket_) return false;  // Without a filter, it reads little more than it returns.
     return now_us - started_us_ >=
            (scan_->has_unsaved_work() ? kMaxSearchRequestUs : kSearchRequestUs);
   }
@@ -286,7 +293,7 @@ class SearchRequest : public std::enable_shared_from_this<SearchRequest> {
   std::vector<std::uint32_t> offline_;
   std::uint64_t remaining_before_ = 0;
   bool throttled_ = false;
-  const std::uint64_t started_us_ = search_clock_us();
+  std::uint64_t started_us_ = search_clock_us();
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -83,6 +83,26 @@ SearchScan::SearchScan(SearchCursor cursor, tools::MessageFilter filter, Limits 
   }
 }
 
+SearchScan::Rank SearchScan::lowest_frontier() const {
+  Rank lowest = cutoff_;
+  for (std::size_t index = 0; index < states_.size(); ++index) {
+    const SearchCursor::Range& range = cursor_.ranges[index];
+    if (range.begin < range.end) lowest = std::min(lowest, states_[index].frontier);
+  }
+  return lowest;
+}
+
+bool SearchScan::has_visited_all() const {
+  return lowest_frontier().time_us != std::numeric_limits<TimeUs>::min();
+}
+
+// The range with the lowest frontier keeps all of its progress, so the search always advances.
+void SearchScan::keep_order() {
+  if (!has_visited_all()) return;
+  cutoff_ = lowest_frontier();
+  trim_matches();
+}
+
 // Selects the range whose next message can rank first.
 bool SearchScan::choose_range() {
   Rank best = cutoff_;

@@ -61,6 +61,12 @@ class SearchScan {
   void skip_corrupt(Offset next_intact);
   void skip_deleted(Offset start_offset);
 
+  // Returns whether the time of the next message is known for every range.
+  bool has_visited_all() const;
+  // Leaves those matches to the next request that an unscanned message could precede. Call it
+  // before you end the scan early. It does nothing unless has_visited_all().
+  void keep_order();
+
   // Returns where the search continues after matches().
   const SearchCursor& cursor() const { return cursor_; }
   // Returns whether some of what was read would have to be read again from cursor().
@@ -101,6 +107,7 @@ class SearchScan {
     std::size_t text_bytes = 0;
   };
 
+  Rank lowest_frontier() const;
   bool choose_range();
   std::uint64_t count_scanned(const client::Message& message);
   bool is_match(const client::Message& message);
